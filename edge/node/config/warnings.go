@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -51,12 +53,37 @@ func (c Config) Warnings() []string {
 	if c.Admin.Pprof && !IsLocal(c.Admin.Listen) {
 		all = append(all, "admin.pprof: whoever reaches "+c.Admin.Listen+" can read this process's memory")
 	}
-	return slices.Concat(all, c.Auth.warnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.contradictions(), c.limitWarnings())
+	return slices.Concat(all, c.Auth.warnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.contradictions(), c.limitWarnings())
 }
 
 func isEverywhere(network string) bool {
 	p, err := ParseNetwork(network)
 	return err == nil && p.Bits() == 0
+}
+
+// balancerWarnings names the listeners that balancers do not reach, as the ring has only
+// the peer address of each node. Host names are not looked up.
+func (c Config) balancerWarnings() (all []string) {
+	peer, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Advertise, c.Cluster.Listen))
+	if c.Edge.BalancerListen == "" || isLoopback(peer) {
+		return nil
+	}
+	listeners := []listenAddress{{"edge.listen", c.Edge.Listen}}
+	if !IsLocal(c.Applications.Listen) { // on loopback it is not offered to balancers
+		listeners = append(listeners, listenAddress{"applications.listen", c.Applications.Listen})
+	}
+	bound, _, _ := net.SplitHostPort(c.Cluster.Listen) // differs from peer behind NAT
+	for _, l := range listeners {
+		host, port, _ := net.SplitHostPort(l.address)
+		if isAnyHost(host) || host == bound {
+			continue
+		}
+		if own, other := net.ParseIP(host), net.ParseIP(peer); isLoopback(host) || own != nil && other != nil && !own.Equal(other) {
+			all = append(all, fmt.Sprintf("%s %s: xDS and hawser front lead balancers to %s, by this node's address in the cluster; listen there, or on :%s",
+				l.key, l.address, net.JoinHostPort(peer, port), port))
+		}
+	}
+	return all
 }
 
 // warnings are about tokens and their keys.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,30 @@ func TestWarnings(t *testing.T) {
 	c.Cluster.PublicURL, c.Edge.Origins = "wss://chat.example.org", []string{"https://example.org"}
 	if got := c.Warnings(); len(got) != 0 {
 		t.Errorf("got %q, want none", got)
+	}
+}
+
+func TestBalancerWarnings(t *testing.T) {
+	for _, tt := range []struct{ peer, advertise, edge, applications, want string }{
+		{"10.0.0.1:8070", "", ":8080", "", ""},
+		{"10.0.0.1:8070", "", "10.0.0.1:8080", "[::]:8060", ""},
+		{"10.0.0.1:8070", "", ":8080", "127.0.0.1:8060", ""},
+		{"10.0.0.1:8070", "192.0.2.1:8070", "10.0.0.1:8080", "", ""},
+		{":8070", "n1.example.org:8070", "10.0.0.1:8080", "", ""},
+		{":8070", "[fd00::1]:8070", "[fd00:0::1]:8080", "", ""},
+		{"127.0.0.1:8070", "", "127.0.0.2:8080", "", ""},
+		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: xDS and hawser front lead balancers to 10.0.0.1:8080,"},
+		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: xDS and hawser front lead balancers to n1.example.org:8080,"},
+		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: xDS and hawser front lead balancers to [fd00::1]:8060,"},
+	} {
+		c := good()
+		c.Cluster.Listen, c.Cluster.Advertise, c.Edge.Listen, c.Applications.Listen = tt.peer, tt.advertise, tt.edge, tt.applications
+		without := c.Warnings()
+		c.Edge.BalancerListen = ":8091"
+		added := slices.DeleteFunc(c.Warnings(), func(w string) bool { return slices.Contains(without, w) })
+		if got := strings.Join(added, "\n"); !strings.HasPrefix(got, tt.want) || len(added) != min(len(tt.want), 1) {
+			t.Errorf("%+v: got %q", tt, got)
+		}
 	}
 }
 
