@@ -75,12 +75,12 @@ func at(e *xdsv1.LbEndpoint) string {
 	return net.JoinHostPort(to.GetAddress(), strconv.Itoa(int(to.GetPortValue())))
 }
 
-// TestDevXDS: a balancer that asks any node of hawser dev learns of all, each with the port
-// that it has.
+// TestDevXDS: a balancer that asks any node of hawser dev learns of all, each with the hosts
+// and ports that it has.
 func TestDevXDS(t *testing.T) {
 	t.Parallel()
 	asked := threePorts(t)
-	d := startDev(t, "--edge.balancer_listen="+asked[0])
+	d := startDev(t, "--edge.balancer_listen="+asked[0], "--edge.listen="+harness.Loopback()+":0", "--applications.listen="+harness.Loopback()+":0")
 	for _, address := range asked {
 		clients, apps := followRing(t, address, "clients"), followRing(t, address, "applications")
 		for _, n := range d.nodes {
@@ -94,13 +94,29 @@ func TestDevXDS(t *testing.T) {
 	}
 }
 
+// TestDevXDS_OneNode: the same for a node that is alone in its process.
+func TestDevXDS_OneNode(t *testing.T) {
+	t.Parallel()
+	free := threePorts(t)
+	asked, clients, apps := free[0], free[1], free[2]
+	harness.Launch(t, harness.Setup{Command: "dev", Config: "node: {log_format: json, id: alone}\n",
+		Args: []string{"--nodes=1", "--edge.balancer_listen=" + asked, "--edge.listen=" + clients, "--applications.listen=" + apps}}).AwaitServing()
+	for endpoints, want := range map[string]string{"clients": clients, "applications": apps} {
+		c := followRing(t, asked, endpoints)
+		c.await("alone", func(e *xdsv1.LbEndpoint) bool { return e != nil })
+		if got := at(c.find("alone")); got != want {
+			t.Errorf("%s: got %s, want %s", endpoints, got, want)
+		}
+	}
+}
+
 // threePorts are free addresses, one port after the other, as dev takes them.
 func threePorts(t *testing.T) (all []string) {
 	t.Helper()
 	testkit.Eventually(t, "three ports in a row are free", func() bool {
 		var taken ports.Reservation
 		defer taken.Release()
-		first, err := taken.Pick("127.0.0.1")
+		first, err := taken.Pick(harness.Loopback())
 		if err != nil {
 			return false
 		}

@@ -57,10 +57,13 @@ func (n *Node) balancerPart(name string) (known bool, err error) {
 
 // tellRing has the xDS clients of asked follow the ring until ctx ends.
 func (n *Node) tellRing(ctx context.Context, cfg Config, clients, applications net.Listener, asked *balancer.Server) {
-	t := &place.Teller{Ports: place.Ports{Clients: portOf(clients.Addr().String())}, Beside: n.beside, Proxy: len(cfg.Edge.ProxyProtocolFrom) > 0, View: n.member.View, Changed: n.member.Changed,
+	t := &place.Teller{Ports: place.Listeners{Clients: portOf(clients)}, Beside: n.beside, Proxy: len(cfg.Edge.ProxyProtocolFrom) > 0, View: n.member.View, Changed: n.member.Changed,
 		Unknown: n.lasting.New(conditions.Kind{Began: "xDS clients do not learn of a node, as its name has no address", Over: "xDS clients learn of all nodes again"}, "node", n.member.Self)}
 	if applications != nil && (!config.IsLocal(cfg.Applications.Listen) || config.IsLocal(n.addrs.Peer)) {
-		t.Applications = portOf(applications.Addr().String())
+		t.Ports.Applications = portOf(applications)
+	}
+	if t.Beside == nil && config.IsLocal(n.addrs.Peer) { // no address is translated on loopback
+		t.Beside = map[string]place.Listeners{n.member.Self: {Clients: n.addrs.Edge, Applications: n.addrs.App}}
 	}
 	t.Run(ctx, asked.SetRing)
 }
@@ -69,17 +72,16 @@ func (n *Node) tellRing(ctx context.Context, cfg Config, clients, applications n
 // applications: balancers are told else that they have the ports of this one. It is called
 // before Run.
 func (n *Node) Beside(all map[string]Addrs) {
-	n.beside = make(map[string]place.Ports, len(all))
+	n.beside = make(map[string]place.Listeners, len(all))
 	for id, at := range all {
-		n.beside[id] = place.Ports{Clients: portOf(at.Edge), Applications: portOf(at.App)}
+		n.beside[id] = place.Listeners{Clients: at.Edge, Applications: at.App}
 	}
 }
 
-// portOf is the port of host:port, and 0 of an empty text.
-func portOf(address string) uint16 {
-	_, text, _ := net.SplitHostPort(address)
-	port, _ := strconv.ParseUint(text, 10, 16)
-	return uint16(port)
+// portOf returns the address of l without its host, such as ":8080".
+func portOf(l net.Listener) string {
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	return ":" + port
 }
 
 // ringRefused returns the function that reports what xDS clients refuse of the

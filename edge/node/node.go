@@ -90,10 +90,10 @@ type Node struct {
 	failed  chan error     // of capacity 6: the five servers, and replaced; never closed
 	streams fabric.Classes // Config.streams when they were made
 
-	supervised bool                   // set before Run
-	beside     map[string]place.Ports // set before Run; of the nodes in this process, nil: it is alone
-	restarts   chan struct{}          // of capacity 1, never closed: an operator wants the node started again
-	fencedAt   chan uint64            // incarnation whose accounts others have closed; of capacity 1, never closed
+	supervised bool                       // set before Run
+	beside     map[string]place.Listeners // set before Run; of the nodes in this process, nil: it is alone
+	restarts   chan struct{}              // of capacity 1, never closed: an operator wants the node started again
+	fencedAt   chan uint64                // incarnation whose accounts others have closed; of capacity 1, never closed
 
 	// Set by Run before started is closed.
 	addrs        Addrs

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"hawser/cluster/conditions"
@@ -18,15 +19,16 @@ import (
 // renamed is how soon a balancer hears that a node's name leads elsewhere.
 const renamed = 30 * time.Second
 
-// Ports are those of a node that balancers lead to.
-type Ports struct{ Clients, Applications uint16 } // 0 is none
+// Listeners are those of a node that balancers lead to, as host:port. Empty is none.
+// Where the host is not one IP address, the node's peer address stands for it.
+type Listeners struct{ Clients, Applications string }
 
 // Teller sends the ring to balancers that speak xDS.
 type Teller struct {
 	// Immutable.
-	Ports                    // the same on all nodes but those of Beside
-	Beside  map[string]Ports // by id
-	Proxy   bool             // nodes take the PROXY protocol
+	Ports   Listeners            // without hosts; the same on all nodes but those of Beside
+	Beside  map[string]Listeners // by id
+	Proxy   bool                 // nodes take the PROXY protocol
 	View    func() *ring.View
 	Changed func() <-chan struct{} // closed when View returns another one
 	Unknown *conditions.Condition  // nodes without an address
@@ -72,18 +74,30 @@ func (t *Teller) ring(ctx context.Context, view *ring.View, fresh bool) xds.Ring
 		if !at.IsValid() {
 			continue
 		}
-		ports, beside := t.Beside[n.GetId()]
+		listeners, beside := t.Beside[n.GetId()]
 		if !beside {
-			ports = t.Ports
+			listeners = t.Ports
 		}
-		to := xds.Node{ID: n.GetId(), Clients: netip.AddrPortFrom(at, ports.Clients), Points: view.Ring.Points(n.GetId())}
-		if ports.Applications != 0 {
-			to.Applications = netip.AddrPortFrom(at, ports.Applications)
-		}
-		told.Nodes = append(told.Nodes, to)
+		told.Nodes = append(told.Nodes, xds.Node{ID: n.GetId(), Points: view.Ring.Points(n.GetId()),
+			Clients: endpoint(listeners.Clients, at), Applications: endpoint(listeners.Applications, at)})
 	}
 	t.Unknown.Report(failed)
 	return told
+}
+
+// endpoint returns where a balancer reaches a listener of the node at peer, or the zero
+// value for an empty listener.
+func endpoint(listener string, peer netip.Addr) netip.AddrPort {
+	host, text, _ := net.SplitHostPort(listener)
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	at, err := netip.ParseAddr(host)
+	if err != nil || at.IsUnspecified() {
+		at = peer
+	}
+	return netip.AddrPortFrom(at.Unmap(), uint16(port))
 }
 
 // address is that of a node by its peer address. A name that has no answer now keeps the
