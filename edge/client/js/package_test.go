@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -55,17 +54,12 @@ func TestPackage(t *testing.T) {
 		t.Skip("npm is not installed, which makes the package to compare with")
 	}
 	dir := t.TempDir()
-	pack := exec.CommandContext(t.Context(), npm, "pack", "--json", "--ignore-scripts", "--offline", "--pack-destination", dir)
+	pack := exec.CommandContext(t.Context(), npm, "pack", "--loglevel=error", "--ignore-scripts", "--offline", "--pack-destination", dir)
 	pack.Stderr = os.Stderr
-	out, err := pack.Output()
-	if err != nil {
+	if err := pack.Run(); err != nil {
 		t.Fatal(err)
 	}
-	var made []struct{ Filename string }
-	if err := json.Unmarshal(out, &made); err != nil || len(made) != 1 {
-		t.Fatalf("npm pack says %s (%v), want one file", out, err)
-	}
-	archive, err := os.ReadFile(dir + "/" + made[0].Filename)
+	archive, err := os.ReadFile(dir + "/hawser-" + Version() + ".tgz")
 	if err != nil {
 		t.Fatal(err)
 	}
