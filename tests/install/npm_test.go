@@ -7,22 +7,23 @@ import (
 	"testing"
 )
 
-// TestNPM installs the JavaScript SDK from a node, and from the file that a
-// project keeps where others build it without a node.
+// TestNPM installs the JavaScript SDK from the file of a node, as the README
+// does, and by the node's URL.
 func TestNPM(t *testing.T) {
-	required(t, "git", "npm", "node")
+	required(t, "curl", "git", "npm", "node")
 	n := dev(t, filepath.Join(unpacked(t), "hawser"))
 	script, err := os.ReadFile("testdata/app.mjs")
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := environ("npm_config_cache="+t.TempDir(), "npm_config_audit=false", "npm_config_fund=false", "npm_config_update_notifier=false")
+	env := environ("npm_config_cache="+t.TempDir(), "npm_config_audit=false", "npm_config_fund=false", "npm_config_update_notifier=false",
+		"npm_config_allow_remote=none") // the default since npm 12
 	version := strings.TrimPrefix(hosted(t).tag, "v")
 	url := "http://" + n.edge + "/hawser"
 	for name, steps := range map[string][]string{
-		"from a node":             {"npm install " + url + ".tgz"},
-		"a version from a node":   {"npm install " + url + "-" + version + ".tgz"},
-		"from a file of the node": {"npm pack " + url + ".tgz", "npm install ./hawser-" + version + ".tgz", "rm -r node_modules", "npm ci"},
+		"from a node":             {"npm install --allow-remote=root " + url + ".tgz"},
+		"a version from a node":   {"npm install --allow-remote=root " + url + "-" + version + ".tgz"},
+		"from a file of the node": {"curl -fO " + url + ".tgz", "npm install ./hawser.tgz", "rm -r node_modules", "npm ci"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := t.TempDir()
