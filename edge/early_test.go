@@ -24,10 +24,11 @@ func TestEarlyData(t *testing.T) {
 			}
 			t.Cleanup(func() { conn.Close() })
 			conn.SetDeadline(time.Now().Add(patience))
-			if conn, err = wsconform.Handshake(conn, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Early-Data: 1"); err != nil {
+			upgraded, err := wsconform.Handshake(conn, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Early-Data: 1")
+			if err != nil {
 				t.Fatal(err)
 			}
-			return &testClient{t: t, conn: conn, br: bufio.NewReader(conn)}
+			return &testClient{t: t, conn: upgraded, br: bufio.NewReader(upgraded)}
 		}
 		copied := early()
 		if _, _, err := copied.frame(); err != io.EOF {

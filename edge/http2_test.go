@@ -3,15 +3,19 @@ package edge
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/sha1"
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"strings"
+	"net/http/httptrace"
+	"net/url"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,13 +77,38 @@ func (b *bridge) connect() error {
 	if got := secure.ConnectionState().NegotiatedProtocol; got != h2.Protocol {
 		return fmt.Errorf("got protocol %q, want %s", got, h2.Protocol)
 	}
-	// net/http refuses the header :protocol where requests usually begin, and takes it here.
-	transport := &http.Transport{ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10}} // a slow client is found soon
-	transport.Clone()                                                                                                    // sets it up
+	var taken atomic.Bool
+	transport := &http.Transport{ForceAttemptHTTP2: true,
+		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10}, // a slow client is found soon
+		DialTLSContext: func(context.Context, string, string) (net.Conn, error) {
+			if taken.Swap(true) {
+				return nil, errConnEnded
+			}
+			return secure, nil
+		}}
+	// OPTIONS * starts HTTP/2 on the connection. net/http answers it without the handler.
+	answer, err := transport.RoundTrip(&http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "https", Host: b.host, Path: "*"}, Header: http.Header{}})
+	if err != nil {
+		return errors.Join(err, secure.Close())
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.conn, b.server = secure, transport.TLSNextProto[h2.Protocol](b.host, secure)
-	return nil
+	b.conn, b.server = secure, extendedConnect{transport}
+	return answer.Body.Close()
+}
+
+var errConnEnded = errors.New("the connection of the bridge has ended")
+
+// extendedConnect sends CONNECT requests as WebSocket handshakes (RFC 8441).
+type extendedConnect struct{ *http.Transport }
+
+// RoundTrip adds :protocol after net/http has checked the headers, as it refuses that name.
+func (e extendedConnect) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodConnect {
+		add := sync.OnceFunc(func() { r.Header[":protocol"] = []string{"websocket"} })
+		r = r.Clone(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { add() }}))
+	}
+	return e.Transport.RoundTrip(r)
 }
 
 // order tells the race detector that what a client did before it asked comes before what the
@@ -101,7 +130,7 @@ func (b *bridge) ask(r *http.Request) (*http.Response, error) {
 		server := b.server
 		b.mu.Unlock()
 		answer, err := server.RoundTrip(r)
-		if err == nil || !again || !strings.Contains(err.Error(), "no cached connection") || b.connect() != nil {
+		if err == nil || !again || !errors.Is(err, errConnEnded) || b.connect() != nil {
 			return answer, err
 		}
 	}
@@ -154,8 +183,6 @@ func (b *bridge) carry(nc net.Conn) {
 		r.Method, r.Body = http.MethodConnect, io.NopCloser(br)
 		if b.http3 {
 			r.Proto = "websocket"
-		} else {
-			r.Header[":protocol"] = []string{"websocket"}
 		}
 		r.ContentLength = -1
 	}
