@@ -8,6 +8,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -59,9 +60,13 @@ func TestFullDisk(t *testing.T) {
 	if err := publish(); !errors.As(err, &refused) || !refused.Temporary || !strings.Contains(refused.Message, "disk is full") {
 		t.Errorf("got %v, want that the disk is full", err)
 	}
-	if !strings.Contains(page(t, n, "/metrics"), `hawser_node_disk_free_bytes{setting="node.data_dir"} 0`) {
-		t.Error("the metrics do not have it")
-	}
+	// The node may have measured before the last blocks were written, or freed some since.
+	await(t, func() bool {
+		_, rest, _ := strings.Cut(page(t, n, "/metrics"), `hawser_node_disk_free_bytes{setting="node.data_dir"} `)
+		var free float64
+		_, err := fmt.Sscan(rest, &free)
+		return err == nil && free < 1<<20
+	})
 
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
