@@ -27,22 +27,22 @@ func Build(ctx context.Context, dir, pkg, out string) error {
 	if err != nil {
 		return fmt.Errorf("%w: it compiles hawser anew, and there is no go command: install Go from https://go.dev/dl", ErrUnavailable)
 	}
+	environ := append(os.Environ(), "CGO_ENABLED=0") // threads of C take no turns
 	run := func(args ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, tool, args...)
 		var stderr bytes.Buffer
-		cmd.Dir, cmd.Stderr = dir, &stderr
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // threads of C take no turns
+		cmd.Dir, cmd.Env, cmd.Stderr = dir, environ, &stderr
 		stdout, err := cmd.Output()
 		if err != nil {
 			err = fmt.Errorf("det: go %s: %w: %s", args[0], err, strings.TrimSpace(stderr.String()))
 		}
 		return stdout, err
 	}
-	answer, err := run("env", "-json", "GOROOT", "GOVERSION")
+	answer, err := run("env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE")
 	if err != nil {
 		return err
 	}
-	var env struct{ GOROOT, GOVERSION string }
+	var env struct{ GOROOT, GOVERSION, GOMODCACHE string }
 	if err := json.Unmarshal(answer, &env); err != nil {
 		return fmt.Errorf("det: go env: %w", err)
 	}
@@ -54,6 +54,17 @@ func Build(ctx context.Context, dir, pkg, out string) error {
 	}
 	if out, err = filepath.Abs(out); err != nil {
 		return err
+	}
+	if strings.HasPrefix(env.GOROOT, env.GOMODCACHE+string(filepath.Separator)) {
+		// The go command has downloaded this toolchain, and takes no overlay for paths in
+		// the module cache. A link gives it another path; the cache stays as it is.
+		link := out + ".goroot"
+		_ = os.Remove(link) // of an earlier build; Symlink reports one that stays
+		if err := os.Symlink(env.GOROOT, link); err != nil {
+			return fmt.Errorf("det: %w", err)
+		}
+		env.GOROOT, tool = link, filepath.Join(link, "bin", "go")
+		environ = append(environ, "GOROOT="+link, "GOTOOLCHAIN=local")
 	}
 	overlay, err := Overlay(env.GOROOT, env.GOVERSION, out+".overlay")
 	if err != nil {

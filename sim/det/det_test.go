@@ -53,10 +53,11 @@ func TestToolchain(t *testing.T) {
 	if err != nil {
 		t.Skipf("no go command: %v", err)
 	}
-	dir := t.TempDir()
-	if _, err := Overlay(strings.TrimSpace(string(root)), runtime.Version(), dir); errors.Is(err, fs.ErrNotExist) {
+	goroot, dir := strings.TrimSpace(string(root)), t.TempDir()
+	if _, err := os.Stat(filepath.Join(goroot, "src", "runtime")); err != nil {
 		t.Skip(err)
-	} else if err != nil {
+	}
+	if _, err := Overlay(goroot, runtime.Version(), dir); err != nil {
 		t.Fatal(err)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))

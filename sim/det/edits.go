@@ -1,6 +1,11 @@
 package det
 
-import _ "embed"
+import (
+	_ "embed"
+	"go/version"
+	"slices"
+	"strings"
+)
 
 // added is the new file of package runtime. The edits call it.
 //
@@ -43,10 +48,31 @@ var edits = []edit{
 	// Maps have an order that depends neither on addresses nor on the processor,
 	// and draw nothing: how many are made may depend on what was collected.
 	{"src/runtime/rand.go", "func maps_rand() uint64 {\n", "$\tif detOurs(getg()) {\n\t\treturn det.maps\n\t}\n"},
-	{"src/runtime/alg.go", "useAeshash = true\n", "for i := range hashkey {\n\t\thashkey[i] = uintptr(bootstrapRand())\n\t}\n\treturn\n"},
-	{"src/runtime/hash64.go", "a := r8(p)\n\treturn mix(m5^8,", "a := detAddress(r8(p))\n\treturn mix(m5^8,"},
 
 	// Real time decides neither when a mutex starves nor what a pool still has.
 	{"src/runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "$\tif b := getg().bubble; b != nil {\n\t\treturn b.now\n\t}\n"},
 	{"src/sync/pool.go", "runtime_registerPoolCleanup(poolCleanup)\n", "_ = poolCleanup\n"},
+}
+
+// The hash functions of maps, which Go 1.27 moved to a package of their own.
+var (
+	hashEdits126 = []edit{
+		{"src/runtime/alg.go", "useAeshash = true\n", "for i := range hashkey {\n\t\thashkey[i] = uintptr(bootstrapRand())\n\t}\n\treturn\n"},
+		{"src/runtime/hash64.go", "a := r8(p)\n\treturn mix(m5^8,", "a := detAddress(r8(p))\n\treturn mix(m5^8,"},
+	}
+	hashEdits127 = []edit{
+		{"src/internal/runtime/maps/runtime_alg.go", "// Install AES hash algorithms", "return\n\t$"},
+		{"src/internal/runtime/maps/runtime_hash64.go", "a := uintptr(k)\n\treturn mix(m5^8,", "a := detAddress(uintptr(k))\n\treturn mix(m5^8,"},
+		{"src/internal/runtime/maps/runtime_hash64.go", "func mix(", "//go:linkname detAddress\nfunc detAddress(uintptr) uintptr\n\n$"},
+		{"src/runtime/rand.go", "//go:linkname maps_rand ", "//go:linkname detAddress internal/runtime/maps.detAddress\n$"},
+	}
+)
+
+// editsFor returns all edits for a release of Go, as go env GOVERSION names it.
+func editsFor(release string) []edit {
+	release, _, _ = strings.Cut(release, " ") // vendors append their name
+	if version.Lang(release) == "go1.26" {
+		return slices.Concat(edits, hashEdits126)
+	}
+	return slices.Concat(edits, hashEdits127)
 }

@@ -14,7 +14,7 @@ import (
 // Where the sources are not as expected it writes nothing and says which file,
 // text and version that is about: exact replay needs another edit there.
 func Overlay(goroot, version, dir string) (string, error) {
-	changed, err := apply(edits, version, func(name string) ([]byte, error) {
+	changed, err := apply(editsFor(version), version, func(name string) ([]byte, error) {
 		return os.ReadFile(filepath.Join(goroot, filepath.FromSlash(name)))
 	})
 	if err != nil {
