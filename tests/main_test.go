@@ -3,6 +3,8 @@ package tests
 import (
 	"flag"
 	"os"
+	"runtime"
+	"strconv"
 	"testing"
 
 	"hawser/tests/harness"
@@ -13,6 +15,9 @@ import (
 const sample = "^Test(TwoNodes|Linearizable|Degraded|Refusals|Term|Resume|Presence|ClientPublish|RPC)$"
 
 func TestMain(m *testing.M) {
+	// Stories mostly wait. Two at a time, go test's default on two cores, can pass its
+	// limit of 10 minutes on a busy machine. A -parallel of the caller replaces this.
+	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // a valid number
 	flag.Parse()
 	if run := flag.Lookup("test.run").Value; harness.RaceEnabled && testing.Short() && run.String() == "" {
 		_ = run.Set(sample) // a string takes any

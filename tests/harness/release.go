@@ -13,11 +13,10 @@ import (
 // configurations, SDKs and data have to go on working: see CHANGELOG.md.
 const ReleaseCommit = "ab26d2172d3a15a3284067549b51f329248ffa2d"
 
-// releaseFlags keep the name of the checkout, which is another one each time, out of
-// go's build cache: what was compiled once is not compiled again. Its packages are
-// without what debuggers read, and functions are not copied into others, which takes a
-// third less to compile. Those of other modules are as in all builds.
-var releaseFlags = []string{"-trimpath", "-gcflags=" + Module + "/...=-dwarf=false -l"}
+// releaseFlags compile the packages of the release without debug information and inlining,
+// which takes a third less time. Those of other modules are as in all builds, and come from
+// go's build cache. -trimpath is left to GOFLAGS: here alone it would compile them all again.
+var releaseFlags = []string{"-gcflags=" + Module + "/...=-dwarf=false -l"}
 
 // checkout has the files of the release, below a directory of their own.
 var checkout = sync.OnceValues(func() (string, error) {
