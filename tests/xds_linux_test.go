@@ -50,6 +50,9 @@ func (c *xdsClient) await(id string, wanted func(*xdsv1.LbEndpoint) bool) {
 			c.t.Fatal(err)
 		}
 		c.next.ResponseNonce = answer.GetNonce()
+		if len(answer.GetResources()) == 0 {
+			continue // applications has no resource until a node is active
+		}
 		c.last = new(xdsv1.ClusterLoadAssignment)
 		if err := proto.Unmarshal(answer.GetResources()[0].GetValue(), c.last); err != nil {
 			c.t.Fatal(err)
