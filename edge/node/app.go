@@ -50,7 +50,6 @@ func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop fu
 	if l == nil {
 		return stop, nil
 	}
-	n.addrs.App = l.Addr().String()
 	n.log.Info("applications may call", "node", cfg.Node.ID, "app", n.addrs.App, "keys", len(access.Keys))
 	n.loops.Go(func() {
 		if err := n.app.Serve(l); err != nil {

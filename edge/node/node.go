@@ -346,6 +346,9 @@ func (n *Node) openParts(ctx context.Context, cfg Config, l listeners) (err erro
 	defer n.closeAdmin()
 	n.registerGauges(registry, cfg)
 	addrs.NATS, addrs.Peer = n.fabric.URL(), n.member.Port.Addr()
+	if l.app != nil {
+		addrs.App = l.app.Addr().String()
+	}
 	n.addrs = addrs
 	return n.serve(ctx, cfg, l, registry, m)
 }
