@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 // sample has the stories that between them use all parts of a node. With the race
@@ -19,7 +20,7 @@ func TestMain(m *testing.M) {
 	// limit of 10 minutes on a busy machine. A -parallel of the caller replaces this.
 	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // a valid number
 	flag.Parse()
-	if run := flag.Lookup("test.run").Value; harness.RaceEnabled && testing.Short() && run.String() == "" {
+	if run := flag.Lookup("test.run").Value; testkit.RaceEnabled && testing.Short() && run.String() == "" {
 		_ = run.Set(sample) // a string takes any
 	}
 	os.Exit(harness.RunTests(m))

@@ -359,7 +359,7 @@ func TestOutboxSurge(t *testing.T) {
 }
 
 func TestOutboxAllocatesNothing(t *testing.T) {
-	if raceEnabled {
+	if testkit.RaceEnabled {
 		t.Skip("sync.Pool drops items on purpose under -race")
 	}
 	var o Outbox

@@ -11,13 +11,14 @@ import (
 	"hawser/sim/event"
 	"hawser/sim/report"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // play runs a scenario with real processes. sinks get all events, after the
 // report's.
 func (p Programs) play(t *testing.T, text string, sinks ...func(*event.Event)) *report.Result {
 	t.Helper()
-	if testing.Short() || raceEnabled {
+	if testing.Short() || testkit.RaceEnabled {
 		t.Skip("real processes for a minute, which must be fast enough to be told from frozen ones")
 	}
 	s := parse(t, text)

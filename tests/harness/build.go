@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // builds has the directories of the binaries, for removeBuilds.
@@ -40,7 +42,7 @@ func compilerFlags() []string {
 // StoryBinary returns the path of the hawser that stories run, built once.
 func StoryBinary(t testing.TB) string {
 	t.Helper()
-	if RaceEnabled {
+	if testkit.RaceEnabled {
 		return compiled(t, raceBuild)
 	}
 	return compiled(t, plainBuild)

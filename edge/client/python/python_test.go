@@ -95,7 +95,7 @@ func watch(t *testing.T) {
 func find(t *testing.T) string {
 	t.Helper()
 	watch(t)
-	if harness.RaceEnabled {
+	if testkit.RaceEnabled {
 		t.Skip("the race detector watches no Python, and package tests has the same stories in Go")
 	}
 	python, err := exec.LookPath("python3")

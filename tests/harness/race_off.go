@@ -1,6 +1,0 @@
-//go:build !race
-
-package harness
-
-// RaceEnabled builds the hawser of the stories with the race detector too.
-const RaceEnabled = false
