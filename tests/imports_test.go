@@ -298,6 +298,20 @@ func TestNoSleep(t *testing.T) {
 	}
 }
 
+// TestBubbles: synctest.Test on several processors crashes the race detector now and then.
+func TestBubbles(t *testing.T) {
+	for _, f := range harness.Source(t) {
+		if !f.Test {
+			continue
+		}
+		f.Uses(func(pkg, name string, _ token.Pos) {
+			if pkg == "testing/synctest" && name == "Test" {
+				t.Errorf("%s calls synctest.Test: want testkit.Bubble", f.Path)
+			}
+		})
+	}
+}
+
 // TestLeakChecks: where code starts goroutines, the package's tests fail when one is left
 // after them.
 func TestLeakChecks(t *testing.T) {

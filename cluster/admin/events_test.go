@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -17,6 +16,7 @@ import (
 	"hawser/cluster/admin/admintest"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/ring"
+	"hawser/tests/testkit"
 )
 
 // eventStream is one open stream.
@@ -222,7 +222,7 @@ func (a *timedAnswer) SetWriteDeadline(until time.Time) error {
 // TestQuietEventsEnd: the answer of a stream that was quiet for long can still be ended
 // when the node stops. Browsers and proxies report one that breaks off.
 func TestQuietEventsEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		cfg := admin.DefaultConfig()
 		cfg.NodeID, cfg.Listen = "n1", "127.0.0.1:0"
 		s, err := admin.Open(t.Context(), cfg, admintest.New("n1").Member("n1").Deps())

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 var errLeader = errors.New("no leader")
@@ -18,7 +20,7 @@ var errLeader = errors.New("no leader")
 func story(t *testing.T, tell func(l *Log)) string {
 	t.Helper()
 	var out bytes.Buffer
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		begin := time.Now()
 		log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key != slog.TimeKey {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"hawser/cluster/health"
@@ -541,7 +540,7 @@ func TestHostileMessages(t *testing.T) {
 }
 
 func TestSuccessors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, testkit.Random(t), 6, 3)
 		for _, test := range []struct{ self, want string }{
 			{"n0", "n1 n2 n3"}, {"n3", "n4 n5 n0"}, {"n5", "n0 n1 n2"}, {"x", "n0 n1 n2"}, {"a", "n0 n1 n2"},

@@ -82,7 +82,7 @@ type listener struct {
 func inWorld(t *testing.T, n, voters int, story func(w *world)) {
 	t.Helper()
 	rng := testkit.Random(t)
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, rng, n, voters)
 		for _, m := range w.nodes {
 			m.start(0) // echoes are most of the work, and few tests need them

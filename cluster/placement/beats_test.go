@@ -3,12 +3,12 @@ package placement
 import (
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"hawser/cluster/ticks"
+	"hawser/tests/testkit"
 )
 
 // TestBeats: a heartbeat waits for the common tick, unless that is too far away for the
@@ -29,7 +29,7 @@ func TestBeats(t *testing.T) {
 		{"entries", 400 * time.Millisecond, 80 * time.Millisecond, probe, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				wire := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: nowhere{}, Timeout: time.Second})
 				defer wire.Close()
 				<-time.After(ticks.Within(ticks.Step) + tt.after)

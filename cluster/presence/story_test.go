@@ -5,17 +5,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // bubble runs a story of a cluster of three in virtual time.
 func bubble(t *testing.T, change func(*world), story func(w *world)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		w := newWorldOf(t, change, "n1", "n2", "n3")
 		defer w.close()
 		w.strict = true

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // TestRandom has sessions come, go, move and get lost, nodes die and return,
@@ -18,7 +18,7 @@ func TestRandom(t *testing.T) {
 	for _, loss := range []float64{0, 0.2} {
 		t.Run(fmt.Sprintf("loss %v", loss), func(t *testing.T) {
 			for range 10 {
-				synctest.Test(t, func(t *testing.T) { runRandom(t, loss) })
+				testkit.Bubble(t, func(t *testing.T) { runRandom(t, loss) })
 			}
 		})
 	}

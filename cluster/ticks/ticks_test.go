@@ -3,13 +3,14 @@ package ticks
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // TestTogether: tickers that begin at any time tick at the same moments.
 func TestTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		<-time.After(123 * time.Millisecond)
 		a := New(Step)
 		defer a.Stop()
@@ -40,7 +41,7 @@ func TestTogether(t *testing.T) {
 }
 
 func TestStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		a := New(Step)
 		a.Stop()
 		a.Stop()
@@ -55,7 +56,7 @@ func TestStop(t *testing.T) {
 
 // TestEach: the loop ends with its context, and by itself.
 func TestEach(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*Step+Step/2)
 		defer cancel()
 		n := 0
@@ -74,7 +75,7 @@ func TestEach(t *testing.T) {
 }
 
 func TestWithin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		<-time.After(10 * time.Millisecond) // after a multiple of Step
 		for d, want := range map[time.Duration]time.Duration{
 			30 * time.Millisecond:  30 * time.Millisecond,

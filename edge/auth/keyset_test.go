@@ -392,7 +392,7 @@ func response(status int, body []byte) *http.Response {
 // sooner, doubling from 1 s up to JWKSMinInterval.
 func TestSchedule(t *testing.T) {
 	pair := keyPairs()[EdDSA]
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		start := time.Now()
 		var at []time.Duration
 		client := &http.Client{Transport: roundTrip(func(*http.Request) (*http.Response, error) {
@@ -441,7 +441,7 @@ func TestSlowEndpoint(t *testing.T) {
 	for name, answer := range map[string]roundTrip{"no header": stuck, "slow body": drip} {
 		t.Run(name, func(t *testing.T) {
 			token := signPair(t, keyPairs()[ES256])
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				cfg := DefaultConfig()
 				cfg.JWKSURL = "https://id.example/keys"
 				var log lockedBuffer

@@ -14,13 +14,14 @@ import (
 
 	"hawser/edge/client/machine"
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
 
 // bubble runs a story in virtual time over both subprotocols.
 func bubble(t *testing.T, story func(t *testing.T, p Protocol)) {
 	for _, p := range []Protocol{Proto, JSON} {
 		t.Run(string(p), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { story(t, p) })
+			testkit.Bubble(t, func(t *testing.T) { story(t, p) })
 		})
 	}
 }
@@ -126,7 +127,7 @@ func wantError(t *testing.T, what string, err error, want *Error) {
 }
 
 func TestBadNamesNeverReachTheServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
@@ -151,7 +152,7 @@ func TestBadNamesNeverReachTheServer(t *testing.T) {
 }
 
 func TestCallsEndWithTheirContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		if err := c.Publish(t.Context(), "news", nil); !errors.Is(err, ErrNotConnected) {
@@ -226,7 +227,7 @@ func TestReconnectResubscribesAndResumes(t *testing.T) {
 }
 
 func TestRetryAfterIsAFloor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
@@ -245,7 +246,7 @@ func TestRetryAfterIsAFloor(t *testing.T) {
 }
 
 func TestAttemptsBackOffWithFullJitter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.refused = 12
 		c := start(t, f, nil)
@@ -270,7 +271,7 @@ func TestAttemptsBackOffWithFullJitter(t *testing.T) {
 }
 
 func TestStopAdviceFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
@@ -297,7 +298,7 @@ func TestStopAdviceFails(t *testing.T) {
 // TestReplacedByStrayMove: a node reads the connect of a move that was given up
 // after the connection has become stable.
 func TestReplacedByStrayMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
 			f.mu.Lock()
@@ -328,7 +329,7 @@ func TestReplacedByStrayMove(t *testing.T) {
 }
 
 func TestCloseFrameAloneIsEnough(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		for code, want := range map[cause.Code]State{cause.Overload: Suspended, cause.Kicked: Failed, cause.SessionLimit: Failed, 4999: Suspended} {
 			f := newFake(t)
 			c := start(t, f, nil)
@@ -346,7 +347,7 @@ func TestCloseFrameAloneIsEnough(t *testing.T) {
 // TestSilenceIsLoss: a host that vanishes closes no connection, and is found by 15s
 // of silence where the server's own times are 25s and 10s.
 func TestSilenceIsLoss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
 			m := connectedAnswer(0)
@@ -373,7 +374,7 @@ func TestSilenceIsLoss(t *testing.T) {
 }
 
 func TestConnectTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.mute = true
 		c := start(t, f, func(cfg *Config) { cfg.ConnectTimeout = 3 * time.Second })
@@ -387,7 +388,7 @@ func TestConnectTimeout(t *testing.T) {
 }
 
 func TestRevokedSubscriptions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
@@ -438,7 +439,7 @@ func TestDirect(t *testing.T) {
 }
 
 func TestSlowHandlerStopsReading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { cfg.QueueLen = 2 })
 		connect(t, c)
@@ -471,7 +472,7 @@ func TestSlowHandlerStopsReading(t *testing.T) {
 }
 
 func TestCloseWhileHandlerBlocks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { cfg.QueueLen = 1 })
 		connect(t, c)
@@ -493,7 +494,7 @@ func TestCloseWhileHandlerBlocks(t *testing.T) {
 }
 
 func TestCloseCutsAServerThatDoesNotAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
@@ -517,7 +518,7 @@ func TestCloseCutsAServerThatDoesNotAnswer(t *testing.T) {
 }
 
 func TestCloseEndsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
@@ -535,7 +536,7 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 }
 
 func TestAfterClose(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		for _, connected := range []bool{false, true} {
 			c := start(t, f, nil)
@@ -569,7 +570,7 @@ func TestAfterClose(t *testing.T) {
 }
 
 func TestCloseWhileSuspended(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.refused = 1000
 		c := start(t, f, nil)
@@ -588,7 +589,7 @@ func TestCloseWhileSuspended(t *testing.T) {
 // TestStatesThatHandlersMiss: a handler that is behind is not told of each state, but
 // still that the connection it knew is lost.
 func TestStatesThatHandlersMiss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		var told []StateChange
 		c := start(t, f, func(cfg *Config) {

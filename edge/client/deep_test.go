@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/lxzan/gws"
 
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
 
 // nested is a JSON value of n levels.
@@ -43,7 +43,7 @@ func TestDeepData(t *testing.T) {
 }
 
 func TestDeepDataKeepsTheConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f, got := newFake(t), make(chan int, 2)
 		c := start(t, f, func(cfg *Config) { cfg.Protocol = JSON })
 		connect(t, c)

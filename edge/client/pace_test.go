@@ -7,10 +7,10 @@ import (
 	"math"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // TestPaceStaysWithinTheBucket plays commands of both kinds against the bucket
@@ -128,7 +128,7 @@ func TestManyChannelsWithinTheRate(t *testing.T) {
 // client finds out, and does not go round in circles.
 func TestManyChannelsOnAStrictServer(t *testing.T) {
 	const channels = 150
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.rate = limits{perSecond: 20, burst: 20}
 		c := start(t, f, nil)
@@ -152,7 +152,7 @@ func TestManyChannelsOnAStrictServer(t *testing.T) {
 
 // TestSubscribeWaitsItsTurn: CommandTimeout counts from when the server was asked.
 func TestSubscribeWaitsItsTurn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.rate = limits{perSecond: 100, burst: 200}
 		c := start(t, f, nil)

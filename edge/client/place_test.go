@@ -10,6 +10,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/edge/client/machine"
+	"hawser/tests/testkit"
 )
 
 func TestTargetAt(t *testing.T) {
@@ -57,7 +58,7 @@ func TestAskPlace(t *testing.T) {
 		"a url that cannot be": {`{"url":"gopher://b"}`, []string{here, here, here}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				f, asked := newFake(t), ""
 				f.onPlace = func(body string) string { asked = body; return c.answer }
 				if got := comeBack(t, f); !slices.Equal(got, c.want) {
@@ -72,7 +73,7 @@ func TestAskPlace(t *testing.T) {
 }
 
 func TestAskPlaceOfNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		if got := comeBack(t, f); len(got) != 3 {
 			t.Errorf("dialed %v, want the usual place after a 404", got)
@@ -82,7 +83,7 @@ func TestAskPlaceOfNobody(t *testing.T) {
 
 // A place that answers nothing delays a reconnect by its timeout, not more.
 func TestAskPlaceGivesUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		stuck := make(chan struct{})
 		defer close(stuck)
@@ -97,7 +98,7 @@ func TestAskPlaceGivesUp(t *testing.T) {
 
 // The home that cannot be reached is not asked for again by the next attempt.
 func TestAskPlaceInVain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.onPlace = func(string) string {
 			f.mu.Lock()
@@ -114,7 +115,7 @@ func TestAskPlaceInVain(t *testing.T) {
 
 // With several URLs the one whose turn it is is asked, and dialed.
 func TestAskPlaceInTurn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { cfg.MoreURLs, cfg.AskPlace = []string{"ws://b.test/ws/demo"}, true })
 		connect(t, c)
@@ -136,7 +137,7 @@ func TestAskPlaceInTurn(t *testing.T) {
 // TestSilentHostIsLeft: a host that vanished is not dialed again where there are
 // others, as that takes the whole ConnectTimeout.
 func TestSilentHostIsLeft(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
 			m := connectedAnswer(0)

@@ -12,6 +12,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
 
 // reported returns what goes to slog.Default while story runs.
@@ -21,7 +22,7 @@ func reported(t *testing.T, story func(t *testing.T)) string {
 	before := slog.Default()
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
 	defer slog.SetDefault(before)
-	synctest.Test(t, story)
+	testkit.Bubble(t, story)
 	return log.String()
 }
 

@@ -14,6 +14,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
 
 // issuer is a token callback that numbers its tokens and notes the reasons.
@@ -34,7 +35,7 @@ func (i *issuer) token(_ context.Context, reason TokenReason) (string, error) {
 }
 
 func TestTokenIsAskedForOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		var i issuer
 		f := newFake(t)
 		f.refused = 5
@@ -50,7 +51,7 @@ func TestTokenIsAskedForOnce(t *testing.T) {
 }
 
 func TestTokenIsReplacedWhenRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		var i issuer
 		var got []string
 		f := newFake(t)
@@ -72,7 +73,7 @@ func TestTokenIsReplacedWhenRefused(t *testing.T) {
 }
 
 func TestTokenCircuitBreaks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		var i issuer
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
@@ -91,7 +92,7 @@ func TestTokenCircuitBreaks(t *testing.T) {
 }
 
 func TestTokenIsRefreshedInTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		var i issuer
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage { return connectedAnswer(60_000) }
@@ -115,7 +116,7 @@ func TestTokenIsRefreshedInTime(t *testing.T) {
 }
 
 func TestTokenRefreshFailuresAreTriedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		var i issuer
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage { return connectedAnswer(600_000) }
@@ -137,7 +138,7 @@ func TestTokenRefreshFailuresAreTriedAgain(t *testing.T) {
 }
 
 func TestTokenExpiredWhileAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		var i issuer
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage { return connectedAnswer(60_000) }
@@ -154,7 +155,7 @@ func TestTokenExpiredWhileAway(t *testing.T) {
 
 // TestLoginExpires: a client without a token connects again, and stops when it is refused.
 func TestLoginExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage { return connectedAnswer(60_000) }
 		c := start(t, f, nil)
@@ -171,7 +172,7 @@ func TestLoginExpires(t *testing.T) {
 }
 
 func TestTokenCallbackErrors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		i := issuer{err: errors.New("identity provider is down")}
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { cfg.Token = i.token })

@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
@@ -20,6 +19,7 @@ import (
 	"hawser/edge/frame"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
 
 // raw is a server that accepts the handshake and then sends bytes.
@@ -98,7 +98,7 @@ func TestHostileServer(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				r := &raw{head: c.head, after: c.sent, got: make(chan cause.Code, 1)}
 				client, err := New(Config{URL: "ws://hawser.test/ws/demo", Dial: r.dial})
 				if err != nil {
@@ -140,7 +140,7 @@ func TestHandshakeStatus(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.status, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				head := fmt.Sprintf("HTTP/1.1 %s\r\nRetry-After: 9\r\nContent-Length: %d\r\n\r\n%s", c.status, len(c.body), c.body)
 				r := &raw{head: head, got: make(chan cause.Code, 2)} // a WebSocket, and maybe a stream
 				client, err := New(Config{URL: "ws://hawser.test/ws/demo", Dial: r.dial})
@@ -185,7 +185,7 @@ func TestHandshakeStatusOfBoth(t *testing.T) {
 		{page, page, Failed, cause.BadRequest},
 	}
 	for _, c := range cases {
-		synctest.Test(t, func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
 			answers := []string{c.webSocket, c.stream}
 			client, err := New(Config{URL: "ws://hawser.test/ws/demo", Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				r := &raw{head: "HTTP/1.1 " + answers[0], got: make(chan cause.Code, 1)}
@@ -228,7 +228,7 @@ func TestRefusedBehindTheHandshake(t *testing.T) {
 // A proxy whose server is away for a moment must not end a client that was
 // connected through it.
 func TestHandshakeStatusOfAProxy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		r := &raw{head: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", got: make(chan cause.Code, 1)}
 		away := false
@@ -373,7 +373,7 @@ func TestWireKeepsWriteErrorsFromGWS(t *testing.T) {
 }
 
 func TestWireClosesWhatTakesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		defer theirs.Close()
 		w := newWire(ours, 3*time.Second, 1024)

@@ -13,6 +13,7 @@ import (
 
 	"hawser/edge/admission"
 	"hawser/edge/frame"
+	"hawser/tests/testkit"
 )
 
 // page is an answer that is kept.
@@ -38,7 +39,7 @@ func (e *slowEngine) Serve(nc net.Conn, _ admission.Request, _ netip.Addr) error
 
 // TestCommandsComeInOrder: a client may say more as soon as it has the name of its stream.
 func TestCommandsComeInOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		e := &slowEngine{ready: make(chan struct{})}
 		s := New("n1", 1<<10, new(admission.Admission), e, nil)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"hawser/sim/event"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // toy is a World of which only the clock is real; restarts take 10s of it.
@@ -88,7 +88,7 @@ func (w *toy) Add(e event.Event) {
 func drive(t *testing.T, w *toy, seed uint64, lines ...string) (events []event.Event, err error) {
 	t.Helper()
 	s := parse(t, lines...)
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		w.began, w.down = time.Now(), map[string]bool{}
 		for i := range s.Nodes {
 			w.ids = append(w.ids, fmt.Sprint("n", i+1))

@@ -2,15 +2,16 @@ package network
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // inBubble runs a benchmark in virtual time, which package testing has for tests
 // only.
 func inBubble(b *testing.B, f func(t *testing.T)) {
 	all := func(pat, str string) (bool, error) { return true, nil }
-	if !testing.RunTests(all, []testing.InternalTest{{Name: b.Name(), F: func(t *testing.T) { synctest.Test(t, f) }}}) {
+	if !testing.RunTests(all, []testing.InternalTest{{Name: b.Name(), F: func(t *testing.T) { testkit.Bubble(t, f) }}}) {
 		b.Fail()
 	}
 }

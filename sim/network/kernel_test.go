@@ -11,8 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // stories are told by a, who dialed, and b, who accepted. TestKernel tells them
@@ -96,7 +97,7 @@ func TestKernel(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			var got, want string
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				a, b := dialed(t, New(1), "a", "b")
 				defer a.Close()
 				defer b.Close()

@@ -12,8 +12,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // dialed connects a to a listener of b.
@@ -37,7 +38,7 @@ func dialed(t testing.TB, n *Network, a, b string) (client, server *Conn) {
 
 // inNetwork runs a test in a bubble, with links of 10 ms.
 func inNetwork(t *testing.T, f func(t *testing.T, n *Network)) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		n := New(1)
 		n.SetDefault(always(Link{Latency: 10 * time.Millisecond}))
 		f(t, n)
@@ -158,7 +159,7 @@ func TestFullBacklog(t *testing.T) {
 
 // arrivals sends 50 segments from a to b, and returns when they came.
 func arrivals(t *testing.T, seed uint64, others ...string) (at []time.Duration) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		n := New(seed)
 		n.SetDefault(always(Link{Latency: 5 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.1}))
 		for _, other := range others {
@@ -196,7 +197,7 @@ func TestSameSeed(t *testing.T) {
 }
 
 func TestOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		n := New(1)
 		n.SetDefault(always(Link{Latency: 5 * time.Millisecond, Jitter: 30 * time.Millisecond, Loss: 0.01, Slice: 3}))
 		c, s := dialed(t, n, "a", "b")

@@ -5,15 +5,16 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // TestSwarm: whatever happens to links and machines that stay up, every byte
 // arrives once and in order after they are healed.
 func TestSwarm(t *testing.T) {
 	for seed := range uint64(50) {
-		synctest.Test(t, func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			n := New(seed)
 			hosts := []string{"a", "b", "c"}

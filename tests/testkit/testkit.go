@@ -1,7 +1,7 @@
 // Package testkit holds what the tests of every room need: waits for a condition,
-// repeatable randomness, an address that refuses connections, and a check that a
-// package leaves no goroutine behind. It imports none of our packages, so that each
-// of them can use it.
+// virtual time, repeatable randomness, an address that refuses connections, and a check
+// that a package leaves no goroutine behind. It imports none of our packages, so that
+// each of them can use it.
 package testkit
 
 import (

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/conditions"
+	"hawser/tests/testkit"
 )
 
 // TestLinkErrorLevels: that a server has gone is not an error of this node, and
@@ -38,7 +38,7 @@ func TestLinkErrorLevels(t *testing.T) {
 // refused password is told at once, with the keys to change.
 func TestOutage(t *testing.T) {
 	var out bytes.Buffer
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		o := NewOutage(conditions.NewLog(slog.New(slog.NewTextHandler(&out, nil))))
 		links := []string{"control", "data 0", "data 1"}
 		for range 60 {

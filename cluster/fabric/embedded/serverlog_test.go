@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"hawser/cluster/conditions"
+	"hawser/tests/testkit"
 )
 
 // TestServerLog: what each start in a cluster says is no warning, and what an
@@ -57,7 +57,7 @@ func TestServerLog(t *testing.T) {
 // long as its route is configured.
 func TestRouteToNobody(t *testing.T) {
 	var text bytes.Buffer
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		l := &serverLog{log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil)))}
 		away := func(route string, d time.Duration) {
 			for attempt := range int(4 * d / time.Second) {

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/conditions"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/tests/testkit"
 )
 
 // lookedAt is JetStream for a streamLoop: look answers it.
@@ -52,7 +53,7 @@ func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.S
 // Who asks while a failing stream is looked at, and found well, has another
 // look at once: TestModel saw resumes that waited for the next one, 30 s.
 func TestStreamLooksAgainForLateAsk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		began, looks, answered := time.Now(), 0, make(chan time.Duration, 1)
 		var s *Stream
 		s = newLookedAt(func(_ context.Context, good *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
@@ -97,8 +98,8 @@ func TestAskOutlivesElection(t *testing.T) {
 		"down for long":            {0, time.Hour, 0, status.ErrUnusable},
 		"asked when down already":  {0, time.Hour, time.Minute, status.ErrUnusable},
 	} {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { o.ask(t, false) }) })
-		t.Run(name+", nobody answers", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { o.ask(t, true) }) })
+		t.Run(name, func(t *testing.T) { testkit.Bubble(t, func(t *testing.T) { o.ask(t, false) }) })
+		t.Run(name+", nobody answers", func(t *testing.T) { testkit.Bubble(t, func(t *testing.T) { o.ask(t, true) }) })
 	}
 }
 
@@ -135,7 +136,7 @@ func (o outage) ask(t *testing.T, silent bool) {
 // TestLateQuestion: one that waited behind another is refused about as soon as if it had
 // been asked at once.
 func TestLateQuestion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		s := newLookedAt(func(ctx context.Context, _ *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -162,7 +163,7 @@ func TestLateQuestion(t *testing.T) {
 // TestSuspect: a stream that does not answer is looked at before its turn, once a second
 // at most.
 func TestSuspect(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		looks, down := 0, false
 		s := newLookedAt(func(_ context.Context, good *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
 			if looks++; down {

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/tests/testkit"
 )
 
 // silent is JetStream while a stream has no leader: requests that come before it has
@@ -42,7 +43,7 @@ func TestFindAsksAgain(t *testing.T) {
 		"none":        {time.Hour, 2500 * time.Millisecond, 3, context.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				began := time.Now()
 				js := &silent{leader: began.Add(c.leader)}
 				k := Keeper{Name: "S", API: func() jetstream.JetStream { return js }}

@@ -8,13 +8,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // TestTrim: what a burst left in a sync.Pool is given back some time later, though nothing
 // allocates any more.
 func TestTrim(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection on the way would begin to empty the pool
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var loop sync.WaitGroup
 		loop.Go(func() { Trim(ctx) })

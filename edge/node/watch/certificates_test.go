@@ -7,17 +7,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"hawser/cluster/conditions"
 	"hawser/cluster/peer"
 	"hawser/edge/node/config"
+	"hawser/tests/testkit"
 )
 
 // TestCertificateEnds: a warning a day from 30 days on, and one line when there is
 // a new one.
-func TestCertificateEnds(t *testing.T) { synctest.Test(t, testCertificateEnds) }
+func TestCertificateEnds(t *testing.T) { testkit.Bubble(t, testCertificateEnds) }
 
 func testCertificateEnds(t *testing.T) {
 	const day = 24 * time.Hour
