@@ -4,14 +4,24 @@ import (
 	"encoding/csv"
 	"io"
 	"net"
+	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/cluster/admin/adminclient"
+	"hawser/cluster/admin/api"
+	"hawser/tests/testkit"
 )
 
 // followRing is the RUNBOOK's "Put a balancer in front": HAProxy has the weights of the
 // ring, and leaves out a node that drains.
 func followRing(t *testing.T, c *cluster, w *crowd) {
+	// The machines share their processors, so round trips jitter when these are busy, and
+	// health would change the weights too.
+	c.setJitter(t, false)
+	defer c.setJitter(t, true)
 	for _, step := range []struct{ command, node, want string }{
 		{"node weight node-2 50", "node-2", "UP 50"},
 		{"node weight node-2 200", "node-1", "UP 50"}, // of the heaviest
@@ -25,6 +35,27 @@ func followRing(t *testing.T, c *cluster, w *crowd) {
 	}
 	if n := w.cut(); n > 0 {
 		t.Errorf("%d clients lost their connection, want none", n)
+	}
+}
+
+// setJitter turns on or off the rule that takes weight from a node whose round trips
+// jitter. The rest of the health policy has its defaults.
+func (c *cluster) setJitter(t *testing.T, on bool) {
+	t.Helper()
+	token, err := os.ReadFile(c.file("secrets/admin.token"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin, err := adminclient.New(adminclient.Config{
+		URLs:  strings.Split(c.urls("https://", ":8090"), ","),
+		Token: strings.TrimSpace(string(token)),
+		HTTP:  &http.Client{Transport: &http.Transport{TLSClientConfig: c.trust(t), DisableKeepAlives: true}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := admin.SetHealthPolicy(testkit.Context(t), api.HealthPolicy{Jitter: on}); err != nil {
+		t.Fatal(err)
 	}
 }
 
