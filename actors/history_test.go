@@ -220,6 +220,29 @@ func TestWhoIsAheadOfTheNodeStaysThere(t *testing.T) {
 	back.hears("8 9")
 }
 
+// TestLossBehindAClientIsNotReported: the node's loss ends where a client is that has
+// read further elsewhere. Only the others have a gap.
+func TestLossBehindAClientIsNotReported(t *testing.T) {
+	w := newWorld(t, nil)
+	f := w.stream("news")
+	w.publish("news", 5)
+	behind := w.dial("ann")
+	behind.subscribe("news")
+	f.publish("news", 0) // the node does not get 6 and 7
+	f.publish("news", 0)
+	ahead := w.dial("bob")
+	ahead.take()
+	ahead.say(subscribeSince(2, "news", at(7)))
+	w.idle()
+	ahead.hears("s2(a1/7 true)")
+	behind.take()
+	w.system.Lost("acme", "news", at(7))
+	w.publish("news", 1)
+	w.idle()
+	ahead.hears("8")
+	behind.hears("s0(a1/7 false) 8")
+}
+
 // TestFetchIsRepeated: the hot buffer moves on while the broker answers.
 func TestFetchIsRepeated(t *testing.T) {
 	for moves, want := range map[int]string{2: "s2(a1/2 true)", 3: "s2(a1/17 false)"} {

@@ -74,6 +74,7 @@ type channel struct {
 	awaiting bool                                      // overdue will be called
 	listed   bool                                      // in live.young or live.quiet
 	wanted   uint64                                    // newest message that is known to be in the stream
+	ahead    uint64                                    // furthest position that a client was recovered to
 	shorts   int                                       // reads or looks in a row that did not go up to it
 	stale    int                                       // new positions in a row that were behind the chain
 	proven   time.Time                                 // when the chain was last compared with the stream
@@ -318,9 +319,23 @@ func (l *live) placed(c *channel, a history.End, err *status.Error) {
 	}
 }
 
-// place resets the channel to the stream's end, and reports a loss to
-// subscribers that had another position.
+// place has the channel go on at the stream's end.
 func (l *live) place(c *channel, a history.End) {
+	l.restart(c, a)
+	l.welcome(c)
+	if !c.listed {
+		c.listed = true
+		l.young = append(l.young, dueCheck{c, l.now.Add(checkYoung)})
+	}
+	l.resume(c)
+}
+
+// restart begins the chain anew at a, and reports a loss to subscribers that had
+// another position.
+func (l *live) restart(c *channel, a history.End) {
+	if a.Epoch != c.epoch {
+		c.ahead = 0
+	}
 	c.chain = chain{last: a.Seq, lastTime: a.Time, through: max(a.Seq, a.UpTo)}
 	c.epoch, c.stale = a.Epoch, 0
 	c.chain.begun = c.position().GetSeq()
@@ -329,12 +344,6 @@ func (l *live) place(c *channel, a history.End) {
 		l.receiver.Lost(c.tenant, c.name, c.position())
 	}
 	c.told = true
-	l.welcome(c)
-	if !c.listed {
-		c.listed = true
-		l.young = append(l.young, dueCheck{c, l.now.Add(checkYoung)})
-	}
-	l.resume(c)
 }
 
 // welcome calls the joins that wait with the channel's position.
@@ -393,167 +402,4 @@ func (l *live) later(c *channel, d time.Duration, fn func(*channel)) {
 			})
 		})
 	})
-}
-
-// heal reads what is missing from the stream, at least up to target.
-func (l *live) heal(c *channel, target uint64) {
-	c.state = stateHealing
-	c.wanted = max(c.wanted, target)
-	l.count.heals.Add(1)
-	request := c.next()
-	since, sinceTime := c.chain.anchor()
-	q := &history.FetchRequest{
-		Stream: c.stream, Subject: c.stored, Channel: c.name, Epoch: c.epoch,
-		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.wanted, Splice: c.splice(),
-		Done: func(a history.FetchAnswer) {
-			l.lane.Post(func() {
-				if c.request == request {
-					l.healed(c, a)
-				}
-			})
-		},
-	}
-	l.reader.Do(func() { l.reader.Fetch(q) })
-}
-
-// splice is how far the channel has to be read for what is held to follow. Only that
-// counts as missed: what came since would have been delivered anyway.
-func (c *channel) splice() uint64 {
-	if len(c.held.list) == 0 {
-		return c.wanted
-	}
-	first := &c.held.list[0]
-	return cmp.Or(first.Prev, first.Seq)
-}
-
-// healed goes on with what heal read. While the stream cannot be read nothing
-// is lost: it is tried again.
-func (l *live) healed(c *channel, a history.FetchAnswer) {
-	switch {
-	case a.Err != nil:
-		l.later(c, healRetry, l.healOn)
-	case a.Rewound:
-		l.rewound(c)
-	case !a.Recovered || a.Short && c.shorts == healShort:
-		l.rebase(c)
-	case a.Short: // a replica lags far behind, as after its restart
-		c.shorts++
-		l.restore(c, a)
-		l.later(c, healRetry, l.healOn)
-	default:
-		c.shorts = 0
-		l.restore(c, a)
-		l.resume(c)
-	}
-}
-
-// healOn heals up to what is known to be missing.
-func (l *live) healOn(c *channel) { l.heal(c, 0) }
-
-// restore delivers what was missing.
-func (l *live) restore(c *channel, a history.FetchAnswer) {
-	for i, p := range a.Pubs {
-		if p.Seq <= c.chain.last {
-			continue
-		}
-		time := ""
-		if i == len(a.Pubs)-1 {
-			time = a.LastTime
-		}
-		l.count.healed.Add(1)
-		l.deliver(c, &streams.Message{Seq: p.Seq, Time: time, From: p.Sender, Tags: p.Tags, Data: p.Data})
-	}
-}
-
-// rebase gives up what is missing: it asks for a new position, and place then
-// reports the loss.
-func (l *live) rebase(c *channel) {
-	c.state, c.wanted, c.shorts = stateRebase, 0, 0
-	l.ask(c)
-}
-
-// rewound waits for the stream's new epoch, which brings changed.
-func (l *live) rewound(c *channel) {
-	c.state = stateDoubt
-	c.stream.Rewound()
-	l.later(c, healRetry, l.doubt)
-}
-
-// doubt has the stream looked at: it may be another one, or have lost its end.
-func (l *live) doubt(c *channel) {
-	c.state = stateDoubt
-	request := c.next()
-	c.stream.Ask(func(v history.View, err *status.Error) {
-		l.lane.Post(func() {
-			if c.request == request {
-				l.doubted(c, v, err)
-			}
-		})
-	})
-}
-
-// doubted goes on after the look. Another epoch was handled by changed.
-func (l *live) doubted(c *channel, v history.View, err *status.Error) {
-	switch {
-	case err != nil:
-		l.later(c, healRetry, l.doubt)
-	case v.State.LastSeq < c.chain.last && c.shorts == 0:
-		c.shorts++ // a leader that was frozen, and has another behind it, does not know so at once
-		l.later(c, healRetry, l.doubt)
-	case v.State.LastSeq < c.chain.last:
-		l.rewound(c)
-	default:
-		// It grew again, maybe over what we know: the anchor's time shows that.
-		kept := l.drop(c)
-		for _, p := range kept {
-			if p.Seq > c.chain.last {
-				l.hold(c, p)
-			}
-		}
-		l.healOn(c)
-	}
-}
-
-// changed gives all channels of a stream a new position: it is another stream
-// than it was.
-func (l *live) changed(s *history.Stream) {
-	epoch, created := s.Current()
-	for _, c := range l.inOrder() {
-		if c.stream != s || c.state == stateIdle || c.told && c.epoch == epoch {
-			continue
-		}
-		for _, p := range l.drop(c) {
-			stored, err := time.Parse(time.RFC3339Nano, p.Time)
-			if err == nil && !stored.Before(created) {
-				l.hold(c, p) // of the new stream
-			}
-		}
-		c.wanted = 0
-		if c.told {
-			c.state = stateRebase
-		}
-		l.ask(c)
-	}
-}
-
-// fetch answers a request at once when nothing came after it, and else has the
-// stream read.
-func (l *live) fetch(subject string, q *history.FetchRequest) {
-	c := l.channels[subject]
-	if c != nil && c.told && c.epoch == q.Epoch {
-		if c.state == stateLive && c.chain.isEnd(q.Since) {
-			q.Done(history.FetchAnswer{Recovered: true})
-			return
-		}
-		q.Target = c.chain.last
-		if q.Since == c.chain.last {
-			q.SinceTime = c.chain.lastTime
-		}
-		if q.Since > c.position().GetSeq() {
-			q.Excuse()
-		}
-	}
-	if !l.reader.Do(func() { l.reader.Fetch(q) }) {
-		q.Done(history.FetchAnswer{Err: status.ErrStopping})
-	}
 }

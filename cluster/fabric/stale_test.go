@@ -163,3 +163,50 @@ func TestPositionAheadOfTheNodeIsRecovered(t *testing.T) {
 	}
 	onChannel(t, f, "h.room", func(_ *live, c *channel) { c.chain = past })
 }
+
+// A node has missed more than the stream keeps. Its loss ends before the position of a
+// client that has read further elsewhere, so that client has no gap. Without such a
+// client the channel goes on at the present.
+func TestLossEndsBeforeAClientThatIsAhead(t *testing.T) {
+	for name, c := range map[string]struct {
+		client   uint64 // its position
+		reads    int    // how many publications the stream has when it comes
+		lostUpTo uint64
+		then     []string
+	}{
+		"at the oldest that is kept":    {4, 4, 4, []string{"5", "6", "7"}},
+		"in the middle of what is kept": {5, 5, 4, []string{"5", "6", "7"}},
+		"brought there by its fetch":    {2, 4, 4, []string{"5", "6", "7"}},
+		"before what is kept":           {3, 3, 6, []string{"7"}},
+		"beyond the stream's end":       {9, 4, 6, []string{"7"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			drops := new(loser)
+			cfg := storedConfig(t)
+			cfg.Classes[0].MaxMessages, cfg.dropLive = 3, drops.drop
+			s := newStory(t)
+			f := openFabric(t, cfg, s)
+			eventuallyStored(t, f)
+			p := follow(t, f, s, "h.room")
+			say(t, f, "h.room", "1")
+			s.wait("h.room", "1")
+			compareNever(t, f)
+			drops.left.Store(4) // 2 to 5
+			say(t, f, "h.room", numbers(2, c.reads)...)
+			got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: c.client})
+			if want := c.client <= uint64(c.reads); got.err != nil || got.recovered != want {
+				t.Fatalf("since %d: got %+v, want recovered %v", c.client, got, want)
+			}
+			say(t, f, "h.room", numbers(c.reads+1, 6)...)
+			natstest.Eventually(t, "the loss is reported", func() bool { return s.snapshot("h.room").lost > 0 })
+			if at := s.snapshot("h.room").at.Seq; at != c.lostUpTo {
+				t.Fatalf("the loss goes up to %d, want %d", at, c.lostUpTo)
+			}
+			say(t, f, "h.room", "7")
+			s.wait("h.room", c.then...)
+			if n := s.snapshot("h.room").lost; n != 1 {
+				t.Errorf("got %d losses, want 1", n)
+			}
+		})
+	}
+}

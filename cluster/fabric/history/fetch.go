@@ -43,6 +43,7 @@ type FetchAnswer struct {
 	Pubs      []*clientv1.Publication // shared: read only
 	LastTime  string                  // of the last of pubs
 	Recovered bool                    // pubs is all there was, or goes to Splice at least
+	Trimmed   bool                    // not recovered, but pubs is all that the stream has left
 	Rewound   bool                    // since is another message than it was
 	Short     bool                    // it ends before the target
 	Err       *status.Error           // nothing is known
@@ -303,7 +304,8 @@ func (f *fetch) serve(q *FetchRequest, pubs []*clientv1.Publication, short bool)
 		return
 	}
 	f.reader.prove(f.stream, point, len(a.Pubs), func(proven bool, err *status.Error) {
-		a.Recovered, a.Err = proven && f.unchanged(), err
+		same := f.unchanged()
+		a.Recovered, a.Trimmed, a.Err = proven && same, !proven && same && err == nil, err
 		q.finish(a)
 	})
 }
