@@ -18,10 +18,11 @@ import (
 // followRing is the RUNBOOK's "Put a balancer in front": HAProxy has the weights of the
 // ring, and leaves out a node that drains.
 func followRing(t *testing.T, c *cluster, w *crowd) {
-	// The machines share their processors, so round trips jitter when these are busy, and
-	// health would change the weights too.
-	c.setJitter(t, false)
-	defer c.setJitter(t, true)
+	// Health changes the weights too. A node that was slow to start has lost some, and by
+	// default gets a quarter back in 30 s. And round trips jitter when the processors that
+	// the machines share are busy.
+	c.setHealthPolicy(t, api.HealthPolicy{StepUpMS: 1000, Jitter: false})
+	defer c.setHealthPolicy(t, api.HealthPolicy{Jitter: true})
 	for _, step := range []struct{ command, node, want string }{
 		{"node weight node-2 50", "node-2", "UP 50"},
 		{"node weight node-2 200", "node-1", "UP 50"}, // of the heaviest
@@ -38,9 +39,8 @@ func followRing(t *testing.T, c *cluster, w *crowd) {
 	}
 }
 
-// setJitter turns on or off the rule that takes weight from a node whose round trips
-// jitter. The rest of the health policy has its defaults.
-func (c *cluster) setJitter(t *testing.T, on bool) {
+// setHealthPolicy replaces the cluster's policy. A number that is 0 gets its default.
+func (c *cluster) setHealthPolicy(t *testing.T, policy api.HealthPolicy) {
 	t.Helper()
 	token, err := os.ReadFile(c.file("secrets/admin.token"))
 	if err != nil {
@@ -54,7 +54,7 @@ func (c *cluster) setJitter(t *testing.T, on bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := admin.SetHealthPolicy(testkit.Context(t), api.HealthPolicy{Jitter: on}); err != nil {
+	if _, err := admin.SetHealthPolicy(testkit.Context(t), policy); err != nil {
 		t.Fatal(err)
 	}
 }
