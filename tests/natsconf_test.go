@@ -3,6 +3,7 @@ package tests
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -40,7 +41,8 @@ nats: {url: '%s', user: hawser, password_file: %s/secret, tls_ca_file: %[2]s/ca.
 `, f.URL(), f.Dir), Errors: []string{"nats"}}) // before the servers have a leader
 	publish := func() (kept bool) {
 		answer, err := nc.RequestWithContext(testkit.Context(t), "hw.pub.demo.news", []byte(`"hello"`))
-		return err == nil && strings.Contains(string(answer.Data), `"seq":`)
+		var ack nats.PubAck // a refusal has the number 0
+		return err == nil && json.Unmarshal(answer.Data, &ack) == nil && ack.Sequence > 0
 	}
 	testkit.Eventually(t, "a publication is kept", publish) // the servers have a leader, and hawser's stream
 	news := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{}), "news")

@@ -2,6 +2,8 @@ package machines
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -231,24 +233,22 @@ func (c *cluster) startPress(t *testing.T) *press {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &press{cancel: cancel, done: make(chan struct{})}
-	go p.run(ctx, nc) // joined by stop
+	go p.run(ctx, t, nc) // joined by stop
 	t.Cleanup(func() { p.stop(); nc.Close() })
 	return p
 }
 
-func (p *press) run(ctx context.Context, nc *nats.Conn) {
+func (p *press) run(ctx context.Context, t *testing.T, nc *nats.Conn) {
 	defer close(p.done)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+	id := rand.Text() // the stream remembers the ids of earlier stories
 	for n := uint64(1); ; n++ {
 		began := time.Now()
 		m := nats.NewMsg("hw.pub." + tenant + "." + channel)
-		m.Header.Set(nats.MsgIdHdr, fmt.Sprintf("%p/%d", p, n)) // sent again, it is kept once
+		m.Header.Set(nats.MsgIdHdr, fmt.Sprintf("%s/%d", id, n)) // sent again, it is kept once
 		m.Data = fmt.Appendf(nil, "%d %d", n, began.UnixNano())
-		for {
-			if answer, err := nc.RequestMsg(m, time.Second); err == nil && strings.Contains(string(answer.Data), `"seq":`) {
-				break
-			}
+		for !store(t, nc, m) {
 			if ctx.Err() != nil {
 				return
 			}
@@ -263,6 +263,21 @@ func (p *press) run(ctx context.Context, nc *nats.Conn) {
 		case <-ticker.C:
 		}
 	}
+}
+
+// store publishes m once, and reports whether the stream has it. A refusal has "seq"
+// too, with 0.
+func store(t *testing.T, nc *nats.Conn, m *nats.Msg) bool {
+	answer, err := nc.RequestMsg(m, time.Second)
+	if err != nil {
+		return false
+	}
+	var ack nats.PubAck
+	if json.Unmarshal(answer.Data, &ack) != nil || ack.Sequence == 0 {
+		t.Logf("publication %s was refused: %s", m.Data, answer.Data)
+		return false
+	}
+	return true
 }
 
 func (p *press) stop() {
