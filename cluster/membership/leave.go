@@ -19,10 +19,31 @@ const leaveTimeout = 3 * time.Second
 const CloseTimeout = 5 * time.Second
 
 // StartDrain has the cluster take this node out of the ring, so that its sessions
-// move, at rate a second and until ctx ends. An error is that there is no leader.
-func (m *Member) StartDrain(ctx context.Context, rate int) error {
+// move, at rate a second and until ctx ends. While no node leads it asks again, until
+// wait has passed. An error is that there is no leader, or that it refuses.
+func (m *Member) StartDrain(ctx context.Context, rate int, wait time.Duration) error {
 	deadline, _ := ctx.Deadline()
-	return m.proposeSoon(ctx, departure(m.Self, m.Incarnation(), m.View().Node(m.Self), rate, deadline))
+	command := departure(m.Self, m.Incarnation(), m.View().Node(m.Self), rate, deadline)
+	return awaitLeader(ctx, wait, func() error { return m.proposeSoon(ctx, command) })
+}
+
+// awaitLeader calls propose until a leader has answered, wait has passed or ctx has
+// ended, and returns the last result.
+func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) error {
+	const pause = 100 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		err := propose()
+		if !errors.Is(err, errNoLeader) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+	}
 }
 
 // ReportRebalance reports how far this node's part of a rebalance is. It gives up

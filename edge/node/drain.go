@@ -48,6 +48,8 @@ func (n *Node) drain(why error) {
 		if len(conns) > 0 {
 			n.log.Info("no other node takes the sessions; clients are told to come back", "node", cfg.ID, "reason", err)
 		}
+		deadline, _ := ctx.Deadline()
+		cfg.DrainTimeout = time.Until(deadline) // what the wait for a leader has left
 		kickPaced(ctx, conns, drainRate(len(conns), cfg))
 		err = n.awaitEmpty(ctx)
 	}
@@ -68,7 +70,18 @@ func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 	if n.placer.Alone() {
 		return errors.New("this node is the only one")
 	}
-	return n.member.StartDrain(ctx, cfg.DrainRate)
+	var wait time.Duration // without clients, nothing is gained by waiting
+	if n.system.Conns()+n.edge.Tunnels() > 0 {
+		wait = electionWait(n.current().Cluster.LeaderTimeout, cfg.DrainTimeout)
+	}
+	return n.member.StartDrain(ctx, cfg.DrainRate, wait)
+}
+
+// electionWait is how long a node that stops waits for a leader before it closes its
+// connections. Voters take up to two leader timeouts to miss their leader, and as long
+// for each round of votes: this allows for two rounds. Half of the drain's time is left.
+func electionWait(leaderTimeout, drainTimeout time.Duration) time.Duration {
+	return min(max(6*leaderTimeout, 3*time.Second), drainTimeout/2)
 }
 
 // awaitMoved waits until the mover has emptied the node, and the homes of
