@@ -285,28 +285,21 @@ func checkQuiet(t *testing.T, f *harness.SourceFile, pure bool) {
 
 // TestNoSleep: a test that sleeps is slow on a fast machine and wrong on a slow
 // one. Wait for a condition.
-func TestNoSleep(t *testing.T) {
-	for _, f := range harness.Source(t) {
-		if !f.Test {
-			continue
-		}
-		f.Uses(func(pkg, name string, _ token.Pos) {
-			if pkg == "time" && name == "Sleep" {
-				t.Errorf("%s sleeps: want it to wait for a condition", f.Path)
-			}
-		})
-	}
-}
+func TestNoSleep(t *testing.T) { forbidInTests(t, "time", "Sleep", "a wait for a condition") }
 
 // TestBubbles: synctest.Test on several processors crashes the race detector now and then.
-func TestBubbles(t *testing.T) {
+func TestBubbles(t *testing.T) { forbidInTests(t, "testing/synctest", "Test", "testkit.Bubble") }
+
+// forbidInTests fails for each use of a package's function in a test file.
+func forbidInTests(t *testing.T, from, function, want string) {
+	t.Helper()
 	for _, f := range harness.Source(t) {
 		if !f.Test {
 			continue
 		}
 		f.Uses(func(pkg, name string, _ token.Pos) {
-			if pkg == "testing/synctest" && name == "Test" {
-				t.Errorf("%s calls synctest.Test: want testkit.Bubble", f.Path)
+			if pkg == from && name == function {
+				t.Errorf("%s calls %s.%s: want %s", f.Path, from, function, want)
 			}
 		})
 	}
