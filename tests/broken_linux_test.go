@@ -117,16 +117,22 @@ func TestBroken(t *testing.T) {
 				if setting == "off" {
 					want.tcp = ""
 				}
-				text := ""
-				if !testkit.Poll(func() bool {
-					story, err := a.Autopsy(t.Context(), "demo", sessions[i])
-					if err != nil || len(story.Entries) < 2 {
-						return false
+				var endedBy, tcp, text string
+				look := func() {
+					if story, err := a.Autopsy(t.Context(), "demo", sessions[i]); err == nil && len(story.Entries) >= 2 {
+						last := story.Entries[len(story.Entries)-1]
+						endedBy, tcp = last.EndedBy, last.TCP
+						text = fmt.Sprintf("ended by %s, tcp %q: %s", endedBy, tcp, last.Text)
 					}
-					last := story.Entries[len(story.Entries)-1]
-					text = fmt.Sprintf("ended by %s, tcp %q: %s", last.EndedBy, last.TCP, last.Text)
-					return last.EndedBy == want.endedBy && last.TCP == want.tcp
-				}) {
+				}
+				if want.tcp == "unacked" || want.tcp == "keepalive" {
+					testkit.AwaitTimeoutEvent(t, func() bool { look(); return tcp != "" }, func() {
+						c, hello := harness.ConnectRaw(t, node, "")
+						sessions[i] = hello.Connected.Session
+						want.do(&breaker{t, node, a}, c, sessions[i])
+					})
+				}
+				if !testkit.Poll(func() bool { look(); return endedBy == want.endedBy && tcp == want.tcp }) {
 					t.Errorf("%s: got %s; want ended by %s, tcp %q", want.name, text, want.endedBy, want.tcp)
 					t.Logf("what the node saw: %v", breakMetrics(node))
 				}

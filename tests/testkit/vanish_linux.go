@@ -3,6 +3,7 @@ package testkit
 import (
 	"net"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,5 +30,22 @@ func Vanish(t testing.TB, c net.Conn) {
 		t.Skip("a filter on a socket needs a capability here")
 	default:
 		t.Fatalf("a filter on a socket: %v", failed)
+	}
+}
+
+// AwaitTimeoutEvent waits until seen reports that eBPF has had any event of a connection
+// that times out. Without one after 10 s, it calls another to have a new connection
+// time out, twice at most. The caller judges the event, or its absence.
+//
+// With Linux 7.3 in a busy virtual machine, 56 of 9,000 sockets that had timed out had no
+// event. They came in groups that timed out together, and no counter of losses moved.
+func AwaitTimeoutEvent(t testing.TB, seen func() bool, another func()) {
+	t.Helper()
+	for range 2 {
+		if PollFor(10*time.Second, seen) {
+			return
+		}
+		t.Log("the kernel has reported nothing of a timeout: another connection times out")
+		another()
 	}
 }

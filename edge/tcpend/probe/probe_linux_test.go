@@ -91,7 +91,18 @@ func TestKernel(t *testing.T) {
 		})
 	}
 	for i := len(ways) - 1; i >= 0; i-- { // when those have broken that break, the others have not
-		if w := ways[i]; sockets[i] != 0 && !testkit.Poll(func() bool { read(); return seen[sockets[i]] == w.want }) {
+		w := ways[i]
+		if sockets[i] == 0 {
+			continue
+		}
+		if w.want == cause.BreakUnacked || w.want == cause.BreakKeepalive {
+			testkit.AwaitTimeoutEvent(t, func() bool { read(); return seen[sockets[i]] != cause.BreakNone }, func() {
+				node, client := pair(t, ln)
+				sockets[i] = tcpend.NameOf(node)
+				w.do(t, node, client)
+			})
+		}
+		if !testkit.Poll(func() bool { read(); return seen[sockets[i]] == w.want }) {
 			t.Errorf("%s: got %v, want %v", w.name, seen[sockets[i]], w.want)
 		}
 	}
