@@ -33,17 +33,12 @@ func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) 
 	const pause = 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	for {
-		err := propose()
-		if !errors.Is(err, errNoLeader) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(pause):
-		}
-	}
+	var err error
+	_ = ticks.Await(ctx, pause, func() bool { // at its end, err says more than ctx
+		err = propose()
+		return !errors.Is(err, errNoLeader)
+	})
+	return err
 }
 
 // ReportRebalance reports how far this node's part of a rebalance is. It gives up
