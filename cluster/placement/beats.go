@@ -13,7 +13,8 @@ import (
 // anyway. Each would wake two idle processes otherwise.
 type beats struct {
 	*raft.NetworkTransport
-	lease time.Duration
+	lease    time.Duration
+	received *receivedBeats
 }
 
 // AppendEntries implements raft.Transport. Each follower's heartbeats have a goroutine of

@@ -54,6 +54,7 @@ type Group struct {
 	snaps   *raft.FileSnapshotStore
 	streams *streams
 	wire    *raft.NetworkTransport
+	beats   beats // wire, as raft gets it
 	raft    *raft.Raft
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -144,7 +145,8 @@ func (g *Group) open() error {
 		Stream: g.streams, Logger: logger, MaxPool: 3, Timeout: g.cfg.TransportTimeout,
 		MaxRPCsInFlight: 1, // more can lock up the replication to a follower, see DESIGN.md
 	})
-	if g.raft, err = raft.NewRaft(g.cfg.raft(logger), g.fsm, g.store, g.store, g.snaps, beats{g.wire, g.cfg.LeaseTimeout}); err != nil {
+	g.beats = beats{g.wire, g.cfg.LeaseTimeout, new(receivedBeats)}
+	if g.raft, err = raft.NewRaft(g.cfg.raft(logger), g.fsm, g.store, g.store, g.snaps, g.beats); err != nil {
 		return fmt.Errorf("placement: start raft in %s: %w", g.cfg.DataDir, err)
 	}
 	g.streams.start() // not before: a status needs raft
@@ -294,7 +296,10 @@ func (g *Group) Close(ctx context.Context) error {
 	stopped := g.raft.Shutdown()
 	err := g.wire.Close() // and with it streams: ends exchanges that raft waits for
 	ended := make(chan error, 1)
-	go func() { ended <- stopped.Error() }() // joined below, unless raft hangs
+	go func() { // joined below, unless raft hangs
+		g.beats.received.close()
+		ended <- stopped.Error()
+	}()
 	select {
 	case stopErr := <-ended:
 		return errors.Join(err, stopErr, g.store.Close())

@@ -70,6 +70,7 @@ func TestNoPipeline(t *testing.T) {
 // TestCloseWhileRaftHangs: a node that is told to stop does, and says why its
 // log was not closed.
 func TestCloseWhileRaftHangs(t *testing.T) {
+	t.Parallel() // it waits for stopTimeout
 	var hang atomic.Bool
 	hanging, release := make(chan struct{}), make(chan struct{})
 	c := newTestCluster(t, func(_ *Config, deps *Deps) {
@@ -97,4 +98,34 @@ func TestCloseWhileRaftHangs(t *testing.T) {
 	}
 	close(release)
 	<-proposed
+}
+
+// TestCloseDuringHeartbeat: the log stays open for a heartbeat that is being handled. raft
+// writes a new term there, and panics when it cannot.
+func TestCloseDuringHeartbeat(t *testing.T) {
+	t.Parallel() // it waits for stopTimeout
+	c := newTestCluster(t, nil)
+	sender, g := c.start("n1"), c.start("n2")
+	sender.hint("n2", c.net.addr("n2"))
+	handling, release, wrote := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	g.beats.SetHeartbeatHandler(func(raft.RPC) {
+		close(handling)
+		<-release
+		wrote <- g.store.SetUint64([]byte("CurrentTerm"), 2)
+	})
+	sent := make(chan struct{})
+	go func() {
+		defer close(sent)
+		beat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{Addr: []byte("n1")}, Term: 2}
+		_ = sender.wire.AppendEntries("n2", "n2", beat, new(raft.AppendEntriesResponse)) // has no answer
+	}()
+	<-handling
+	if err := g.Close(t.Context()); err == nil || !strings.Contains(err.Error(), "raft has not ended") {
+		t.Errorf("got %v, want to be told that raft hangs", err)
+	}
+	close(release)
+	if err := <-wrote; err != nil {
+		t.Errorf("the heartbeat could not write its term: %v", err)
+	}
+	<-sent
 }
