@@ -21,6 +21,7 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 	s.swarm.each(func(l *loop) {
 		for _, p := range l.peers {
 			p.order = stamp.Order{Next: s.number}
+			p.visit.client.moved = false
 		}
 	})
 	payload := stamp.NewPayload(s.options.payload)
@@ -44,11 +45,30 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 	if err != nil {
 		return err
 	}
+	lost, inMoves, err := s.awaitLate(ctx)
+	if err != nil {
+		return err
+	}
 	r.add("deliveries_count", float64(sum.received))
-	r.add("lost_count", float64(s.swarm.lost(s.number)))
+	r.add("lost_count", float64(lost))
+	r.add("lost_in_moves_count", float64(inMoves))
 	r.add("duplicated_count", float64(sum.duplicated))
 	r.addCPU(before, after, true, time.Nanosecond, "server_cpu_ns_per_delivery", sum.received)
 	return s.addWeight(ctx, r)
+}
+
+// awaitLate waits, for socketTimeout at most, until the clients that did not move have all
+// messages. It returns how many are missing then, and how many of these at clients that moved.
+func (s *clusterStory) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
+	for began := time.Now(); ; {
+		lost, inMoves = s.clients.lost(s.number)
+		if lost == inMoves || time.Since(began) > socketTimeout {
+			return lost, inMoves, nil
+		}
+		if err := pause(ctx, time.Millisecond); err != nil {
+			return 0, 0, err
+		}
+	}
 }
 
 // lateMessage is how long nothing may come until the rest of a round counts as

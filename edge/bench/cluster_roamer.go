@@ -31,6 +31,7 @@ type roamer struct {
 	failures int            // attempts in a row
 	refusals int            // nodes in a row that do not listen
 	order    stamp.Order    // of its messages, while it is away
+	moved    bool           // since the messages are counted
 }
 
 // visit is one connection of a roamer. Its methods are called with the loop's
@@ -89,6 +90,7 @@ func (v *visit) joined(p *peer) {
 		r.loop.tally.ready--
 		r.loop.goodbye(before)
 		r.all.countMove()
+		r.moved = true
 		p.order = before.order
 	} else {
 		p.order = r.order

@@ -122,6 +122,21 @@ func TestRoamerMoves(t *testing.T) {
 	r.took(1, 0)
 }
 
+// Missing messages count as lost in moves only at a client that has moved.
+func TestRoamerLosesInMove(t *testing.T) {
+	r := newRoaming(t)
+	first := r.dialed(1, "127.0.0.1:1")
+	r.accept(first, "token-1")
+	if all, inMoves := r.all.lost(2); all != 2 || inMoves != 0 {
+		t.Errorf("before the move: got %d lost, %d of them in moves: want 2 and 0", all, inMoves)
+	}
+	r.says(first, moveTo("ws://127.0.0.1:3"))
+	r.accept(r.dialed(2, "127.0.0.1:3"), "token-2")
+	if all, inMoves := r.all.lost(2); all != 2 || inMoves != 2 {
+		t.Errorf("after the move: got %d lost, %d of them in moves: want 2 and 2", all, inMoves)
+	}
+}
+
 // sent is what a connection has sent, unmasked as far as its last frame.
 func (r *roaming) sent(p *peer) []byte {
 	r.loop.mu.Lock()

@@ -32,12 +32,18 @@ func TestCluster(t *testing.T) {
 	deliveries := figures{"deliveries_count": above, "duplicated_count": zero, "server_cpu_ns_per_delivery": known,
 		"rss_bytes_per_connection": known, "descriptors_per_connection": known}
 	back := figures{"back_p50_ms": above, "back_p99_ms": above, "back_last_ms": above}
+	// Relayed clients move while they are counted, and these channels have no history: see
+	// lateMessage. No other client may miss a message.
+	lostInMoves := func(lost float64) bool {
+		inMoves, found := r.Runs[1].value("lost_in_moves_count")
+		return found && lost == inMoves
+	}
 	want := []struct {
 		scenario string
 		figures  []figures
 	}{
 		{"cluster connect", []figures{places, {"connections_per_second": above, "server_cpu_us_per_connection": known}}},
-		{"cluster deliver", []figures{deliveries, {"lost_count": zero}}},
+		{"cluster deliver", []figures{deliveries, {"lost_count": lostInMoves}}},
 		{"cluster reconnect", []figures{places, deliveries, {"lost_count": known}}}, // see lateMessage
 		{"cluster drop", []figures{back, {"dropped_count": func(v float64) bool { return v == 30 }}}},
 		{"cluster kill", []figures{places, back, {"cut_percent": above}}},
