@@ -60,15 +60,11 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 // awaitLate waits, for socketTimeout at most, until the clients that did not move have all
 // messages. It returns how many are missing then, and how many of these at clients that moved.
 func (s *clusterStory) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
-	for began := time.Now(); ; {
-		lost, inMoves = s.clients.lost(s.number)
-		if lost == inMoves || time.Since(began) > socketTimeout {
-			return lost, inMoves, nil
-		}
-		if err := pause(ctx, time.Millisecond); err != nil {
-			return 0, 0, err
-		}
-	}
+	_, err = s.swarm.await(ctx, 0, socketTimeout, func() int {
+		lost, inMoves = s.swarm.losses(s.number)
+		return inMoves - lost
+	})
+	return lost, inMoves, err
 }
 
 // lateMessage is how long nothing may come until the rest of a round counts as

@@ -127,12 +127,12 @@ func TestRoamerLosesInMove(t *testing.T) {
 	r := newRoaming(t)
 	first := r.dialed(1, "127.0.0.1:1")
 	r.accept(first, "token-1")
-	if all, inMoves := r.all.lost(2); all != 2 || inMoves != 0 {
+	if all, inMoves := r.loop.swarm.losses(2); all != 2 || inMoves != 0 {
 		t.Errorf("before the move: got %d lost, %d of them in moves: want 2 and 0", all, inMoves)
 	}
 	r.says(first, moveTo("ws://127.0.0.1:3"))
 	r.accept(r.dialed(2, "127.0.0.1:3"), "token-2")
-	if all, inMoves := r.all.lost(2); all != 2 || inMoves != 2 {
+	if all, inMoves := r.loop.swarm.losses(2); all != 2 || inMoves != 2 {
 		t.Errorf("after the move: got %d lost, %d of them in moves: want 2 and 2", all, inMoves)
 	}
 }

@@ -104,23 +104,6 @@ func (r *roamers) drop() {
 	}
 }
 
-// lost counts the messages numbered below sent that connected clients have not got, and
-// those of them at clients that moved.
-func (r *roamers) lost(sent uint32) (all, inMoves int) {
-	for _, client := range r.all {
-		client.loop.mu.Lock()
-		if client.used != nil {
-			n := client.used.order.Lost(sent)
-			all += n
-			if client.moved {
-				inMoves += n
-			}
-		}
-		client.loop.mu.Unlock()
-	}
-	return all, inMoves
-}
-
 // call is one appointment to dial.
 type call struct {
 	client *roamer

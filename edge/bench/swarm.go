@@ -187,15 +187,25 @@ func (s *swarm) heard() int {
 // lost counts the messages of those numbered below sent that live peers have
 // not got.
 func (s *swarm) lost(sent uint32) int {
-	n := 0
+	all, _ := s.losses(sent)
+	return all
+}
+
+// losses returns what lost counts, and how much of it is at clients of a cluster that moved.
+func (s *swarm) losses(sent uint32) (all, inMoves int) {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {
-			if p.phase == ready {
-				n += p.order.Lost(sent)
+			if p.phase != ready {
+				continue
+			}
+			n := p.order.Lost(sent)
+			all += n
+			if p.visit != nil && p.visit.client.moved {
+				inMoves += n
 			}
 		}
 	})
-	return n
+	return all, inMoves
 }
 
 // close says goodbye to all peers and joins the engine.
