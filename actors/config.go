@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/actors/recent"
+	"hawser/actors/internal/recent"
 	"hawser/actors/session"
 	"hawser/proto/names"
 )

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
+	"hawser/actors/internal/recent"
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
-	"hawser/actors/recent"
 	clientv1 "hawser/proto/client/v1"
 )
 

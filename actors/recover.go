@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"hawser/actors/internal/recent"
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
-	"hawser/actors/recent"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
 )

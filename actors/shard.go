@@ -8,9 +8,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"hawser/actors/internal/recent"
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
-	"hawser/actors/recent"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"

@@ -17,10 +17,10 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"hawser/actors/internal/recent"
 	"hawser/actors/mailbox"
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
-	"hawser/actors/recent"
 	"hawser/actors/session"
 	"hawser/actors/takeover"
 	clientv1 "hawser/proto/client/v1"

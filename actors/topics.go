@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"hawser/actors/internal/recent"
 	"hawser/actors/ports"
-	"hawser/actors/recent"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
 )

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/admission"
+	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
 )
 

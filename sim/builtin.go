@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 	"hawser/sim/check"
 	"hawser/sim/report"
 	"hawser/sim/scenario"

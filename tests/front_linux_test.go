@@ -19,7 +19,7 @@ import (
 	"hawser/edge/client"
 	"hawser/edge/frame"
 	"hawser/edge/node/offline"
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
@@ -49,7 +49,7 @@ func newFront(t *testing.T) *front {
 // freePort is one that a balancer can listen on: it takes no 0.
 func freePort(t *testing.T) string {
 	t.Helper()
-	l, err := ports.Hold("127.0.0.1")
+	l, err := freeport.Hold("127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}

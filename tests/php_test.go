@@ -20,7 +20,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPHPTutorial runs the website of edge/tutorial/PHP.md with the configuration
+// TestPHPTutorial runs the website of deploy/manual/start/tutorial-php.md with the configuration
 // beside it, and does what its customers do.
 func TestPHPTutorial(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,7 @@ func TestPHPTutorial(t *testing.T) {
 	}
 	free := harness.FreeAddresses(t, 2)
 	shop, api := "http://"+free[0]+"/", free[1]
-	folder := harness.FromRoot("edge/tutorial/php/")
+	folder := harness.FromRoot("deploy/manual/examples/chat/php/")
 	h := harness.Start(t, harness.Setup{Config: strings.ReplaceAll(harness.MustRead(t, folder+"/hawser.yml"), "127.0.0.1:3000", free[0]),
 		Args: []string{"--applications.listen=" + api, "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","), "--edge.origins=" + strings.TrimSuffix(shop, "/")}})
 	site := exec.Command(php, "-S", free[0], folder+"/index.php")

@@ -24,7 +24,7 @@ func TestProxies(t *testing.T) {
 	h := harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {forwarded_from: [127.0.0.1]}\n"})
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "the application") }))
 	t.Cleanup(app.Close)
-	page := harness.MustRead(t, harness.FromRoot("deploy/front/PROXIES.md"))
+	page := harness.MustRead(t, harness.FromRoot("deploy/manual/operate/proxies.md"))
 	for name, run := range map[string]func(f *front, site string){"caddy": runCaddy, "nginx": runNginxSite, "apache2": runApache} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

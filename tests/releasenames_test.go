@@ -175,7 +175,7 @@ func configNames(t *testing.T, v version) names {
 
 // metricNames has each metric with its kind and labels.
 func metricNames(t *testing.T, v version) names {
-	return submatches(read(t, v, "edge/metrics/METRICS.md"), "(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
+	return submatches(read(t, v, "deploy/manual/reference/metrics.md"), "(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
 }
 
 // subjectNames has the subjects of applications, as PROTOCOL.md spells them.

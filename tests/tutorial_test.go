@@ -18,7 +18,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestTutorial runs the application of edge/tutorial with the configuration that
+// TestTutorial runs the application of deploy/manual/examples/chat with the configuration that
 // its first step makes, and does what its page does.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
@@ -91,7 +91,7 @@ func checkReminders(t *testing.T, h *harness.Process, page string, stranger *cli
 func startTutorial(t *testing.T, h *harness.Process, secret string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "tutorial")
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, harness.Module+"/edge/tutorial").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, harness.Module+"/deploy/manual/examples/chat").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	log := new(harness.Log)
@@ -158,7 +158,7 @@ var fenced = regexp.MustCompile("(?s)```(go|js)\n(.*?)```")
 // TestTutorialCode holds what the tutorial explains against what it runs.
 func TestTutorialCode(t *testing.T) {
 	read := func(name string) string {
-		return harness.MustRead(t, harness.FromRoot("edge/tutorial/"+name))
+		return harness.MustRead(t, harness.FromRoot("deploy/manual/examples/chat/"+name))
 	}
 	page, _, found := strings.Cut(read("README.md"), "## From other languages")
 	source := read("main.go") + read("page/chat.js")

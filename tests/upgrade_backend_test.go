@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/edge/webhook"
+	"hawser/edge/backend/webhook"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"hawser/edge/backend/webhook"
 	"hawser/edge/client"
-	"hawser/edge/webhook"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"

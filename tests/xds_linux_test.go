@@ -13,7 +13,7 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/edge/balancer/xds"
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 	xdsv1 "hawser/proto/xds/v1"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
@@ -117,7 +117,7 @@ func TestDevXDS_OneNode(t *testing.T) {
 func threePorts(t *testing.T) (all []string) {
 	t.Helper()
 	testkit.Eventually(t, "three ports in a row are free", func() bool {
-		var taken ports.Reservation
+		var taken freeport.Reservation
 		defer taken.Release()
 		first, err := taken.Pick(harness.Loopback())
 		if err != nil {
@@ -142,7 +142,7 @@ func TestXDS(t *testing.T) {
 	nats := harness.StartNATS(t)
 	asked := map[*harness.Node]string{}
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, URL: nats.URL(), Errors: harness.EvictionErrors, Own: func(n *harness.Node) []string {
-		held, err := ports.Hold(n.Host)
+		held, err := freeport.Hold(n.Host)
 		if err != nil {
 			t.Fatal(err)
 		}

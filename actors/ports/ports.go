@@ -274,7 +274,7 @@ type Clock interface {
 	Now() time.Time
 }
 
-// Recorder counts; edge/metrics implements it. Calls are cheap, safe for
+// Recorder counts; edge/observe/metrics implements it. Calls are cheap, safe for
 // concurrent use, and never block.
 type Recorder interface {
 	Opened()

@@ -13,7 +13,7 @@ import (
 
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // auditLog records which actor changed what: lines of the log, and of a file if there

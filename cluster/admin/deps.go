@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/conditions"
 	"hawser/cluster/health"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // Feed is the last ring that this node knows. Calls answer from memory.

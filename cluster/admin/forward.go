@@ -15,7 +15,7 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/placement"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 // Headers of a forwarded request.

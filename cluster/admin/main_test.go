@@ -19,9 +19,9 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/admintest"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/conditions"
 	"hawser/cluster/health"
 	"hawser/cluster/tickets"
+	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/names"
 )

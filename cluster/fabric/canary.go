@@ -10,10 +10,10 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 // canaryLoop publishes a canary every CanaryInterval. Each lane subscribes to

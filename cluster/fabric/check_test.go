@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 )

@@ -12,11 +12,11 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
 )
 
 // Defaults of Config.

@@ -15,14 +15,14 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nuid"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
 	"hawser/proto/trace"
 )
 

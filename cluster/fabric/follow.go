@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"hawser/actors/ports/brokertest"
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"

@@ -18,9 +18,9 @@ import (
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/ticks"
-	"hawser/edge/ports"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/freeport"
+	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
 )
 
@@ -60,7 +60,7 @@ func newTrio(t *testing.T) *trio {
 // freeAddress is an address that nobody listens on.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := ports.Hold(testkit.Host(t))
+	l, err := freeport.Hold(testkit.Host(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,9 +3,9 @@ package fabric
 import (
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"

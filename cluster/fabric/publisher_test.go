@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	"hawser/tests/testkit"

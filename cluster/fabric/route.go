@@ -3,7 +3,7 @@ package fabric
 import (
 	"time"
 
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/claims"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"

@@ -3,8 +3,8 @@ package fabric
 import (
 	"context"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"

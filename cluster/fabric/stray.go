@@ -10,8 +10,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/fabric/bus"
-	"hawser/cluster/ticks"
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/support/ticks"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/fabric/bus"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"

@@ -29,12 +29,12 @@
 // # Goroutines
 //
 // None. The package has no clock, lock, randomness or I/O: time is an argument that
-// never goes back. One goroutine at a time may use a Detector; cluster/control
+// never goes back. One goroutine at a time may use a Detector; cluster/detector
 // guards it.
 //
 // # What it refuses to do
 //
-// It evicts no node: it asks for a confirmation, and cluster/control counts the
+// It evicts no node: it asks for a confirmation, and cluster/detector counts the
 // votes. It asks for none while this voter may itself be the cause, see Gate. Health
 // never takes the last node out of the ring, and never more than a third of them.
 package health

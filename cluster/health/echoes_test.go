@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// node measures its path as cluster/control does, and a detector hears of it.
+// node measures its path as cluster/detector does, and a detector hears of it.
 type node struct {
 	echoes Echoes
 	jitter *Jitter

@@ -10,6 +10,6 @@
 // drains or gives some away. Guide ends relays. Evacuation sends the clients of a node that
 // cannot deliver to other nodes, and CatchUp brings a node up to date when it is back.
 //
-// The rules are functions of their arguments. edge/node/place calls them with what the node
+// The rules are functions of their arguments. edge/sessions/place calls them with what the node
 // knows, and the simulator with what its nodes know.
 package home

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric"
 	"hawser/cluster/peer"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // Config is a node's place in its cluster. The keys of cluster.* say more.

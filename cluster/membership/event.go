@@ -3,7 +3,7 @@ package membership
 import (
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -13,7 +13,7 @@ const subjectEvent = "event"
 // BroadcastEvent shows operators what control saw. The leader sees most of it alone
 // and they may ask any node, so the others get it too; one that NATS does not reach
 // misses it.
-func (m *Member) BroadcastEvent(e control.Event, show func(*clusterv1.ClusterEvent)) {
+func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEvent)) {
 	event := &clusterv1.ClusterEvent{ClusterId: m.ClusterID(), From: m.Self, Kind: string(e.Kind), Node: e.Node, Reason: e.Reason}
 	show(event)
 	data, err := proto.Marshal(event)

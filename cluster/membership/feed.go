@@ -8,8 +8,8 @@ import (
 
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // A node keeps its ring fresh, whatever breaks: by what the voters' group applies,

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 	"hawser/cluster/fabric"
 	"hawser/cluster/placement"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -101,12 +101,12 @@ func (m *Member) heartbeat(figures func() Figures) *clusterv1.Heartbeat {
 // Watch starts the heartbeats of this node, and on a voter the watch over others.
 // figures is asked for each heartbeat, and show gets what any node sees happen. Of
 // deps it takes the functions that only the node has.
-func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent), deps control.Deps) (*control.Control, error) {
-	c := control.DefaultConfig()
+func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Control, error) {
+	c := detector.DefaultConfig()
 	c.NodeID = m.Self
 	deps.Gossip, deps.Prober, deps.View, deps.Conditions = m.fabric, m.Port, m.View, m.log
 	deps.Self = func() *clusterv1.Heartbeat { return m.heartbeat(figures) }
-	deps.Placement = func() control.Placement {
+	deps.Placement = func() detector.Placement {
 		if m.Group == nil {
 			return nil
 		}
@@ -114,8 +114,8 @@ func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent
 	}
 	deps.Register = m.Begin
 	deps.OnBehind = func(*clusterv1.HeartbeatAck) { m.noteBehind() }
-	deps.OnEvent = func(e control.Event) { m.BroadcastEvent(e, show) }
-	watch, err := control.Open(c, deps)
+	deps.OnEvent = func(e detector.Event) { m.BroadcastEvent(e, show) }
+	watch, err := detector.Open(c, deps)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent
 // vote is this voter's part in the group, as control wants it.
 type vote struct{ *placement.Group }
 
-var _ control.Placement = vote{}
+var _ detector.Placement = vote{}
 
 // Term implements control.Placement.
 func (v vote) Term() uint64 { return v.Counters().Term }

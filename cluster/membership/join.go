@@ -12,9 +12,9 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/conditions"
 	"hawser/cluster/placement"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // RetryEvery is the pause between two tries to found, join or register, and

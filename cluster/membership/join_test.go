@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/conditions"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // TestEnterTwice: a process that is taken for dead while it still enters begins to enter

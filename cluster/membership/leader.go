@@ -3,15 +3,15 @@ package membership
 import (
 	"sync/atomic"
 
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 	"hawser/cluster/placement"
 )
 
 // Leader is the voter that leads, as far as this node knows. The zero value knows
 // none yet. Its methods answer from memory.
 type Leader struct {
-	group   atomic.Pointer[placement.Group] // nil: this node is no voter, or not yet
-	control atomic.Pointer[control.Control] // nil before the first heartbeat
+	group   atomic.Pointer[placement.Group]  // nil: this node is no voter, or not yet
+	control atomic.Pointer[detector.Control] // nil before the first heartbeat
 }
 
 // ID returns the leader's id: from Raft on a voter, else from the answer to the

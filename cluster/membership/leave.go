@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // leaveTimeout bounds what a stop asks of the cluster, which may have no

@@ -13,12 +13,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric"
 	"hawser/cluster/peer"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // Member is this node's part in its cluster: the peer port, the ring that it

@@ -18,7 +18,7 @@ import (
 	"hawser/cluster/fabric"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/proto/textfile"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // A node's id and incarnation do not identify a process by themselves. An empty disk

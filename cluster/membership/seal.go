@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric"
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // Times of SealJournal.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 // A machine that was removed from its cluster may be switched on again. All that

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // A canary that comes back proves that there is a NATS, and not that it is the

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // Deps are what a Port takes from outside. Only Logger is required.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 	"hawser/proto/textfile"
 )
 

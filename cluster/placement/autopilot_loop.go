@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // Autopilot is what the leader thinks of the members.

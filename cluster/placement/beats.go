@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 // beats is raft's transport. It holds a leader's heartbeats until the next common tick: they

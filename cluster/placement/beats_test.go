@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
 )
 

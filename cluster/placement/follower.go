@@ -8,9 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // FollowerConfig tunes a Follower.

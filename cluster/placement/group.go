@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/ring"
+	"hawser/proto/support/conditions"
 )
 
 // Deps are what a Group works with. Layer is required.

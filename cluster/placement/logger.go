@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // ordinary are lines of raft 1.8.0 at level warn or error that need no action. Some

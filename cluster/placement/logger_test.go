@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 func TestLogger(t *testing.T) {

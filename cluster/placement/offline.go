@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // offline is a data directory without a running raft.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // Recover gives the log of a voter that does not run new members, for when a

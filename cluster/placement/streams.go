@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // Layer connects voters: the peer port's "raft" protocol. Its connections are of nodes

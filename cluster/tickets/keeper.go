@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/health"
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // lookEvery is how often the leader looks whether the nodes have the next key.

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/health"
 	"hawser/cluster/peer/peertest"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 const secret = "a secret that all nodes of this test know"

@@ -13,8 +13,8 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
 	"hawser/cluster/ring"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 const (

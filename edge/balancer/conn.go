@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/edge/admission"
 	"hawser/edge/balancer/xds"
+	"hawser/edge/transport/admission"
 )
 
 // silence is how long a connection may send nothing before it is treated as an agent check.

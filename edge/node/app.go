@@ -7,18 +7,18 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
-	"hawser/edge/app"
-	"hawser/edge/metrics"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/config"
 	"hawser/edge/node/trust"
+	"hawser/edge/observe/metrics"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // The interfaces between the rooms, where both sides are in sight.
 var (
-	_ app.Broker  = (*fabric.Fabric)(nil)
-	_ app.Cluster = appCluster{}
+	_ appapi.Broker  = (*fabric.Fabric)(nil)
+	_ appapi.Cluster = appCluster{}
 )
 
 // appService is where applications call by NATS: PREFIX.app.TENANT.METHOD.
@@ -32,7 +32,7 @@ func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop fu
 		return nil, err
 	}
 	// The API gets half of each queue to NATS, and clients keep the rest.
-	c := app.Config{MaxCalls: cfg.Applications.MaxCalls, MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
+	c := appapi.Config{MaxCalls: cfg.Applications.MaxCalls, MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
 		MaxSends: max(cfg.NATS.MaxRequests/2, 1), MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2)}
 	if cfg.Applications.TLSCertFile != "" {
 		if c.TLS, err = trust.NewTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, n.log); err != nil {
@@ -40,7 +40,7 @@ func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop fu
 		}
 		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC needs the first
 	}
-	n.app = app.New(c, app.Deps{Broker: n.fabric, Cluster: appCluster{n}, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
+	n.app = appapi.New(c, appapi.Deps{Broker: n.fabric, Cluster: appCluster{n}, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
 	silence, err := n.fabric.ServeTraced(appService, n.app.Answer)
 	if err != nil {
 		return nil, err
@@ -62,9 +62,9 @@ func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop fu
 }
 
 // appAccess is what the configuration says of applications.
-func appAccess(c Config) (a app.Access, err error) {
+func appAccess(c Config) (a appapi.Access, err error) {
 	for _, r := range c.Rules() {
-		a.Rules = append(a.Rules, app.Rule{Pattern: r.Pattern, Presence: r.Presence, Bytes: r.Data == config.BytesData})
+		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Presence: r.Presence, Bytes: r.Data == config.BytesData})
 	}
 	a.Keys, err = c.Applications.ReadKeys()
 	return a, err
@@ -94,7 +94,7 @@ func (c appCluster) Members(tenant, channel string, done func([]*clientv1.Member
 const mostSessions = 1000
 
 // Sessions implements app.Cluster.
-func (c appCluster) Sessions(ctx context.Context, tenant, user, after string) (all []app.Session, more bool, err error) {
+func (c appCluster) Sessions(ctx context.Context, tenant, user, after string) (all []appapi.Session, more bool, err error) {
 	if after != "" {
 		after = tenant + "/" + after // as api.Sessions.Next has it
 	}
@@ -106,7 +106,7 @@ func (c appCluster) Sessions(ctx context.Context, tenant, user, after string) (a
 		return nil, false, err
 	}
 	for _, s := range page.Sessions {
-		all = append(all, app.Session{ID: s.Session, Node: s.Node, Opened: s.Opened})
+		all = append(all, appapi.Session{ID: s.Session, Node: s.Node, Opened: s.Opened})
 	}
 	return all, page.Next != "", nil
 }
@@ -125,15 +125,15 @@ func (c appCluster) Kick(ctx context.Context, tenant, session string) (had bool,
 }
 
 // Change implements app.Cluster.
-func (c appCluster) Change(ctx context.Context, change app.Change) (app.Changed, error) {
+func (c appCluster) Change(ctx context.Context, change appapi.Change) (appapi.Changed, error) {
 	ask := &clusterv1.ChangeAsk{Tenant: change.Tenant, User: change.User, Session: change.Session, Subscribe: change.Subscribe, Unsubscribe: change.Unsubscribe}
 	if r := change.Refresh; r != nil {
 		ask.Refresh, ask.ExpiresMs, ask.Claims = true, uint64(r.Expires.Milliseconds()), r.Claims
 	}
 	all, unanswered := c.node.registry.Change(ctx, ask)
-	done := app.Changed{Sessions: int(all.GetSessions())}
+	done := appapi.Changed{Sessions: int(all.GetSessions())}
 	for _, r := range all.GetRefusals() {
-		done.Refusals = append(done.Refusals, app.Refusal{Session: r.GetSession(), Channel: r.GetChannel(),
+		done.Refusals = append(done.Refusals, appapi.Refusal{Session: r.GetSession(), Channel: r.GetChannel(),
 			Err: &clientv1.Error{Code: r.GetCode(), Message: r.GetMessage(), Temporary: r.GetTemporary()}})
 	}
 	return done, c.node.registry.Heard(unanswered)
@@ -155,19 +155,19 @@ func (c appCluster) Unblock(ctx context.Context, tenant, user string) (blocked b
 }
 
 // Blocked implements app.Cluster.
-func (c appCluster) Blocked(tenant, after string) (all []app.Blocked, more bool) {
+func (c appCluster) Blocked(tenant, after string) (all []appapi.Blocked, more bool) {
 	blocks, more := c.node.registry.Blocked(tenant, after, mostSessions)
 	for _, b := range blocks {
-		all = append(all, app.Blocked{User: b.GetUser(), Until: time.UnixMilli(b.GetUntilMs())})
+		all = append(all, appapi.Blocked{User: b.GetUser(), Until: time.UnixMilli(b.GetUntilMs())})
 	}
 	return all, more
 }
 
 // Channels implements app.Cluster.
-func (c appCluster) Channels(ctx context.Context, tenant, pattern, after string, limit int) (all []app.Channel, more bool, err error) {
+func (c appCluster) Channels(ctx context.Context, tenant, pattern, after string, limit int) (all []appapi.Channel, more bool, err error) {
 	answer, unanswered := c.node.registry.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: pattern, After: after, Limit: uint32(limit)})
 	for _, one := range answer.GetChannels() {
-		all = append(all, app.Channel{Name: one.GetChannel(), Subscribers: int(one.GetSubscribers())})
+		all = append(all, appapi.Channel{Name: one.GetChannel(), Subscribers: int(one.GetSubscribers())})
 	}
 	return all, answer.GetMore(), c.node.registry.Heard(unanswered)
 }

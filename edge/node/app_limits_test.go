@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/app"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
@@ -56,7 +56,7 @@ func TestLargeCallsFitSmallQueues(t *testing.T) {
 
 func TestWrongAPIKeyIsATrouble(t *testing.T) {
 	n := startDev(t, nil)
-	n.appFailures[app.FailureUnauthenticated].Record(time.Now().Add(-5*time.Second), io.EOF) // instead of waiting for 5 s
+	n.appFailures[appapi.FailureUnauthenticated].Record(time.Now().Add(-5*time.Second), io.EOF) // instead of waiting for 5 s
 	for range 2 {
 		postToAPI(t, n, "hwk_secret", "publish", `{}`)
 	}

@@ -3,36 +3,36 @@ package node
 import (
 	"time"
 
-	"hawser/cluster/conditions"
-	"hawser/edge/app"
-	"hawser/edge/node/watch"
+	appapi "hawser/edge/backend/api"
+	"hawser/edge/observe/host"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 const appRunbook = "api-calls-fail"
 
 // appFailureKinds describes each app.Failure to the operator.
-var appFailureKinds = [...]watch.FailureKind{
-	app.FailureUnauthenticated: {Message: "API calls are rejected for a missing or unknown key", Runbook: appRunbook},
-	app.FailureForbidden:       {Message: "API calls are rejected as forbidden", Runbook: appRunbook},
-	app.FailureOverloaded:      {Message: "API calls are rejected at the concurrency limit", Runbook: appRunbook},
-	app.FailureUnavailable:     {Message: "API calls fail or time out in the cluster", Runbook: appRunbook, Transient: true},
-	app.FailureInternal:        {Message: "API calls fail with an internal error", Runbook: appRunbook},
-	app.FailureEvicted:         {Message: "API connections are closed at the connection limit", Runbook: appRunbook},
+var appFailureKinds = [...]host.FailureKind{
+	appapi.FailureUnauthenticated: {Message: "API calls are rejected for a missing or unknown key", Runbook: appRunbook},
+	appapi.FailureForbidden:       {Message: "API calls are rejected as forbidden", Runbook: appRunbook},
+	appapi.FailureOverloaded:      {Message: "API calls are rejected at the concurrency limit", Runbook: appRunbook},
+	appapi.FailureUnavailable:     {Message: "API calls fail or time out in the cluster", Runbook: appRunbook, Transient: true},
+	appapi.FailureInternal:        {Message: "API calls fail with an internal error", Runbook: appRunbook},
+	appapi.FailureEvicted:         {Message: "API connections are closed at the connection limit", Runbook: appRunbook},
 }
 
 // appFailures tracks the failures of the application API, indexed by app.Failure.
-type appFailures [len(appFailureKinds)]*watch.Failures
+type appFailures [len(appFailureKinds)]*host.Failures
 
 func newAppFailures(log *conditions.Log, node string) (all appFailures) {
 	for i, kind := range appFailureKinds {
-		all[i] = watch.NewFailures(kind, log, "node", node)
+		all[i] = host.NewFailures(kind, log, "node", node)
 	}
 	return all
 }
 
 // reportAppFailure is the Report of app.Deps.
-func (n *Node) reportAppFailure(kind app.Failure, cause error) {
+func (n *Node) reportAppFailure(kind appapi.Failure, cause error) {
 	n.appFailures[kind].Record(time.Now(), cause)
 }
 

@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
-	"hawser/cluster/conditions"
 	"hawser/edge/balancer"
 	"hawser/edge/node/config"
-	"hawser/edge/node/place"
+	"hawser/edge/sessions/place"
+	"hawser/proto/support/conditions"
 )
 
 // balancerStatus is this node's status for balancers.

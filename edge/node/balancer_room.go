@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"hawser/cluster/ring"
-	"hawser/edge/admission"
+	"hawser/edge/transport/admission"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"hawser/cluster/ticks"
 	"hawser/edge/balancer"
-	"hawser/edge/node/watch"
+	"hawser/edge/observe/host"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 const balancerRunbook = "put-a-balancer-in-front"
@@ -20,7 +20,7 @@ const balancerRunbook = "put-a-balancer-in-front"
 // balancing is the state behind the node's responses to load balancers.
 type balancing struct {
 	// Set by prepareBalancing.
-	drops    map[balancer.Limit]*watch.Failures
+	drops    map[balancer.Limit]*host.Failures
 	dropped  *prometheus.CounterVec
 	probe    *balancer.Probe // nil without edge.balancer_listen, and on a simulated machine
 	undrains atomic.Bool     // see balancer.MayHaveDrained
@@ -35,12 +35,12 @@ func (n *Node) prepareBalancing(cfg Config, l listeners, previous *clusterv1.Nod
 	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_edge_balancer_dropped_total",
 		Help: "Connections closed and xDS streams rejected at a limit of edge.balancer_listen."}, []string{"reason"})
 	registry.MustRegister(b.dropped)
-	b.drops = make(map[balancer.Limit]*watch.Failures)
+	b.drops = make(map[balancer.Limit]*host.Failures)
 	for limit, message := range map[balancer.Limit]string{
 		balancer.LimitConnections: "health check connections are closed at the connection limit of edge.balancer_listen",
 		balancer.LimitXDS:         "xDS clients are rejected at a limit of edge.balancer_listen",
 	} {
-		b.drops[limit] = watch.NewFailures(watch.FailureKind{Message: message, Runbook: balancerRunbook}, n.lasting, "node", cfg.Node.ID)
+		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook}, n.lasting, "node", cfg.Node.ID)
 		b.dropped.WithLabelValues(string(limit))
 	}
 	if at, ok := l.edge.Addr().(*net.TCPAddr); ok && l.balancer != nil && n.host.real() {

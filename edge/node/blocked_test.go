@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/app"
 	"hawser/edge/auth"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
@@ -108,7 +108,7 @@ func TestEndedWhileAway(t *testing.T) {
 	if err := c.Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := (appCluster{n}).Change(t.Context(), app.Change{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
+	if done, err := (appCluster{n}).Change(t.Context(), appapi.Change{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe: got %+v, %v", done, err)
 	}
 	subscriptions := map[string]*client.Subscription{}
@@ -124,7 +124,7 @@ func TestEndedWhileAway(t *testing.T) {
 		testkit.Eventually(t, "the client is away", func() bool { return !n.system.HasSession("demo", session) })
 	}
 	leave()
-	if done, err := (appCluster{n}).Change(t.Context(), app.Change{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
+	if done, err := (appCluster{n}).Change(t.Context(), appapi.Change{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
 		t.Errorf("unsubscribe: got %+v, %v", done, err)
 	}
 	stop()
@@ -145,7 +145,7 @@ func TestEndedWhileAway(t *testing.T) {
 	}
 
 	// The application may begin it anew, and that holds.
-	if done, err := (appCluster{n}).Change(t.Context(), app.Change{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
+	if done, err := (appCluster{n}).Change(t.Context(), appapi.Change{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe again: got %+v, %v", done, err)
 	}
 	<-given

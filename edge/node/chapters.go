@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"hawser/cluster/membership"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 // skipTakenChapters handles an incarnation whose chapter in the journal was written by an

@@ -6,9 +6,9 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/home"
-	"hawser/cluster/ticks"
-	"hawser/edge/node/evacuate"
+	"hawser/edge/sessions/evacuate"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/ticks"
 )
 
 // newEvacuator is called before the actors and the edge exist; it uses them only while it runs.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"hawser/actors"
-	"hawser/cluster/conditions"
 	"hawser/cluster/home"
 	"hawser/cluster/membership"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // degradeEvery is the time between two looks. With fabric's CanaryTimeout of

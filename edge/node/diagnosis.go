@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/cluster/health"
-	"hawser/edge/metrics"
-	"hawser/edge/node/watch"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -24,8 +24,8 @@ const silentAfter = 2500 * time.Millisecond
 // diagnosis finds out why clients or applications cannot use this node. On a simulated machine it
 // does not run.
 type diagnosis struct {
-	rejections watch.Rejections
-	ports      watch.Ports
+	rejections host.Rejections
+	ports      host.Ports
 }
 
 // openDiagnosis registers the metrics of the diagnosis and prepares it. It replaces l.app with a listener that counts its callers.
@@ -42,11 +42,11 @@ func (n *Node) openDiagnosis(l *listeners, registry prometheus.Registerer, m *me
 	p := &n.diagnosis.ports
 	p.Self, p.Ask, p.Log = n.member.Self, n.fabric.Ask, n.lasting
 	p.Nodes = func() []*clusterv1.Node { return n.member.View().State.GetNodes() }
-	p.Ports = []*watch.Port{{Key: "edge.listen", Name: "client port", Address: l.edge.Addr().(*net.TCPAddr).AddrPort(), Arrivals: m.HandshakeCount}}
+	p.Ports = []*host.Port{{Key: "edge.listen", Name: "client port", Address: l.edge.Addr().(*net.TCPAddr).AddrPort(), Arrivals: m.HandshakeCount}}
 	if l.app != nil {
 		counted := &countingListener{Listener: l.app}
 		l.app = counted
-		p.Ports = append(p.Ports, &watch.Port{Key: "applications.listen", Name: "API port", Address: l.app.Addr().(*net.TCPAddr).AddrPort(), Arrivals: counted.remote.Load})
+		p.Ports = append(p.Ports, &host.Port{Key: "applications.listen", Name: "API port", Address: l.app.Addr().(*net.TCPAddr).AddrPort(), Arrivals: counted.remote.Load})
 	}
 }
 
@@ -55,7 +55,7 @@ func (n *Node) listenToProbes() (stop func(), err error) {
 	if !n.host.real() {
 		return func() {}, nil
 	}
-	return n.fabric.Listen(watch.ProbeSubject(n.member.Self), "", n.diagnosis.ports.Serve)
+	return n.fabric.Listen(host.ProbeSubject(n.member.Self), "", n.diagnosis.ports.Serve)
 }
 
 // clientTroubles returns the reasons for which clients cannot use this node.

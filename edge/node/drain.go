@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"hawser/actors"
-	"hawser/cluster/ticks"
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
+	"hawser/proto/support/ticks"
 )
 
 // ErrAllStop is the cause with which Run's ctx ends when all nodes of the

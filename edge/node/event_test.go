@@ -9,7 +9,7 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 )
 
 // TestEventOfAnotherNode: operators see what the failure detector suspects
@@ -33,7 +33,7 @@ func TestEventOfAnotherNode(t *testing.T) {
 		again := time.NewTicker(50 * time.Millisecond) // until second has joined and listens
 		defer again.Stop()
 		for ctx.Err() == nil {
-			first.member.BroadcastEvent(control.Event{Kind: control.Suspect, Node: "third", Reason: "3 heartbeats missed"}, first.shown.Event)
+			first.member.BroadcastEvent(detector.Event{Kind: detector.Suspect, Node: "third", Reason: "3 heartbeats missed"}, first.shown.Event)
 			select {
 			case <-again.C:
 			case <-ctx.Done():

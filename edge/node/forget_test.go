@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"hawser/edge/app"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/client"
 	"hawser/tests/testkit"
 )
@@ -50,7 +50,7 @@ func TestCacheClearedForAbsentSession(t *testing.T) {
 	for name, request := range map[string]func(session string){
 		"disconnect": func(s string) { appCluster{n}.Forget(t.Context(), "demo", "", s) },
 		"unsubscribe": func(s string) {
-			_, _ = appCluster{n}.Change(t.Context(), app.Change{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
+			_, _ = appCluster{n}.Change(t.Context(), appapi.Change{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
 		},
 		"session kick": func(s string) { _, _ = n.registry.Kick(t.Context(), "demo", s) },
 	} {

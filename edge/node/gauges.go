@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/cluster/fabric"
-	"hawser/edge/node/gauges"
-	"hawser/edge/webhook"
+	"hawser/edge/backend/webhook"
+	"hawser/edge/observe/gauges"
 )
 
 // registerGauges registers what is read from the parts at each scrape.

@@ -9,15 +9,15 @@ import (
 	"slices"
 	"strings"
 
-	"hawser/edge/node/watch"
+	"hawser/edge/observe/host"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // pathHistoryReady is the admin path at which nodes ask each other whether history works.
 const pathHistoryReady = "/readyz/history"
 
-func (n *Node) newHistoryWatch() *watch.History {
-	return &watch.History{Faults: n.fabric.HistoryFaults, Connected: func() bool { return n.fabric.Ready() == nil },
+func (n *Node) newHistoryWatch() *host.History {
+	return &host.History{Faults: n.fabric.HistoryFaults, Connected: func() bool { return n.fabric.Ready() == nil },
 		Others: n.otherActiveNodes, Serves: n.askServesHistory}
 }
 

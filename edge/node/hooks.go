@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"hawser/actors"
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric/status"
-	"hawser/edge/hooks"
-	"hawser/edge/metrics"
+	"hawser/edge/backend/hooks"
 	"hawser/edge/node/config"
+	"hawser/edge/observe/metrics"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
 )
 
 // openHooks creates the client for the hooks of the application. decider is nil without hooks.url.

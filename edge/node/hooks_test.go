@@ -16,8 +16,8 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/fabric/status"
+	"hawser/edge/backend/hooks"
 	"hawser/edge/client"
-	"hawser/edge/hooks"
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )

@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"time"
 
-	"hawser/edge/admission"
 	"hawser/edge/node/config"
 	"hawser/edge/node/trust"
-	"hawser/edge/tcp"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/tcp"
 )
 
 // Host is the machine as a node sees it. The zero value is the real one; the

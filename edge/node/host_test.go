@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/edge/admission"
 	"hawser/edge/node/config"
+	"hawser/edge/transport/admission"
 )
 
 // TestConnectionsWithinFiles: what the node promises is what it can hold, and

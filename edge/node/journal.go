@@ -8,23 +8,23 @@ import (
 	"time"
 
 	"hawser/actors"
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 	"hawser/cluster/fabric"
-	"hawser/cluster/losses"
-	"hawser/cluster/ticks"
-	"hawser/edge/metrics"
+	"hawser/cluster/fabric/journal/losses"
 	"hawser/edge/node/config"
-	"hawser/edge/node/watch"
-	"hawser/edge/tcpend/probe"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/transport/ebpf"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // accounts is actors.Journal over the fabric's, which is opened after the
 // actors and before the first client.
 type accounts struct {
 	journal atomic.Pointer[fabric.Journal]
-	probe   *probe.Probe // set before the first client; nil: none
+	probe   *ebpf.Probe // set before the first client; nil: none
 }
 
 var _ actors.Journal = (*accounts)(nil)
@@ -112,7 +112,7 @@ func (n *Node) openProbe(cfg Config, clients net.Listener, m *metrics.Metrics) {
 	if cfg.Edge.EBPF == "off" || !n.host.real() {
 		return
 	}
-	p, err := probe.Open(probe.Config{Port: uint16(clients.Addr().(*net.TCPAddr).Port), Count: m.Broke, Tell: func(account any, how cause.Break) {
+	p, err := ebpf.Open(ebpf.Config{Port: uint16(clients.Addr().(*net.TCPAddr).Port), Count: m.Broke, Tell: func(account any, how cause.Break) {
 		n.journal().Explain(account.(*fabric.JournalTicket), how)
 	}})
 	const message = "how connections end is known"
@@ -190,8 +190,8 @@ func (n *Node) reborn(ctx context.Context, incarnation uint64) {
 
 // watchLosses tells the cluster of clients that are lost in the same way, until ctx ends.
 func (n *Node) watchLosses(ctx context.Context, j *fabric.Journal) {
-	w := &watch.Losses{Read: j.Losses, Leads: n.leader.IsHere, Log: n.lasting, Most: &n.alike, Tell: func(g losses.Group) {
-		n.member.BroadcastEvent(control.Event{Kind: control.Losses, Node: g.Node(), Reason: g.String()}, n.shown.Event)
+	w := &host.Losses{Read: j.Losses, Leads: n.leader.IsHere, Log: n.lasting, Most: &n.alike, Tell: func(g losses.Group) {
+		n.member.BroadcastEvent(detector.Event{Kind: detector.Losses, Node: g.Node(), Reason: g.String()}, n.shown.Event)
 	}}
 	w.Run(ctx)
 }

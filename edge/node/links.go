@@ -5,9 +5,9 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/edge/balancer"
-	"hawser/edge/node/follow"
-	"hawser/edge/node/registry"
-	"hawser/edge/traffic"
+	"hawser/edge/observe/traffic"
+	"hawser/edge/sessions/follow"
+	"hawser/edge/sessions/registry"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
 )

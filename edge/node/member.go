@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 	"hawser/cluster/membership"
 )
 
@@ -35,7 +35,7 @@ func (n *Node) memberDeps() membership.Deps {
 
 // openControl starts heartbeats, and on a voter the watch over others.
 func (n *Node) openControl() (err error) {
-	n.control, err = n.member.Watch(n.figures, n.shown.Event, control.Deps{
+	n.control, err = n.member.Watch(n.figures, n.shown.Event, detector.Deps{
 		OnEvicted: n.evicted, OnReplaced: n.replaced, OnLoads: n.takeLoads, OnClock: n.clock.Take})
 	if err != nil {
 		return fmt.Errorf("node: %w", err)

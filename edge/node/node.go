@@ -18,39 +18,39 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/admin"
-	"hawser/cluster/conditions"
-	"hawser/cluster/control"
+	"hawser/cluster/detector"
 	"hawser/cluster/fabric"
 	"hawser/cluster/membership"
 	"hawser/cluster/peer"
 	"hawser/cluster/presence"
 	"hawser/cluster/tickets"
-	"hawser/cluster/ticks"
 	"hawser/cluster/zones"
-	"hawser/edge"
-	"hawser/edge/app"
 	"hawser/edge/auth"
+	appapi "hawser/edge/backend/api"
+	"hawser/edge/backend/hooks"
+	"hawser/edge/backend/route"
+	"hawser/edge/backend/webhook"
 	"hawser/edge/demo"
-	"hawser/edge/hooks"
-	"hawser/edge/metrics"
-	"hawser/edge/node/budget"
-	"hawser/edge/node/evacuate"
 	"hawser/edge/node/events"
-	"hawser/edge/node/memory"
-	"hawser/edge/node/place"
-	"hawser/edge/node/registry"
 	"hawser/edge/node/streams"
 	"hawser/edge/node/trust"
-	"hawser/edge/node/watch"
 	"hawser/edge/node/webhooks"
-	"hawser/edge/pulse"
-	"hawser/edge/route"
-	"hawser/edge/tcpend/probe"
-	"hawser/edge/telemetry"
-	"hawser/edge/webhook"
+	"hawser/edge/observe/budget"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/memory"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/observe/otlp"
+	"hawser/edge/observe/rtt"
+	"hawser/edge/sessions/evacuate"
+	"hawser/edge/sessions/place"
+	"hawser/edge/sessions/registry"
+	"hawser/edge/transport"
+	"hawser/edge/transport/ebpf"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 	"hawser/proto/trace"
 )
 
@@ -100,18 +100,18 @@ type Node struct {
 	addrs        Addrs
 	fabric       *fabric.Fabric
 	system       *actors.System
-	edge         *edge.Server
+	edge         *transport.Server
 	verifier     *auth.Verifier
-	hooks        *hooks.Client        // nil: no application is asked
-	telemetry    *telemetry.Telemetry // nil: there is no collector
-	routes       *route.Table         // nil: on a simulated machine
+	hooks        *hooks.Client   // nil: no application is asked
+	telemetry    *otlp.Telemetry // nil: there is no collector
+	routes       *route.Table    // nil: on a simulated machine
 	member       *membership.Member
-	pulse        *pulse.Meter
+	pulse        *rtt.Meter
 	alike        atomic.Int64 // clients lost in the same way; see watch.Losses
 	leader       membership.Leader
-	control      *control.Control
-	admin        *admin.Server // nil where the cluster cannot be managed over this listener
-	app          *app.Server   // nil without applications.listen
+	control      *detector.Control
+	admin        *admin.Server  // nil where the cluster cannot be managed over this listener
+	app          *appapi.Server // nil without applications.listen
 	placer       *place.Placer
 	fence        *registry.Fence
 	presence     *presence.Service
@@ -121,17 +121,17 @@ type Node struct {
 	loads        *place.Loads
 	evacuator    *evacuate.Evacuator
 	accounts     *accounts                // nil: no journal is kept
-	probe        *probe.Probe             // nil: the kernel does not say what breaks connections
+	probe        *ebpf.Probe              // nil: the kernel does not say what breaks connections
 	marks        *fabric.JournalMarks     // nil: as accounts
 	webhooks     *webhook.Service         // nil: as accounts
 	tickets      *tickets.Keeper          // nil: TLS sessions are resumed where they began
 	heldPatterns atomic.Pointer[[]string] // of channels that webhooks hear of; nil: none
 	natsGroup    *membership.NATSGroup
 	spreader     *zones.Spreader
-	history      *watch.History
-	certificates *watch.Certificates
-	clock        *watch.Clock
-	disks        watch.Disks
+	history      *host.History
+	certificates *host.Certificates
+	clock        *host.Clock
+	disks        host.Disks
 	appFailures  appFailures
 	goroutines   *budget.Budget // nil: on a simulated machine
 	alive        alive
@@ -272,10 +272,10 @@ func (n *Node) Run(ctx context.Context) (err error) {
 func (n *Node) openParts(ctx context.Context, cfg Config, l listeners) (err error) {
 	registry := prometheus.NewRegistry()
 	m := metrics.New(registry)
-	n.certificates = watch.NewCertificates(cfg, n.lasting)
+	n.certificates = host.NewCertificates(cfg, n.lasting)
 	registry.MustRegister(n.certificates)
 	n.openTelemetry(cfg, registry, m)
-	n.clock = watch.NewClock(cfg.Node.ID, n.lasting)
+	n.clock = host.NewClock(cfg.Node.ID, n.lasting)
 	if err := n.openAuth(ctx, cfg, m); err != nil {
 		return err
 	}
@@ -347,7 +347,7 @@ func (n *Node) openParts(ctx context.Context, cfg Config, l listeners) (err erro
 	n.natsGroup = membership.NewNATSGroup(n.member, n.streamCopies)
 	n.spreader = n.newSpreader()
 	if n.host.real() {
-		n.disks = watch.NewDisks(cfg.Node.DataDir, adminConfig(cfg, "").AuditFile, n.lasting)
+		n.disks = host.NewDisks(cfg.Node.DataDir, adminConfig(cfg, "").AuditFile, n.lasting)
 		n.goroutines = n.newBudget(cfg)
 		registry.MustRegister(n.goroutines)
 	}
@@ -506,7 +506,7 @@ func (n *Node) openSystem(cfg Config, m *metrics.Metrics) error {
 		keeper = registry.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
 		grants = keeper
 	}
-	n.pulse, n.evacuator = pulse.New(), n.newEvacuator()
+	n.pulse, n.evacuator = rtt.New(), n.newEvacuator()
 	n.system, err = actors.NewSystem(actorsConfig(cfg), actors.Deps{
 		Pulse: n.pulse, RejectsResume: n.evacuator.RejectsResume,
 		Broker: n.telemetry.Broker(broker), Authenticator: n.verifier, Resumer: keeper.Guard(tokens),
@@ -525,7 +525,7 @@ func (n *Node) openSystem(cfg Config, m *metrics.Metrics) error {
 	n.mover = &place.Mover{Self: n.member.Self, Incarnation: n.member.Incarnation, System: n.system, View: n.member.View, Changed: n.member.Changed, Loads: n.loads,
 		Within: func() time.Duration { return n.current().Cluster.MoveWithin }, Report: n.member.ReportRebalance, Leave: n.member.ReportLeft, Log: n.log,
 		Unheard: n.lasting.New(conditions.Kind{Began: "progress of the rebalance could not be told", Grace: conditions.DefaultGrace}, "node", n.member.Self),
-		Tunnels: func() int { return n.edge.Tunnels() }, Guests: func() []edge.Guest { return n.edge.Guests() }}
+		Tunnels: func() int { return n.edge.Tunnels() }, Guests: func() []transport.Guest { return n.edge.Guests() }}
 	n.guide = &place.Guide{Self: n.member.Self, View: n.member.View, Loads: n.loads, Guests: n.mover.Guests, Within: n.mover.Within}
 	return nil
 }
@@ -535,13 +535,13 @@ func (n *Node) openSystem(cfg Config, m *metrics.Metrics) error {
 func (n *Node) openPlacing(cfg Config, tokens place.Tokens) {
 	n.loads = place.NewLoads(n.member.Self, func() int { return 0 })
 	n.placer = &place.Placer{Self: n.member.Self, View: n.member.View, Loads: n.loads, Open: tokens.Open,
-		Redirects: cfg.Cluster.Placement == edge.PlaceRedirect}
+		Redirects: cfg.Cluster.Placement == transport.PlaceRedirect}
 	n.fence = &registry.Fence{Node: n.member.Self, Fabric: n.fabric, View: n.member.View, Log: n.lasting, Context: n.killed, Asking: &n.loops}
 }
 
 func (n *Node) openEdge(cfg Config, m *metrics.Metrics) (err error) {
 	c := edgeConfig(cfg)
-	c.Fallback, c.NameSockets = demo.SDK(edge.NotFound), n.probe != nil
+	c.Fallback, c.NameSockets = demo.SDK(transport.NotFound), n.probe != nil
 	if cfg.Edge.Demo {
 		c.Fallback = demo.Handler(n.demoSubjects)
 	}
@@ -557,7 +557,7 @@ func (n *Node) openEdge(cfg Config, m *metrics.Metrics) (err error) {
 			return err
 		}
 	}
-	n.edge, err = edge.NewServer(c, edge.Deps{Sessions: edge.Actors(n.system), Recorder: m, Ready: n.acceptsClients, Logger: n.lasting.Slog(),
+	n.edge, err = transport.NewServer(c, transport.Deps{Sessions: transport.Actors(n.system), Recorder: m, Ready: n.acceptsClients, Logger: n.lasting.Slog(),
 		Placer: n.placer, Relay: n.member.Port.Layer(peer.Relay), Streams: n.streamNodes(), Evacuating: n.evacuator.Active})
 	return err
 }
@@ -626,7 +626,7 @@ func (n *Node) Reload(next Config) error {
 // receiver passes what NATS and other nodes bring to the actors, which are
 // opened later: until then there is no connection that it could be for.
 type receiver struct {
-	telemetry *telemetry.Telemetry // immutable
+	telemetry *otlp.Telemetry // immutable
 	system    atomic.Pointer[actors.System]
 }
 

@@ -2,11 +2,11 @@ package node
 
 import (
 	"hawser/cluster/fabric"
-	"hawser/edge/admission"
 	"hawser/edge/auth"
-	"hawser/edge/metrics"
-	"hawser/edge/node/watch"
-	"hawser/edge/route"
+	"hawser/edge/backend/route"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
 )
 
@@ -15,9 +15,9 @@ const rejectedRunbook = "clients-are-turned-away"
 // watchRejections lists the reasons for rejecting or closing clients that an operator can fix.
 // Decisions of the application, such as a kick or a forbidden user, are not among them. Limits of
 // the node come first, because a heartbeat has room for 16 troubles.
-func (n *Node) watchRejections(r *watch.Rejections, m *metrics.Metrics) {
+func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	add := func(runbook, message string, count, accepted func() uint64) {
-		r.Kinds = append(r.Kinds, watch.Rejection{Message: message, Runbook: runbook, Count: count, Accepted: accepted})
+		r.Kinds = append(r.Kinds, host.Rejection{Message: message, Runbook: runbook, Count: count, Accepted: accepted})
 	}
 	limit := func(message string, count func() uint64) { add(rejectedRunbook, message, count, nil) }
 	refused := func(with *admission.Refusal) func() uint64 { return func() uint64 { return m.RefusedCount(with) } }

@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"hawser/actors"
-	"hawser/cluster/conditions"
 	"hawser/edge/auth"
-	"hawser/edge/metrics"
+	"hawser/edge/backend/route"
 	"hawser/edge/node/config"
-	"hawser/edge/route"
+	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // openRoutes opens the routes. It returns broker with a limit on each user's and tenant's

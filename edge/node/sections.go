@@ -7,11 +7,11 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/fabric"
-	"hawser/edge"
-	"hawser/edge/admission"
-	"hawser/edge/message"
-	"hawser/edge/metrics"
 	"hawser/edge/node/config"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/transport"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/message"
 	"hawser/proto/trace"
 )
 
@@ -62,8 +62,8 @@ var (
 )
 
 // edgeConfig is the configuration as package edge has it, without TLS and fallback.
-func edgeConfig(c Config) edge.Config {
-	e := edge.DefaultConfig()
+func edgeConfig(c Config) transport.Config {
+	e := transport.DefaultConfig()
 	e.Engine = c.Edge.Engine
 	e.NodeID, e.ClusterID, e.Placement = c.Node.ID, c.Cluster.Name, c.Cluster.Placement
 	e.HeaderTimeout, e.CloseTimeout = c.Edge.HeaderTimeout, c.Edge.CloseTimeout

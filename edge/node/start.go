@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/membership"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 const (

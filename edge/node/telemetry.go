@@ -3,11 +3,11 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/losses"
-	"hawser/edge/metrics"
-	"hawser/edge/telemetry"
+	"hawser/cluster/fabric/journal/losses"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/observe/otlp"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
 )
 
 // openTelemetry makes what sends metrics and traces to a collector, where there is one.
@@ -18,11 +18,11 @@ func (n *Node) openTelemetry(cfg Config, registry *prometheus.Registry, m *metri
 	if cfg.Telemetry.Exemplars {
 		m.NameTraces()
 	}
-	away := map[telemetry.Signal]*conditions.Condition{}
-	for signal, to := range map[telemetry.Signal]telemetry.Exporter{telemetry.Metrics: cfg.Telemetry.Metrics, telemetry.Traces: cfg.Telemetry.Traces} {
+	away := map[otlp.Signal]*conditions.Condition{}
+	for signal, to := range map[otlp.Signal]otlp.Exporter{otlp.Metrics: cfg.Telemetry.Metrics, otlp.Traces: cfg.Telemetry.Traces} {
 		away[signal] = n.lasting.New(conditions.Kind{Began: "the OpenTelemetry collector takes no " + string(signal), Over: "the OpenTelemetry collector takes " + string(signal) + " again",
 			Grace: conditions.DefaultGrace}, "url", names.RedactURLs(to.URL))
 	}
-	n.telemetry = telemetry.New(cfg.Telemetry, telemetry.Deps{Node: cfg.Node.ID, Version: n.version, Gatherer: registry, Recorder: m, Lost: losses.Counts,
-		Report: func(s telemetry.Signal, err error) { away[s].Report(err) }})
+	n.telemetry = otlp.New(cfg.Telemetry, otlp.Deps{Node: cfg.Node.ID, Version: n.version, Gatherer: registry, Recorder: m, Lost: losses.Counts,
+		Report: func(s otlp.Signal, err error) { away[s].Report(err) }})
 }

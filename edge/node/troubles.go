@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"hawser/edge/admission"
-	"hawser/edge/node/budget"
 	"hawser/edge/node/config"
-	"hawser/edge/node/watch"
+	"hawser/edge/observe/budget"
+	"hawser/edge/observe/host"
+	"hawser/edge/transport/admission"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -31,7 +31,7 @@ func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 // the NATS server.
 func (n *Node) newBudget(cfg Config) *budget.Budget {
 	return budget.New(filepath.Join(cfg.Node.DataDir, "recordings"), n.lasting,
-		budget.Part{Needs: n.edge.Goroutines, Code: []string{"hawser/edge.", "hawser/edge/h2.", "net/http."}},
+		budget.Part{Needs: n.edge.Goroutines, Code: []string{"hawser/edge.", "hawser/edge/transport/internal/h2.", "net/http."}},
 		budget.Part{Needs: n.fabric.ServerGoroutines, Code: []string{"github.com/nats-io/nats-server/"}})
 }
 
@@ -61,7 +61,7 @@ func (n *Node) works() error {
 // behind returns why a stream does not work: err, or the full disk that is behind it.
 func (n *Node) behind(err error) error {
 	if err != nil && n.fabric.Halted() != nil {
-		return watch.ErrFull
+		return host.ErrFull
 	}
 	return err
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/conditions"
+	"hawser/edge/backend/webhook"
 	"hawser/edge/node/webhooks"
-	"hawser/edge/webhook"
+	"hawser/proto/support/conditions"
 )
 
 // openWebhooks prepares the webhooks. Where no accounts are kept they have

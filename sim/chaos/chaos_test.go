@@ -62,7 +62,7 @@ length 30s
 // TestChaos: everything that can fail does, with 3 nodes, 3 NATS servers and many
 // clients. What a client sees of a channel with history is each publication once
 // and in order, or it is told of the gap. HAWSER_SCALE=full runs the size of
-// edge/bench/FIGURES.md, and go test -artifacts keeps the trace.
+// deploy/manual/reference/benchmarks.md, and go test -artifacts keeps the trace.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	playChaos(t, programs(t), chaosClients+serverFaults, "cluster event", "evicted while running; the node keeps its connections and registers again", "nats error")

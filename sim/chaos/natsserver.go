@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 )
 
 // NATSServer says what a nats-server process is: the one argument of the
@@ -131,7 +131,7 @@ func (w *world) startNATS(n int) error {
 // planBrokers gives n servers their addresses. Each route goes through the
 // network, by a port that only one server knows.
 func (w *world) planBrokers(n int) (all []*broker, err error) {
-	var free ports.Reservation
+	var free freeport.Reservation
 	defer free.Release()
 	for i := range n {
 		b := &broker{command: w.programs.NATS, spec: NATSServer{Name: fmt.Sprintf("nats%d", i+1)}}
@@ -157,7 +157,7 @@ func (w *world) planBrokers(n int) (all []*broker, err error) {
 }
 
 // pickAll sets each address to a free port of host.
-func pickAll(free *ports.Reservation, host string, addresses ...*string) (err error) {
+func pickAll(free *freeport.Reservation, host string, addresses ...*string) (err error) {
 	for _, address := range addresses {
 		if *address, err = free.Pick(host); err != nil {
 			return err

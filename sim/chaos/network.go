@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/sim/scenario"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"hawser/edge/node"
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 	"hawser/sim/driver"
 	"hawser/sim/fault"
 	"hawser/sim/scenario"
@@ -108,7 +108,7 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 
 // newNode plans the node of that number, with its addresses and its ways to the
 // others and to NATS.
-func (w *world) newNode(number int, free *ports.Reservation) (*driver.Node, error) {
+func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, error) {
 	n := &driver.Node{Config: w.base}
 	c, host := &n.Config, loopback(number)
 	driver.SetNode(c, w.scenario, number)
@@ -140,7 +140,7 @@ func (w *world) newNode(number int, free *ports.Reservation) (*driver.Node, erro
 }
 
 // pickAddresses gives a process of a node free ports, and others a way to it.
-func (w *world) pickAddresses(id string, c *node.Config, host string, free *ports.Reservation) (err error) {
+func (w *world) pickAddresses(id string, c *node.Config, host string, free *freeport.Reservation) (err error) {
 	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (w *world) pickAddresses(id string, c *node.Config, host string, free *port
 // plan plans the nodes of some numbers. The first ones found the cluster, and let
 // in the others.
 func (w *world) plan(numbers ...int) ([]*driver.Node, error) {
-	var free ports.Reservation
+	var free freeport.Reservation
 	defer free.Release()
 	founders := driver.Founders(w.scenario)
 	var nodes []*driver.Node
@@ -193,7 +193,7 @@ func (w *world) Join(_ context.Context, number int) (*driver.Node, error) {
 // Twin implements driver.Tier. Ports of its own let the process start; everything
 // else is the node's.
 func (w *world) Twin(n *driver.Node) (driver.Process, error) {
-	var free ports.Reservation
+	var free freeport.Reservation
 	defer free.Release()
 	m, c := n.Machine.(*machine), n.Config
 	twin := w.newMachine(n.ID, &c)

@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
 )

@@ -7,7 +7,7 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 )
 

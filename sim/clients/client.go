@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/ticks"
 	"hawser/edge/client"
+	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
 )

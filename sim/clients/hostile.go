@@ -13,8 +13,8 @@ import (
 	"net/http"
 	"time"
 
-	"hawser/cluster/ticks"
 	"hawser/edge/frame"
+	"hawser/proto/support/ticks"
 )
 
 // attacks are what the hostile kinds of scenario.Kinds do with a connection. Each

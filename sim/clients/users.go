@@ -11,7 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
 )

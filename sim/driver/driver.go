@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/admin/adminclient"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 	"hawser/sim/clients"
 	"hawser/sim/event"
 	"hawser/sim/fault"

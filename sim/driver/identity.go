@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ticks"
 	"hawser/edge/node"
+	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 	"hawser/sim/fault"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/ticks"
 	"hawser/edge/node"
+	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 )
 

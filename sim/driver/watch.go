@@ -14,8 +14,8 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ticks"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 	"hawser/sim/clients"
 	"hawser/sim/event"
 )

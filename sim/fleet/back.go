@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"hawser/edge/pace"
+	"hawser/edge/transport/pace"
 )
 
 // noStorm is the storm of clients that come back by themselves.

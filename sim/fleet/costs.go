@@ -11,7 +11,7 @@ import (
 // judgement.
 type Costs struct {
 	// Handshake is the CPU of one connection from accept to subscribed. 204 µs
-	// without TLS: the cost of a new connection in edge/bench/FIGURES.md.
+	// without TLS: the cost of a new connection in deploy/manual/reference/benchmarks.md.
 	Handshake time.Duration `json:"handshake_ns"`
 	// Resume is what a resume costs on top. 67 µs: the same table has 271 µs
 	// for a resumed connection.

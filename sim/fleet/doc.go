@@ -6,7 +6,7 @@
 // Connections are counts. What decides about them is production code: the
 // commands and the ring of cluster/ring, its placement, bounded load and
 // rebalance plans, the Detector of cluster/health with its jitter rule, gate
-// and budget, the drain rates of cluster/home, the slots of edge/pace, and the
+// and budget, the drain rates of cluster/home, the slots of edge/transport/pace, and the
 // token bucket of the edge. What those take as given (how long a handshake takes, how often a
 // phone changes its network) is in Costs and Population, with sources.
 //

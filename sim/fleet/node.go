@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"hawser/edge/pace"
+	"hawser/edge/transport/pace"
 )
 
 // node is one machine with its process. What the ring says of it is in the

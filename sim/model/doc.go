@@ -20,9 +20,9 @@
 //
 // actors.System whole, with shards by actors.Deps.Dispatch; cluster/fabric's
 // interests, chains, healing, fetches, pages and acks, by fabric.Manual;
-// cluster/ring, cluster/home and cluster/health; edge/pace; edge/client/machine; the
+// cluster/ring, cluster/home and cluster/health; edge/transport/pace; edge/client/machine; the
 // configuration. What is written again here, after the rules of the original:
-// cluster/control, and the subscriptions of edge/client. ../DESIGN.md
+// cluster/detector, and the subscriptions of edge/client. ../DESIGN.md
 // has the assumptions.
 //
 // # Goroutines

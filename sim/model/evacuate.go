@@ -5,7 +5,7 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/home"
-	"hawser/edge/node/evacuate"
+	"hawser/edge/sessions/evacuate"
 )
 
 // evacuation runs home.Evacuation while a node cannot deliver.

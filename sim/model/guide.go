@@ -6,7 +6,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// guide ends relays of clients that a node serves: edge/node/place's. It sleeps while there
+// guide ends relays of clients that a node serves: edge/sessions/place's. It sleeps while there
 // are none.
 type guide struct {
 	awake bool

@@ -276,7 +276,7 @@ func (f fence) Takeover(to string, t actors.Takeover) {
 	})
 }
 
-// knownTimeout is edge/node/registry's.
+// knownTimeout is edge/sessions/registry's.
 const knownTimeout = 500 * time.Millisecond
 
 // Knows implements actors.Fence.

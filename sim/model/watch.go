@@ -10,7 +10,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Times of cluster/control.
+// Times of cluster/detector.
 const (
 	watchTick  = 200 * time.Millisecond
 	successors = 3
@@ -24,7 +24,7 @@ const (
 )
 
 // watch sends the node's heartbeats, and runs the detector where it is a voter:
-// what cluster/control does, around the production rules of cluster/health.
+// what cluster/detector does, around the production rules of cluster/health.
 func (n *member) watch() {
 	n.beat()
 	n.w.after(watchTick, n.life, n.look)

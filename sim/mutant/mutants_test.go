@@ -44,7 +44,7 @@ var mutants = []mutant{
 	{
 		name:   "since",
 		breaks: "a client that comes back misses the first publication after its position",
-		file:   "actors/recent/tail.go",
+		file:   "actors/internal/recent/tail.go",
 		old:    "now.Missed = t.after(since.Seq)",
 		new:    "now.Missed = t.after(since.Seq + 1)",
 		wants:  "I1 I2",
@@ -53,7 +53,7 @@ var mutants = []mutant{
 	{
 		name:   "hot-buffer",
 		breaks: "the hot buffer answers for publications that it never had",
-		file:   "actors/recent/tail.go",
+		file:   "actors/internal/recent/tail.go",
 		old:    "case since.Seq < t.from:",
 		new:    "case false:",
 		wants:  "I1 I2",
@@ -71,7 +71,7 @@ var mutants = []mutant{
 	{
 		name:   "epoch",
 		breaks: "a position of a lost stream counts in the stream that replaced it",
-		file:   "actors/recent/tail.go",
+		file:   "actors/internal/recent/tail.go",
 		old:    "case since.Incarnation != t.epoch:",
 		new:    "case false:",
 		wants:  "I1 I2",
@@ -116,7 +116,7 @@ var mutants = []mutant{
 	{
 		name:   "hot-limit",
 		breaks: "hot buffers together grow past their limit",
-		file:   "actors/recent/hot.go",
+		file:   "actors/internal/recent/hot.go",
 		old:    "for ; h.total > h.Limit && h.oldest != nil; evicted++ {",
 		new:    "for ; h.total < 0; evicted++ {",
 		wants:  "I11",
@@ -242,7 +242,7 @@ var mutants = []mutant{
 	{
 		name:   "vote",
 		breaks: "a suspect is evicted without a majority of the voters",
-		file:   "cluster/control/confirm.go",
+		file:   "cluster/detector/confirm.go",
 		old:    "\tcase down >= majority:\n",
 		new:    "\tcase down >= 0:\n",
 		wants:  "I13 evictions",

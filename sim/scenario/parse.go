@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 

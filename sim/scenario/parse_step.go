@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 

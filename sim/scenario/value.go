@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"hawser/sim/network"
+	"hawser/sim/stack/network"
 )
 
 // broker is a NATS server with streams on a machine of its own. Its routes

@@ -3,7 +3,7 @@ package stack
 import (
 	"hawser/edge/node"
 	"hawser/sim/driver"
-	"hawser/sim/network"
+	"hawser/sim/stack/network"
 )
 
 // Ports of every node, each of which has a host of its own.

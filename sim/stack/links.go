@@ -7,7 +7,7 @@ import (
 
 	"hawser/sim/driver"
 	"hawser/sim/fault"
-	"hawser/sim/network"
+	"hawser/sim/stack/network"
 )
 
 // impairment is a fault of the network that is under way.

@@ -15,7 +15,7 @@ import (
 
 	"hawser/edge/node"
 	"hawser/sim/driver"
-	"hawser/sim/network"
+	"hawser/sim/stack/network"
 )
 
 // machine is a host of the network with a disk. It implements driver.Machine.

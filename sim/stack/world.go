@@ -19,8 +19,8 @@ import (
 	"hawser/edge/node"
 	"hawser/sim/driver"
 	"hawser/sim/event"
-	"hawser/sim/network"
 	"hawser/sim/scenario"
+	"hawser/sim/stack/network"
 )
 
 // world is a cluster in a bubble, as package driver needs it.

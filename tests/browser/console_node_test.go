@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/ticks"
 	"hawser/edge/node"
 	"hawser/edge/node/config"
+	"hawser/proto/support/ticks"
 )
 
 // TestConsoleReportsApplications has a real node with an application whose connect hook is

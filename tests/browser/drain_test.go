@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/natstest"
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 	"hawser/tests/testkit"
 )
 
@@ -76,7 +76,7 @@ func local(t *testing.T, port int) string {
 func freePorts(t *testing.T, count int) (first int) {
 	t.Helper()
 	for range 100 {
-		l, err := ports.Hold(testkit.Host(t))
+		l, err := freeport.Hold(testkit.Host(t))
 		if err != nil {
 			t.Fatal(err)
 		}

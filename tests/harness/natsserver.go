@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 	"hawser/tests/testkit"
 )
 
@@ -190,7 +190,7 @@ func NextMessage(t *testing.T, sub *nats.Subscription) *nats.Msg {
 func FreeAddresses(t *testing.T, n int) (all []string) {
 	t.Helper()
 	for range n {
-		l, err := ports.Hold(Loopback())
+		l, err := freeport.Hold(Loopback())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ import (
 
 	"hawser/edge/auth"
 	"hawser/edge/client"
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 	"hawser/tests/testkit"
 )
 
@@ -95,7 +95,7 @@ func deliver(t *testing.T, n *node, secret, natsToken string) {
 // freeAddress is one without a listener. The health check has to know it.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := ports.Hold(testkit.Host(t))
+	l, err := freeport.Hold(testkit.Host(t))
 	if err != nil {
 		t.Fatal(err)
 	}

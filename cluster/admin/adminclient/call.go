@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 // maxAnswer bounds what is read of an answer: a ring of 10000 nodes is 10 MB.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/ticks"
 	"hawser/proto/names"
+	"hawser/proto/support/ticks"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // JetStream's majority begins to work once its server has had a route to another

@@ -9,10 +9,10 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
-	"hawser/cluster/ticks"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // A nats-server that cannot write turns JetStream off until it is reloaded, or keeps a

@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/conditions"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
 )
 
 // startTimeout is how long the listeners of the server may take. A

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // The system account is for this process alone, and clients that needed a

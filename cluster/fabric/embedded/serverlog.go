@@ -11,7 +11,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // serverLog sends nats-server's lines to the node's log. Its notices are debug

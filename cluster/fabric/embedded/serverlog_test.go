@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 

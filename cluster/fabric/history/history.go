@@ -11,10 +11,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/names"
+	"hawser/proto/support/conditions"
 )
 
 // History has the streams of the channels with history, and reads them over a link of

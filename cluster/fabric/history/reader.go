@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/time/rate"
 
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"

@@ -12,8 +12,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nuid"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/conditions"
 )
 
 // madeForChannels begins the description of each stream that a class made.

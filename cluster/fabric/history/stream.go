@@ -12,9 +12,9 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/conditions"
 )
 
 // metadataEpoch is the key of the stream's metadata that is given a new value

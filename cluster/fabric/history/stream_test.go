@@ -11,9 +11,9 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/conditions"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 

@@ -3,7 +3,7 @@ package journal
 import (
 	"encoding/json"
 
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/proto/cause"
 	"hawser/proto/claims"
 	clusterv1 "hawser/proto/cluster/v1"

@@ -12,13 +12,13 @@ import (
 	"github.com/nats-io/nuid"
 	"golang.org/x/time/rate"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/journal/losses"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
-	"hawser/cluster/losses"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // Defaults of Config.

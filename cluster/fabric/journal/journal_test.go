@@ -19,12 +19,12 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/conditions"
-	"hawser/cluster/fabric/bus"
+	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 )
 
 // TestMain fails the package when goroutines are left after its tests.

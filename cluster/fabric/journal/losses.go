@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"hawser/cluster/fabric/journal/losses"
 	"hawser/cluster/fabric/streams"
-	"hawser/cluster/losses"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 )

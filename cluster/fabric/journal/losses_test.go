@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/fabric/journal/losses"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/losses"
 	"hawser/proto/cause"
 )
 

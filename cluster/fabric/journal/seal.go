@@ -13,8 +13,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nuid"
 
+	"hawser/cluster/fabric/journal/losses"
 	"hawser/cluster/fabric/streams"
-	"hawser/cluster/losses"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/conditions"
+	"hawser/proto/support/conditions"
 )
 
 // Keeper makes a stream and keeps it as it is wanted, on the node that leads. On the

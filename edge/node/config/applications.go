@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"hawser/edge/app"
+	appapi "hawser/edge/backend/api"
 )
 
 // Applications is the section applications.
@@ -34,14 +34,14 @@ type Applications struct {
 const DevAppKey = "dev"
 
 func devAppKey() string {
-	return app.Key{Name: "dev", Tenant: app.AnyTenant, Scopes: app.Scopes, Hash: sha256.Sum256([]byte(DevAppKey))}.String()
+	return appapi.Key{Name: "dev", Tenant: appapi.AnyTenant, Scopes: appapi.Scopes, Hash: sha256.Sum256([]byte(DevAppKey))}.String()
 }
 
 // ReadKeys returns the keys of both settings. It reads keys_file.
-func (a Applications) ReadKeys() ([]app.Key, error) {
-	var all []app.Key
+func (a Applications) ReadKeys() ([]appapi.Key, error) {
+	var all []appapi.Key
 	for _, entry := range a.Keys {
-		k, err := app.ParseKey(entry)
+		k, err := appapi.ParseKey(entry)
 		if err != nil {
 			return nil, fmt.Errorf("applications.keys: %w", err)
 		}
@@ -50,7 +50,7 @@ func (a Applications) ReadKeys() ([]app.Key, error) {
 	if a.KeysFile == "" {
 		return all, nil
 	}
-	more, err := app.ReadKeys(a.KeysFile)
+	more, err := appapi.ReadKeys(a.KeysFile)
 	if err != nil {
 		return nil, fmt.Errorf("applications.keys_file: %w", err)
 	}
@@ -60,7 +60,7 @@ func (a Applications) ReadKeys() ([]app.Key, error) {
 // applications checks the API for applications.
 func (k *checker) applications(a Applications) {
 	for _, entry := range a.Keys {
-		if _, err := app.ParseKey(entry); err != nil {
+		if _, err := appapi.ParseKey(entry); err != nil {
 			k.fail("applications.keys", clipToken(entry), "NAME:TENANT:SCOPES:SHA-256 in hex; hawser token app makes one (%v)", err)
 		}
 	}

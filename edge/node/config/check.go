@@ -14,9 +14,9 @@ import (
 	"strings"
 
 	"hawser/edge/auth"
-	"hawser/edge/spell"
 	"hawser/proto/names"
 	weborigin "hawser/proto/origin"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 

@@ -7,10 +7,10 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/fabric"
 	"hawser/cluster/placement"
-	"hawser/edge/app"
 	"hawser/edge/auth"
-	"hawser/edge/hooks"
-	"hawser/edge/telemetry"
+	appapi "hawser/edge/backend/api"
+	"hawser/edge/backend/hooks"
+	"hawser/edge/observe/otlp"
 	weborigin "hawser/proto/origin"
 )
 
@@ -66,7 +66,7 @@ type Config struct {
 	Routes []Route `yaml:"routes" reload:"live"`
 
 	// Telemetry is what the OTEL_ variables of the environment say. It has no keys.
-	Telemetry telemetry.Config `yaml:"-"`
+	Telemetry otlp.Config `yaml:"-"`
 }
 
 // Node is the section node.
@@ -310,7 +310,7 @@ func Default() Config {
 			EventRate: fabric.DefaultJournalEventRate,
 		},
 		Admin:        Admin{Listen: "127.0.0.1:8090", AuditBytes: admin.DefaultMaxAuditBytes},
-		Applications: Applications{MaxCalls: app.DefaultMaxCalls},
+		Applications: Applications{MaxCalls: appapi.DefaultMaxCalls},
 		Hooks:        Hooks{Timeout: hooks.DefaultTimeout, MaxInFlight: hooks.DefaultMaxInFlight, Outage: RefuseOutage},
 	}
 }

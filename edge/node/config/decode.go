@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 // decode sets v from a YAML node. Environment and flags come here as nodes

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"hawser/edge/node/config/syntax"
-	"hawser/edge/spell"
-	"hawser/edge/telemetry"
+	"hawser/edge/observe/otlp"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 
@@ -32,7 +32,7 @@ func (l *loader) addEnviron(environ []string) {
 // addVariable adds a NAME=value, if it is a setting.
 func (l *loader) addVariable(entry string, from origin) {
 	name, value, _ := strings.Cut(entry, "=")
-	if strings.HasPrefix(name, telemetry.Prefix) {
+	if strings.HasPrefix(name, otlp.Prefix) {
 		l.otel = append(l.otel, entry)
 		return
 	}

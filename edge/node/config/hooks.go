@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"hawser/edge/hooks"
+	"hawser/edge/backend/hooks"
 	"hawser/proto/names"
 	"hawser/proto/textfile"
 )

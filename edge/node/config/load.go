@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"hawser/edge/node/config/syntax"
-	"hawser/edge/spell"
-	"hawser/edge/telemetry"
+	"hawser/edge/observe/otlp"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 
@@ -65,7 +65,7 @@ func Load(s Sources) (Config, error) {
 		return c, l.err()
 	}
 	var notes []string
-	c.Telemetry, notes = telemetry.ReadEnviron(l.otel)
+	c.Telemetry, notes = otlp.ReadEnviron(l.otel)
 	for _, note := range notes {
 		l.warn("OpenTelemetry: " + note)
 	}

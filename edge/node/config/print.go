@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/telemetry"
+	"hawser/edge/observe/otlp"
 )
 
 const fileHeader = `hawser.yml: every setting of a hawser node, with its default. Remove what you do not change; a key that is not here does not exist, and a typo is refused with its line.
@@ -171,7 +171,7 @@ func writeTelemetry(b *bytes.Buffer) {
 		"can also be set for one signal, such as `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`. If the collector asks for a pause, by `Retry-After` or gRPC's `RetryInfo`, " +
 		"the node exports nothing of that signal until the pause is over, for at most an hour.\n\n" +
 		"| variable | default | meaning |\n|---|---|---|\n")
-	for _, v := range telemetry.Variables {
+	for _, v := range otlp.Variables {
 		value := v.Default
 		if value != "" {
 			value = "`" + value + "`"

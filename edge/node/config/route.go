@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/route"
+	"hawser/edge/backend/route"
 	"hawser/proto/names"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"hawser/edge/app"
+	appapi "hawser/edge/backend/api"
 )
 
 // Starter is a commented configuration for a small production setup. It needs the file
@@ -24,6 +24,6 @@ const (
 // StarterWithKey returns Starter with the hash of an API key that is valid for all tenants
 // and scopes.
 func StarterWithKey(bearer string) string {
-	key := app.Key{Name: "starter", Tenant: app.AnyTenant, Scopes: app.Scopes, Hash: sha256.Sum256([]byte(bearer))}
+	key := appapi.Key{Name: "starter", Tenant: appapi.AnyTenant, Scopes: appapi.Scopes, Hash: sha256.Sum256([]byte(bearer))}
 	return strings.Replace(Starter, "keys: []", "keys: ["+strconv.Quote(key.String())+"]", 1)
 }

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 // KeyError is a value that a key cannot have.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 func TestSize(t *testing.T) {

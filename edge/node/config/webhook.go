@@ -11,9 +11,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/spell"
-	"hawser/edge/webhook"
+	"hawser/edge/backend/webhook"
 	"hawser/proto/names"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/webhook"
+	"hawser/edge/backend/webhook"
 )
 
 // TestWebhookErrors: each mistake is named with its line and what would do.

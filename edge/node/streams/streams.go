@@ -13,7 +13,7 @@ import (
 
 	"hawser/cluster/fabric"
 	"hawser/cluster/ring"
-	"hawser/edge/eventstream"
+	"hawser/edge/transport/sse"
 )
 
 // streamSubject is where a node takes commands for its event streams from others: the
@@ -44,12 +44,12 @@ type Nodes struct {
 	Asking *sync.WaitGroup // of commands under way; joined by the node
 }
 
-var _ eventstream.Others = (*Nodes)(nil)
+var _ sse.Others = (*Nodes)(nil)
 
 // Command implements eventstream.Others.
 func (n *Nodes) Command(ctx context.Context, node, tenant, id string, commands []byte) error {
 	if n.View().Node(node) == nil {
-		return eventstream.ErrNoStream
+		return sse.ErrNoStream
 	}
 	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
 	defer cancel()
@@ -57,11 +57,11 @@ func (n *Nodes) Command(ctx context.Context, node, tenant, id string, commands [
 	refused := new(fabric.Error)
 	switch {
 	case errors.As(err, &refused) && refused.Code == fabric.CodeUnavailable:
-		return eventstream.ErrNoStream // the node has gone, or has a program without streams
+		return sse.ErrNoStream // the node has gone, or has a program without streams
 	case err != nil:
 		return err
 	case string(answer) == streamGone:
-		return eventstream.ErrNoStream
+		return sse.ErrNoStream
 	case string(answer) == streamBusy:
 		return errStreamBusy
 	}
@@ -86,7 +86,7 @@ func (n *Nodes) Listen(run func(tenant, id string, commands []byte) error) (stop
 		n.Asking.Go(func() {
 			defer func() { <-places }()
 			switch err := run(string(parts[0]), string(parts[1]), parts[2]); {
-			case errors.Is(err, eventstream.ErrNoStream):
+			case errors.Is(err, sse.ErrNoStream):
 				reply([]byte(streamGone))
 			case err != nil:
 				reply([]byte(streamBusy))

@@ -1,4 +1,4 @@
-// Package webhooks joins edge/webhook to the rest of a node: to the journal that events
+// Package webhooks joins edge/backend/webhook to the rest of a node: to the journal that events
 // are made of, to the channels that the node follows, and to operators. It has no
 // goroutines and no queues.
 package webhooks
@@ -12,7 +12,7 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
-	"hawser/edge/webhook"
+	"hawser/edge/backend/webhook"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 )

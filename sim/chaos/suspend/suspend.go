@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"hawser/cluster/ticks"
+	"hawser/proto/support/ticks"
 )
 
 const (

@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"hawser/edge/bench"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/keys"
 	"hawser/edge/cmd/hawser/internal/operate"
 	"hawser/edge/cmd/hawser/internal/serve"
 	"hawser/edge/cmd/hawser/internal/simulate"
+	"hawser/sim/bench"
 )
 
 // Main runs one command and returns its exit code. It blocks until the command

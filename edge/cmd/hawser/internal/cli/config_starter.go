@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"hawser/edge/app"
 	"hawser/edge/auth"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
 	"hawser/proto/textfile"
@@ -31,7 +31,7 @@ func newConfigStarter() *cobra.Command {
 		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			bearer, _, err := app.NewKey("starter", app.AnyTenant, app.Scopes)
+			bearer, _, err := appapi.NewKey("starter", appapi.AnyTenant, appapi.Scopes)
 			if err != nil {
 				return err
 			}

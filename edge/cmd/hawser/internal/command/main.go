@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"hawser/edge/cmd/hawser/internal/show"
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 // The exit codes.

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"hawser/edge/cmd/hawser/internal/show"
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 // Output is the flag -o of a command.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 // synonyms are words of other programs for our commands. The first that a group

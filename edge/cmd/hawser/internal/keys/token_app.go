@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"hawser/edge/app"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/show"
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 // appKey is a new key for the API for applications.
@@ -23,7 +23,7 @@ type appKey struct {
 }
 
 func newTokenApp() *cobra.Command {
-	tenant, scopes := "", []string{string(app.ScopePublish)}
+	tenant, scopes := "", []string{string(appapi.ScopePublish)}
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "app NAME",
@@ -53,17 +53,17 @@ func newTokenApp() *cobra.Command {
 }
 
 func makeAppKey(name, tenant string, names []string) (*appKey, error) {
-	var scopes []app.Scope
+	var scopes []appapi.Scope
 	for _, name := range names {
-		if !slices.Contains(app.Scopes, app.Scope(name)) {
+		if !slices.Contains(appapi.Scopes, appapi.Scope(name)) {
 			return nil, command.Usagef("--scope %q%s", name, spell.OneOf(name, []string{"publish", "read", "users"}))
 		}
-		scopes = append(scopes, app.Scope(name))
+		scopes = append(scopes, appapi.Scope(name))
 	}
 	if tenant == "" {
 		return nil, command.Usage(errors.New("--tenant: want the one that the key is for, or * for all"))
 	}
-	bearer, k, err := app.NewKey(name, tenant, scopes)
+	bearer, k, err := appapi.NewKey(name, tenant, scopes)
 	if err != nil {
 		return nil, command.Usage(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/edge/app"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
@@ -15,7 +15,7 @@ func TestTokenApp(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.Stdout), &made); err != nil {
 		t.Fatalf("%q, %q: %v", r.Stdout, r.Stderr, err)
 	}
-	if k, err := app.ParseKey(made.Config); err != nil || k.Name != "shop" || k.Tenant != "demo" || len(k.Scopes) != 2 || made.Key == "" {
+	if k, err := appapi.ParseKey(made.Config); err != nil || k.Name != "shop" || k.Tenant != "demo" || len(k.Scopes) != 2 || made.Key == "" {
 		t.Errorf("got %+v, %v", made, err)
 	}
 	for want, args := range map[string][]string{

@@ -17,7 +17,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
 	"hawser/edge/cmd/hawser/internal/show"
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 )
 
 func newTokenJoin(p command.Process) *cobra.Command {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"hawser/edge/webhook"
+	"hawser/edge/backend/webhook"
 )
 
 func newTokenWebhook() *cobra.Command {

@@ -64,7 +64,7 @@ func writeBanner(w io.Writer, members []member) {
 	if len(members) > 1 {
 		writeTrials(w, admin, members)
 	}
-	fmt.Fprintf(w, "\nThe README has it in Go, the tutorial (edge/tutorial) in Python and Node. Ctrl-C drains and stops.\n\n")
+	fmt.Fprintf(w, "\nThe README has it in Go, the tutorial (deploy/manual/examples/chat) in Python and Node. Ctrl-C drains and stops.\n\n")
 }
 
 // describeAPI returns the URL of the API, the Authorization header as a shell word, and a hint

@@ -13,7 +13,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node"
 	"hawser/edge/node/config"
-	"hawser/edge/ports"
+	"hawser/proto/support/freeport"
 )
 
 // plan is how the nodes of dev differ from the configuration that was given
@@ -50,7 +50,7 @@ func newPlan(cfg config.Config, nodes int) (*plan, error) {
 	if err := errors.Join(checkShared(cfg), p.checkData(cfg.Node.DataDir)); err != nil {
 		return nil, command.Usage(err)
 	}
-	var reserved ports.Reservation
+	var reserved freeport.Reservation
 	defer reserved.Release()
 	for _, part := range []struct {
 		key, first string
@@ -183,7 +183,7 @@ func (p *plan) scheme(c config.Config) string {
 
 // spread is first and the addresses after it, port by port; for port 0, ports
 // that are free. Where first is "", all are.
-func spread(r *ports.Reservation, first string, nodes int) ([]string, error) {
+func spread(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	if first == "" {
 		return make([]string, nodes), nil
 	}
@@ -215,7 +215,7 @@ func spread(r *ports.Reservation, first string, nodes int) ([]string, error) {
 
 // spreadApps returns where the nodes answer applications: the first as configured, and the
 // others on free ports, which only balancers need to know.
-func spreadApps(r *ports.Reservation, first string, nodes int) ([]string, error) {
+func spreadApps(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	all, err := spread(r, first, 1)
 	if err != nil || first == "" {
 		return make([]string, nodes), err
@@ -232,7 +232,7 @@ func spreadApps(r *ports.Reservation, first string, nodes int) ([]string, error)
 // spreadRoutes returns where NATS takes routes without a setting: on free ports if clients
 // are, or if the usual ones are taken. Only the nodes themselves need to know, and no
 // disk remembers them, as it does those of cluster.listen.
-func spreadRoutes(r *ports.Reservation, clients string, nodes int) string {
+func spreadRoutes(r *freeport.Reservation, clients string, nodes int) string {
 	if host, number, err := net.SplitHostPort(clients); err == nil && number == "0" {
 		return net.JoinHostPort(host, "0")
 	}

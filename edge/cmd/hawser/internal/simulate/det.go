@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/sim/det"
+	"hawser/sim/stack/det"
 )
 
 // exactProgram is the path of a hawser that repeats a seed event by event. It

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 	"hawser/sim"
 )
 

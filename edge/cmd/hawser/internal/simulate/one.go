@@ -14,9 +14,9 @@ import (
 
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/sim"
-	"hawser/sim/det"
 	"hawser/sim/report"
 	"hawser/sim/scenario"
+	"hawser/sim/stack/det"
 )
 
 // batch is what a child process is told to run, as JSON on its standard input.

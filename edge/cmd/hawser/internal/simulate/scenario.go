@@ -11,7 +11,7 @@ import (
 
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
-	"hawser/edge/spell"
+	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 	"hawser/sim"
 	"hawser/sim/scenario"

@@ -1,0 +1,586 @@
+package detector
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/cluster/health"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
+)
+
+// evictLimit is the promise: kill -9 to DOWN, see cluster/DESIGN.md.
+const evictLimit = 5 * time.Second
+
+// TestQuiet: ten minutes of a healthy cluster change nothing.
+func TestQuiet(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 5, 3, func(w *world) {
+		version := w.view().State.GetVersion()
+		w.pass(10 * time.Minute)
+		w.wantEvents()
+		w.checkFleet()
+		if got := w.view().State.GetVersion(); got != version {
+			t.Errorf("ring version went from %d to %d", version, got)
+		}
+	})
+}
+
+// TestEchoes: heartbeats carry the round trips of the shipped interval. In a calm each
+// stands for seven, and four to six are measured between two heartbeats.
+func TestEchoes(t *testing.T) {
+	inWorld(t, 3, 3, func(w *world) {
+		m := w.node(1)
+		m.restart(DefaultEchoInterval)
+		w.pass(5 * time.Second)
+		for _, s := range w.node(0).control.Fleet() {
+			n := len(s.Heartbeat.GetRttUs())
+			if s.Node == m.id && (n < 4*7 || n > 6*7) || s.Node != m.id && n > 0 {
+				t.Errorf("%s sent %d round trips, want about 33 of %s", s.Node, n, m.id)
+			}
+		}
+	})
+}
+
+// TestRagged: a node whose round trips become uneven loses weight within seconds,
+// also as it sends few echoes before that.
+func TestRagged(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 3, 3, func(w *world) {
+		m := w.node(1)
+		m.restart(DefaultEchoInterval)
+		w.pass(3 * time.Minute) // to learn what is usual
+		before := m.echoes.Load()
+		w.pass(time.Minute)
+		if sent := m.echoes.Load() - before; sent > 310 {
+			t.Errorf("%d echoes in a calm minute, want 5 a second", sent)
+		}
+		full := func() bool { return w.record(m.id).GetHealthPermille() == health.Full }
+		m.ragged.Store(int64(100 * time.Millisecond))
+		w.until("less weight for the ragged node", 15*time.Second, func() bool { return !full() })
+		m.ragged.Store(0)
+		w.until("all of its weight again", 2*time.Minute, full)
+	})
+}
+
+// checkFleet wants each voter to know all nodes, the others none, and all to
+// know the leader and everyone's load.
+func (w *world) checkFleet() {
+	w.t.Helper()
+	for i, m := range w.nodes {
+		fleet := m.control.Fleet()
+		if want := len(w.nodes); i < len(w.voters) && len(fleet) != want || i >= len(w.voters) && fleet != nil {
+			w.t.Errorf("%s knows %d nodes", m.id, len(fleet))
+		}
+		for _, s := range fleet {
+			if s.Silence > 2*time.Second || s.Score < 0.99 || s.Heartbeat.GetSessions() != 7 || s.Suspect != "" {
+				w.t.Errorf("%s knows %+v", m.id, s)
+			}
+			if want := min(len(w.nodes)-1, DefaultSuccessors); s.Observers != want {
+				w.t.Errorf("%s: %s is seen by %d others, want %d", m.id, s.Node, s.Observers, want)
+			}
+		}
+		if leader, ok := m.control.Leader(); !ok || leader != w.leader {
+			w.t.Errorf("%s takes %q for the leader", m.id, leader)
+		}
+		if l := m.loads.Load(); len(l.GetNodes()) != len(w.nodes) || l.GetNodes()[0].GetSessions() != 7 || l.GetTerm() != w.term {
+			w.t.Errorf("%s was told the loads %v", m.id, l)
+		}
+	}
+}
+
+// TestCrash: a process that is killed refuses connections, and is out fast.
+func TestCrash(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.node(4).become(killed)
+		took := w.until("n4 down", evictLimit, w.isDown("n4"))
+		t.Logf("down after %v", took)
+		if took > 3*time.Second {
+			t.Errorf("took %v, want the fast path, below 3 s", took)
+		}
+		w.pass(time.Minute)
+		w.wantEvents("suspect n4", "down n4")
+		if reason := w.record("n4").GetReason(); !strings.Contains(reason, "of 3 voters cannot reach it") {
+			t.Errorf("reason %q", reason)
+		}
+	})
+}
+
+// TestMachineLost: a machine that is gone answers nothing at all.
+func TestMachineLost(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.node(1).become(lost) // a voter
+		t.Logf("down after %v", w.until("n1 down", evictLimit, w.isDown("n1")))
+	})
+}
+
+// TestLeaderLost: the new leader has listened all along.
+func TestLeaderLost(t *testing.T) {
+	for _, how := range []condition{killed, lost} {
+		inWorld(t, 5, 3, func(w *world) {
+			begin := time.Now()
+			w.node(0).become(how)
+			w.pass(1500 * time.Millisecond) // an election
+			w.elect("n1")
+			w.until("n0 down", evictLimit, w.isDown("n0"))
+			if took := time.Since(begin); took > evictLimit {
+				t.Errorf("down after %v, want %v", took, evictLimit)
+			}
+		})
+	}
+}
+
+// TestPaused: SIGSTOP looks like death; afterwards the node finds itself
+// evicted, says so once, and registers anew.
+func TestPaused(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		m := w.node(3)
+		m.become(stopped)
+		w.until("n3 down", evictLimit, w.isDown("n3"))
+		w.pass(time.Minute)
+		m.become(up)
+		w.until("n3 back", 20*time.Second, func() bool { return w.isActive("n3") })
+		w.pass(10 * time.Second)
+		if m.evictions.Load() != 1 || m.incarnation.Load() != 2 || m.behind.Load() == 0 {
+			t.Errorf("%d evictions, start %d, behind %d times, want 1, 2 and some", m.evictions.Load(), m.incarnation.Load(), m.behind.Load())
+		}
+		if s := m.control.Fleet(); s != nil {
+			t.Errorf("n3 votes: %v", s)
+		}
+		w.pass(time.Minute)
+		// Its health may fall by a step before it is down, or not.
+		told := slices.DeleteFunc(slices.Clone(w.told()), func(e string) bool { return e == "health n3" })
+		if want := []string{"suspect n3", "down n3", "evicted n3", "rejoined n3"}; !slices.Equal(told, want) {
+			t.Errorf("events %q, want %q", told, want)
+		}
+	})
+}
+
+// TestShortPause: less than what it takes to be sure is forgiven.
+func TestShortPause(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 5, 3, func(w *world) {
+		for range 20 {
+			w.node(3).become(stopped)
+			w.pass(2 * time.Second)
+			w.node(3).become(up)
+			w.pass(time.Duration(20+w.rng.IntN(10)) * time.Second)
+			if !w.isActive("n3") || w.node(3).incarnation.Load() != 1 {
+				t.Fatalf("evicted for a pause of 2 s: %v", w.told())
+			}
+		}
+	})
+}
+
+// TestAsymmetricPartition: the leader alone cannot reach a node. It asks the
+// others, and they can.
+func TestAsymmetricPartition(t *testing.T) {
+	skipLong(t)
+	for _, bothWays := range []bool{false, true} {
+		inWorld(t, 5, 3, func(w *world) {
+			w.cut("n4", "n0")
+			if bothWays {
+				w.cut("n0", "n4")
+			}
+			w.pass(2 * time.Minute)
+			if !w.isActive("n4") || w.node(4).incarnation.Load() != 1 {
+				t.Errorf("n4 was evicted: %v", w.told())
+			}
+			if !slices.Contains(w.told(), "refuted n4") {
+				t.Errorf("events %q, want the suspicion refuted", w.told())
+			}
+			w.heal()
+			w.pass(5 * time.Minute)
+			if h := w.record("n4").GetHealthPermille(); h != health.Full {
+				t.Errorf("health %d after the partition, want 1000", h)
+			}
+		})
+	}
+}
+
+// TestMinorityPartition: who is cut off from a majority of the voters is out,
+// whatever the others say.
+func TestMinorityPartition(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		for _, other := range []string{"n0", "n1", "n2", "n3"} {
+			w.cut(other, "n4")
+			w.cut("n4", other)
+		}
+		w.until("n4 down", evictLimit, w.isDown("n4"))
+		w.heal()
+		w.until("n4 back", 20*time.Second, func() bool { return w.isActive("n4") })
+	})
+}
+
+// TestOwnNATSLost: a leader without NATS hears nobody, and evicts nobody; nor
+// when it hears again.
+func TestOwnNATSLost(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.node(0).nats.Store(false)
+		w.pass(3 * time.Second)
+		if why := w.node(0).control.Blocked(); !strings.Contains(why, "NATS") {
+			t.Errorf("blocked by %q, want it to name NATS", why)
+		}
+		w.pass(time.Minute)
+		w.node(0).nats.Store(true)
+		w.pass(10 * time.Second)
+		for i := range w.nodes {
+			if w.node(i).incarnation.Load() != 1 {
+				t.Errorf("n%d was evicted: %v", i, w.told())
+			}
+		}
+	})
+}
+
+// TestNATSLostForAll: nothing moves without NATS, for as long as it lasts.
+func TestNATSLostForAll(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		version := w.view().State.GetVersion()
+		for _, m := range w.nodes {
+			m.nats.Store(false)
+		}
+		w.pass(10 * time.Minute)
+		for _, m := range w.nodes {
+			m.nats.Store(true)
+		}
+		w.pass(time.Minute)
+		w.wantEvents()
+		if got := w.view().State.GetVersion(); got != version {
+			t.Errorf("ring version went from %d to %d", version, got)
+		}
+	})
+}
+
+// TestHeartbeatsLostForAll: the leader is connected and hears nobody. That is
+// one cause: freeze, and thaw when it is over.
+func TestHeartbeatsLostForAll(t *testing.T) {
+	inWorld(t, 7, 3, func(w *world) {
+		for _, m := range w.nodes[1:] {
+			m.nats.Store(false)
+		}
+		w.until("the ring is frozen", evictLimit, func() bool { return w.view().State.GetFrozen() })
+		w.pass(time.Minute)
+		for _, m := range w.nodes {
+			if !w.isActive(m.id) {
+				t.Errorf("%s was evicted", m.id)
+			}
+			m.nats.Store(true)
+		}
+		w.until("the ring is thawed", time.Minute, func() bool { return !w.view().State.GetFrozen() })
+		w.pass(10 * time.Second)
+		if told := w.told(); !slices.Contains(told, "frozen") || !slices.Contains(told, "thawed") {
+			t.Errorf("events %q, want frozen and thawed", told)
+		}
+	})
+}
+
+// TestManyLost: more than a third at once freezes the ring. An operator thaws
+// it, and then they go.
+func TestManyLost(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 9, 3, func(w *world) {
+		for _, i := range []int{4, 5, 6, 7} {
+			w.node(i).become(lost)
+		}
+		w.until("the ring is frozen", evictLimit, func() bool { return w.view().State.GetFrozen() })
+		w.pass(10 * time.Minute)
+		for _, i := range []int{4, 5, 6, 7} {
+			if !w.isActive(w.node(i).id) {
+				t.Errorf("n%d was evicted in a frozen ring", i)
+			}
+		}
+		w.must(&clusterv1.Command{Body: &clusterv1.Command_Freeze{Freeze: &clusterv1.Freeze{}}})
+		w.until("all four are down", 10*time.Second, func() bool {
+			return w.isDown("n4")() && w.isDown("n5")() && w.isDown("n6")() && w.isDown("n7")()
+		})
+	})
+}
+
+// TestLinkLost: a node whose own NATS link is down answers probes. It stays a
+// member, and loses its weight.
+func TestLinkLost(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 8, 3, func(w *world) {
+		w.node(6).nats.Store(false)
+		w.pass(40 * time.Second)
+		if h := w.record("n6").GetHealthPermille(); h > 250 || !w.isActive("n6") {
+			t.Errorf("health %d, active %v, want it in without weight", h, w.isActive("n6"))
+		}
+		w.node(6).nats.Store(true)
+		w.pass(5 * time.Minute)
+		if h := w.record("n6").GetHealthPermille(); h != health.Full {
+			t.Errorf("health %d when it is back, want 1000", h)
+		}
+	})
+}
+
+// TestFlapping: a node that dies and comes back again and again has to wait
+// longer each time.
+func TestFlapping(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 5, 3, func(w *world) {
+		var waits []time.Duration
+		for range 6 {
+			w.node(3).become(stopped)
+			w.until("n3 down", 10*time.Second, w.isDown("n3"))
+			w.node(3).become(up)
+			waits = append(waits, w.until("n3 back", 2*time.Minute, func() bool { return w.isActive("n3") }))
+			w.pass(5 * time.Second)
+		}
+		t.Logf("back after %v", waits)
+		if waits[5] < 8*waits[0] || waits[5] > rejoinMost {
+			t.Errorf("back after %v, want it to take longer each time", waits)
+		}
+	})
+}
+
+// TestUnready: a node that beats but does not deliver loses its weight within
+// 14 s, and at most a third of the nodes at a time do.
+func TestUnready(t *testing.T) {
+	skipLong(t)
+	inWorld(t, 9, 3, func(w *world) {
+		w.node(5).unready.Store(true)
+		w.pass(16 * time.Second)
+		if h := w.record("n5").GetHealthPermille(); h > 250 {
+			t.Errorf("health %d after 16 s, want at most 250", h)
+		}
+		for _, m := range w.nodes {
+			m.unready.Store(true)
+		}
+		w.pass(10 * time.Minute)
+		lowered := 0
+		for _, r := range w.view().State.GetNodes() {
+			if r.GetHealthPermille() < health.Full {
+				lowered++
+			}
+		}
+		if lowered > 3 {
+			t.Errorf("%d of 9 nodes lowered, want at most 3", lowered)
+		}
+	})
+}
+
+// TestLeaderChangesMidConfirm: the old leader's question comes to nothing, and
+// the new one asks its own.
+func TestLeaderChangesMidConfirm(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.node(4).become(lost)
+		w.until("n4 suspect", evictLimit, func() bool { return slices.Contains(w.told(), "suspect n4") })
+		w.pass(300 * time.Millisecond)
+		w.elect("n1")
+		w.until("n4 down", evictLimit, w.isDown("n4"))
+		downs := 0
+		for _, e := range w.told() {
+			if e == "down n4" {
+				downs++
+			}
+		}
+		if downs != 1 || w.node(0).control.Stats().Evictions != 0 {
+			t.Errorf("events %q, want one eviction, by the new leader", w.told())
+		}
+	})
+}
+
+// TestNoQuorum: commands that do not pass change nothing, and are tried again
+// when they do.
+func TestNoQuorum(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.mu.Lock()
+		w.slow = time.Hour
+		w.mu.Unlock()
+		w.node(4).become(killed)
+		w.pass(time.Minute)
+		if !w.isActive("n4") {
+			t.Error("evicted without a quorum")
+		}
+		w.mu.Lock()
+		w.slow = 0
+		w.mu.Unlock()
+		w.until("n4 down", evictLimit, w.isDown("n4"))
+		if w.node(0).control.Stats().ProposalsFailed == 0 {
+			t.Error("no proposal failed")
+		}
+	})
+}
+
+// TestVotersLost: without a majority of answers nobody is evicted.
+func TestVotersLost(t *testing.T) {
+	inWorld(t, 9, 3, func(w *world) {
+		w.cut("n0", "n1") // the leader gets no votes
+		w.cut("n0", "n2")
+		w.node(7).become(lost)
+		w.pass(30 * time.Second)
+		if !w.isActive("n7") {
+			t.Errorf("n7 was evicted by one voter of three: %v", w.told())
+		}
+		w.heal()
+		w.until("n7 down", evictLimit, w.isDown("n7"))
+	})
+}
+
+// TestDuplicateID: a second process registers with a node's id. The first one
+// learns that it was replaced, and does not fight.
+func TestDuplicateID(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		m := w.node(4)
+		double := m.registration()
+		double.GetRegisterNode().Node.Incarnation = 2
+		double.GetRegisterNode().Node.PeerAddr = "elsewhere:7"
+		w.must(double)
+		w.until("n4 knows", 10*time.Second, func() bool { return m.replaced.Load() == 2 })
+		w.pass(time.Minute)
+		if m.incarnation.Load() != 1 {
+			t.Error("n4 registered again")
+		}
+		if told := w.told(); !slices.Contains(told, "duplicate n4") || !slices.Contains(told, "replaced n4") {
+			t.Errorf("events %q, want duplicate and replaced", told)
+		}
+	})
+}
+
+// TestBecomesVoter: the role comes and goes while the node runs.
+func TestBecomesVoter(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.mu.Lock()
+		w.voters = []string{"n0", "n1", "n3"}
+		w.mu.Unlock()
+		w.pass(10 * time.Second)
+		if w.node(2).control.Fleet() != nil || len(w.node(3).control.Fleet()) != 5 {
+			t.Error("want n3 to listen, and n2 no more")
+		}
+		if len(w.node(2).matching("hb.n0"))+len(w.node(2).matching("confirm.n2")) != 0 {
+			t.Error("n2 still has the listeners of a voter")
+		}
+		w.node(1).become(killed)
+		w.until("n1 down", evictLimit, w.isDown("n1"))
+	})
+}
+
+// TestAlone: one node has nobody to compare with: no echoes, no events.
+func TestAlone(t *testing.T) {
+	inWorld(t, 1, 1, func(w *world) {
+		w.node(0).restart(DefaultEchoInterval)
+		w.node(0).unready.Store(true)
+		w.pass(10 * time.Minute)
+		w.wantEvents()
+		fleet := w.node(0).control.Fleet()
+		if len(fleet) != 1 || len(fleet[0].Heartbeat.GetRttUs()) != 0 {
+			t.Errorf("knows %v, want itself, without echoes", fleet)
+		}
+	})
+}
+
+// TestHearsItselfLate: NATS brings a voter's heartbeats back to it late. It
+// does not have to ask itself whether it lives.
+func TestHearsItselfLate(t *testing.T) {
+	inWorld(t, 1, 1, func(w *world) {
+		for range 10 {
+			w.cut("n0", "n0")
+			w.pass(1200 * time.Millisecond)
+			w.heal()
+			w.pass(10 * time.Second)
+		}
+		if h := w.record("n0").GetHealthPermille(); h != health.Full || !w.isActive("n0") {
+			t.Errorf("health %d, active %v, want it in the ring with its weight", h, w.isActive("n0"))
+		}
+	})
+}
+
+// TestRandomFaults: whatever happens to single nodes, one at a time, those
+// that live are not evicted for long, and those that died are.
+func TestRandomFaults(t *testing.T) {
+	rounds := 15
+	if testing.Short() {
+		rounds = 2
+	}
+	inWorld(t, 7, 3, func(w *world) {
+		for range rounds {
+			m := w.nodes[1+w.rng.IntN(6)]
+			how := condition(1 + w.rng.IntN(3))
+			m.become(how)
+			w.until(fmt.Sprint(m.id, " down after fault ", how), evictLimit, w.isDown(m.id))
+			m.become(up)
+			w.until(m.id+" back", 6*time.Minute, func() bool { return w.isActive(m.id) })
+			w.pass(time.Duration(31+w.rng.IntN(60)) * time.Second) // else three in 30 s freeze the ring
+			for _, o := range w.nodes {
+				if !w.isActive(o.id) {
+					t.Fatalf("%s is out: %v", o.id, w.told())
+				}
+			}
+		}
+	})
+}
+
+// TestCloseWhileAsking: Close joins what is under way.
+func TestCloseWhileAsking(t *testing.T) {
+	inWorld(t, 5, 3, func(w *world) {
+		w.node(4).become(lost)
+		w.until("n4 suspect", evictLimit, func() bool { return slices.Contains(w.told(), "suspect n4") })
+	})
+}
+
+func TestHostileMessages(t *testing.T) {
+	inWorld(t, 3, 3, func(w *world) {
+		evil := w.node(1)
+		before := w.node(0).control.Stats().HeartbeatsIgnored
+		for _, subject := range []string{"hb.n2", "hb.n9", "confirm.n0", "loads", "echo.n0"} {
+			for _, data := range [][]byte{nil, {0xff, 0xff, 0xff}, []byte("0123456789abcdef")} {
+				evil.deliver(subject, data, func([]byte) { t.Errorf("%s was answered", subject) })
+			}
+		}
+		if got := w.node(0).control.Stats().HeartbeatsIgnored - before; got < 6 {
+			t.Errorf("ignored %d heartbeats, want 6", got)
+		}
+		w.pass(time.Minute)
+		w.wantEvents()
+	})
+}
+
+func TestSuccessors(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		w := newWorld(t, testkit.Random(t), 6, 3)
+		for _, test := range []struct{ self, want string }{
+			{"n0", "n1 n2 n3"}, {"n3", "n4 n5 n0"}, {"n5", "n0 n1 n2"}, {"x", "n0 n1 n2"}, {"a", "n0 n1 n2"},
+		} {
+			var got []string
+			for _, s := range successors(w.view(), test.self, 3) {
+				got = append(got, s.node)
+			}
+			if strings.Join(got, " ") != test.want {
+				t.Errorf("successors of %s: got %v, want %s", test.self, got, test.want)
+			}
+		}
+		if got := successors(w.view(), "n0", 9); len(got) != 5 {
+			t.Errorf("got %d successors of 6 nodes, want 5", len(got))
+		}
+	})
+}
+
+func TestConfigValidate(t *testing.T) {
+	good := DefaultConfig()
+	good.NodeID = "n1"
+	if err := good.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	for field, change := range map[string]func(*Config){
+		"NodeID":         func(c *Config) { c.NodeID = "a b" },
+		"EchoInterval":   func(c *Config) { c.EchoInterval = time.Microsecond },
+		"ProbeInterval":  func(c *Config) { c.ProbeInterval = time.Hour },
+		"ProbeTimeout":   func(c *Config) { c.ProbeTimeout = 2 * time.Second },
+		"ConfirmTimeout": func(c *Config) { c.ConfirmTimeout = time.Millisecond },
+		"LoadsInterval":  func(c *Config) { c.LoadsInterval = 0 },
+		"Successors":     func(c *Config) { c.Successors = 0 },
+	} {
+		bad := good
+		change(&bad)
+		if err := bad.Validate(); err == nil || !strings.Contains(err.Error(), field) {
+			t.Errorf("%s: got %v, want an error that names it", field, err)
+		}
+	}
+	if _, err := Open(good, Deps{}); err == nil || !strings.Contains(err.Error(), "Gossip") {
+		t.Errorf("got %v, want an error about the missing parts", err)
+	}
+}

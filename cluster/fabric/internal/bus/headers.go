@@ -1,0 +1,84 @@
+package bus
+
+import (
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
+	"hawser/proto/names"
+	"hawser/proto/support/conditions"
+	"hawser/proto/tags"
+	"hawser/proto/trace"
+)
+
+// ReadTrace returns the trace carrier of a message, or "" if it has none.
+func ReadTrace(h nats.Header) string {
+	if len(h) == 0 {
+		return ""
+	}
+	if h[HeaderTrace] == nil { // NATS headers are case-sensitive, and OpenTelemetry for Go capitalizes them
+		return trace.Join(h.Get("Traceparent"), strings.Join(h.Values("Tracestate"), ","))
+	}
+	return trace.Extract(h.Values)
+}
+
+// ReadHeaders is what the headers of a publication say: the client that it is from, nil
+// for one of the application alone, and its tags. What an application has set wrongly
+// is left out.
+func ReadHeaders(h nats.Header, log *conditions.Log) (from *clientv1.Sender, all map[string]string) {
+	if len(h) == 0 {
+		return nil, nil
+	}
+	return ReadSender(h, log), readTags(h, log)
+}
+
+// WriteTags is the header for tags; "" for none.
+func WriteTags(all map[string]string) string {
+	if len(all) == 0 {
+		return ""
+	}
+	return string(tags.Append(nil, all))
+}
+
+func readTags(h nats.Header, log *conditions.Log) map[string]string {
+	text := h[HeaderTags]
+	if len(text) == 0 || text[0] == "" {
+		return nil
+	}
+	all, err := tags.Read([]byte(text[0]))
+	if err != nil {
+		log.Warn("a publication has no tags: its header Hw-Tags cannot be used", "err", err)
+		return nil
+	}
+	return all
+}
+
+// ReadSender is the client that a message is from, as its headers say; nil for
+// one of the application alone. What an application has set wrongly is left out.
+func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
+	if len(h) == 0 {
+		return nil
+	}
+	user, claims := h[HeaderUser], h[HeaderClaims]
+	if len(user)+len(claims)+len(h[HeaderSession]) == 0 {
+		return nil
+	}
+	from := new(clientv1.Sender)
+	if len(user) > 0 && user[0] != "" {
+		if err := names.CheckUser(user[0]); err != nil {
+			log.Warn("a publication names no sender: its header Hw-User is no user id", "err", err)
+			return nil
+		}
+		from.User = user[0]
+	}
+	if len(claims) > 0 && claims[0] != "" {
+		from.Claims = []byte(claims[0])
+		if err := codec.CheckClaims(from.Claims); err != nil {
+			log.Warn("a publication has a sender without claims: its header Hw-Claims cannot be used", "err", err)
+			from.Claims = nil
+		}
+	}
+	return from
+}

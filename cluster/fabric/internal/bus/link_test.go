@@ -1,0 +1,62 @@
+package bus
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/proto/support/conditions"
+	"hawser/tests/testkit"
+)
+
+// TestLinkErrorLevels: that a server has gone is not an error of this node, and
+// said once, by the outage.
+func TestLinkErrorLevels(t *testing.T) {
+	for want, err := range map[string]error{
+		"level=DEBUG": &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
+		"level=ERROR": errors.New("nats: permissions violation"),
+	} {
+		var out bytes.Buffer
+		log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		l := &Link{Name: "data 0", Log: conditions.NewLog(log)}
+		l.handleError(nil, nil, err)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%v is told as %q, want %s", err, out.String(), want)
+		}
+	}
+}
+
+// TestOutage: all links fail and come back together, which is one outage, and a
+// refused password is told at once, with the keys to change.
+func TestOutage(t *testing.T) {
+	var out bytes.Buffer
+	testkit.Bubble(t, func(t *testing.T) {
+		o := NewOutage(conditions.NewLog(slog.New(slog.NewTextHandler(&out, nil))))
+		links := []string{"control", "data 0", "data 1"}
+		for range 60 {
+			for _, link := range links {
+				o.report(link, errors.New("connection refused"))
+			}
+			<-time.After(time.Second)
+		}
+		for _, link := range links {
+			o.end(link)
+		}
+		o.report("control", fmt.Errorf("dial: %w", nats.ErrAuthorization))
+	})
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	for i, want := range []string{"level=WARN msg=\"no connection to NATS\" err=\"connection refused\"",
+		"level=INFO msg=\"connected to NATS again\" lasted=1m0s", "nats.user"} {
+		if len(lines) != 3 || !strings.Contains(lines[i], want) {
+			t.Fatalf("got %s\nwant 3 lines, and in line %d %s", &out, i+1, want)
+		}
+	}
+}

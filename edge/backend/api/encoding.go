@@ -1,0 +1,201 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	appv1 "hawser/proto/app/v1"
+	"hawser/proto/codec"
+	"hawser/proto/names"
+)
+
+// encoding is a serialization of the API's messages.
+type encoding int
+
+const (
+	plainJSON    encoding = iota // the JSON of PROTOCOL.md: snake_case, and data is any JSON value
+	protobufJSON                 // protobuf's JSON mapping: lowerCamelCase, and data is base64
+	protobuf
+)
+
+const (
+	jsonType  = "application/json"
+	protoType = "application/proto"
+)
+
+// normalizeContentType replaces the Content-Type of r by the exact spelling that package connect
+// expects. Parameters are ignored, because JSON is always UTF-8 (RFC 8259 §8.1). An unsupported type
+// is an error, and is replaced by JSON so that the error is sent as JSON.
+func normalizeContentType(r *http.Request, streaming bool) error {
+	kind := r.Header.Get("Content-Type")
+	if i := strings.IndexAny(kind, ";,"); i >= 0 { // fetch joins a repeated header with commas
+		kind = kind[:i]
+	}
+	kind = strings.ToLower(strings.TrimSpace(kind))
+	normal := supportedType(kind, streaming)
+	r.Header.Set("Content-Type", cmp.Or(normal, jsonType))
+	switch {
+	case normal != "":
+		return nil
+	case streaming:
+		return refusal(415, fmt.Sprintf("Content-Type %q is not supported for a stream: send application/grpc", names.Clip(kind)))
+	}
+	return refusal(415, fmt.Sprintf("Content-Type %q is not supported: send JSON, with Content-Type: application/json", names.Clip(kind)))
+}
+
+// supportedType returns the canonical name of a media type, or "" if it is not supported.
+func supportedType(kind string, streaming bool) string {
+	protocol, format, _ := strings.Cut(kind, "+")
+	switch protocol {
+	case "application/grpc", "application/grpc-web":
+		if format == "proto" || format == "json" || kind == protocol {
+			return kind
+		}
+		return ""
+	case "application/connect":
+		if streaming && (format == "proto" || format == "json") {
+			return kind
+		}
+		return ""
+	}
+	switch {
+	case streaming:
+		return ""
+	case kind == jsonType, kind == "text/json", format == "json":
+		return jsonType
+	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded": // the defaults of fetch and curl -d
+		return jsonType
+	case kind == protoType, kind == "application/protobuf", kind == "application/x-protobuf":
+		return protoType
+	}
+	return ""
+}
+
+// speaksRPC reports whether r comes from a gRPC, gRPC-Web or Connect client. Connect clients send
+// Connect-Protocol-Version with every POST.
+func speaksRPC(r *http.Request) bool {
+	return r.Header.Get("Content-Type") != jsonType || r.Header.Get("Connect-Protocol-Version") != ""
+}
+
+// encodingsOf returns the encodings that the body of r may have, the expected one first. The path of
+// the gRPC service accepts both forms of JSON, because earlier releases accepted only plainJSON there.
+func encodingsOf(r *http.Request) []encoding {
+	switch {
+	case !strings.HasSuffix(r.Header.Get("Content-Type"), "json"):
+		return []encoding{protobuf}
+	case strings.HasPrefix(r.URL.Path, shortPath):
+		return []encoding{plainJSON}
+	case speaksRPC(r):
+		return []encoding{protobufJSON, plainJSON}
+	}
+	return []encoding{plainJSON, protobufJSON}
+}
+
+// decodeRequest decodes raw into q with the first encoding in which it is valid. The error is that
+// of the first encoding.
+func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding, error) {
+	err := encodings[0].unmarshal(raw, q)
+	if err == nil {
+		return encodings[0], nil
+	}
+	for _, e := range encodings[1:] {
+		proto.Reset(q)
+		// The string of a Connect client is base64 and must not be published as text.
+		if e.unmarshal(raw, q) == nil && (e != plainJSON || !hasStringData(q)) {
+			return e, nil
+		}
+	}
+	return encodings[0], err
+}
+
+// hasStringData reports whether a request, or a command in it, has a JSON string as its data.
+func hasStringData(q proto.Message) bool {
+	switch q := q.(type) {
+	case *appv1.BatchRequest:
+		return slices.ContainsFunc(q.GetCommands(), func(c *appv1.BatchRequest_Command) bool { return hasStringData(requestOf(c)) })
+	case interface{ GetData() []byte }:
+		return bytes.HasPrefix(q.GetData(), []byte(`"`))
+	}
+	return false
+}
+
+// unmarshal decodes raw into the empty message m. An empty body is a request without members, and
+// in JSON an unknown member is an error. The error has status 400.
+func (e encoding) unmarshal(raw []byte, m proto.Message) error {
+	var err error
+	switch {
+	case len(raw) == 0:
+	case e == protobuf:
+		err = proto.Unmarshal(raw, m)
+	case e == protobufJSON:
+		err = protojson.Unmarshal(bytes.TrimPrefix(raw, []byte("\uFEFF")), m)
+	default:
+		err = codec.UnmarshalMessage(raw, m)
+	}
+	if err == nil {
+		return nil
+	}
+	const maxTextBytes = 400 // protojson quotes an invalid value in full
+	text := strings.TrimPrefix(err.Error(), codec.ErrMalformed.Error()+": ")
+	if len(text) > maxTextBytes {
+		text = text[:maxTextBytes] + "…"
+	}
+	var unknown *codec.UnknownError
+	if errors.As(err, &unknown) {
+		text += cmp.Or(didYouMean(names.Clip(unknown.Name), unknown.Known), ": want "+strings.Join(unknown.Known, ", "))
+	}
+	return refusal(400, text)
+}
+
+func (e encoding) appendMessage(b []byte, m proto.Message) ([]byte, error) {
+	switch e {
+	case protobuf:
+		return proto.MarshalOptions{}.MarshalAppend(b, m)
+	case protobufJSON:
+		return protojson.MarshalOptions{}.MarshalAppend(b, m)
+	}
+	return codec.AppendMessage(b, m), nil
+}
+
+// payload is the request and response type that package connect sees. A connect.Codec cannot depend
+// on the request, so the handler decodes the request and chooses the encoding of the response.
+type payload struct {
+	raw []byte // of a request
+
+	message  proto.Message // of a response
+	encoding encoding
+}
+
+// payloadCodec is the codec of payloads. Its value is the name under which it is registered.
+type payloadCodec string
+
+var _ connect.Codec = payloadCodec("")
+
+// Name implements connect.Codec.
+func (c payloadCodec) Name() string { return string(c) }
+
+// Marshal implements connect.Codec.
+func (c payloadCodec) Marshal(m any) ([]byte, error) { return c.MarshalAppend(nil, m) }
+
+// MarshalAppend lets package connect reuse its buffers.
+func (payloadCodec) MarshalAppend(b []byte, m any) ([]byte, error) {
+	if p, ok := m.(*payload); ok {
+		return p.encoding.appendMessage(b, p.message)
+	}
+	return protobuf.appendMessage(b, m.(proto.Message)) // the status details of a gRPC error
+}
+
+// Unmarshal implements connect.Codec. It copies raw, which package connect reuses.
+func (payloadCodec) Unmarshal(raw []byte, m any) error {
+	m.(*payload).raw = bytes.Clone(raw)
+	return nil
+}

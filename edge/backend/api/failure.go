@@ -1,0 +1,81 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	clientv1 "hawser/proto/client/v1"
+)
+
+// Failure is a kind of failure that needs an operator if it continues. An invalid request is none,
+// because the response tells the application what to correct.
+type Failure int
+
+// The kinds of failures.
+const (
+	FailureUnauthenticated Failure = iota // 401: the key is missing or unknown
+	FailureForbidden                      // 403: the key or the channel's rule does not allow the call
+	FailureOverloaded                     // 503: no call slot was available
+	FailureUnavailable                    // 503 or 504 from NATS or other nodes, or a timeout
+	FailureInternal                       // 500: a defect
+	FailureEvicted                        // a connection was closed to make room for another
+)
+
+// caller describes a call in failure reports.
+type caller struct {
+	method string
+	source string // an IP address, or NATS
+	key    *Key   // nil without a valid key
+}
+
+type callerKey struct{}
+
+func withCaller(ctx context.Context, c *caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+// recordFailure reports the error of a call or of one of its items, if it may need an operator.
+func (s *Server) recordFailure(c *caller, err error) {
+	var kind Failure
+	switch code := statusOf(err).GetCode(); {
+	case err == errBusy:
+		s.recorder.AppCallRejected(RejectedNodeLimit)
+		kind = FailureOverloaded
+	case err == errOverShare:
+		s.recorder.AppCallRejected(RejectedShare)
+		kind = FailureOverloaded
+	case code == 401:
+		kind = FailureUnauthenticated
+	case code == 403:
+		kind = FailureForbidden
+	case code == 503, code == 504:
+		kind = FailureUnavailable
+	case code >= 500:
+		kind = FailureInternal
+	default:
+		return
+	}
+	key := ""
+	if c.key != nil {
+		key = " with key " + c.key.Name
+	}
+	s.report(kind, fmt.Errorf("%s from %s%s: %w", c.method, c.source, key, err))
+}
+
+// recordItem records the result of one item of a broadcast, batch or count, and returns its status,
+// which is nil for success. The call itself succeeds, so the item would otherwise fail unnoticed.
+func (s *Server) recordItem(ctx context.Context, err error) *clientv1.Error {
+	status := statusOf(err)
+	if status != nil {
+		s.recorder.AppItemFailed(int(status.GetCode()))
+		s.recordFailure(ctx.Value(callerKey{}).(*caller), err)
+	}
+	return status
+}
+
+func (s *Server) recordEviction(reason Eviction, remote net.Addr) {
+	s.recorder.AppConnectionEvicted(reason)
+	host, _, _ := net.SplitHostPort(remote.String())
+	s.report(FailureEvicted, fmt.Errorf("closed an %s connection from %s, because the limit of %d such connections was reached", reason, host, s.conns.limit))
+}

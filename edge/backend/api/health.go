@@ -1,0 +1,93 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+const (
+	healthService = "grpc.health.v1.Health"
+	// healthInterval is how often a Watch stream checks for a new status.
+	healthInterval = 500 * time.Millisecond
+)
+
+// The values of grpc.health.v1.HealthCheckResponse.ServingStatus.
+const (
+	statusServing        protoreflect.EnumNumber = 1
+	statusNotServing     protoreflect.EnumNumber = 2
+	statusServiceUnknown protoreflect.EnumNumber = 3
+)
+
+var errShuttingDown = errors.New("the node is shutting down")
+
+type controllerKey struct{}
+
+// addHealth serves grpc.health.v1. It needs no key, because probes send none.
+func (s *Server) addHealth() {
+	const check, watch = "/" + healthService + "/Check", "/" + healthService + "/Watch"
+	options := standardOptions("grpc.health.v1.HealthCheckRequest")
+	s.routes[check] = route{handler: connect.NewUnaryHandlerSimple(check, s.checkHealth, options)}
+	stream := connect.NewServerStreamHandlerSimple(watch, s.watchHealth, options)
+	s.routes[watch] = route{streaming: true, handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		stream.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), controllerKey{}, http.NewResponseController(w))))
+	})}
+}
+
+// healthStatus returns the status of the service that a HealthCheckRequest names.
+func (s *Server) healthStatus(request *dynamicpb.Message) protoreflect.EnumNumber {
+	switch service := request.Get(fieldOf(request, "service")).String(); {
+	case service != "" && service != string(appService().FullName()):
+		return statusServiceUnknown
+	case s.serving.Err() != nil || s.ready() != nil:
+		return statusNotServing
+	}
+	return statusServing
+}
+
+func newHealthResponse(status protoreflect.EnumNumber) *dynamicpb.Message {
+	response := newStandardMessage("grpc.health.v1.HealthCheckResponse")
+	response.Set(fieldOf(response, "status"), protoreflect.ValueOfEnum(status))
+	return response
+}
+
+func (s *Server) checkHealth(_ context.Context, request *dynamicpb.Message) (*dynamicpb.Message, error) {
+	status := s.healthStatus(request)
+	if status == statusServiceUnknown {
+		return nil, connect.NewError(connect.CodeNotFound, errors.New(`unknown service: want "" or hawser.app.v1.App`))
+	}
+	return newHealthResponse(status), nil
+}
+
+// watchHealth sends the status and every change of it, until the client leaves or the server closes.
+func (s *Server) watchHealth(ctx context.Context, request *dynamicpb.Message, stream *connect.ServerStream[dynamicpb.Message]) error {
+	control := ctx.Value(controllerKey{}).(*http.ResponseController)
+	ticker := time.NewTicker(healthInterval)
+	defer ticker.Stop()
+	for sent := protoreflect.EnumNumber(0); ; {
+		closing := s.serving.Err() != nil
+		if status := s.healthStatus(request); status != sent {
+			// The stream outlives the server's WriteTimeout, so each message has its own deadline.
+			_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // HTTP/2 supports it
+			if err := stream.Send(newHealthResponse(status)); err != nil {
+				return err
+			}
+			_ = control.SetWriteDeadline(time.Time{})
+			sent = status
+		}
+		if closing {
+			return connect.NewError(connect.CodeUnavailable, errShuttingDown)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.serving.Done():
+		case <-ticker.C:
+		}
+	}
+}

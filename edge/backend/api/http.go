@@ -1,0 +1,260 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	appv1 "hawser/proto/app/v1"
+	"hawser/proto/names"
+	"hawser/proto/support/spell"
+	"hawser/proto/trace"
+)
+
+// unknownMethod is the metric label of requests for a method that does not exist.
+const unknownMethod = "unknown"
+
+// shortWriteTimeout limits the time to write a message that is not the response to a call.
+const shortWriteTimeout = 5 * time.Second
+
+// route is the target of a path.
+type route struct {
+	method    string // name in the short path; empty for health and reflection, which need no key
+	streaming bool
+	handler   http.Handler
+}
+
+// exchange is one call over HTTP with its response.
+type exchange struct {
+	http.ResponseWriter
+	caller
+	encodings []encoding // that the request may have, the expected one first
+	slot      *callSlot
+	received  bool // the request was read completely
+	status    int  // of the response, also where HTTP says 200, as gRPC does
+}
+
+type exchangeKey struct{}
+
+// WriteHeader sends the status of PROTOCOL.md, which is more exact than that of the Connect
+// protocol.
+func (x *exchange) WriteHeader(status int) {
+	switch {
+	case x.status == 0 && !x.received && status != http.StatusOK:
+		x.status = readFailureStatus(status)
+		status = x.status
+	case x.status == 0:
+		x.status = status
+	case status >= 400:
+		status = x.status
+	}
+	x.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap is for http.ResponseController.
+func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
+
+// readFailureStatus translates the status that package connect sends if it cannot read a request.
+// Such a failure is never the node's, so the result is below 500.
+func readFailureStatus(status int) int {
+	switch status {
+	case http.StatusTooManyRequests:
+		return http.StatusRequestEntityTooLarge
+	case http.StatusNotImplemented: // unknown Content-Encoding
+		return http.StatusUnsupportedMediaType
+	case http.StatusGatewayTimeout:
+		return http.StatusRequestTimeout
+	}
+	return http.StatusBadRequest
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	began, conn := time.Now(), connectionOf(r.Context())
+	if s.evacuating != nil && s.evacuating() {
+		w.Header().Set("Connection", "close") // with HTTP/2, net/http sends GOAWAY instead
+	}
+	target, known := s.routes[r.URL.Path]
+	x := &exchange{ResponseWriter: w}
+	x.source, _, _ = net.SplitHostPort(r.RemoteAddr)
+	typeErr := normalizeContentType(r, target.streaming)
+	switch {
+	case r.URL.Path == shortPath+"openapi.json":
+		s.serveWithoutSlot(w, r, func() { serveDocument(w, r) })
+		return
+	case known && target.method == "":
+		s.serveWithoutSlot(w, r, func() { s.serveStandardService(x, r, target, typeErr) })
+		return
+	}
+	x.method = target.method
+	if !known {
+		x.method = unknownMethod
+	}
+	carrier := trace.Extract(r.Header.Values)
+	defer func() { s.recorder.Called(x.method, max(x.status, http.StatusOK), time.Since(began), carrier) }()
+	if !known {
+		x.status = http.StatusNotFound
+		s.serveWithoutSlot(w, r, func() { s.rejectUnknownMethod(x, r) })
+		return
+	}
+	if err := s.admit(x, r, typeErr); err != nil {
+		x.status = int(statusOf(err).GetCode())
+		s.recordFailure(&x.caller, err)
+		s.serveWithoutSlot(w, r, func() { s.reject(x, r, err) })
+		return
+	}
+	defer x.slot.release()
+	defer s.conns.beginCall(conn)()
+	x.encodings = encodingsOf(r)
+	ctx := context.WithValue(withCaller(trace.With(r.Context(), carrier), &x.caller), exchangeKey{}, x)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	target.handler.ServeHTTP(x, r.WithContext(ctx))
+	if !x.received && x.status <= http.StatusOK { // gRPC reports the failure in a trailer
+		x.status = http.StatusBadRequest
+	}
+}
+
+// serveWithoutSlot runs respond for a request that holds no call slot, or resets the HTTP/2 stream
+// if too many such requests are in progress.
+func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respond func()) {
+	end, allowed := s.conns.beginStream(connectionOf(r.Context()))
+	if !allowed {
+		s.recorder.AppCallRejected(RejectedStreamLimit)
+		panic(http.ErrAbortHandler)
+	}
+	defer end()
+	respond()
+	if r.ProtoMajor == 2 {
+		// A peer that does not read blocks the write. This must happen while the request is counted.
+		control := http.NewResponseController(w)
+		_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // HTTP/2 supports it
+		_ = control.Flush()                                             // fails if the peer has gone
+	}
+}
+
+// serveStandardService serves health and reflection.
+func (s *Server) serveStandardService(x *exchange, r *http.Request, target route, typeErr error) {
+	if err := checkRequest(x, r, typeErr); err != nil {
+		s.reject(x, r, err)
+		return
+	}
+	if target.streaming && r.ProtoMajor < 2 {
+		s.reject(x, r, refusal(400, "this method is a stream and requires HTTP/2"))
+		return
+	}
+	target.handler.ServeHTTP(x.ResponseWriter, r)
+}
+
+// rejectUnknownMethod needs no key, because the schema is public. gRPC and Connect require the
+// code unimplemented.
+func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
+	name, short := strings.CutPrefix(r.URL.Path, shortPath)
+	code := connect.CodeNotFound
+	if !short && (speaksRPC(r) || strings.HasPrefix(r.URL.Path, longPath)) {
+		code = connect.CodeUnimplemented
+	}
+	text := fmt.Sprintf("no method %q: see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), Methods()))
+	_ = s.errors.Write(x, r, connect.NewError(code, errors.New(text))) // fails if the caller has gone
+}
+
+// reject responds with err in the protocol of the request.
+func (s *Server) reject(x *exchange, r *http.Request, err error) {
+	e := statusOf(err)
+	x.status = int(e.GetCode())
+	if x.status == http.StatusUnauthorized {
+		x.Header().Set("WWW-Authenticate", "Bearer")
+		if r.ProtoMajor < 2 { // a proxy may carry the calls of other keys on the same HTTP/2 connection
+			x.Header().Set("Connection", "close")
+		}
+	}
+	_ = s.errors.Write(x, r, wireError(e)) // fails if the caller has gone
+}
+
+// admit checks the headers of a call. If it returns nil, x has a key and a slot.
+func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) {
+	if r.Header.Get("Origin") != "" {
+		return refusal(403, "this is for applications: a page that has the key shows it to its visitors")
+	}
+	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return refusal(401, "no key: send Authorization: Bearer KEY; hawser token app makes one")
+	}
+	if x.key = find(s.access.Load().Keys, strings.TrimSpace(bearer)); x.key == nil {
+		return refusal(401, "no such key: check it, and that this node has its line in applications.keys")
+	}
+	s.conns.authenticate(connectionOf(r.Context()))
+	if err := checkRequest(x, r, typeErr); err != nil {
+		return err
+	}
+	x.slot, err = s.slots.acquire(x.key)
+	return err
+}
+
+// checkRequest checks the HTTP method and the declared length, and then returns typeErr.
+func checkRequest(w http.ResponseWriter, r *http.Request, typeErr error) error {
+	switch {
+	case r.Method != http.MethodPost:
+		w.Header().Set("Allow", http.MethodPost)
+		return refusal(405, "use POST")
+	case r.ContentLength > MaxRequestBytes:
+		return refusal(413, fmt.Sprintf("the request has %d bytes: want at most %d", r.ContentLength, MaxRequestBytes))
+	}
+	return typeErr
+}
+
+func didYouMean(word string, known []string) string {
+	if near := spell.Nearest(word, known); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
+}
+
+// serveCall is the handler of all methods for package connect.
+func (s *Server) serveCall(ctx context.Context, request *payload) (*payload, error) {
+	x := ctx.Value(exchangeKey{}).(*exchange)
+	x.received = true
+	response, err := s.execute(ctx, x, request.raw)
+	if err != nil {
+		e := statusOf(err)
+		x.status = int(e.GetCode())
+		s.recordFailure(&x.caller, err)
+		return nil, wireError(e)
+	}
+	return response, nil
+}
+
+// execute decodes a request and executes it. The response has the encoding of the request.
+func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload, error) {
+	q := s.requests[x.method].New().Interface()
+	used, err := decodeRequest(raw, q, x.encodings)
+	if err != nil {
+		return nil, err
+	}
+	if x.key.Tenant == AnyTenant {
+		if err := x.slot.assignTenant(requestedTenant(q)); err != nil {
+			return nil, err
+		}
+	}
+	done, err := s.begin(ctx, x.key, q)(ctx)
+	return &payload{message: done, encoding: used}, err
+}
+
+// requestedTenant returns the tenant that a request names. For a batch it is the tenant of the first
+// command.
+func requestedTenant(q proto.Message) string {
+	if batch, ok := q.(*appv1.BatchRequest); ok && len(batch.GetCommands()) > 0 {
+		q = requestOf(batch.GetCommands()[0])
+	}
+	if named, ok := q.(interface{ GetTenant() string }); ok {
+		return named.GetTenant()
+	}
+	return ""
+}

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	clientv1 "hawser/proto/client/v1"
+)
+
+// Broker is what the fabric does for applications. Each done is called once, on any
+// goroutine, and maybe before the method returns. Errors say how to answer.
+type Broker interface {
+	// Publish sends p to the subscribers of its channel. done comes when it was sent.
+	// With history it comes when the stream has it, and a key keeps it from being
+	// stored twice.
+	Publish(tenant, key string, p *clientv1.Publication, done func(error))
+	// SendUser sends data to every connection of a user, SendSession to one session.
+	SendUser(tenant, user string, data []byte, done func(delivered bool, err error))
+	SendSession(tenant, session string, data []byte, done func(delivered bool, err error))
+	// History reads a page; q.Limit is 1 to 1000, and h is read only.
+	History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error))
+}
+
+// Cluster is what the nodes know together.
+type Cluster interface {
+	// Members are the sessions in a channel with presence. done is as Broker's.
+	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
+	// Sessions lists the sessions of a user by id, at most 1000, behind the id
+	// after. It waits for all nodes; one that does not answer is an error.
+	Sessions(ctx context.Context, tenant, user, after string) (all []Session, more bool, err error)
+	// Forget has hooks ask the application again about a user, or that of a session.
+	Forget(ctx context.Context, tenant, user, session string)
+	// Kick ends a session. had is false when no node has it.
+	Kick(ctx context.Context, tenant, session string) (had bool, err error)
+	// Change has the sessions of a user, or one session, change on all nodes.
+	Change(ctx context.Context, c Change) (Changed, error)
+	// Block keeps a user out until a time, and returns how many connections that ended.
+	// Unblock reports whether the user was blocked.
+	Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error)
+	Unblock(ctx context.Context, tenant, user string) (blocked bool, err error)
+	// Blocked lists the users of a tenant that are blocked, at most 1000, behind after.
+	Blocked(tenant, after string) (all []Blocked, more bool)
+	// Channels lists the channels that match a pattern and have subscribers, behind after.
+	Channels(ctx context.Context, tenant, pattern, after string, limit int) (all []Channel, more bool, err error)
+}
+
+// Change is what sessions are to do: one of the three.
+type Change struct {
+	Tenant, User           string
+	Session                string   // instead of User
+	Subscribe, Unsubscribe []string // channels
+	Refresh                *Refresh
+}
+
+// Refresh is what holds instead of the token. What is zero stays as it was.
+type Refresh struct {
+	Expires time.Duration // from now
+	Claims  []byte
+}
+
+// Changed says for how many sessions it was done, and for which it was not.
+type Changed struct {
+	Sessions int
+	Refusals []Refusal
+}
+
+// Refusal is why a session does not follow a channel.
+type Refusal struct {
+	Session, Channel string
+	Err              *clientv1.Error
+}
+
+// Blocked is a user that may not connect.
+type Blocked struct {
+	User  string
+	Until time.Time
+}
+
+// Channel is a channel with its subscribers on all nodes.
+type Channel struct {
+	Name        string
+	Subscribers int
+}
+
+// Session is a session with a connection.
+type Session struct {
+	ID, Node string
+	Opened   time.Time
+}
+
+// Recorder updates metrics. Its methods are cheap and safe for concurrent use.
+type Recorder interface {
+	// Called counts the answer to a call. method is one of Methods, or "unknown".
+	// code is 200, or the error's of PROTOCOL.md.
+	// trace is the traceparent that it came with, which may be anything.
+	Called(method string, code int, took time.Duration, trace string)
+	// AppPublished counts a publication that the Broker accepted.
+	AppPublished()
+	// AppItemFailed counts a failed item of a broadcast, batch or count.
+	AppItemFailed(code int)
+	// AppCallRejected counts a request that exceeded a concurrency limit.
+	AppCallRejected(reason Rejection)
+	// AppConnectionEvicted counts a connection that was closed to make room for a new one.
+	AppConnectionEvicted(reason Eviction)
+}

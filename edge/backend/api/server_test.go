@@ -1,0 +1,555 @@
+package api
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/tags"
+	"hawser/proto/trace"
+)
+
+// cluster is a Broker and a Cluster: it has the channels news, with history and
+// presence, and raw, whose data is bytes; and the user ann with two sessions.
+type cluster struct {
+	held chan func() // when it is not nil, publications wait in it
+
+	mu        sync.Mutex
+	published []string
+	kicked    []string
+	changes   []Change
+	calls     []string // method and code
+	events    []string // the other metrics
+	reports   []string // kind and cause
+	last      *clientv1.Publication
+	query     *clientv1.GetHistory
+	unready   error
+}
+
+func (c *cluster) Publish(tenant, key string, p *clientv1.Publication, done func(error)) {
+	c.mu.Lock()
+	words := []string{tenant, p.Channel, key, p.Sender.GetUser(), string(p.Data)}
+	if len(p.Tags) > 0 {
+		words = append(words, string(tags.Append(nil, p.Tags)))
+	}
+	c.published, c.last = append(c.published, strings.Join(words, " ")), p
+	c.mu.Unlock()
+	switch {
+	case c.held != nil:
+		c.held <- func() { done(nil) }
+	case len(p.Data) > 1<<20:
+		done(refusal(413, "too large"))
+	default:
+		done(nil)
+	}
+}
+
+func (c *cluster) SendUser(_, user string, _ []byte, done func(bool, error)) {
+	done(user == "ann", nil)
+}
+
+func (c *cluster) SendSession(_, session string, _ []byte, done func(bool, error)) {
+	done(session == "s1", nil)
+}
+
+func (c *cluster) History(_ string, q *clientv1.GetHistory, done func(*clientv1.History, error)) {
+	c.mu.Lock()
+	c.query = q
+	c.mu.Unlock()
+	if q.GetBefore() != nil {
+		done(&clientv1.History{Earlier: &clientv1.Position{Incarnation: "i", Seq: 1}, Publications: []*clientv1.Publication{
+			{Seq: 1, Tags: map[string]string{"region": "eu"}}, {Seq: 2, Tags: map[string]string{"region": "us"}}}}, nil)
+		return
+	}
+	done(&clientv1.History{Publications: []*clientv1.Publication{{Channel: q.GetChannel(), Seq: uint64(q.GetLimit()), Data: []byte("11")}}}, nil)
+}
+
+func (c *cluster) Members(_, _ string, done func([]*clientv1.Member, int, error)) {
+	done([]*clientv1.Member{{Session: "s1", User: "ann", Claims: []byte(`{"name":"Ann"}`)}}, 7, nil)
+}
+
+func (c *cluster) Sessions(_ context.Context, _, user, after string) ([]Session, bool, error) {
+	switch user {
+	case "ann":
+		if after == "" {
+			return []Session{{"s1", "node-1", time.UnixMilli(5)}}, true, nil
+		}
+		return []Session{{"s2", "node-2", time.UnixMilli(6)}}, false, nil
+	case "broken":
+		return nil, false, errors.New("a secret of the node")
+	}
+	return nil, false, nil
+}
+
+func (c *cluster) Forget(_ context.Context, tenant, user, session string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.kicked = append(c.kicked, "first ask about "+tenant+" "+user+session)
+}
+
+func (c *cluster) Kick(_ context.Context, tenant, session string) (bool, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.kicked = append(c.kicked, tenant+" "+session)
+	return session != "gone", nil
+}
+
+func (c *cluster) Change(_ context.Context, change Change) (Changed, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changes = append(c.changes, change)
+	if change.Session == "full" {
+		return Changed{0, []Refusal{{"full", "news", &clientv1.Error{Code: 429, Message: "too many"}}}}, nil
+	}
+	return Changed{Sessions: 2}, nil
+}
+
+func (c *cluster) Block(_ context.Context, _, user string, until time.Time) (int, error) {
+	if user == "many" {
+		return 0, refusal(429, "too many are blocked")
+	}
+	return int(time.Until(until).Round(time.Second).Seconds()), nil
+}
+
+func (c *cluster) Unblock(_ context.Context, _, user string) (bool, error) { return user == "ann", nil }
+
+func (c *cluster) Blocked(tenant, after string) ([]Blocked, bool) {
+	return []Blocked{{tenant + after, time.UnixMilli(7)}}, true
+}
+
+func (c *cluster) Channels(_ context.Context, _, pattern, after string, limit int) ([]Channel, bool, error) {
+	return []Channel{{pattern + after, limit}}, false, nil
+}
+
+func (c *cluster) Called(method string, code int, _ time.Duration, _ string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls = append(c.calls, method+" "+http.StatusText(code))
+}
+
+func (c *cluster) note(list *[]string, words ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	*list = append(*list, strings.TrimSpace(fmt.Sprintln(words...)))
+}
+
+// noted returns a copy of a list of c.
+func (c *cluster) noted(list *[]string) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(*list)
+}
+
+func (c *cluster) AppPublished()                        { c.note(&c.events, "published") }
+func (c *cluster) AppItemFailed(code int)               { c.note(&c.events, "item", code) }
+func (c *cluster) AppCallRejected(reason Rejection)     { c.note(&c.events, "rejected", reason) }
+func (c *cluster) AppConnectionEvicted(reason Eviction) { c.note(&c.events, "evicted", reason) }
+func (c *cluster) report(kind Failure, cause error)     { c.note(&c.reports, kind, cause) }
+
+func (c *cluster) ready() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.unready
+}
+
+// backend is a cluster, or a type that embeds one.
+type backend interface {
+	Broker
+	Cluster
+	Recorder
+	ready() error
+	report(Failure, error)
+}
+
+func depsOf(c backend) Deps {
+	return Deps{Broker: c, Cluster: c, Recorder: c, Logger: slog.New(slog.DiscardHandler), Ready: c.ready, Report: c.report}
+}
+
+// serve runs a server with the bearer tokens all, of every tenant, and reader.
+func serve(t *testing.T, cfg Config, c backend) (url string, all, reader string) {
+	t.Helper()
+	all, one, err := NewKey("all", AnyTenant, Scopes)
+	reader, two, err2 := NewKey("reader", "demo", []Scope{ScopeRead})
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	_, url = serveKeys(t, cfg, c, one, two)
+	return url, all, reader
+}
+
+func serveKeys(t *testing.T, cfg Config, c backend, keys ...Key) (s *Server, url string) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s = New(cfg, depsOf(c), Access{keys, []Rule{{Pattern: "news", Presence: true}, {Pattern: "raw", Bytes: true}}})
+	done := make(chan error, 1)
+	go func() { done <- s.Serve(l) }()
+	t.Cleanup(func() {
+		http.DefaultClient.CloseIdleConnections() // Close waits 5 s for a connection that was never used
+		if err := errors.Join(s.Close(context.Background()), <-done); err != nil {
+			t.Error(err)
+		}
+	})
+	return s, "http://" + l.Addr().String()
+}
+
+// newHTTP2Client returns a client that uses HTTP/2 without TLS.
+func newHTTP2Client(t *testing.T) *http.Client {
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	t.Cleanup(transport.CloseIdleConnections)
+	return &http.Client{Transport: transport}
+}
+
+// post returns the status and the body of the answer.
+func post(t *testing.T, url, bearer, body string, headers ...string) (int, string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl -d
+	r.Header.Set("Authorization", "Bearer "+bearer)
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer.StatusCode, string(text)
+}
+
+func TestMethods(t *testing.T) {
+	c := &cluster{}
+	url, key, _ := serve(t, Config{}, c)
+	for _, call := range []struct{ method, body, want string }{
+		{"publish", `{"tenant":"demo","channel":"news","data":{"n": 1},"idempotency_key":"k","sender":{"user":"ann"}}`, `{}`},
+		{"broadcast", `{"tenant":"demo","channels":["news","none"],"data_base64":"aGk="}`,
+			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no rule of channels has it","temporary":false}}],"failed":1}`},
+		{"batch", `{"commands":[{"publish":{"tenant":"demo","channel":"raw","data":"x"}},{"publish":{"channel":"news"}},{"send":{"tenant":"demo","user":"ann"}},{"disconnect":{"tenant":"demo","session":"gone"}},{}]}`,
+			`{"answers":[{"publish":{}},{"error":{"code":400,"message":"this key is for all tenants: say which one in tenant","temporary":false}},{"send":{"delivered":true}},{"disconnect":{"sessions":0}},` +
+				`{"error":{"code":400,"message":"the command is empty: want one such as publish","temporary":false}}],"failed":2}`},
+		{"history", `{"tenant":"demo","channel":"news"}`, `{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false}`},
+		{"history", `{"tenant":"demo","channel":"raw","limit":5}`, `{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true}`},
+		{"presence", `{"tenant":"demo","channel":"news"}`, `{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7}`},
+		{"count", `{"tenant":"demo","channels":["news","raw"]}`,
+			`{"answers":[{"channel":"news","total":7},{"channel":"raw","total":0,"error":{"code":403,"message":"this channel has no presence: set presence in its rule of channels","temporary":false}}]}`},
+		{"subscribe", `{"tenant":"demo","user":"ann","channels":["news"]}`, `{"sessions":2,"refusals":[]}`},
+		{"subscribe", `{"tenant":"demo","session":"full","channels":["news"]}`,
+			`{"sessions":0,"refusals":[{"session":"full","channel":"news","error":{"code":429,"message":"too many","temporary":false}}]}`},
+		{"unsubscribe", `{"tenant":"demo","user":"ann","channels":["news"]}`, `{"sessions":2}`},
+		{"refresh", `{"tenant":"demo","user":"ann","expires_ms":1000,"claims":{"name":"Ann"}}`, `{"sessions":2}`},
+		{"block", `{"tenant":"demo","user":"ann","for_ms":60000}`, `{"sessions":60}`},
+		{"unblock", `{"tenant":"demo","user":"ann"}`, `{"blocked":true}`},
+		{"blocked", `{"tenant":"demo","after":"x"}`, `{"users":[{"user":"demox","until_ms":7}],"more":true}`},
+		{"channels", `{"tenant":"demo","pattern":"room.*","after":"x"}`, `{"channels":[{"channel":"room.*x","subscribers":100}],"more":false}`},
+		{"batch", `{"commands":[{"block":{"tenant":"demo","user":"ann","for_ms":1000}}]}`, `{"answers":[{"block":{"sessions":1}}],"failed":0}`},
+		{"sessions", `{"tenant":"demo","user":"ann"}`, `{"sessions":[{"session":"s1","node":"node-1","opened_ms":5}],"more":true}`},
+		{"sessions", `{"tenant":"demo","user":"ann","after":"s1"}`, `{"sessions":[{"session":"s2","node":"node-2","opened_ms":6}],"more":false}`},
+		{"history", `{"tenant":"demo","channel":"news","before":{"incarnation":"i","seq":3},"filter":{"region":"us"}}`,
+			`{"publications":[{"seq":2,"tags":{"region":"us"}}],"more":false,"gap":false,"bytes":false,"earlier":{"incarnation":"i","seq":1}}`},
+		{"send", `{"tenant":"demo","session":"s2"}`, `{"delivered":false}`},
+		{"disconnect", `{"tenant":"demo","user":"ann"}`, `{"sessions":2}`},
+	} {
+		if status, got := post(t, url+"/v1/"+call.method, key, call.body); status != 200 || got != call.want {
+			t.Errorf("%s %s\ngot  %d %s\nwant 200 %s", call.method, call.body, status, got, call.want)
+		}
+	}
+	if want := []string{`demo news k ann {"n": 1}`, "demo news   hi", `demo raw   "x"`}; !slices.Equal(c.published, want) {
+		t.Errorf("published %q, want %q", c.published, want)
+	}
+	if !c.query.GetNewest() || c.query.GetBefore().GetSeq() != 3 {
+		t.Errorf("the last history query was %v, want the newest before 3", c.query)
+	}
+	if want := []string{"first ask about demo gone", "demo gone", "first ask about demo ann", "demo s1", "demo s2"}; !slices.Equal(c.kicked, want) {
+		t.Errorf("kicked %q, want %q", c.kicked, want)
+	}
+}
+
+// ordered notes in which order things are done.
+type ordered struct {
+	cluster
+	did []string // by one call at a time
+}
+
+func (o *ordered) Publish(_, _ string, p *clientv1.Publication, done func(error)) {
+	o.did = append(o.did, "publish "+string(p.Data))
+	done(nil)
+}
+
+func (o *ordered) Change(_ context.Context, c Change) (Changed, error) {
+	o.did = append(o.did, "subscribe "+strings.Join(c.Subscribe, ""))
+	return Changed{Sessions: 1}, nil
+}
+
+// TestBatchOrder: who is subscribed in a batch hears what is published behind that.
+func TestBatchOrder(t *testing.T) {
+	o := &ordered{}
+	url, key, _ := serve(t, Config{}, o)
+	post(t, url+"/v1/batch", key, `{"commands":[{"publish":{"tenant":"demo","channel":"news","data":1}},{"subscribe":{"tenant":"demo","user":"ann","channels":["news"]}},{"publish":{"tenant":"demo","channel":"news","data":2}}]}`)
+	if want := []string{"publish 1", "subscribe news", "publish 2"}; !slices.Equal(o.did, want) {
+		t.Errorf("got %q, want %q", o.did, want)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	c := &cluster{}
+	url, key, reader := serve(t, Config{}, c)
+	publish := url + "/v1/publish"
+	for _, call := range []struct {
+		url, key, body string
+		status         int
+		want           string
+		headers        []string
+	}{
+		{publish, "hwk_wrong", `{}`, 401, "no such key", nil},
+		{publish, "", `{}`, 401, "no key", []string{"Authorization", ""}},
+		{publish, key, `{}`, 403, "a page that has the key", []string{"Origin", "https://example.org"}},
+		{url + "/v1/publsh", key, `{}`, 404, "did you mean publish?", nil},
+		{publish, key, `channel=news`, 400, "not JSON", nil},
+		{publish, key, `{"chanel":"news"}`, 400, "did you mean channel?", nil},
+		{publish, key, `<xml/>`, 415, "send JSON", []string{"Content-Type", "text/xml"}},
+		{publish, key, `{"tenant":"de mo","channel":"news"}`, 400, "tenant", nil},
+		{publish, key, `{"tenant":"demo","channel":"none"}`, 404, "unknown channel", nil},
+		{publish, key, `{"tenant":"demo","channel":"none"}`, 404, "unknown channel", []string{"Content-Type", "text/plain;charset=UTF-8"}},
+		{publish, key, `{"tenant":"demo","data":1}`, 400, "channel has 0 bytes", nil},
+		{url + "/v1/presence", reader, `{"channel":"ne ws"}`, 400, "want tokens of letters", nil},
+		{publish, key, `{"tenant":"demo","channel":"news","idempotency_key":"a b"}`, 400, "printable ASCII", nil},
+		{publish, key, `{"tenant":"demo","channel":"news","data":"` + strings.Repeat("x", 1<<20) + `"}`, 413, "too large", nil},
+		{publish, key, `{"data":"` + strings.Repeat("x", MaxRequestBytes) + `"}`, 413, "want at most", nil},
+		{publish, key, zipped(t, MaxRequestBytes+1), 413, "larger", []string{"Content-Encoding", "gzip"}},
+		{publish, reader, `{"channel":"news"}`, 403, "no scope publish", nil},
+		{url + "/v1/presence", reader, `{"tenant":"other","channel":"news"}`, 403, "another tenant", nil},
+		{url + "/v1/presence", reader, `{"channel":"news"}`, 200, "ann", nil},
+		{url + "/v1/send", key, `{"tenant":"demo"}`, 400, "want one of them", nil},
+		{url + "/v1/batch", key, `{"commands":[{"history":{}}]}`, 400, "commands[0].history: no such member: want publish, send, disconnect, subscribe", nil},
+		{url + "/v1/subscribe", key, `{"tenant":"demo","user":"ann"}`, 400, "channels has 0 items", nil},
+		{url + "/v1/subscribe", key, `{"tenant":"demo","channels":["news"]}`, 400, "want one of them", nil},
+		{url + "/v1/subscribe", key, `{"tenant":"demo","user":"ann","channels":["none"]}`, 404, "unknown channel", nil},
+		{url + "/v1/subscribe", reader, `{"user":"ann","channels":["news"]}`, 403, "no scope users", nil},
+		{url + "/v1/refresh", key, `{"tenant":"demo","user":"ann"}`, 400, "want at least one", nil},
+		{url + "/v1/block", key, `{"tenant":"demo","user":"ann"}`, 400, "for_ms 0: want 1 to", nil},
+		{url + "/v1/block", key, `{"tenant":"demo","for_ms":1}`, 400, "user", nil},
+		{url + "/v1/block", key, `{"tenant":"demo","user":"many","for_ms":1}`, 429, "too many are blocked", nil},
+		{url + "/v1/channels", key, `{"tenant":"demo","pattern":"a..b"}`, 400, "pattern", nil},
+		{url + "/v1/channels", key, `{"tenant":"demo","limit":1001}`, 400, "at most 1000", nil},
+		{url + "/v1/batch", key, `{"commands":[{"publish":{"tenant":"demo","channel":"news","data":"not sent"}},{"block":{"for_ms":-1}}]}`, 400, "commands[1].block.for_ms", nil},
+		{url + "/v1/broadcast", key, `{"tenant":"demo","channels":"news"}`, 400, "channels: want an array", nil},
+		{url + "/v1/broadcast", key, `{"tenant":"demo","channels":[]}`, 400, "channels has 0 items", nil},
+		{url + "/v1/broadcast", key, `{"tenant":"demo","channels":["news",null]}`, 400, "channels[1]", nil},
+		{url + "/v1/broadcast", key, `{"tenant":"demo","channels":["news"],"tags":{"a b":1}}`, 400, "a b", nil},
+		{url + "/v1/broadcast", key, `{"tenant":"demo","channels":["news"],"sender":{"user":"a\nb"}}`, 400, "sender: user", nil},
+		{url + "/v1/count", key, `{"tenant":"demo","channels":[]}`, 400, "channels has 0 items", nil},
+		{url + "/v1/unsubscribe", key, `{"tenant":"demo","user":"ann\u0000s1","channels":["news"]}`, 400, "control characters", nil},
+		{url + "/v1/disconnect", key, `{"tenant":"demo","user":"ann\n"}`, 400, "control characters", nil},
+		{url + "/v1/disconnect", key, `{"tenant":"demo","session":"a/b"}`, 400, "session", nil},
+		{url + "/v1/refresh", key, `{"tenant":"demo","user":"ann","expires_ms":1e30}`, 400, "expires_ms", nil},
+		{url + "/v1/refresh", key, `{"tenant":"demo","user":"ann","claims":"admin"}`, 400, "claims", nil},
+		{url + "/v1/block", key, `{"tenant":"demo","user":"ann","for_ms":18446744073709551615}`, 400, "366 days", nil},
+		{url + "/v1/block", key, `{"tenant":"demo","user":1.5,"for_ms":1}`, 400, "user", nil},
+		{url + "/v1/sessions", key, `{"tenant":"demo","user":"` + strings.Repeat("x", 256) + `"}`, 400, "user has 256 bytes", nil},
+		{url + "/v1/channels", key, `{"tenant":"demo","after":"` + strings.Repeat("x", 256) + `"}`, 400, "after has 256 bytes", nil},
+		{url + "/v1/channels", key, `{"tenant":"demo","limit":4294967295}`, 400, "at most 1000", nil},
+		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","limit":-1}`, 400, "limit", nil},
+		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","since":{"seq":1},"before":{"seq":2}}`, 400, "before and since", nil},
+		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","filter":{"region":null}}`, 400, "region", nil},
+		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","filter":{"region":[]}}`, 400, "region", nil},
+		{url + "/v1/batch", key, `{"commands":[]}`, 400, "want 1 to 1000", nil},
+		{url + "/v1/sessions", key, `{"tenant":"demo","user":"broken"}`, 500, "the log of the node", nil},
+	} {
+		status, got := post(t, call.url, call.key, call.body, call.headers...)
+		if status != call.status || !strings.Contains(got, call.want) || strings.Contains(got, "secret") {
+			t.Errorf("%s %.60s: got %d %s, want %d %q", call.url, call.body, status, got, call.status, call.want)
+		}
+	}
+	if slices.ContainsFunc(c.noted(&c.published), func(p string) bool { return strings.Contains(p, "not sent") }) {
+		t.Error("a command of a malformed batch was executed")
+	}
+	if want := "unknown " + http.StatusText(http.StatusNotFound); !slices.Contains(c.calls, want) || c.calls[0] != "publish "+http.StatusText(http.StatusUnauthorized) {
+		t.Errorf("counted %q", c.calls)
+	}
+}
+
+// zipped is a small body that becomes n bytes.
+func zipped(t *testing.T, n int) string {
+	t.Helper()
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err := w.Write(bytes.Repeat([]byte(" "), n))
+	if err = errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}
+
+// TestBusy: a call too many is refused at once, and the one under way is answered.
+func TestBusy(t *testing.T) {
+	c := &cluster{held: make(chan func())}
+	url, key, _ := serve(t, Config{MaxCalls: 1}, c)
+	const body = `{"tenant":"demo","channel":"news"}`
+	first := make(chan int, 1)
+	go func() {
+		status, _ := post(t, url+"/v1/publish", key, body)
+		first <- status
+	}()
+	release := <-c.held
+	if status, got := post(t, url+"/v1/publish", key, body); status != 503 || !strings.Contains(got, "too many calls") {
+		t.Errorf("got %d %s, want 503", status, got)
+	}
+	release()
+	if status := <-first; status != 200 {
+		t.Errorf("the call under way got %d", status)
+	}
+}
+
+// TestGRPC: the same methods, by gRPC without TLS and by gRPC-Web.
+func TestGRPC(t *testing.T) {
+	c := &cluster{}
+	url, key, _ := serve(t, Config{}, c)
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	defer transport.CloseIdleConnections()
+	for _, option := range []connect.ClientOption{connect.WithGRPC(), connect.WithGRPCWeb()} {
+		client := connect.NewClient[appv1.PresenceRequest, appv1.PresenceResponse](&http.Client{Transport: transport}, url+longPath+"Presence", option)
+		ask := func(bearer, channel string) (*appv1.PresenceResponse, error) {
+			r := connect.NewRequest(&appv1.PresenceRequest{Tenant: "demo", Channel: channel})
+			r.Header().Set("Authorization", "Bearer "+bearer)
+			answer, err := client.CallUnary(t.Context(), r)
+			if err != nil {
+				return nil, err
+			}
+			return answer.Msg, nil
+		}
+		if got, err := ask(key, "news"); err != nil || got.GetTotal() != 7 || got.GetMembers()[0].GetUser() != "ann" {
+			t.Errorf("got %v, %v", got, err)
+		}
+		if _, err := ask(key, "none"); connect.CodeOf(err) != connect.CodeNotFound {
+			t.Errorf("unknown channel: got %v", err)
+		}
+		if _, err := ask("wrong", "news"); connect.CodeOf(err) != connect.CodeUnauthenticated {
+			t.Errorf("wrong key: got %v", err)
+		}
+	}
+}
+
+// TestNATS: the same by NATS, for the tenant of the subject.
+func TestNATS(t *testing.T) {
+	c := &cluster{}
+	s := New(Config{MaxCalls: 1}, depsOf(c), Access{Rules: []Rule{{Pattern: "news", Presence: true}}})
+	for _, call := range []struct{ method, body, want string }{
+		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7}]}`},
+		{"blocked", ``, `{"users":[{"user":"demo","until_ms":7}],"more":true}`},
+		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no rule of channels has it","code":404}`},
+		{"presence", `{"tenant":"other","channel":"news"}`, `{"error":"that is another tenant than the key, or the subject, is for","code":403}`},
+		{"presence", `{"chanel":"news"}`, `{"error":"chanel: no such member; did you mean channel?","code":400}`},
+		{"presense", `{}`, `{"error":"no method presense; did you mean presence?","code":404}`},
+	} {
+		got := make(chan string, 1)
+		s.Answer("demo", call.method, "", []byte(call.body), func(text []byte) { got <- string(text) })
+		if text := <-got; text != call.want {
+			t.Errorf("%s %s: got %s, want %s", call.method, call.body, text, call.want)
+		}
+	}
+	if err := s.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestUserAsNumber sends a number in every member that names a user.
+func TestUserAsNumber(t *testing.T) {
+	c := &cluster{}
+	url, key, _ := serve(t, Config{}, c)
+	for method, rest := range map[string]string{
+		"publish": `"channel":"news","sender":{"user":42}`, "broadcast": `"channels":["news"],"sender":{"user":42}`,
+		"send": `"user":42`, "sessions": `"user":42`, "disconnect": `"user":42`, "unblock": `"user":42`, "block": `"user":42,"for_ms":1000.0`,
+		"subscribe": `"user":42,"channels":["news"]`, "unsubscribe": `"user":42,"channels":["news"]`, "refresh": `"user":42,"expires_ms":1`,
+	} {
+		if status, got := post(t, url+"/v1/"+method, key, `{"tenant":"demo",`+rest+`}`); status != 200 {
+			t.Errorf("%s: got %d %s", method, status, got)
+		}
+	}
+	if got, want := c.noted(&c.published), []string{"demo news  42 ", "demo news  42 "}; !slices.Equal(got, want) {
+		t.Errorf("published %q, want %q", got, want)
+	}
+}
+
+func TestTraceReachesPublication(t *testing.T) {
+	const parent, state = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "vendor=1"
+	c := &cluster{}
+	bearer, key := newKey(t, "demo")
+	s, url := serveKeys(t, Config{}, c, key)
+	for way, publish := range map[string]func(){
+		"HTTP": func() {
+			post(t, url+"/v1/publish", bearer, `{"channel":"news"}`, "traceparent", parent, "tracestate", state)
+		},
+		"NATS": func() { <-askByNATS(s, "demo", "publish", trace.Join(parent, state), `{"channel":"news"}`) },
+	} {
+		publish()
+		c.mu.Lock()
+		if c.last.GetTraceparent() != parent || c.last.GetTracestate() != state {
+			t.Errorf("%s: got %v", way, c.last)
+		}
+		c.last = nil
+		c.mu.Unlock()
+	}
+}
+
+// TestFailureReports checks which failures reach the operator, and that no report contains a bearer token.
+func TestFailureReports(t *testing.T) {
+	c := &cluster{}
+	url, key, reader := serve(t, Config{}, c)
+	post(t, url+"/v1/publish", "hwk_wrong", `{}`)
+	post(t, url+"/v1/batch", reader, `{"commands":[{"publish":{"channel":"news"}}]}`)
+	post(t, url+"/v1/sessions", key, `{"tenant":"demo","user":"broken"}`)
+	post(t, url+"/v1/publish", key, `{"chanel":"news"}`)
+	post(t, url+"/", "", ``)
+	want := []string{
+		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: no such key: check it, and that this node has its line in applications.keys"),
+		fmt.Sprint(FailureForbidden, " batch from 127.0.0.1 with key reader: the key reader has no scope publish"),
+		fmt.Sprint(FailureInternal, " sessions from 127.0.0.1 with key all: a secret of the node"),
+	}
+	if got := c.noted(&c.reports); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := c.noted(&c.events); !slices.Equal(got, []string{"item 403"}) {
+		t.Errorf("counted %q, want the failed item", got)
+	}
+}
+
+func newKey(t *testing.T, tenant string) (bearer string, k Key) {
+	t.Helper()
+	bearer, k, err := NewKey("key", tenant, Scopes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bearer, k
+}
+
+func askByNATS(s *Server, tenant, method, carrier, body string) <-chan string {
+	got := make(chan string, 1)
+	s.Answer(tenant, method, carrier, []byte(body), func(text []byte) { got <- string(text) })
+	return got
+}

@@ -1,0 +1,181 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	appv1 "hawser/proto/app/v1"
+	"hawser/proto/codec"
+	"hawser/proto/names"
+)
+
+// maxBlock is how long a user can be blocked: as long as a leap year.
+const maxBlock = 366 * 24 * time.Hour
+
+// maxSessionBytes is the length limit of a session id, which becomes a token of a NATS subject.
+const maxSessionBytes = 128
+
+// target is a request about the sessions of a user, or one session.
+type target interface {
+	GetUser() string
+	GetSession() string
+}
+
+// checkTarget requires either a valid user id or a valid session id.
+func checkTarget(q target) error {
+	user, session := q.GetUser(), q.GetSession()
+	switch {
+	case (user == "") == (session == ""):
+		return refusal(400, "user and session: want one of them")
+	case user != "":
+		return checkUser(user)
+	case len(session) > maxSessionBytes || !names.IsToken(session):
+		return refusal(400, fmt.Sprintf("session %q: want 1 to %d letters, digits, _ and -", names.Clip(session), maxSessionBytes))
+	}
+	return nil
+}
+
+func checkUser(user string) error {
+	if err := names.CheckUser(user); err != nil {
+		return refusal(400, err.Error())
+	}
+	return nil
+}
+
+// checkAfter rejects a page cursor that is longer than any user id, session id or channel name.
+func checkAfter(after string) error {
+	if len(after) > names.MaxUserBytes {
+		return refusal(400, fmt.Sprintf("after has %d bytes: want the last item of the previous page", len(after)))
+	}
+	return nil
+}
+
+// change has sessions change, and answers with reply.
+func (s *Server) change(c Change, reply func(Changed) proto.Message) answer {
+	return func(ctx context.Context) (proto.Message, error) {
+		done, err := s.cluster.Change(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return reply(done), nil
+	}
+}
+
+// checkFollow wants a user or a session, and channels that there are.
+func (s *Server) checkFollow(q target, channels []string) error {
+	if err := cmp.Or(checkTarget(q), checkItems("channels", len(channels), MaxCounted)); err != nil {
+		return err
+	}
+	for _, channel := range channels {
+		if _, err := s.access.Load().rule(channel); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) answer {
+	if err := s.checkFollow(q, q.GetChannels()); err != nil {
+		return failed(err)
+	}
+	return s.change(Change{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels()}, func(done Changed) proto.Message {
+		all := &appv1.SubscribeResponse{Sessions: uint32(done.Sessions)}
+		for _, r := range done.Refusals {
+			all.Refusals = append(all.Refusals, &appv1.SubscribeResponse_Refusal{Session: r.Session, Channel: r.Channel, Error: r.Err})
+		}
+		return all
+	})
+}
+
+func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) answer {
+	if err := s.checkFollow(q, q.GetChannels()); err != nil {
+		return failed(err)
+	}
+	return s.change(Change{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Unsubscribe: q.GetChannels()}, func(done Changed) proto.Message {
+		return &appv1.UnsubscribeResponse{Sessions: uint32(done.Sessions)}
+	})
+}
+
+func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) answer {
+	if err := checkTarget(q); err != nil {
+		return failed(err)
+	}
+	if err := codec.CheckClaims(q.GetClaims()); err != nil {
+		return failed(refusal(400, err.Error()))
+	}
+	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
+		return failed(refusal(400, "expires_ms and claims: want at least one of them"))
+	}
+	fresh := &Refresh{Expires: time.Duration(min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond, Claims: q.GetClaims()}
+	return s.change(Change{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: fresh}, func(done Changed) proto.Message {
+		return &appv1.RefreshResponse{Sessions: uint32(done.Sessions)}
+	})
+}
+
+func (s *Server) block(tenant string, q *appv1.BlockRequest) answer {
+	if err := checkUser(q.GetUser()); err != nil {
+		return failed(err)
+	}
+	if ms := q.GetForMs(); ms == 0 || ms > uint64(maxBlock.Milliseconds()) {
+		return failed(refusal(400, fmt.Sprintf("for_ms %d: want 1 to %d, which is 366 days", ms, maxBlock.Milliseconds())))
+	}
+	return func(ctx context.Context) (proto.Message, error) {
+		sessions, err := s.cluster.Block(ctx, tenant, q.GetUser(), time.Now().Add(time.Duration(q.GetForMs())*time.Millisecond))
+		return &appv1.BlockResponse{Sessions: uint32(sessions)}, err
+	}
+}
+
+func (s *Server) unblock(tenant string, q *appv1.UnblockRequest) answer {
+	if err := checkUser(q.GetUser()); err != nil {
+		return failed(err)
+	}
+	return func(ctx context.Context) (proto.Message, error) {
+		blocked, err := s.cluster.Unblock(ctx, tenant, q.GetUser())
+		return &appv1.UnblockResponse{Blocked: blocked}, err
+	}
+}
+
+func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) answer {
+	if err := checkAfter(q.GetAfter()); err != nil {
+		return failed(err)
+	}
+	return func(context.Context) (proto.Message, error) {
+		found, more := s.cluster.Blocked(tenant, q.GetAfter())
+		all := &appv1.BlockedResponse{More: more}
+		for _, b := range found {
+			all.Users = append(all.Users, &appv1.BlockedResponse_User{User: b.User, UntilMs: uint64(b.Until.UnixMilli())})
+		}
+		return all, nil
+	}
+}
+
+func (s *Server) channels(tenant string, q *appv1.ChannelsRequest) answer {
+	if err := checkAfter(q.GetAfter()); err != nil {
+		return failed(err)
+	}
+	if q.GetPattern() != "" {
+		if err := names.CheckPattern(q.GetPattern()); err != nil {
+			return failed(refusal(400, err.Error()))
+		}
+	}
+	limit := cmp.Or(q.GetLimit(), defaultPage)
+	if limit > maxPage {
+		return failed(refusal(400, fmt.Sprintf("limit %d: want at most %d", limit, maxPage)))
+	}
+	return func(ctx context.Context) (proto.Message, error) {
+		found, more, err := s.cluster.Channels(ctx, tenant, q.GetPattern(), q.GetAfter(), int(limit))
+		if err != nil {
+			return nil, err
+		}
+		all := &appv1.ChannelsResponse{More: more}
+		for _, c := range found {
+			all.Channels = append(all.Channels, &appv1.ChannelsResponse_Channel{Channel: c.Name, Subscribers: uint32(c.Subscribers)})
+		}
+		return all, nil
+	}
+}

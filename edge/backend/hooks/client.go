@@ -1,0 +1,164 @@
+package hooks
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"hawser/actors"
+	"hawser/edge/backend/outbound"
+	appv1 "hawser/proto/app/v1"
+	"hawser/proto/names"
+)
+
+var _ actors.Decider = (*Client)(nil)
+
+// Recorder counts requests; edge/observe/metrics implements it.
+type Recorder interface {
+	// Asked counts a request that was not answered from the cache.
+	Asked(hook string, o Outcome, took time.Duration)
+	// Kept counts a request that was answered from the cache.
+	Kept(hook string)
+	// HookFailed follows Asked for a failure. approved is set if an outage approved the request.
+	HookFailed(reason Reason, approved bool)
+}
+
+// Outcome is how a request ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Allowed Outcome = "allowed"
+	Refused Outcome = "refused"
+	Failed  Outcome = "failed"
+)
+
+// Outcomes lists all outcomes, for metrics.
+var Outcomes = [...]Outcome{Allowed, Refused, Failed}
+
+// Names lists the hooks, for metrics.
+var Names = [...]string{"connect", "refresh", "subscribe", "publish", "rpc"}
+
+// Client calls the hooks of an application. It is safe for concurrent use.
+type Client struct {
+	// Immutable after New.
+	cfg       Config
+	caller    caller
+	transport *outbound.Transport // nil for NATS
+	recorder  Recorder
+	report    func(error)
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
+
+	scheduler *scheduler
+	outages   *outageDetector
+	cache     *cache
+	health    health
+
+	mu      sync.Mutex
+	closed  bool           // guarded by mu
+	running sync.WaitGroup // requests and probes; see enter
+}
+
+// New returns a Client. It calls report for each failure that the operator should know of.
+func New(cfg Config, r Recorder, report func(error)) (*Client, error) {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	c := &Client{cfg: cfg, recorder: r, report: report, scheduler: newScheduler(cfg.MaxInFlight, 2*cfg.Timeout)}
+	var err error
+	if c.caller, c.transport, err = newCaller(cfg); err != nil {
+		return nil, err
+	}
+	c.outages = newOutageDetector(cfg, c.sendProbe)
+	c.cache = newCache(c.outages.exclude)
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// Close ends all requests with an error, and rejects later requests.
+func (c *Client) Close() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	c.cancel()
+	c.scheduler.close()
+	c.running.Wait()
+	if c.transport != nil {
+		c.transport.Close()
+	}
+}
+
+// Trouble returns a recent failure if a hook is failing, and nil otherwise.
+func (c *Client) Trouble(now time.Time) error { return c.health.trouble(now) }
+
+// Connect implements actors.Decider.
+func (c *Client) Connect(l actors.Login, done func(actors.Identity, error)) {
+	token := l.Identity
+	// Without a token, only the application can tell who the client is.
+	r := &request{hook: "connect", trace: l.Trace, tenant: l.Tenant, requester: requester{tenant: l.Tenant, user: token.User}, optional: token.User != "", fresh: l.Renewal}
+	if token.User == "" {
+		r.requester = requesterAt(l.Remote)
+	}
+	if l.Refresh {
+		r.hook, r.message = "refresh", &appv1.RefreshHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private}
+	} else {
+		r.message = &appv1.ConnectHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private,
+			Remote: l.Remote, ClientName: l.ClientName, ClientVersion: l.ClientVersion, Headers: listHeaders(l.Header, c.cfg.Headers), Path: l.Path}
+	}
+	r.done = func(d decision, err error) {
+		switch {
+		case err != nil:
+			done(actors.Identity{}, err)
+		case d == nil:
+			done(token, nil)
+		default:
+			done(c.identify(d.(*appv1.ConnectDecision), token), nil)
+		}
+	}
+	c.submit(r)
+}
+
+// Decide implements actors.Decider.
+func (c *Client) Decide(q actors.Question, done func(data []byte, err error)) {
+	r := &request{trace: q.Trace, tenant: q.Tenant, requester: requester{tenant: q.Tenant, user: q.User}, session: q.Session, optional: !q.Required}
+	private := c.privateClaims(q.Session)
+	if q.Subscribe {
+		r.hook, r.message = "subscribe", &appv1.SubscribeHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: private, Session: q.Session, Channel: q.Channel, Path: q.Path}
+	} else {
+		r.hook, r.message = "publish", &appv1.PublishHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: private, Session: q.Session, Channel: q.Channel, Path: q.Path, Data: q.Data}
+	}
+	r.done = func(d decision, err error) {
+		publish, _ := d.(*appv1.PublishDecision)
+		done(publish.GetData(), err)
+	}
+	c.submit(r)
+}
+
+// Answers reports whether the rpc hook, instead of a service on NATS, responds to a method.
+func (c *Client) Answers(method string) bool {
+	return slices.ContainsFunc(c.cfg.Methods, func(pattern string) bool { return names.Match(pattern, method) })
+}
+
+// Request sends the rpc call of a client to the application. It calls done once.
+func (c *Client) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
+	c.submit(&request{hook: "rpc", trace: trace, tenant: tenant, requester: requester{tenant: tenant, user: user}, session: session,
+		message: &appv1.RpcHook{Tenant: tenant, User: user, Session: session, Method: method, Data: data, Path: path, AppClaims: c.privateClaims(session)},
+		done: func(d decision, err error) {
+			answer, _ := d.(*appv1.RpcAnswer)
+			done(answer.GetData(), err)
+		}})
+}
+
+func (c *Client) privateClaims(session string) []byte {
+	if c.cfg.Claims == nil {
+		return nil
+	}
+	return c.cfg.Claims(session)
+}
+
+// Forget removes the cached decisions about a user or a session. If user is "" and the session is
+// not known to be anonymous, it removes all cached approvals of the tenant.
+func (c *Client) Forget(tenant, user, session string) { c.cache.forget(tenant, user, session) }

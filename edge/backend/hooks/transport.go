@@ -1,0 +1,131 @@
+package hooks
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"hawser/edge/backend/outbound"
+)
+
+// caller sends one request in one protocol.
+type caller interface {
+	call(ctx context.Context, r *request) result
+}
+
+// newCaller selects the protocol by the scheme of the URL. The transport is nil for NATS.
+func newCaller(cfg Config) (caller, *outbound.Transport, error) {
+	if err := CheckURL(cfg.URL); err != nil {
+		return nil, nil, fmt.Errorf("hooks.url: %w", err)
+	}
+	if subject, ok := Subject(cfg.URL); ok {
+		return &natsCaller{cfg.Ask, subject}, nil, nil
+	}
+	transport, err := outbound.New(outbound.Config{URL: cfg.URL, Proxy: http.ProxyFromEnvironment, TLS: cfg.tls})
+	if err != nil {
+		return nil, nil, fmt.Errorf("hooks.url: %w", err)
+	}
+	u, _ := url.Parse(cfg.URL) // checked above
+	client, base := observedClient{transport.Client()}, transport.Origin()+u.EscapedPath()
+	if strings.HasPrefix(u.Scheme, "grpc") {
+		return newGRPCCaller(client, strings.TrimSuffix(base, "/"), cfg.Token), transport, nil
+	}
+	return newHTTPCaller(client, base, cfg.Token), transport, nil
+}
+
+// exchange records how far a request got. An error alone does not tell: net/http retries a
+// request whose connection closes, so a request that crashes the application ends with
+// "connection refused".
+type exchange struct {
+	sent     atomic.Bool           // an attempt wrote the request
+	received atomic.Bool           // a response began
+	status   atomic.Int32          // 0 until the response headers are complete
+	err      atomic.Pointer[error] // from the HTTP client
+}
+
+type exchangeKey struct{}
+
+// observe returns a context whose request an observedClient records in x.
+func (x *exchange) observe(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(context.WithValue(ctx, exchangeKey{}, x), &httptrace.ClientTrace{
+		WroteHeaders:         func() { x.sent.Store(true) },
+		GotFirstResponseByte: func() { x.received.Store(true) },
+	})
+}
+
+// classify returns the failure of a request that err ended before its response was complete.
+func (x *exchange) classify(ctx context.Context, err error) *Failure {
+	if original := x.err.Load(); original != nil {
+		err = *original
+	}
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		err = wrapped.Err // the log has the URL already
+	}
+	_, unreachable := errors.AsType[*outbound.UnreachableError](err)
+	switch {
+	case x.received.Load() || x.status.Load() != 0:
+		return failInvalid(err)
+	case ctx.Err() != nil:
+		return &Failure{Timeout, ctx.Err()}
+	case isMisconfiguredTLS(err):
+		return &Failure{Invalid, err}
+	case isOutOfResources(err):
+		return &Failure{Busy, err}
+	case unreachable && !x.sent.Load():
+		return &Failure{Unreachable, err}
+	}
+	return fail(Disconnected, "the connection closed before the application responded: %w", err)
+}
+
+// describeTimeout returns the failure of a request that has reached the timeout.
+func (x *exchange) describeTimeout(timeout time.Duration) *Failure {
+	switch {
+	case x.received.Load():
+		return fail(Invalid, "the response was not complete within hooks.timeout %s", timeout)
+	case !x.sent.Load():
+		return fail(Timeout, "no connection within hooks.timeout %s", timeout)
+	}
+	return fail(Timeout, "no response within hooks.timeout %s", timeout)
+}
+
+// isMisconfiguredTLS reports whether a server responded to the TLS handshake, and one side
+// rejected the other.
+func isMisconfiguredTLS(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	// crypto/tls does not export the type of the alerts that it receives.
+	return untrusted || notTLS || errors.Is(err, http.ErrSchemeMismatch) || strings.Contains(err.Error(), "remote error: tls:")
+}
+
+// isOutOfResources reports whether the node could not open a socket. Clients can cause that.
+func isOutOfResources(err error) bool {
+	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
+		if strings.Contains(err.Error(), errno.Error()) { // the errors of the resolver keep only the text
+			return true
+		}
+	}
+	return false
+}
+
+// observedClient is an HTTP client for requests whose context comes from exchange.observe.
+type observedClient struct{ client *http.Client }
+
+// Do implements connect.HTTPClient.
+func (o observedClient) Do(r *http.Request) (*http.Response, error) {
+	x := r.Context().Value(exchangeKey{}).(*exchange)
+	response, err := o.client.Do(r)
+	if err != nil {
+		x.err.Store(&err)
+		return nil, err
+	}
+	x.status.Store(int32(response.StatusCode))
+	return response, nil
+}

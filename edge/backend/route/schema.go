@@ -1,0 +1,141 @@
+package route
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"hawser/proto/support/spell"
+)
+
+// schema is what a backend understands. It is immutable.
+type schema struct {
+	files *protoregistry.Files
+	types *dynamicpb.Types // of files
+}
+
+// readSchema reads a file of descriptors, as protoc writes it.
+func readSchema(path string) (*schema, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	set := new(descriptorpb.FileDescriptorSet)
+	if err := proto.Unmarshal(raw, set); err != nil || len(set.File) == 0 {
+		return nil, fmt.Errorf("%s is no descriptor set: protoc --include_imports --descriptor_set_out makes one", path)
+	}
+	s, err := newSchema(set.File)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return s, nil
+}
+
+// newSchema links files. Of those that they import, the ones of protobuf itself may be
+// absent.
+func newSchema(files []*descriptorpb.FileDescriptorProto) (*schema, error) {
+	byPath := make(map[string]bool)
+	for _, f := range files {
+		byPath[f.GetName()] = true
+	}
+	for i := 0; i < len(files); i++ { // files grows
+		for _, path := range files[i].Dependency {
+			if byPath[path] {
+				continue
+			}
+			known, err := protoregistry.GlobalFiles.FindFileByPath(path)
+			if err != nil || !strings.HasPrefix(path, "google/protobuf/") {
+				return nil, fmt.Errorf("%s imports %s, which is absent: protoc needs --include_imports", files[i].GetName(), path)
+			}
+			byPath[path] = true
+			files = append(files, protodesc.ToFileDescriptorProto(known))
+		}
+	}
+	linked, err := protodesc.NewFiles(&descriptorpb.FileDescriptorSet{File: files})
+	if err != nil {
+		return nil, err
+	}
+	return &schema{linked, dynamicpb.NewTypes(linked)}, nil
+}
+
+func (s *schema) service(name protoreflect.FullName) (protoreflect.ServiceDescriptor, error) {
+	found, err := s.files.FindDescriptorByName(name)
+	if err == nil {
+		if service, ok := found.(protoreflect.ServiceDescriptor); ok {
+			return service, nil
+		}
+	}
+	var all []string
+	s.files.RangeFiles(func(f protoreflect.FileDescriptor) bool {
+		for i := range f.Services().Len() {
+			all = append(all, string(f.Services().Get(i).FullName()))
+		}
+		return true
+	})
+	slices.Sort(all)
+	return nil, schemaError{fmt.Errorf("there is no service %s%s", name, spell.DidYouMean(string(name), all))}
+}
+
+// errNoMethod refuses an rpc whose method the service does not have.
+var errNoMethod = errors.New("the service has no such method")
+
+// method finds a method by its name. Clients may write GetOrder in the style of their own
+// language, as getOrder or get_order, unless that is ambiguous.
+func (s *schema) method(service protoreflect.FullName, name protoreflect.Name) (protoreflect.MethodDescriptor, error) {
+	in, err := s.service(service)
+	if err != nil {
+		return nil, err
+	}
+	methods := in.Methods()
+	first, size := utf8.DecodeRuneInString(string(name))
+	if m := cmp.Or(methods.ByName(name), methods.ByName(protoreflect.Name(unicode.ToUpper(first))+name[size:])); m != nil {
+		return m, nil
+	}
+	var matches []protoreflect.MethodDescriptor
+	for i, want := 0, foldName(name); i < methods.Len(); i++ {
+		if m := methods.Get(i); foldName(m.Name()) == want {
+			matches = append(matches, m)
+		}
+	}
+	switch len(matches) {
+	case 0:
+		return nil, fmt.Errorf("%w: %s of %s", errNoMethod, name, service)
+	case 1:
+		return matches[0], nil
+	}
+	return nil, fmt.Errorf("%w: %s of %s is ambiguous: write %s or %s", errNoMethod, name, service, matches[0].Name(), matches[1].Name())
+}
+
+// foldName returns a name in lower case and without separators.
+func foldName(name protoreflect.Name) string {
+	return strings.Map(func(r rune) rune {
+		if r == '_' || r == '-' {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, string(name))
+}
+
+// verify reports whether the schema has the service of a route, and its method if the route
+// names one.
+func (s *schema) verify(t target) error {
+	if _, err := s.service(t.service); err != nil || t.method == "" {
+		return err
+	}
+	if _, err := s.method(t.service, t.method); err != nil {
+		return schemaError{err}
+	}
+	return nil
+}

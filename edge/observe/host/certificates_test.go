@@ -1,0 +1,95 @@
+package host
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/cluster/peer"
+	"hawser/edge/node/config"
+	"hawser/proto/support/conditions"
+	"hawser/tests/testkit"
+)
+
+// TestCertificateEnds: a warning a day from 30 days on, and one line when there is
+// a new one.
+func TestCertificateEnds(t *testing.T) { testkit.Bubble(t, testCertificateEnds) }
+
+func testCertificateEnds(t *testing.T) {
+	const day = 24 * time.Hour
+	file := filepath.Join(t.TempDir(), "node.crt")
+	ca, err := peer.NewCA("test", time.Now(), 10*365*day)
+	if err != nil {
+		t.Fatal(err)
+	}
+	issue := func() {
+		pair, err := ca.IssueNode(peer.Identity{Cluster: "hawser", Node: "n1"}, nil, time.Now(), 365*day)
+		if err == nil {
+			err = os.WriteFile(file, pair.Cert, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	issue()
+	var out bytes.Buffer
+	c := NewCertificates(config.Config{Cluster: config.Cluster{TLSCertFile: file}, Admin: config.Admin{TLSCertFile: file}},
+		conditions.NewLog(slog.New(slog.NewTextHandler(&out, nil))))
+	pass := func(days, want int, text string) {
+		t.Helper()
+		out.Reset()
+		for end := time.Now().Add(time.Duration(days) * day); time.Now().Before(end); <-time.After(time.Hour) {
+			c.look(time.Now())
+		}
+		if n := strings.Count(out.String(), "\n"); n != want || !strings.Contains(out.String(), text) {
+			t.Errorf("got %q, want %d lines with %q", out.String(), want, text)
+		}
+	}
+	pass(335, 0, "")
+	pass(3, 3, "it ends in 28 days")
+	if got := c.Troubles(time.Now()); len(got) != 1 || !strings.Contains(got[0].GetWhat(), "cluster.tls_cert_file ends in 27 days") {
+		t.Errorf("got %v, want one trouble, as there is one file", got)
+	}
+	issue()
+	pass(1, 1, "the certificate was replaced")
+	if got := c.Troubles(time.Now()); got != nil {
+		t.Errorf("got %v, want no trouble", got)
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	pass(330, 0, "") // the one that was read stays in use
+	pass(35, 31, "it ended on 2001-12-04")
+}
+
+// TestAuthorities: a list of authorities is good while one of them is, a chain only
+// while all are.
+func TestAuthorities(t *testing.T) {
+	now := time.Now()
+	var both []byte
+	for _, valid := range []time.Duration{time.Hour, 3 * time.Hour, 2 * time.Hour} {
+		ca, err := peer.NewCA("test", now, valid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pair, err := ca.Pair()
+		if err != nil {
+			t.Fatal(err)
+		}
+		both = append(both, pair.Cert...)
+	}
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(file, both, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for trusted, want := range map[bool]time.Duration{false: time.Hour, true: 3 * time.Hour} {
+		f := certificateFile{path: file, trusted: trusted}
+		if got, err := f.read(); err != nil || got.end.Sub(now).Round(time.Minute) != want {
+			t.Errorf("trusted %v: got %v, %v, want %v", trusted, got.end.Sub(now), err, want)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	historyInterval = 500 * time.Millisecond
+	// electionTime is how long a stream may fail before clients are told. NATS elects a leader
+	// 4 to 9 seconds after the last heartbeat of the previous one.
+	electionTime = 10 * time.Second
+	// isolationTime is how long another node must serve a stream that this node cannot use before
+	// this node rejects clients. After an outage, nodes recover up to 4 seconds apart.
+	isolationTime = 5 * time.Second
+	probeTimeout  = time.Second
+	maxProbes     = 3 // in each round
+)
+
+// History distinguishes two faults. If no node can use a stream, this node keeps serving the other
+// channels, because clients have no better node. If another node can use it, this node must
+// send clients there. Set the exported fields before Run.
+type History struct {
+	// Faults returns the streams that this node cannot use.
+	Faults func() []fabric.StreamFault
+	// Connected reports whether NATS works apart from the streams.
+	Connected func() bool
+	// Others returns the other nodes that may accept clients.
+	Others func() []string
+	// Serves asks another node whether it accepts clients and can use one of the streams. It must
+	// not depend on NATS, because the NATS cluster may be partitioned.
+	Serves func(ctx context.Context, node string, keys []string) bool
+
+	// Owned by Run.
+	failingSince map[string]time.Time // by StreamFault.Key
+	next         int                  // index in Others of the node to ask first
+	servedSince  time.Time            // since when another node has served a failed stream; zero if none does
+
+	mu               sync.Mutex
+	outage, isolated error // guarded by mu
+}
+
+// Outage returns why some channels with history are unavailable on this node, or nil.
+func (h *History) Outage() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.outage
+}
+
+// Isolated returns an error if another node serves history that is unavailable on this node.
+func (h *History) Isolated() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.isolated
+}
+
+// Run checks the streams until ctx ends.
+func (h *History) Run(ctx context.Context) {
+	for now := range ticks.Each(ctx, historyInterval) {
+		h.check(ctx, now)
+	}
+}
+
+func (h *History) check(ctx context.Context, now time.Time) {
+	keys, outage := h.lastingFaults(now)
+	h.mu.Lock()
+	h.outage = outage
+	h.mu.Unlock()
+
+	var isolated error
+	switch node := h.findServer(ctx, keys); {
+	case node == "":
+		h.servedSince = time.Time{}
+	case h.servedSince.IsZero():
+		h.servedSince = now
+	case now.Sub(h.servedSince) >= isolationTime:
+		isolated = fmt.Errorf("history is unavailable on this node but works on %s: %w", node, outage)
+	}
+	h.mu.Lock()
+	h.isolated = isolated
+	h.mu.Unlock()
+}
+
+// lastingFaults returns the streams whose fault is not explained by an election, and the error
+// of the first one.
+func (h *History) lastingFaults(now time.Time) (keys []string, first error) {
+	faults, before := h.Faults(), h.failingSince
+	h.failingSince = nil
+	if len(faults) == 0 || !h.Connected() { // after a NATS outage, the streams need time for an election
+		return nil, nil
+	}
+	h.failingSince = make(map[string]time.Time, len(faults))
+	for _, f := range faults {
+		since, known := before[f.Key]
+		switch {
+		case f.NoQuorum:
+			since = now.Add(-electionTime) // the outage lasts until the stream works, not until its replicas return
+		case !known:
+			since = now
+		}
+		h.failingSince[f.Key] = since
+		if now.Sub(since) < electionTime {
+			continue
+		}
+		if keys = append(keys, f.Key); first == nil {
+			first = f.Err
+		}
+	}
+	return keys, first
+}
+
+// findServer returns another node that serves one of the streams, or an empty string. It
+// continues with the node that served them last, or with the nodes that it has not asked yet.
+func (h *History) findServer(ctx context.Context, keys []string) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	others := slices.Sorted(slices.Values(h.Others()))
+	for range min(maxProbes, len(others)) {
+		h.next %= len(others)
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
+		serves := h.Serves(probe, others[h.next], keys)
+		cancel()
+		if serves {
+			return others[h.next]
+		}
+		h.next++
+	}
+	return ""
+}

@@ -1,0 +1,62 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"hawser/cluster/fabric/journal"
+	"hawser/cluster/fabric/journal/losses"
+	"hawser/proto/cause"
+	"hawser/proto/support/conditions"
+)
+
+// TestLossWatch: a group is told of once, and has a line when it is over.
+func TestLossWatch(t *testing.T) {
+	var text bytes.Buffer
+	var told []string
+	var lost []losses.Loss
+	var failed error
+	w := &Losses{Most: new(atomic.Int64), Log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil))), Tell: func(g losses.Group) { told = append(told, g.String()) },
+		Read: func(_ context.Context, from journal.Cursor) ([]losses.Loss, int, journal.Cursor, error) {
+			new := lost
+			lost = nil
+			return new, len(new), from, failed
+		}}
+	w.reset()
+	now := time.Now()
+	lose := func(n int, network string) {
+		for range n {
+			lost = append(lost, losses.Loss{Node: "node-2", Network: losses.NetworkOfText(network), Code: cause.PongTimeout, End: cause.EndUnacked, Time: now, Lived: time.Minute})
+		}
+	}
+	lose(lossAlarm-1, "203.0.113.1")
+	w.look(t.Context(), now)
+	if len(told) > 0 {
+		t.Errorf("got %q of too few", told)
+	}
+	lose(1, "203.0.113.1")
+	failed = errors.New("the journal is being read") // what came before still counts
+	w.look(t.Context(), now)
+	lose(lossAlarm, "203.0.113.1")
+	w.look(t.Context(), now)
+	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients of 203.0.113.0/24 lost by unacknowledged data since ") || !strings.Contains(told[0], "all through node-2") {
+		t.Errorf("got %q, want the group once", told)
+	}
+	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many clients are lost in the same way") {
+		t.Errorf("got %q, want one line", got)
+	}
+	if got := w.Most.Load(); got != 2*lossAlarm {
+		t.Errorf("the metric is %d, want %d", got, 2*lossAlarm)
+	}
+	text.Reset()
+	w.look(t.Context(), now.Add(lossWindow+time.Second))
+	if got := text.String(); !strings.Contains(got, "no more clients are lost in this way") || len(w.told)+len(w.lost)+int(w.Most.Load()) != 0 {
+		t.Errorf("got %q with %d groups and %d losses left, want the end", got, len(w.told), len(w.lost))
+	}
+}

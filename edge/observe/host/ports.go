@@ -1,0 +1,180 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/cluster/admin/checkup"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// probeInterval is the time between probes, and reprobeInterval the time until a failure is confirmed.
+	probeInterval   = 5 * time.Second
+	reprobeInterval = 500 * time.Millisecond
+	// failedRounds is the number of consecutive rounds that must fail.
+	failedRounds = 2
+	// probers is the number of nodes that probe a port. One success is enough, so that a fault of
+	// a prober is not blamed on this node.
+	probers = 2
+	// arrivalsValid is how long the last arrival shows that a firewall admits the intended callers.
+	arrivalsValid = 5 * time.Minute
+)
+
+// Port is a listener of this node that other nodes probe.
+type Port struct {
+	Key      string // the setting, such as edge.listen; the same on all nodes
+	Name     string // for operators, such as "client port"
+	Address  netip.AddrPort
+	Arrivals func() uint64 // connections from callers other than probers, since the node started
+
+	// Owned by Ports.Run.
+	failures    int // consecutive rounds
+	arrivals    uint64
+	lastArrival time.Time // since the probes began to fail; zero: none
+	wasReached  bool
+	condition   *conditions.Condition
+
+	reachable atomic.Bool
+	trouble   atomic.Pointer[clusterv1.Trouble]
+}
+
+// Ports has other nodes connect to this node's listeners, which finds a firewall or a route that
+// blocks them. It also probes for other nodes: see Serve. Set the exported fields before use.
+type Ports struct {
+	Self  string
+	Ports []*Port
+	Nodes func() []*clusterv1.Node // the members of the cluster, sorted by id
+	Ask   func(ctx context.Context, subject string, request []byte) ([]byte, error)
+	Log   *conditions.Log
+
+	requests chan probeRequest // see Serve; never closed
+	once     sync.Once         // creates requests
+}
+
+// ProbeSubject is the NATS subject, without the prefix, on which a node takes a ProbeAsk.
+func ProbeSubject(node string) string { return "node." + node + ".probe" }
+
+// Run has the ports probed, and probes for other nodes, until ctx ends.
+func (p *Ports) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for range maxPortProbes {
+		running.Go(func() { p.probeLoop(ctx) })
+	}
+	for _, port := range p.Ports {
+		port.condition = p.Log.New(conditions.Kind{Began: "other nodes cannot connect to a port of this node"}, "node", p.Self, "key", port.Key)
+		running.Go(func() {
+			for wait := probeInterval; ticks.Sleep(ctx, wait); {
+				p.check(ctx, port, time.Now())
+				if wait = probeInterval; port.failures > 0 && port.failures < failedRounds {
+					wait = reprobeInterval
+				}
+			}
+		})
+	}
+}
+
+// Troubles returns the ports that are unreachable, or whose state is unknown.
+func (p *Ports) Troubles() (all []*clusterv1.Trouble) {
+	for _, port := range p.Ports {
+		if t := port.trouble.Load(); t != nil {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// check runs one round of probes.
+func (p *Ports) check(ctx context.Context, port *Port, now time.Time) {
+	trouble := port.judge(p.requestProbes(ctx, port), now)
+	port.trouble.Store(trouble)
+	var err error
+	if trouble != nil && trouble.GetRunbook() != checkup.UnsureRunbook {
+		err = errors.New(trouble.GetWhat())
+	}
+	port.condition.Report(err)
+}
+
+// probeResult is the response of one prober.
+type probeResult struct {
+	node string
+	*clusterv1.ProbeAnswer
+}
+
+// requestProbes returns the responses of the next active nodes. Older nodes do not respond.
+func (p *Ports) requestProbes(ctx context.Context, port *Port) []probeResult {
+	nodes := p.Nodes()
+	self := slices.IndexFunc(nodes, func(n *clusterv1.Node) bool { return n.GetId() == p.Self })
+	if self < 0 || nodes[self].GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
+		return nil // a node that drains closes its listeners
+	}
+	others := slices.DeleteFunc(slices.Concat(nodes[self+1:], nodes[:self]), func(n *clusterv1.Node) bool {
+		return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE
+	})
+	request, err := proto.Marshal(&clusterv1.ProbeAsk{Node: p.Self, Key: port.Key, Address: port.Address.String()})
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeout)
+	defer cancel()
+	results := make([]probeResult, min(probers, len(others)))
+	var asking sync.WaitGroup
+	for i := range results {
+		asking.Go(func() {
+			answer := new(clusterv1.ProbeAnswer)
+			if data, err := p.Ask(ctx, ProbeSubject(others[i].GetId()), request); err == nil && proto.Unmarshal(data, answer) == nil {
+				results[i] = probeResult{others[i].GetId(), answer}
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(results, func(r probeResult) bool { return r.ProbeAnswer == nil })
+}
+
+// judge returns the trouble that follows from a round, or nil. A failed probe alone proves no fault,
+// because a firewall may admit only the balancer or the applications.
+func (port *Port) judge(results []probeResult, now time.Time) *clusterv1.Trouble {
+	var failed []string
+	var reason string
+	reached, othersReachable := false, false
+	for _, r := range results {
+		reached = reached || r.GetConnected()
+		if r.GetError() != "" {
+			failed, reason, othersReachable = append(failed, r.node), r.GetError(), othersReachable || r.GetOwnReachable()
+		}
+	}
+	port.reachable.Store(reached)
+	if reached || len(failed) == 0 {
+		port.failures, port.lastArrival, port.wasReached = 0, time.Time{}, port.wasReached || reached
+		if reached || len(results) == 0 || port.Address.Addr().IsLoopback() {
+			return nil
+		}
+		return &clusterv1.Trouble{Runbook: checkup.UnsureRunbook,
+			What: fmt.Sprintf("its %s is not probed, because the node does not advertise the address %s of %s", port.Name, port.Address.Addr(), port.Key)}
+	}
+	arrivals := port.Arrivals()
+	if port.failures > 0 && arrivals != port.arrivals {
+		port.lastArrival = now
+	}
+	port.arrivals = arrivals
+	if port.failures++; port.failures < failedRounds || now.Sub(port.lastArrival) < arrivalsValid {
+		return nil
+	}
+	text := fmt.Sprintf("its %s (%s) is unreachable from %s: %s", port.Name, port.Key, strings.Join(failed, " and "), reason)
+	if port.lastArrival.IsZero() && (port.wasReached || othersReachable) {
+		return &clusterv1.Trouble{What: text, Runbook: "a-port-is-unreachable"}
+	}
+	return &clusterv1.Trouble{What: text + "; no connection has arrived recently, but a firewall may block other nodes on purpose", Runbook: checkup.UnsureRunbook}
+}

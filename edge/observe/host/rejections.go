@@ -1,0 +1,124 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"hawser/cluster/admin/checkup"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// Counters are sampled every sampleInterval. A rejection is reported for rejectionSamples
+	// samples, and a mass loss for lossSamples.
+	sampleInterval   = time.Second
+	rejectionSamples = 30
+	lossSamples      = 60
+
+	// manyClients is the number of rejections or losses that a stray client with backoff does not reach.
+	manyClients = 10
+	// fewClients rejections are worth a note if no client succeeds.
+	fewClients = 3
+	// Rejections or losses are significant from one in significantPart on.
+	significantPart = 4
+)
+
+// Rejection describes one reason for which clients are rejected or closed.
+type Rejection struct {
+	// Message follows the number in the trouble: "12 handshakes were rejected because …".
+	Message string
+	// Runbook is the anchor of the section in RUNBOOK.md.
+	Runbook string
+	// Count returns the number of rejections since the node started.
+	Count func() uint64
+	// Accepted returns the number of attempts that succeeded. It is set if a client can cause the
+	// rejection on its own, so that only a significant share is a fault. If it is nil, the node has
+	// reached a limit, and every rejection is a fault.
+	Accepted func() uint64
+}
+
+// Rejections turns the node's counters into troubles. It samples the counters, so it adds no work
+// to the handling of a client. Set the exported fields before Run.
+type Rejections struct {
+	Kinds       []Rejection
+	Lost        func() uint64 // connections that broke or timed out, since the node started
+	Connections func() int
+
+	samples  []sample // owned by Run; the newest last, at most 2*lossSamples+1
+	troubles atomic.Pointer[[]*clusterv1.Trouble]
+}
+
+type sample struct {
+	rejected, accepted []uint64 // indexed like Kinds
+	lost               uint64
+	connections        int
+}
+
+// Run samples the counters until ctx ends.
+func (r *Rejections) Run(ctx context.Context) {
+	for r.takeSample(); ticks.Sleep(ctx, sampleInterval); {
+		r.takeSample()
+	}
+}
+
+// Troubles returns the result of the last sample.
+func (r *Rejections) Troubles() []*clusterv1.Trouble {
+	if all := r.troubles.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+func (r *Rejections) takeSample() {
+	now := sample{rejected: make([]uint64, len(r.Kinds)), accepted: make([]uint64, len(r.Kinds)), lost: r.Lost(), connections: r.Connections()}
+	for i, kind := range r.Kinds {
+		now.rejected[i] = kind.Count()
+		if kind.Accepted != nil {
+			now.accepted[i] = kind.Accepted()
+		}
+	}
+	r.samples = append(slices.Delete(r.samples, 0, max(0, len(r.samples)-2*lossSamples)), now)
+
+	var faults, notes []*clusterv1.Trouble
+	before := r.sampleAgo(rejectionSamples)
+	for i, kind := range r.Kinds {
+		rejected, accepted := increase(before.rejected[i], now.rejected[i]), increase(before.accepted[i], now.accepted[i])
+		if rejected == 0 {
+			continue
+		}
+		text := fmt.Sprintf("in the last %v, %d %s", rejectionSamples*sampleInterval, rejected, kind.Message)
+		switch {
+		case kind.Accepted == nil, rejected >= manyClients && rejected*significantPart >= rejected+accepted && rejected*100 >= uint64(now.connections):
+			faults = append(faults, &clusterv1.Trouble{What: text, Runbook: kind.Runbook})
+		case rejected >= manyClients && rejected*100 >= accepted, rejected >= fewClients && accepted == 0 && now.connections == 0:
+			notes = append(notes, &clusterv1.Trouble{What: text + "; a few misbehaving clients could be the cause", Runbook: checkup.UnsureRunbook})
+		}
+	}
+	all := slices.Concat(faults, r.massLoss(), notes)
+	r.troubles.Store(&all)
+}
+
+// massLoss reports the loss of a significant part of the connections, unless as many are always
+// lost, as with clients that exit without closing their connections.
+func (r *Rejections) massLoss() []*clusterv1.Trouble {
+	now, before, earlier := r.sampleAgo(0), r.sampleAgo(lossSamples), r.sampleAgo(2*lossSamples)
+	lost, usual, peak := increase(before.lost, now.lost), increase(earlier.lost, before.lost), 0
+	for i := range lossSamples + 1 {
+		peak = max(peak, r.sampleAgo(i).connections)
+	}
+	if lost < manyClients || lost*significantPart < uint64(peak) || lost < significantPart*usual {
+		return nil
+	}
+	return []*clusterv1.Trouble{{Runbook: "clients-are-lost",
+		What: fmt.Sprintf("in the last %ds, %d client connections broke or timed out: run hawser why", lossSamples*sampleInterval/time.Second, lost)}}
+}
+
+// sampleAgo returns the sample taken n intervals ago, or the oldest one.
+func (r *Rejections) sampleAgo(n int) sample { return r.samples[max(0, len(r.samples)-1-n)] }
+
+// increase is 0 if a counter went back, as a sum over NATS subscriptions does when one is replaced.
+func increase(before, now uint64) uint64 { return now - min(before, now) }

@@ -1,0 +1,32 @@
+package metrics
+
+import (
+	"hawser/edge/auth"
+	"hawser/edge/backend/route"
+	"hawser/edge/transport/admission"
+	"hawser/proto/cause"
+)
+
+// These methods read counters for the node's own diagnosis. They are safe for concurrent use.
+
+// HandshakeCount returns the number of WebSocket handshakes that this node completed.
+func (m *Metrics) HandshakeCount() uint64 { return count(m.handshakes) }
+
+// OpenedCount returns the number of connections that were opened, including relayed ones.
+func (m *Metrics) OpenedCount() uint64 { return count(m.opened) }
+
+// RefusedCount returns the number of handshakes that were rejected with r.
+func (m *Metrics) RefusedCount(r *admission.Refusal) uint64 { return count(m.refused[r.Reason]) }
+
+// ClosedCount returns the number of connections that ended with the cause c.
+func (m *Metrics) ClosedCount(c cause.Code) uint64 { return count(m.closed[c]) }
+
+// VerifiedCount returns the number of token verifications with the given outcome.
+func (m *Metrics) VerifiedCount(r auth.Reason) uint64 {
+	return count(m.verifications.WithLabelValues(r.String()))
+}
+
+// RouteRejectedCount returns the number of rpc calls that were rejected at the given limit.
+func (m *Metrics) RouteRejectedCount(l route.Limit) uint64 {
+	return count(m.routeRejected.WithLabelValues(string(l)))
+}

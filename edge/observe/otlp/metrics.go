@@ -1,0 +1,154 @@
+package otlp
+
+import (
+	"encoding/hex"
+	"math"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	otlpv1 "hawser/proto/otlp/v1"
+)
+
+// metricsOf is what /metrics shows, with the same names and labels. began is when the
+// process did, for counters that do not say it of themselves.
+func metricsOf(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
+	s := &scrape{began: nanos(began), now: nanos(now)}
+	var all []*otlpv1.Metric
+	for _, f := range families {
+		m := &otlpv1.Metric{Name: f.GetName(), Description: f.GetHelp(), Unit: unitOf(f.GetName())}
+		switch f.GetType() {
+		case dto.MetricType_COUNTER:
+			m.Data = &otlpv1.Metric_Sum{Sum: &otlpv1.Sum{IsMonotonic: true, AggregationTemporality: otlpv1.Temporality_TEMPORALITY_CUMULATIVE,
+				DataPoints: points(f, s.counter)}}
+		case dto.MetricType_GAUGE:
+			m.Data = &otlpv1.Metric_Gauge{Gauge: &otlpv1.Gauge{DataPoints: points(f, s.gauge)}}
+		case dto.MetricType_HISTOGRAM:
+			m.Data = &otlpv1.Metric_Histogram{Histogram: &otlpv1.Histogram{AggregationTemporality: otlpv1.Temporality_TEMPORALITY_CUMULATIVE,
+				DataPoints: points(f, s.histogram)}}
+		case dto.MetricType_SUMMARY:
+			m.Data = &otlpv1.Metric_Summary{Summary: &otlpv1.Summary{DataPoints: points(f, s.summary)}}
+		default:
+			continue // nothing here registers another kind
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+func points[P any](f *dto.MetricFamily, point func(*dto.Metric) P) []P {
+	all := make([]P, len(f.Metric))
+	for i, m := range f.Metric {
+		all[i] = point(m)
+	}
+	return all
+}
+
+// scrape turns the values of one moment into points.
+type scrape struct{ began, now uint64 }
+
+func (s *scrape) counter(m *dto.Metric) *otlpv1.NumberPoint {
+	p := s.number(m, m.Counter.GetValue())
+	p.StartTimeUnixNano = s.since(m.Counter)
+	if e := m.Counter.GetExemplar(); e != nil {
+		p.Exemplars = []*otlpv1.Exemplar{exemplar(e)}
+	}
+	return p
+}
+
+func (s *scrape) gauge(m *dto.Metric) *otlpv1.NumberPoint { return s.number(m, m.Gauge.GetValue()) }
+
+func (s *scrape) number(m *dto.Metric, value float64) *otlpv1.NumberPoint {
+	return &otlpv1.NumberPoint{TimeUnixNano: s.now, AsDouble: proto.Float64(value), Attributes: labels(m.Label)}
+}
+
+// histogram takes the buckets apart: Prometheus counts what is below a bound, OTLP what is
+// between two.
+func (s *scrape) histogram(m *dto.Metric) *otlpv1.HistogramPoint {
+	h := m.Histogram
+	p := &otlpv1.HistogramPoint{StartTimeUnixNano: s.since(h), TimeUnixNano: s.now, Count: h.GetSampleCount(),
+		Sum: proto.Float64(h.GetSampleSum()), Attributes: labels(m.Label)}
+	var below uint64
+	for _, b := range h.Bucket {
+		if b.Exemplar != nil {
+			p.Exemplars = append(p.Exemplars, exemplar(b.Exemplar))
+		}
+		if math.IsInf(b.GetUpperBound(), 1) {
+			continue
+		}
+		p.ExplicitBounds = append(p.ExplicitBounds, b.GetUpperBound())
+		p.BucketCounts = append(p.BucketCounts, b.GetCumulativeCount()-below)
+		below = b.GetCumulativeCount()
+	}
+	p.BucketCounts = append(p.BucketCounts, h.GetSampleCount()-below)
+	return p
+}
+
+func (s *scrape) summary(m *dto.Metric) *otlpv1.SummaryPoint {
+	p := &otlpv1.SummaryPoint{StartTimeUnixNano: s.since(m.Summary), TimeUnixNano: s.now, Count: m.Summary.GetSampleCount(),
+		Sum: m.Summary.GetSampleSum(), Attributes: labels(m.Label)}
+	for _, q := range m.Summary.Quantile {
+		p.QuantileValues = append(p.QuantileValues, &otlpv1.SummaryPoint_Quantile{Quantile: q.GetQuantile(), Value: q.GetValue()})
+	}
+	return p
+}
+
+// since is when a value began to count.
+func (s *scrape) since(m interface{ GetCreatedTimestamp() *timestamppb.Timestamp }) uint64 {
+	if at := m.GetCreatedTimestamp(); at != nil {
+		return nanos(at.AsTime())
+	}
+	return s.began
+}
+
+func labels(all []*dto.LabelPair) []*otlpv1.KeyValue {
+	list := make([]*otlpv1.KeyValue, len(all))
+	for i, l := range all {
+		list[i] = text(l.GetName(), l.GetValue())
+	}
+	return list
+}
+
+// exemplar takes the trace from its labels, which is how Prometheus has it.
+func exemplar(e *dto.Exemplar) *otlpv1.Exemplar {
+	x := &otlpv1.Exemplar{AsDouble: proto.Float64(e.GetValue()), TimeUnixNano: nanos(e.GetTimestamp().AsTime())}
+	for _, l := range e.Label {
+		id, err := hex.DecodeString(l.GetValue())
+		switch {
+		case err == nil && l.GetName() == "trace_id":
+			x.TraceId = id
+		case err == nil && l.GetName() == "span_id":
+			x.SpanId = id
+		default:
+			x.FilteredAttributes = append(x.FilteredAttributes, text(l.GetName(), l.GetValue()))
+		}
+	}
+	return x
+}
+
+// text and number make an attribute in one piece: a lost connection has seven.
+func text(key, value string) *otlpv1.KeyValue {
+	a := new(struct {
+		attribute otlpv1.KeyValue
+		value     otlpv1.AnyValue
+		text      otlpv1.AnyValue_StringValue
+	})
+	a.text.StringValue = value
+	a.value.Value, a.attribute.Key, a.attribute.Value = &a.text, key, &a.value
+	return &a.attribute
+}
+
+func number(key string, value int64) *otlpv1.KeyValue {
+	a := new(struct {
+		attribute otlpv1.KeyValue
+		value     otlpv1.AnyValue
+		number    otlpv1.AnyValue_IntValue
+	})
+	a.number.IntValue = value
+	a.value.Value, a.attribute.Key, a.attribute.Value = &a.number, key, &a.value
+	return &a.attribute
+}
+
+func nanos(t time.Time) uint64 { return uint64(t.UnixNano()) }

@@ -1,0 +1,48 @@
+package place
+
+import (
+	"context"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/home"
+	"hawser/cluster/ring"
+	"hawser/edge/transport"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/ticks"
+)
+
+// Guide ends relays of clients that this node serves, as home.Guide says.
+type Guide struct {
+	// Immutable.
+	Self   string
+	View   func() *ring.View
+	Loads  *Loads
+	Guests func() []transport.Guest
+	Within func() time.Duration // cluster.move_within
+
+	rules home.Guide[*actors.Conn] // owned by Run
+}
+
+// Run looks at the clients that others relay here, until ctx ends.
+func (g *Guide) Run(ctx context.Context) {
+	for now := range ticks.Each(ctx, home.GuideStep) {
+		g.look(g.View(), now)
+	}
+}
+
+func (g *Guide) look(v *ring.View, now time.Time) {
+	var guests []home.Guest[*actors.Conn]
+	for _, guest := range g.Guests() {
+		guests = append(guests, home.Guest[*actors.Conn](guest))
+	}
+	for _, due := range g.rules.Look(now, v, g.Self, g.Loads.of, guests) {
+		m := &clientv1.Move{Url: v.Node(g.Self).GetPublicUrl(), Node: g.Self, WithinMs: uint32(g.Within().Milliseconds()), Reason: "rebalance"}
+		if due.Must {
+			m.Reason = "drain"
+			due.Conn.Move(m)
+		} else {
+			due.Conn.Invite(m)
+		}
+	}
+}

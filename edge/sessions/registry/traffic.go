@@ -1,0 +1,66 @@
+package registry
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"hawser/cluster/admin"
+	"hawser/cluster/admin/api"
+	"hawser/edge/observe/traffic"
+	"hawser/proto/cause"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+var _ admin.Overview = (*Registry)(nil)
+
+// trafficTopic is a TrafficAsk, answered with a TrafficAnswer.
+const trafficTopic = ".traffic"
+
+// stepGrace is how long after its end a step is shown: by then every node has it,
+// though their clocks and timers differ a little.
+const stepGrace = time.Second
+
+// ownTraffic returns what this node carried.
+func (r *Registry) ownTraffic(ask *clusterv1.TrafficAsk) *clusterv1.TrafficAnswer {
+	return &clusterv1.TrafficAnswer{Steps: r.Steps(time.Duration(ask.GetStepSeconds())*time.Second, ask.GetAfter())}
+}
+
+// Traffic implements admin.Overview.
+func (r *Registry) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
+	answers, unanswered := askAll(ctx, r, r.nodes(), trafficTopic, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after},
+		decode[*clusterv1.TrafficAnswer])
+	all := map[int64]*clusterv1.TrafficStep{}
+	for _, a := range answers {
+		for _, s := range a.GetSteps() {
+			if all[s.GetBegan()] == nil {
+				all[s.GetBegan()] = &clusterv1.TrafficStep{Began: s.GetBegan()}
+			}
+			traffic.Add(all[s.GetBegan()], s)
+		}
+	}
+	t := &api.Traffic{StepSeconds: int(step / time.Second), Steps: []api.TrafficStep{}, Unanswered: unanswered}
+	newest := time.Now().Add(-step - stepGrace).Unix()
+	for _, began := range slices.Sorted(maps.Keys(all)) {
+		if began <= newest {
+			t.Steps = append(t.Steps, stepOf(all[began]))
+		}
+	}
+	return t, nil
+}
+
+func stepOf(s *clusterv1.TrafficStep) api.TrafficStep {
+	step := api.TrafficStep{Time: time.Unix(s.GetBegan(), 0).UTC(), Connections: s.GetConnections(), Opened: s.GetOpened(), Closed: map[string]uint64{},
+		Refused: s.GetRefused(), Received: s.GetReceived(), ReceivedBytes: s.GetReceivedBytes(), Delivered: s.GetDelivered(),
+		WrittenBytes: s.GetWrittenBytes(), Dropped: s.GetDropped(),
+		APICalls: s.GetApiCalls(), APIErrors: s.GetApiErrors(), APIPublications: s.GetApiPublications(), NATSMessages: s.GetNatsMessages(),
+		HookCalls: s.GetHookCalls(), HookErrors: s.GetHookErrors()}
+	for code, n := range s.GetClosed() {
+		step.Closed[cause.Of(cause.Code(code)).Name] += n
+	}
+	if s.GetTrips() > 0 {
+		step.LatencyMS = float64(s.GetTripsUs()) / float64(s.GetTrips()) / 1000
+	}
+	return step
+}

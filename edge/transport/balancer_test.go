@@ -1,0 +1,114 @@
+package transport
+
+import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/netip"
+	"testing"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/peer"
+	"hawser/edge/frame"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/message"
+	"hawser/tests/wsconform"
+)
+
+// TestHealthAtLimits checks that a full or rate-limited node serves health checks, and that
+// only refused clients make it saturated.
+func TestHealthAtLimits(t *testing.T) {
+	for name, limits := range map[string]admission.Limits{"full": {MaxConns: 1}, "rate": {AcceptRate: 1, AcceptBurst: 1}} {
+		for _, engine := range []string{"auto", "goroutine"} {
+			t.Run(name+"/"+engine, func(t *testing.T) {
+				r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits = limits; quickClose(c) }})
+				r.connected(t)
+				for range 3 {
+					if got := r.get("GET /ws/health HTTP/1.1\nHost: x\n\n"); got.StatusCode != http.StatusOK {
+						t.Errorf("%s: got %s, want 200", engine, got.Status)
+					}
+				}
+				if name == "rate" && r.server.Saturated(time.Now()) {
+					t.Errorf("%s: health checks have made the node saturated", engine)
+				}
+				r.until("a refused client makes the node saturated", func() bool {
+					before := time.Now()
+					return r.get("GET /ws/demo HTTP/1.1\nHost: x\n\n").StatusCode == http.StatusServiceUnavailable && r.server.Saturated(before)
+				})
+				if got := r.server.Saturated(time.Now().Add(time.Minute)); got != (name == "full") {
+					t.Errorf("%s: a minute later, saturated is %t", engine, got)
+				}
+			})
+		}
+	}
+}
+
+// keepsURLs reports AttachParams.KeepsURL of each connection.
+type keepsURLs struct {
+	Sessions
+	got chan bool
+}
+
+func (k keepsURLs) Attach(p actors.AttachParams, bind func(message.Conn)) {
+	k.got <- p.KeepsURL
+	k.Sessions.Attach(p, bind)
+}
+
+// TestProxiedClientKeepsURL checks that a client behind a proxy is not redirected, and that the
+// node to which it is relayed knows about the proxy.
+func TestProxiedClientKeepsURL(t *testing.T) {
+	for _, engine := range []string{"auto", "goroutine"} {
+		for _, placement := range []string{PlaceRelay, PlaceRedirect} {
+			t.Run(engine+"/"+placement, func(t *testing.T) {
+				atHome := make(chan bool, 1)
+				p := newPlainPair(t, engine, rigOptions{
+					edge: func(c *Config) {
+						c.Placement, c.ProxyFrom = placement, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+					},
+					deps: func(d *Deps) { d.Sessions = keepsURLs{d.Sessions, atHome} }})
+				socket, err := net.Dial("tcp", p.entry.addr)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer socket.Close()
+				socket.Write(proxyV4)
+				conn, err := wsconform.Handshake(socket, "/ws/demo?session=s1", "Sec-WebSocket-Protocol: hawser.v1.json")
+				if err != nil {
+					t.Fatal(err)
+				}
+				conn.Write(masked(frame.Text, resuming))
+				p.entry.until("the client is served", func() bool { return len(atHome)+p.entry.counts.placedAs(DecideHere) > 0 })
+				if placement == PlaceRelay && (len(atHome) == 0 || !<-atHome) {
+					t.Error("a move would lead the client past its proxy")
+				}
+			})
+		}
+	}
+}
+
+func TestPlaceBehindProxy(t *testing.T) {
+	const request, home = "GET /v1/place?tenant=demo&session=s1 HTTP/1.1\nHost: x\n", "ws://home.example.org"
+	for name, tt := range map[string]struct {
+		config        func(*Config)
+		request, want string
+	}{
+		"direct":         {func(*Config) {}, request + "\n", home},
+		"unlisted proxy": {func(*Config) {}, request + "X-Forwarded-For: 192.0.2.1\n\n", ""},
+		"public URL":     {func(c *Config) { c.PublicURLs = true }, request + "X-Forwarded-For: 192.0.2.1\n\n", home},
+		"PROXY header": {func(c *Config) { c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} },
+			"PROXY TCP4 192.0.2.1 192.0.2.2 1 2\n" + request + "\n", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var got placed
+			response := newPlainPair(t, "auto", rigOptions{edge: tt.config}).entry.get(tt.request)
+			if err := json.NewDecoder(response.Body).Decode(&got); err != nil || got.Node != "home" || got.URL != tt.want {
+				t.Errorf("got %+v, %v, want the URL %q", got, err, tt.want)
+			}
+		})
+	}
+}
+
+func newPlainPair(t *testing.T, engine string, o rigOptions) *pair {
+	return newPair(t, engine, func(string) *peer.Files { return nil }, o)
+}

@@ -1,0 +1,202 @@
+package ebpf
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/asm"
+	"github.com/cilium/ebpf/btf"
+	"golang.org/x/sys/unix"
+
+	"hawser/proto/cause"
+)
+
+// What the programs write to the ring: the socket, a value, its state and the kind.
+const (
+	offValue    = 8
+	offState    = 12
+	offKind     = 14
+	recordBytes = 16
+)
+
+// Kinds of events, with their values.
+const (
+	resetCame  = 1 // 0
+	resetSent  = 2 // an sk_rst_reason
+	socketFail = 3 // an errno
+)
+
+// licence of the programs: the kernel lets only those that may be used under the GPL read
+// its structures.
+const licence = "Dual BSD/GPL"
+
+// reasons are those of the kernel's enum sk_rst_reason that have a Break of their own.
+// Their numbers differ between releases of Linux.
+var reasons = map[string]cause.Break{
+	"SK_RST_REASON_TCP_ABORT_ON_CLOSE":    cause.BreakUnread,
+	"SK_RST_REASON_TCP_ABORT_ON_DATA":     cause.BreakLateData,
+	"SK_RST_REASON_TCP_ABORT_ON_MEMORY":   cause.BreakMemory,
+	"SK_RST_REASON_TCP_KEEPALIVE_TIMEOUT": cause.BreakKeepalive,
+}
+
+// assembler writes programs for the running kernel.
+type assembler struct {
+	port         uint16 // in network order
+	network      int32  // number of this process's network namespace
+	ring, missed int    // descriptors of maps
+	reasons      map[uint32]cause.Break
+
+	// Places in the kernel's structures.
+	state, netOf, numberOf, failure, localPort int16
+}
+
+func newAssembler(kernel *btf.Spec, port uint16, ring, missed int) (*assembler, error) {
+	a := &assembler{port: binary.NativeEndian.Uint16([]byte{byte(port >> 8), byte(port)}), ring: ring, missed: missed}
+	var here syscall.Stat_t
+	if err := syscall.Stat("/proc/self/ns/net", &here); err != nil {
+		return nil, &os.PathError{Op: "stat", Path: "/proc/self/ns/net", Err: err}
+	}
+	a.network = int32(uint32(here.Ino))
+	for _, place := range []struct {
+		into       *int16
+		root, path string
+	}{
+		{&a.state, "sock", "__sk_common.skc_state"},
+		{&a.netOf, "sock", "__sk_common.skc_net.net"},
+		{&a.numberOf, "net", "ns.inum"},
+		{&a.failure, "sock", "sk_err"},
+		{&a.localPort, "tcp_sock", "inet_conn.icsk_inet.inet_sport"}, // skc_num is 0 once the port is given back
+	} {
+		var root *btf.Struct
+		if err := kernel.TypeByName(place.root, &root); err != nil {
+			return nil, err
+		}
+		offset, ok := find(root.Members, strings.Split(place.path, "."))
+		if !ok {
+			return nil, fmt.Errorf("%w: %s.%s", btf.ErrNotFound, place.root, place.path)
+		}
+		*place.into = int16(offset)
+	}
+	a.reasons = reasonsOf(kernel)
+	return a, nil
+}
+
+// reasonsOf returns the breaks by the numbers of this kernel; nil: it does not say why it
+// sends resets.
+func reasonsOf(kernel *btf.Spec) map[uint32]cause.Break {
+	var names *btf.Enum
+	if kernel.TypeByName("sk_rst_reason", &names) != nil {
+		return nil
+	}
+	numbers := make(map[uint32]cause.Break)
+	for _, v := range names.Values {
+		if how, ok := reasons[v.Name]; ok {
+			numbers[uint32(v.Value)] = how
+		}
+	}
+	if len(numbers) < len(reasons) { // Linux 6.10 and 6.11 say it of some
+		return nil
+	}
+	return numbers
+}
+
+// find returns where a member is, in bytes, also within members without a name.
+func find(members []btf.Member, path []string) (offset uint32, ok bool) {
+	for _, m := range members {
+		rest := path
+		if m.Name != "" {
+			if m.Name != path[0] {
+				continue
+			}
+			if rest = path[1:]; len(rest) == 0 {
+				return m.Offset.Bytes(), true
+			}
+		}
+		var inner []btf.Member
+		switch t := btf.UnderlyingType(m.Type).(type) {
+		case *btf.Struct:
+			inner = t.Members
+		case *btf.Union:
+			inner = t.Members
+		}
+		if offset, ok = find(inner, rest); ok {
+			return m.Offset.Bytes() + offset, true
+		}
+	}
+	return 0, false
+}
+
+// programs are the three, by their tracepoints. The first argument of each is the socket.
+func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
+	reason := asm.Mov.Imm(asm.R1, 0)
+	if a.reasons != nil {
+		reason = asm.LoadMem(asm.R1, asm.R6, 16, asm.DWord) // the third argument
+	}
+	failure := asm.LoadMem(asm.R1, asm.R7, a.failure, asm.Word)
+	all := make(map[string]*ebpf.ProgramSpec)
+	for name, body := range map[string]asm.Instructions{
+		"tcp_receive_reset": a.program(resetCame, nil, asm.Mov.Imm(asm.R1, 0)),
+		"tcp_send_reset":    a.program(resetSent, nil, reason),
+		"inet_sk_error_report": a.program(socketFail, asm.Instructions{ // a reset that came is known
+			failure,
+			asm.JEq.Imm(asm.R1, int32(unix.ECONNRESET), "out"),
+			asm.JEq.Imm(asm.R1, int32(unix.EPIPE), "out"),
+		}, failure),
+	} {
+		all[name] = &ebpf.ProgramSpec{Name: name[:min(len(name), 15)], Type: ebpf.Tracing, AttachType: ebpf.AttachTraceRawTp, AttachTo: name, License: licence, Instructions: body}
+	}
+	return all
+}
+
+// program writes an event of a kind for sockets of our port. skip jumps to out for those
+// of no interest; value loads the event's value to R1. Both find the tracepoint's
+// arguments at R6 and the socket at R7.
+func (a *assembler) program(kind int64, skip asm.Instructions, value asm.Instruction) asm.Instructions {
+	p := asm.Instructions{
+		asm.Mov.Reg(asm.R6, asm.R1),
+		asm.LoadMem(asm.R7, asm.R6, 0, asm.DWord),
+		asm.JEq.Imm(asm.R7, 0, "out"), // a reset for what has no socket
+	}
+	p = append(p, skip...)
+	return append(p,
+		// Other containers have the same ports.
+		asm.LoadMem(asm.R1, asm.R7, a.netOf, asm.DWord),
+		asm.LoadMem(asm.R1, asm.R1, a.numberOf, asm.Word),
+		asm.JNE.Imm32(asm.R1, a.network, "out"),
+		asm.Mov.Reg(asm.R1, asm.R7),
+		asm.FnSkcToTcpSock.Call(),
+		asm.JEq.Imm(asm.R0, 0, "out"), // no TCP, or no whole socket
+		asm.LoadMem(asm.R1, asm.R0, a.localPort, asm.Half),
+		asm.JNE.Imm(asm.R1, int32(a.port), "out"),
+
+		asm.LoadMapPtr(asm.R1, a.ring),
+		asm.Mov.Imm(asm.R2, recordBytes),
+		asm.Mov.Imm(asm.R3, 0),
+		asm.FnRingbufReserve.Call(),
+		asm.JEq.Imm(asm.R0, 0, "full"),
+		asm.Mov.Reg(asm.R8, asm.R0),
+		asm.Mov.Reg(asm.R1, asm.R7),
+		asm.FnGetSocketCookie.Call(),
+		asm.StoreMem(asm.R8, 0, asm.R0, asm.DWord),
+		value,
+		asm.StoreMem(asm.R8, offValue, asm.R1, asm.Word),
+		asm.LoadMem(asm.R1, asm.R7, a.state, asm.Byte),
+		asm.StoreMem(asm.R8, offState, asm.R1, asm.Half),
+		asm.StoreImm(asm.R8, offKind, kind, asm.Half),
+		asm.Mov.Reg(asm.R1, asm.R8),
+		asm.Mov.Imm(asm.R2, unix.BPF_RB_NO_WAKEUP), // a wake-up would cost ten times the rest
+		asm.FnRingbufSubmit.Call(),
+		asm.Ja.Label("out"),
+
+		asm.LoadMapValue(asm.R1, a.missed, 0).WithSymbol("full"),
+		asm.Mov.Imm(asm.R2, 1),
+		asm.AddAtomic.Mem(asm.R1, asm.R2, asm.DWord, 0),
+
+		asm.Mov.Imm(asm.R0, 0).WithSymbol("out"),
+		asm.Return(),
+	)
+}

@@ -1,0 +1,78 @@
+package ebpf
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"hawser/proto/cause"
+)
+
+// TestTable joins breaks and accounts in either order, and lets go of both in time.
+func TestTable(t *testing.T) {
+	var joined table
+	now := time.Unix(1000, 0)
+	joined.watch(1, "a", now)
+	joined.watch(2, "b", now)
+	joined.broke(event{3, cause.BreakUnread}, now)
+	joined.broke(event{1, cause.BreakAborted}, now.Add(patience/2))
+	joined.broke(event{1, cause.BreakDestroyed}, now.Add(patience/2))
+	joined.broke(event{4, cause.BreakReset}, now.Add(patience/2))
+	joined.watch(3, "c", now.Add(patience/2))
+	if got, more := joined.settle(now.Add(patience-1), nil); len(got) > 0 || more {
+		t.Errorf("before its time: got %v, %v", got, more)
+	}
+	want := []waiting{{"a", cause.BreakDestroyed}, {"c", cause.BreakUnread}}
+	if got, more := joined.settle(now.Add(patience), nil); !slices.Equal(got, want) || more {
+		t.Errorf("got %v, %v, want %v", got, more, want)
+	}
+	want = []waiting{{nil, cause.BreakReset}}
+	if got, _ := joined.settle(now.Add(2*patience), nil); !slices.Equal(got, want) {
+		t.Errorf("got %v, want the break without an account", got)
+	}
+	if joined.sockets != nil || joined.turns != nil {
+		t.Errorf("an empty table holds %d sockets and %d turns", len(joined.sockets), len(joined.turns))
+	}
+}
+
+// TestTable_Full: beyond maxSockets nothing is taken, but what is known goes on.
+func TestTable_Full(t *testing.T) {
+	var full table
+	now := time.Unix(1000, 0)
+	for socket := range uint64(maxSockets) {
+		if !full.watch(socket, "a", now) {
+			t.Fatalf("no room for socket %d", socket)
+		}
+	}
+	if full.watch(maxSockets, "a", now) || full.broke(event{maxSockets, cause.BreakReset}, now) {
+		t.Error("there is room beyond the limit")
+	}
+	if !full.broke(event{7, cause.BreakReset}, now) {
+		t.Error("a socket that is known has no room for its break")
+	}
+	settled := 0
+	for more := true; more; settled++ {
+		var broken []waiting
+		if broken, more = full.settle(now.Add(patience), nil); settled == 0 && len(broken) != 1 {
+			t.Errorf("got %v, want the one that broke", broken)
+		}
+	}
+	if settled < maxSockets/atOnce {
+		t.Errorf("%d sockets in %d steps: want at most %d in each", maxSockets, settled, atOnce)
+	}
+}
+
+// TestDecisive: the first break counts, unless the second explains it.
+func TestDecisive(t *testing.T) {
+	for _, c := range []struct{ first, second, want cause.Break }{
+		{cause.BreakNone, cause.BreakReset, cause.BreakReset},
+		{cause.BreakKeepalive, cause.BreakUnacked, cause.BreakKeepalive},
+		{cause.BreakAborted, cause.BreakDestroyed, cause.BreakDestroyed},
+		{cause.BreakAborted, cause.BreakUnacked, cause.BreakKeepalive}, // before Linux 6.12
+		{cause.BreakAborted, cause.BreakReset, cause.BreakAborted},
+	} {
+		if got := decisive(c.first, c.second); got != c.want {
+			t.Errorf("%v, then %v: got %v, want %v", c.first, c.second, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,248 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quic-go/quic-go"
+	"github.com/quic-go/quic-go/http3"
+	"github.com/quic-go/quic-go/quicvarint"
+
+	"hawser/edge/frame"
+	"hawser/edge/transport/admission"
+)
+
+// overHTTP3 is another way to the goroutine engine.
+const overHTTP3 = "http3"
+
+// servePackets returns the loop of a server that also listens by UDP at addr.
+func servePackets(t *testing.T, s *Server, addr string) func() {
+	t.Helper()
+	pc, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		defer pc.Close()
+		if err := s.ServeHTTP3(pc); err != nil {
+			t.Errorf("ServeHTTP3: %v", err)
+		}
+	}
+}
+
+type quicLink struct{ *quic.Conn }
+
+// Close implements io.Closer.
+func (l quicLink) Close() error { return l.CloseWithError(0, "") }
+
+// connectHTTP3 is connect.
+func (b *bridge) connectHTTP3() error {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	conn, err := quic.DialAddr(ctx, b.host, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
+	if err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.conn, b.server = quicLink{conn}, new(http3.Transport).NewClientConn(conn)
+	return nil
+}
+
+// packets passes those of one client on to a server, and keeps all answers until answers()
+// holds. It keeps what the client has sent by then. Others could send that again: it needs no
+// keys of the handshake, and none of it is for the number that the server gives a connection.
+type packets struct {
+	listen  net.PacketConn
+	server  net.Conn
+	answers func() bool
+
+	mu     sync.Mutex
+	client net.Addr // guarded by mu
+	begun  bool     // guarded by mu; the client has had an answer
+	early  [][]byte // guarded by mu
+}
+
+func passPackets(t *testing.T, to string, answers func() bool) *packets {
+	t.Helper()
+	listen, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, err := net.Dial("udp", to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &packets{listen: listen, server: server, answers: answers}
+	var passing sync.WaitGroup
+	passing.Go(p.there)
+	passing.Go(p.back)
+	t.Cleanup(func() {
+		listen.Close()
+		server.Close()
+		passing.Wait()
+	})
+	return p
+}
+
+func (p *packets) there() {
+	b := make([]byte, 2048)
+	for {
+		n, from, err := p.listen.ReadFrom(b)
+		if err != nil {
+			return
+		}
+		p.mu.Lock()
+		if p.client = from; !p.begun {
+			p.early = append(p.early, bytes.Clone(b[:n]))
+		}
+		p.mu.Unlock()
+		p.server.Write(b[:n])
+	}
+}
+
+func (p *packets) back() {
+	var kept [][]byte
+	for {
+		b := make([]byte, 2048)
+		n, err := p.server.Read(b)
+		if err != nil {
+			return
+		}
+		if kept = append(kept, b[:n]); !p.answers() {
+			continue // QUIC sends again what is not acknowledged
+		}
+		p.mu.Lock()
+		to := p.client
+		p.begun = true
+		p.mu.Unlock()
+		for _, packet := range kept {
+			p.listen.WriteTo(packet, to)
+		}
+		kept = nil
+	}
+}
+
+// quicClient comes back with what it has of the connection before: a ticket, and a token that
+// its address is its own.
+type quicClient struct {
+	quic.TokenStore
+	tls    *tls.Config
+	tokens atomic.Int32
+}
+
+func newQUICClient() *quicClient {
+	return &quicClient{TokenStore: quic.NewLRUTokenStore(1, 1),
+		tls: &tls.Config{InsecureSkipVerify: true, ServerName: "hawser.test", NextProtos: []string{http3.NextProtoH3}, ClientSessionCache: tls.NewLRUClientSessionCache(1)}}
+}
+
+// Put implements quic.TokenStore.
+func (c *quicClient) Put(key string, token *quic.ClientToken) {
+	c.TokenStore.Put(key, token)
+	c.tokens.Add(1)
+}
+
+// appendHandshake appends the HEADERS frame of a WebSocket handshake and a DATA frame. The
+// client of quic-go cannot send them as early data, because it waits for the server's SETTINGS.
+func appendHandshake(b, data []byte) []byte {
+	section := []byte{0, 0} // RFC 9204 §4.5.1: no dynamic table
+	for _, field := range [][2]string{{":method", "CONNECT"}, {":protocol", "websocket"}, {":scheme", "https"}, {":authority", "hawser.test"}, {":path", "/ws/demo"},
+		{"sec-websocket-version", "13"}, {"sec-websocket-protocol", "hawser.v1.json"}} {
+		if n := byte(len(field[0])); n < 7 { // §4.5.6: a literal name, whose length has a prefix of 3 bits
+			section = append(section, 0x20|n)
+		} else {
+			section = append(section, 0x27, n-7)
+		}
+		section = append(append(append(section, field[0]...), byte(len(field[1]))), field[1]...)
+	}
+	b = append(quicvarint.Append(append(b, 0x01), uint64(len(section))), section...)
+	return append(quicvarint.Append(append(b, 0x00), uint64(len(data))), data...)
+}
+
+// connect has a session until it can come back, and the server has counted it.
+func (c *quicClient) connect(r *rig, addr string) {
+	t := r.t
+	t.Helper()
+	tokens, secured := c.tokens.Load(), r.counts.shaken(false)+r.counts.shaken(true)
+	conn, err := quic.DialAddrEarly(t.Context(), addr, c.tls, &quic.Config{TokenStore: c})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.CloseWithError(0, "")
+	stream, err := conn.OpenStream()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream.SetDeadline(time.Now().Add(patience))
+	if _, err := stream.Write(appendHandshake(nil, frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4}))); err != nil {
+		t.Fatal(err)
+	}
+	for got := []byte(nil); !bytes.Contains(got, []byte(`"connected"`)); {
+		b := make([]byte, 512)
+		n, err := stream.Read(b)
+		if got = append(got, b[:n]...); err != nil {
+			t.Fatalf("got %q, %v, want connected", got, err)
+		}
+	}
+	r.until("the client has a ticket and a token", func() bool {
+		_, ticket := c.tls.ClientSessionCache.Get(c.tls.ServerName)
+		return ticket && c.tokens.Load() > tokens && r.counts.shaken(false)+r.counts.shaken(true) > secured
+	})
+}
+
+// TestHTTP3_EarlyData: a client that comes back may send all at once. It begins when the
+// handshake is done, and so a copy of what it sent never does.
+func TestHTTP3_EarlyData(t *testing.T) {
+	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.HeaderTimeout = time.Second }})
+	c := newQUICClient()
+	c.connect(r, r.secure)
+	between := passPackets(t, r.secure, func() bool { return r.counts.hurried() > 0 })
+	c.connect(r, between.listen.LocalAddr().String())
+	copied, err := net.Dial("udp", r.secure)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer copied.Close()
+	between.mu.Lock()
+	early := between.early
+	between.mu.Unlock()
+	r.until("a copy is answered, as the server has forgotten the connection", func() bool {
+		for _, packet := range early {
+			copied.Write(packet)
+		}
+		return r.counts.hurried() > 1
+	})
+	r.until("it is over", func() bool { return r.system.Conns() == 0 && r.sockets() == 0 })
+	r.counts.with(func() {
+		if r.counts.opened != 2 || r.counts.secured[true] != 1 {
+			t.Errorf("got %d connections, %d of them resumed: want 2 and 1, those of the client", r.counts.opened, r.counts.secured[true])
+		}
+	})
+}
+
+// TestHTTP3_Refused: a node that is full answers a new connection without cryptography, and
+// passes over what is no QUIC.
+func TestHTTP3_Refused(t *testing.T) {
+	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.Limits = admission.Limits{MaxConns: 1} }})
+	stranger, err := net.Dial("udp", r.secure)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stranger.Close()
+	fmt.Fprint(stranger, "GET / HTTP/1.1\r\n\r\n")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var refused *quic.TransportError
+	if _, err := quic.DialAddr(ctx, r.secure, newQUICClient().tls, nil); !errors.As(err, &refused) || refused.ErrorCode != quic.ConnectionRefused {
+		t.Errorf("got %v, want the connection refused", err)
+	}
+	r.connected(t) // in the connection that there is
+}

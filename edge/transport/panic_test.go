@@ -1,0 +1,22 @@
+package transport
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+// TestPanicIsLoggedWithItsStack: whoever reads the line has to find the defect.
+func TestPanicIsLoggedWithItsStack(t *testing.T) {
+	var log bytes.Buffer
+	e := &core{log: slog.New(slog.NewTextHandler(&log, nil))}
+	var none *core
+	func() {
+		defer func() { e.logPanic(recover()) }()
+		none.lastFail.Load()
+	}()
+	if !strings.Contains(log.String(), "edge.TestPanicIsLoggedWithItsStack") {
+		t.Errorf("got %s, want the stack", &log)
+	}
+}

@@ -1,0 +1,156 @@
+package transport
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/actors"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/message"
+	"hawser/tests/wsconform"
+)
+
+// proxyHeader is a PROXY header for a client in IPv4.
+func proxyHeader(client ...byte) []byte {
+	b := append([]byte("\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c"), client...)
+	return append(b, 127, 0, 0, 1, 0x10, 0, 0x1f, 0x90)
+}
+
+var proxyV4 = proxyHeader(203, 0, 113, 9)
+
+// Behind a trusted balancer, limits count clients and not the balancer; who
+// claims to be a client without being trusted gets nowhere.
+func TestProxyProtocol(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine string) {
+		request := strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n")
+		ask := func(t *testing.T, r *rig, prefix []byte) (*http.Response, net.Conn) {
+			conn, err := net.Dial("tcp", r.addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			conn.SetDeadline(time.Now().Add(patience))
+			for i := range prefix { // byte by byte: a header may be cut anywhere
+				conn.Write(prefix[i : i+1])
+			}
+			fmt.Fprint(conn, request)
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return resp, conn
+		}
+		trusted := func(c *Config) {
+			c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+			c.Limits.MaxConnsPerIP = 1
+			c.CloseTimeout = 200 * time.Millisecond // until a refused client that stays is cut
+		}
+		t.Run("trusted", func(t *testing.T) {
+			r := newRig(t, engine, rigOptions{edge: trusted})
+			if resp, _ := ask(t, r, proxyV4); resp.StatusCode != 101 {
+				t.Errorf("first client: got %s", resp.Status)
+			}
+			if resp, _ := ask(t, r, proxyV4); resp.StatusCode != http.StatusTooManyRequests {
+				t.Errorf("same client: got %s, want 429", resp.Status)
+			}
+			other := append([]byte(nil), proxyV4...)
+			other[16] = 204
+			resp, conn := ask(t, r, other)
+			if resp.StatusCode != 101 {
+				t.Errorf("another client: got %s", resp.Status)
+			}
+			conn.Close()
+			r.until("the other client is counted out", func() bool { return r.server.Sockets() == 1 })
+			if resp, _ := ask(t, r, other); resp.StatusCode != 101 {
+				t.Errorf("the other client again: got %s", resp.Status)
+			}
+			if resp, _ := ask(t, r, nil); resp.StatusCode != http.StatusBadRequest {
+				t.Errorf("without a header: got %s, want 400", resp.Status)
+			}
+		})
+		t.Run("not trusted", func(t *testing.T) {
+			r := newRig(t, engine, rigOptions{})
+			resp, _ := ask(t, r, proxyV4)
+			if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusBadRequest {
+				t.Errorf("got %s %s, want 400", resp.Status, body)
+			}
+		})
+	})
+}
+
+// attached tells the address that each session comes with.
+type attached struct {
+	Sessions
+	remotes chan string
+}
+
+func (a attached) Attach(p actors.AttachParams, bind func(message.Conn)) {
+	a.remotes <- p.Handshake.Remote
+	a.Sessions.Attach(p, bind)
+}
+
+// TestForwardedFor: behind an HTTP proxy, limits and sessions have the client's address, and
+// no client can invent one.
+func TestForwardedFor(t *testing.T) {
+	const most = 2
+	play := func(t *testing.T, engine, from string, steps []struct {
+		header, want string
+	}) {
+		remotes := make(chan string, len(steps))
+		r := newRig(t, engine, rigOptions{
+			edge: func(c *Config) {
+				c.ForwardedFrom, c.Limits.MaxConnsPerIP = []netip.Prefix{netip.MustParsePrefix(from)}, most
+				c.CloseTimeout = 200 * time.Millisecond // until a refused client that stays is cut
+			},
+			deps: func(d *Deps) { d.Sessions = attached{d.Sessions, remotes} },
+		})
+		for _, step := range steps {
+			socket, err := net.Dial("tcp", r.addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer socket.Close()
+			socket.SetDeadline(time.Now().Add(patience))
+			got := "refused"
+			if _, err := wsconform.Handshake(socket, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "X-Forwarded-For: "+step.header); err == nil {
+				got = <-remotes
+			}
+			if got != step.want {
+				t.Errorf("%q: got %s, want %s", step.header, got, step.want)
+			}
+		}
+	}
+	eachWay(t, func(t *testing.T, engine string) {
+		t.Run("believed", func(t *testing.T) {
+			play(t, engine, "127.0.0.0/8", []struct{ header, want string }{
+				{"203.0.113.9", "203.0.113.9"}, {"198.51.100.1, 203.0.113.9, 127.0.0.1", "203.0.113.9"},
+				{"203.0.113.9", "refused"}, {"203.0.113.10", "203.0.113.10"}})
+		})
+		t.Run("of a stranger", func(t *testing.T) {
+			play(t, engine, "10.0.0.0/8", []struct{ header, want string }{
+				{"203.0.113.9", "127.0.0.1"}, {"203.0.113.10", "127.0.0.1"}, {"203.0.113.11", "refused"}})
+		})
+	})
+}
+
+// TestForwardedFor_Stream: as TestForwardedFor, for a client without WebSocket.
+func TestForwardedFor_Stream(t *testing.T) {
+	eachWay(t, func(t *testing.T, engine string) {
+		remotes := make(chan string, 1)
+		r := newRig(t, engine, rigOptions{
+			edge: func(c *Config) { c.ForwardedFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} },
+			deps: func(d *Deps) { d.Sessions = attached{d.Sessions, remotes} },
+		})
+		r.listen(t, http.MethodGet, "/ws/demo?channel=news", admission.TypeEvents, "", "X-Forwarded-For", "203.0.113.9")
+		if got := <-remotes; got != "203.0.113.9" {
+			t.Errorf("got %s, want the client's", got)
+		}
+	})
+}

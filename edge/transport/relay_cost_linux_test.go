@@ -1,0 +1,139 @@
+package transport
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"hawser/cluster/peer"
+	"hawser/cluster/peer/peertest"
+	"hawser/edge/frame"
+	"hawser/proto/codec"
+)
+
+// crowd makes TestRelay_Cost measure. The figures are in DESIGN.md.
+var crowd = flag.Int("crowd", 0, "clients of which TestRelay_Cost measures what relaying them costs; 0 skips it")
+
+// crowdEnv names the node and the first message of TestRelay_CostClients.
+const crowdEnv = "HAWSER_TEST_CROWD"
+
+// cost is what some clients take of both nodes together.
+type cost struct {
+	cpu                 time.Duration
+	memory, descriptors float64
+}
+
+func costNow() cost {
+	runtime.GC()
+	runtime.GC() // what pools hold goes with the second
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	var r syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &r)
+	return cost{time.Duration(r.Utime.Nano() + r.Stime.Nano()), float64(m.HeapAlloc + m.StackInuse), float64(openDescriptors())}
+}
+
+// TestRelay_Cost compares relayed clients with direct ones, on shared
+// connections and on one for each, as nodes before 0.2 have them.
+func TestRelay_Cost(t *testing.T) {
+	if *crowd == 0 {
+		t.Skip("takes a quiet machine: run it with -crowd 2000 -v")
+	}
+	plain := func(string) *peer.Files { return nil }
+	ca := peertest.NewCA(t)
+	secure := func(node string) *peer.Files { return ca.Files(t, node) }
+	for _, way := range []struct {
+		name  string
+		files func(string) *peer.Files
+		older bool
+	}{{"direct", plain, false}, {"shared", plain, false}, {"shared, TLS", secure, false}, {"each its own", plain, true}, {"each its own, TLS", secure, true}} {
+		t.Run(way.name, func(t *testing.T) {
+			p := newPair(t, "poll", way.files, rigOptions{older: way.older, edge: func(c *Config) { c.Limits.AcceptRate = 0 }})
+			node, first := p.entry, resuming
+			if way.name == "direct" {
+				node, first = p.home, `{"id":1,"connect":{}}`
+			} else {
+				p.relayed(t) // opens what is shared
+			}
+			opened, before := p.home.system.Conns(), costNow()
+			startCrowd(t, node.addr, first)
+			p.home.until("all have subscribed", func() bool {
+				p.home.counts.mu.Lock()
+				defer p.home.counts.mu.Unlock()
+				return p.home.counts.opened == opened+*crowd && p.home.counts.commands >= 2**crowd
+			})
+			up := costNow()
+			const rounds = 50
+			for i := range rounds {
+				all := p.writes(node) + *crowd
+				p.home.system.Deliver("demo", "news", 0, fmt.Appendf(nil, `"%04d%s"`, i, strings.Repeat("x", 100)))
+				p.home.until("all have it", func() bool { return p.writes(node) >= all })
+			}
+			done, n := costNow(), float64(*crowd)
+			t.Logf("a connect %.0f µs, a delivery %.1f µs, %.2f KB and %.2f descriptors a client", float64((up.cpu-before.cpu).Microseconds())/n,
+				float64((done.cpu-up.cpu).Microseconds())/n/rounds, (up.memory-before.memory)/1024/n, (up.descriptors-before.descriptors)/n)
+		})
+	}
+}
+
+// writes is how often the clients of a node were sent something.
+func (p *pair) writes(node *rig) int {
+	node.counts.mu.Lock()
+	defer node.counts.mu.Unlock()
+	if node == p.home {
+		return node.counts.frames
+	}
+	return node.counts.passes
+}
+
+// startCrowd starts the clients in a process of their own, until the test ends.
+func startCrowd(t *testing.T, addr, first string) {
+	t.Helper()
+	cmd := exec.Command(os.Args[0], "-test.run", "TestRelay_CostClients$", "-crowd", fmt.Sprint(*crowd))
+	cmd.Env, cmd.Stderr = append(os.Environ(), crowdEnv+"="+addr+" "+first), os.Stderr
+	life, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { life.Close(); cmd.Wait() })
+}
+
+// TestRelay_CostClients is the process of startCrowd.
+func TestRelay_CostClients(t *testing.T) {
+	addr, first, found := strings.Cut(os.Getenv(crowdEnv), " ")
+	if !found {
+		t.Skip("started by TestRelay_Cost")
+	}
+	r := &rig{t: t, addr: addr}
+	gate := make(chan struct{}, 32)
+	var clients sync.WaitGroup
+	for range *crowd {
+		gate <- struct{}{}
+		clients.Go(func() {
+			conn, err := r.raw("/ws/demo", codec.JSON)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			conn.Write(frame.AppendMasked(nil, frame.Text, []byte(first), [4]byte{1, 2, 3, 4}))
+			conn.Read(make([]byte, 4096))
+			conn.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":2,"subscribe":{"channel":"news"}}`), [4]byte{1, 2, 3, 4}))
+			<-gate
+			conn.SetDeadline(time.Time{})
+			io.CopyBuffer(struct{ io.Writer }{io.Discard}, conn, make([]byte, 4096))
+		})
+	}
+	io.Copy(io.Discard, os.Stdin)
+	os.Exit(0)
+}

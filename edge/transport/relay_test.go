@@ -1,0 +1,558 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/peer"
+	"hawser/cluster/peer/peertest"
+	"hawser/edge/frame"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/internal/relay"
+	"hawser/edge/transport/tcp"
+	"hawser/proto/cause"
+	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/codec"
+	"hawser/tests/testkit"
+	"hawser/tests/wsconform"
+)
+
+// oracle is a Placer: whoever shows a resume token lives elsewhere.
+type oracle struct {
+	alone     atomic.Bool
+	elsewhere Placement
+}
+
+func (o *oracle) Alone() bool { return o.alone.Load() }
+
+func (o *oracle) Place(_, resumeToken string) Placement {
+	if resumeToken == "" {
+		return Placement{Here: true, Node: "entry", URL: "ws://entry.example.org", Version: o.elsewhere.Version, Fresh: true}
+	}
+	return o.elsewhere
+}
+
+func (o *oracle) PlaceSession(tenant, session string) Placement {
+	if strings.HasPrefix(session, "here") {
+		return o.Place(tenant, "")
+	}
+	return o.Place(tenant, session)
+}
+
+// pair is two nodes: clients connect to entry, and those with a resume token
+// live on home.
+type pair struct {
+	entry, home *rig
+	placer      *oracle
+	homePort    *peer.Port
+}
+
+// eachRelay runs f with each engine, and streams between nodes as plain TCP
+// and in TLS. Over HTTP/3 a client is served as over HTTP/2.
+func eachRelay(t *testing.T, f func(t *testing.T, engine string, files func(string) *peer.Files)) {
+	eachEngine(t, func(t *testing.T, engine string) {
+		t.Run("plaintext", func(t *testing.T) { f(t, engine, func(string) *peer.Files { return nil }) })
+		t.Run("tls", func(t *testing.T) {
+			ca := peertest.NewCA(t)
+			f(t, engine, func(node string) *peer.Files { return ca.Files(t, node) })
+		})
+	})
+	t.Run(overHTTP2, func(t *testing.T) { f(t, overHTTP2, func(string) *peer.Files { return nil }) })
+}
+
+// newPair has the same options for both nodes.
+func newPair(t *testing.T, engine string, files func(string) *peer.Files, o rigOptions) *pair {
+	t.Helper()
+	homePort := peertest.Open(t, peertest.Config("home", files("home")), peer.Deps{})
+	entryPort := peertest.Open(t, peertest.Config("entry", files("entry")), peer.Deps{})
+	p := &pair{homePort: homePort, placer: &oracle{elsewhere: Placement{Node: "home", PeerAddr: homePort.Addr(), URL: "ws://home.example.org", Version: 7}}}
+	node := func(id string, o rigOptions) *rig {
+		edge, acting := o.edge, o.actors
+		o.edge = func(c *Config) {
+			c.NodeID, c.ClusterID = id, peertest.Cluster
+			if edge != nil {
+				edge(c)
+			}
+		}
+		o.actors = func(c *actors.Config) {
+			c.Node = id
+			if acting != nil {
+				acting(c)
+			}
+		}
+		return newRig(t, engine, o)
+	}
+	o.relay = homePort.Layer(peer.Relay)
+	if o.older {
+		o.relay = olderHome{o.relay}
+	}
+	p.home = node("home", o)
+	o.relay, o.second = nil, true
+	o.deps = func(d *Deps) { d.Placer, d.Relay = p.placer, entryPort.Layer(peer.Relay) }
+	p.entry = node("entry", o)
+	return p
+}
+
+// olderHome answers as nodes before 0.2: they know no shared connections.
+type olderHome struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l olderHome) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		var open clusterv1.RelayOpen
+		if err := relay.ReadMessage(c, &open); err != nil {
+			c.Close()
+			continue
+		}
+		if open.Shared {
+			relay.WriteMessage(c, &clusterv1.RelayAnswer{Reason: relay.BadRequest})
+			c.Close()
+			continue
+		}
+		var again bytes.Buffer
+		relay.WriteMessage(&again, &open)
+		return &replayed{c, io.MultiReader(&again, c)}, nil
+	}
+}
+
+// replayed is a connection of which something was read before.
+type replayed struct {
+	net.Conn
+	all io.Reader
+}
+
+// Read implements net.Conn.
+func (r *replayed) Read(b []byte) (int, error) { return r.all.Read(b) }
+
+// PlainTCP is asked for when all of that was read again.
+func (r *replayed) PlainTCP() *net.TCPConn { return tcp.Plain(r.Conn) }
+
+const resuming = `{"id":1,"connect":{"resume_token":"x"}}`
+
+// relayed is a connected client of home that has dialed entry.
+func (p *pair) relayed(t *testing.T) *testClient {
+	t.Helper()
+	c := p.entry.dial(t)
+	c.send(resuming)
+	if got := c.next().GetConnected().GetNode(); got != "home" {
+		t.Fatalf("connected to %q, want home", got)
+	}
+	return c
+}
+
+func TestRelay_Serves(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{})
+		c := p.relayed(t)
+		other := p.home.connected(t) // its own client, on the same channel
+		for _, c := range []*testClient{c, other} {
+			c.send(`{"id":2,"subscribe":{"channel":"news"}}`)
+			if m := c.next(); m.GetSubscribed() == nil {
+				t.Fatalf("got %v, want subscribed", m)
+			}
+		}
+		big := strings.Repeat("x", 60<<10)
+		for i := range 4 {
+			text := fmt.Sprintf(`"%d%s"`, i, big)
+			c.send(fmt.Sprintf(`{"id":3,"publish":{"channel":"news","data":%s}}`, text))
+			for _, c := range []*testClient{c, other} {
+				if got := string(c.publication().GetData()); got != text {
+					t.Fatalf("publication %d has %d bytes, want %d", i, len(got), len(text))
+				}
+			}
+		}
+		if p.home.system.Conns() != 2 || p.entry.system.Conns() != 0 {
+			t.Errorf("%d connections at home and %d at the entry, want 2 and 0", p.home.system.Conns(), p.entry.system.Conns())
+		}
+		if p.home.server.Sockets() != 2 || p.entry.server.Sockets() != 1 {
+			t.Errorf("%d sockets at home and %d at the entry, want 2 and 1", p.home.server.Sockets(), p.entry.server.Sockets())
+		}
+		if got := p.home.server.Guests(); len(got) != 1 || got[0].Entry != "entry" {
+			t.Errorf("relayed from the entry: %d connections, want 1", len(got))
+		}
+		if n := p.entry.counts.placedAs(DecideRelay); n != 1 || p.home.counts.relays(RelayHome) != 1 || p.entry.counts.relays(RelayEntry) != 1 {
+			t.Errorf("counted %d relays, want one on each side", n)
+		}
+	})
+}
+
+// Nodes before 0.2 take each client on a connection of its own, and open one.
+func TestRelay_Upgrade(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{older: true, edge: quickClose})
+		var clients []*testClient
+		for range 3 {
+			clients = append(clients, p.relayed(t))
+		}
+		if n := p.homePort.Stats().Accepted[peer.Relay]; n < 3 {
+			t.Errorf("%d connections between the nodes, want one for each of 3 clients", n)
+		}
+		for _, c := range clients {
+			c.send(`{"id":2,"ping":{}}`)
+			if m := c.next(); m.GetPong() == nil {
+				t.Errorf("got %v, want pong", m)
+			}
+			c.socket.CloseWrite()
+			io.Copy(io.Discard, c.conn)
+		}
+		p.home.until("no socket is left", func() bool { return p.home.sockets()+p.entry.sockets() == 0 })
+	})
+}
+
+// publication is next past answers.
+func (c *testClient) publication() *clientv1.Publication {
+	c.t.Helper()
+	for {
+		if p := c.next().GetPublication(); p != nil {
+			return p
+		}
+	}
+}
+
+// TestRelay_Conformance plays the case list on home, through the entry.
+func TestRelay_Conformance(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = carriedBytes }})
+		much := frame.Text
+		if files("entry") != nil {
+			much = frame.Binary
+		}
+		conformCarried(t, p.echoing, much)
+		if p.home.counts.placedAs(DecideRelay)+p.entry.counts.placedAs(DecideUnusual) != 0 || p.entry.counts.placedAs(DecideRelay) == 0 {
+			t.Errorf("placed %v: want relays only", p.entry.counts.placed)
+		}
+	})
+}
+
+// echoing is a connection through the entry whose connect message has been
+// echoed by home.
+func (p *pair) echoing() (net.Conn, error) {
+	conn, err := p.entry.raw("/ws/echo", codec.JSON)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write(frame.AppendMasked(nil, frame.Text, []byte(resuming), [4]byte{1, 2, 3, 4})); err != nil {
+		return nil, err
+	}
+	_, err = io.ReadFull(conn, make([]byte, frame.Size(len(resuming))))
+	return conn, err
+}
+
+// TestRelay_Hostile sends every hostile stream to home, before and after the
+// client was relayed.
+func TestRelay_Hostile(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{echo: true, edge: func(c *Config) { c.CloseTimeout = time.Second }})
+		for _, stream := range wsconform.Hostile(wsconform.Limits{}) {
+			t.Run(stream.Name, func(t *testing.T) {
+				if err := stream.Check(p.echoing, patience); err != nil {
+					t.Errorf("relayed: %v", err)
+				}
+				dial := func() (net.Conn, error) { return p.entry.raw("/ws/echo", codec.JSON) }
+				if err := stream.Check(dial, patience); err != nil {
+					t.Errorf("at once: %v", err)
+				}
+			})
+		}
+		p.home.until("nothing is left", func() bool { return p.entry.sockets()+p.home.sockets() == 0 })
+	})
+}
+
+// A relayed client that stops reading is seen by home, as slow.
+func TestRelay_SlowConsumer(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{
+			edge:   func(c *Config) { c.CloseTimeout, c.RelayStall = 200*time.Millisecond, time.Hour }, // home must find out
+			actors: func(c *actors.Config) { c.OutboxBytes, c.Shards = 64<<10, 1 },
+		})
+		slow, good := p.relayed(t), p.relayed(t)
+		for _, c := range []*testClient{slow, good} {
+			c.send(`{"id":2,"subscribe":{"channel":"news"}}`)
+			c.next()
+		}
+		filler := strings.Repeat("x", 16<<10)
+		for n := 0; p.home.counts.closedAs(cause.SlowConsumer) == 0; n++ {
+			p.home.system.Deliver("demo", "news", 0, fmt.Appendf(nil, `{"n":%d,"filler":"%s"}`, n, filler))
+			if want, got := fmt.Sprintf(`{"n":%d,`, n), string(good.publication().GetData()); !strings.HasPrefix(got, want) {
+				t.Fatalf("the neighbour got %.40q, want %s", got, want)
+			}
+			if n > 4000 {
+				t.Fatal("a client that reads nothing is still up after 64 MB")
+			}
+		}
+		io.Copy(io.Discard, slow.conn) // to its end
+		p.entry.until("the entry has let go of it", func() bool { return p.entry.server.Sockets() == 1 })
+	})
+}
+
+// A relayed client that takes nothing is cut by the entry, where home would wait
+// for it longer.
+func TestRelay_Stall(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{
+			edge:   func(c *Config) { c.RelayStall = 100 * time.Millisecond },
+			actors: func(c *actors.Config) { c.OutboxBytes = 64 << 20 },
+		})
+		c := p.relayed(t)
+		c.send(`{"id":2,"subscribe":{"channel":"news"}}`)
+		c.next()
+		filler := strings.Repeat("x", 1<<20)
+		for range 32 {
+			p.home.system.Deliver("demo", "news", 0, fmt.Appendf(nil, `"%s"`, filler))
+		}
+		p.home.until("the client is cut", func() bool { return p.entry.sockets()+p.home.sockets() == 0 && p.home.counts.settled() })
+		if n := p.home.counts.closedAs(cause.PeerLost); n != 1 {
+			t.Errorf("counted %d closes as lost, want 1", n)
+		}
+	})
+}
+
+// quickClose is for tests with clients that hear the end of TCP and keep
+// their own side open.
+func quickClose(c *Config) { c.CloseTimeout = 200 * time.Millisecond }
+
+func TestRelay_Ends(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{edge: quickClose})
+		for _, test := range []struct {
+			name string
+			end  func(*testClient)
+			want cause.Code
+			by   cause.End
+		}{
+			{"close frame", func(c *testClient) {
+				c.conn.Write(frame.AppendMasked(nil, frame.Close, []byte{0x03, 0xe8}, [4]byte{7, 7, 7, 7}))
+				io.Copy(io.Discard, c.conn)
+			}, cause.ClientClosed, cause.EndClose},
+			{"fin", func(c *testClient) { c.conn.Close() }, cause.PeerLost, cause.EndFIN},
+			{"half-close", func(c *testClient) {
+				c.socket.CloseWrite()
+				io.Copy(io.Discard, c.conn)
+			}, cause.PeerLost, cause.EndFIN},
+			{"reset", func(c *testClient) {
+				c.socket.SetLinger(0)
+				c.conn.Close()
+			}, cause.PeerLost, cause.EndReset},
+			{"kick", func(c *testClient) {
+				for _, guest := range p.home.server.Guests() {
+					guest.Conn.Kick(cause.Kicked, 0)
+				}
+				if got := c.closeCode(); got != cause.Kicked {
+					t.Errorf("got %d, want %d", got, cause.Kicked)
+				}
+			}, cause.Kicked, cause.EndOperator},
+		} {
+			t.Run(test.name, func(t *testing.T) {
+				before, ended := p.home.counts.closedAs(test.want), p.home.counts.endedBy(test.by)
+				test.end(p.relayed(t))
+				p.home.until("the close is counted", func() bool { return p.home.counts.closedAs(test.want) == before+1 })
+				if p.home.counts.endedBy(test.by) != ended+1 {
+					p.home.counts.with(func() { t.Errorf("ended by %v, want %v", p.home.counts.ended, test.by) })
+				}
+				p.home.until("no socket is left", func() bool { return p.home.sockets()+p.entry.sockets() == 0 })
+			})
+		}
+	})
+}
+
+// When home goes, its clients hear it at once, through the entry.
+func TestRelay_HomeGoes(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{edge: quickClose})
+		c := p.relayed(t)
+		closeNow(t, p.home)
+		if _, err := io.Copy(io.Discard, c.conn); err != nil && !strings.Contains(err.Error(), "reset") {
+			t.Errorf("got %v, want the end", err)
+		}
+		p.entry.until("the entry has let go of it", func() bool { return p.entry.sockets() == 0 })
+	})
+}
+
+// When the entry goes, home counts the client out.
+func TestRelay_EntryGoes(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{})
+		c := p.relayed(t)
+		p.entry.server.Stop() // that alone cuts nobody
+		c.send(`{"id":9,"ping":{}}`)
+		if m := c.next(); m.GetPong() == nil {
+			t.Errorf("got %v, want pong", m)
+		}
+		closeNow(t, p.entry)
+		p.home.until("home has let go of it", func() bool { return p.home.sockets() == 0 && p.home.counts.settled() })
+		if n := p.home.counts.closedAs(cause.PeerLost); n != 1 {
+			t.Errorf("counted %d closes as lost, want 1", n)
+		}
+	})
+}
+
+func closeNow(t *testing.T, r *rig) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := r.server.Close(ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+// What home does not take is served by the entry, with all that the client has
+// said already.
+func TestRelay_FallsBack(t *testing.T) {
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		for _, test := range []struct {
+			name  string
+			want  Decision
+			spoil func(t *testing.T, p *pair)
+		}{
+			{"unreachable", DecideUnreachable, func(t *testing.T, p *pair) { p.placer.elsewhere.PeerAddr = testkit.RefusingAddress(t) }},
+			{"another node", DecideUnreachable, func(t *testing.T, p *pair) { p.placer.elsewhere.Node = "third" }},
+			{"draining", DecideRefused, func(t *testing.T, p *pair) { p.home.server.Stop() }},
+			{"full", DecideRefused, func(t *testing.T, p *pair) {
+				p.home.connected(t)
+				p.home.server.SetLimits(admission.Limits{MaxConns: 1})
+			}},
+			{"another cluster", DecideRefused, func(t *testing.T, p *pair) { p.home.server.config.ClusterID = "other" }},
+		} {
+			t.Run(test.name, func(t *testing.T) {
+				p := newPair(t, engine, files, rigOptions{})
+				test.spoil(t, p)
+				c := p.entry.dial(t)
+				first := frame.AppendMasked(nil, frame.Text, []byte(resuming), [4]byte{1, 2, 3, 4})
+				c.write(frame.AppendMasked(first, frame.Text, []byte(`{"id":2,"ping":{}}`), [4]byte{1, 2, 3, 4}))
+				if got := c.next().GetConnected().GetNode(); got != "entry" {
+					t.Errorf("connected to %q, want entry", got)
+				}
+				if m := c.next(); m.GetPong() == nil || m.Id != 2 {
+					t.Errorf("got %v, want the pong", m)
+				}
+				if n := p.entry.counts.placedAs(test.want); n != 1 {
+					t.Errorf("placed %v: want one %s", p.entry.counts.placed, test.want)
+				}
+			})
+		}
+	})
+}
+
+// A home that takes the stream and never answers costs RelayTimeout; a node
+// that stops meanwhile does not wait for it.
+func TestRelay_SilentHome(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine string) {
+		mute := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
+		sink(t, mute.Layer(peer.Relay))
+		plain := func(string) *peer.Files { return nil }
+		p := newPair(t, engine, plain, rigOptions{edge: func(c *Config) { c.RelayTimeout = 30 * time.Millisecond }})
+		p.placer.elsewhere.PeerAddr = mute.Addr()
+		c := p.entry.dial(t)
+		c.send(resuming)
+		if got := c.next().GetConnected().GetNode(); got != "entry" {
+			t.Errorf("connected to %q, want entry", got)
+		}
+		q := newPair(t, engine, plain, rigOptions{edge: func(c *Config) { c.RelayTimeout = time.Hour }})
+		q.placer.elsewhere.PeerAddr = mute.Addr()
+		c = q.entry.dial(t)
+		before := mute.Stats().Accepted[peer.Relay]
+		c.send(resuming)
+		q.entry.until("the stream is up", func() bool { return mute.Stats().Accepted[peer.Relay] == before+1 })
+		closeNow(t, q.entry)
+	})
+}
+
+// A shared connection in which no answer comes gets no more clients.
+func TestRelay_SilentLine(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine string) {
+		mute := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
+		sink(t, agreeing{mute.Layer(peer.Relay)})
+		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{edge: func(c *Config) { c.RelayTimeout = 100 * time.Millisecond }})
+		p.placer.elsewhere.PeerAddr = mute.Addr()
+		for i := range 3 {
+			c := p.entry.dial(t)
+			c.send(resuming)
+			if got := c.next().GetConnected().GetNode(); got != "entry" {
+				t.Errorf("connected to %q, want entry", got)
+			}
+			if n := mute.Stats().Accepted[peer.Relay]; n != uint64(i+1) {
+				t.Errorf("%d connections for %d clients: want a new one each time", n, i+1)
+			}
+		}
+	})
+}
+
+// agreeing is a home that lets connections be shared.
+type agreeing struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l agreeing) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err == nil {
+		relay.WriteMessage(c, &clusterv1.RelayAnswer{Accepted: true})
+	}
+	return c, err
+}
+
+// sink takes what is sent and never answers.
+func sink(t *testing.T, l net.Listener) {
+	var streams sync.WaitGroup
+	streams.Go(func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			streams.Go(func() {
+				io.Copy(io.Discard, c)
+				c.Close()
+			})
+		}
+	})
+	t.Cleanup(func() { l.Close(); streams.Wait() })
+}
+
+// TestRelay_Crowd leaves nothing behind: newRig counts goroutines and
+// descriptors when all are gone.
+func TestRelay_Crowd(t *testing.T) {
+	const conns = 200
+	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
+		p := newPair(t, engine, files, rigOptions{edge: func(c *Config) { c.Limits.AcceptRate = 0 }})
+		runtime.GC()
+		goroutines := runtime.NumGoroutine()
+		var clients []*testClient
+		for range conns {
+			clients = append(clients, p.relayed(t))
+		}
+		if p.home.system.Conns() != conns || p.home.counts.relays(RelayHome) != conns || p.entry.counts.relays(RelayEntry) != conns {
+			t.Errorf("%d connections, %d relays: want %d", p.home.system.Conns(), p.home.counts.relays(RelayHome), conns)
+		}
+		want := conns / 10 // for what they share
+		if engine != "poll" {
+			want += conns
+		}
+		if engine != overHTTP2 { // the clients have some there
+			p.home.until(fmt.Sprintf("%d goroutines at most for %d relayed clients", want, conns), // those of handshakes end a moment later
+				func() bool { return runtime.NumGoroutine()-goroutines <= want })
+		}
+		if n := p.homePort.Stats().Accepted[peer.Relay]; int(n) > conns/10 {
+			t.Errorf("%d connections between the nodes for %d relayed clients, want a few", n, conns)
+		}
+		for i, c := range clients {
+			if i%2 == 0 {
+				c.conn.Close()
+			}
+		}
+		p.home.until("half are gone", func() bool { return p.home.counts.relays(RelayHome) == conns/2 })
+	})
+}

@@ -1,0 +1,56 @@
+package sse
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"net/url"
+
+	"hawser/edge/transport/admission"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
+)
+
+// maxFollowed bounds the channels that one GET follows, because the id of each event lists them.
+const maxFollowed = 16
+
+var refuseFilter = admission.NewRefusal(400, "bad_request", `want &filter= with a JSON object, as {"region":"eu"}`, 0)
+
+// follow serves GET: a read-only stream of some channels, for EventSource and curl.
+func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
+	query := r.URL.Query()
+	if refusal := checkQuery(query); refusal != nil {
+		refusal.Answer(w)
+		return
+	}
+	options, ok := readOptions(query)
+	if !ok {
+		refuseFilter.Answer(w)
+		return
+	}
+	// Polyfills, and pages that reopen a stream themselves, send the last event id as a query
+	// parameter. The header takes precedence, because an EventSource keeps its URL and sends
+	// newer ids in the header.
+	lastID := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("lastEventId"), query.Get("lastEventID"))
+	if final, found := readFinalCause(lastID); found {
+		refusalOfCause(final).Answer(w)
+		return
+	}
+	f := newFollower(query["channel"], options, lastID)
+	s.serve(w, r, tenant, f.firstCommands(), f)
+}
+
+// readOptions reads the parameters recover and filter, which apply to every channel.
+func readOptions(query url.Values) (options *clientv1.Subscribe, ok bool) {
+	filter := cmp.Or(query.Get("filter"), "null")
+	if !json.Valid([]byte(filter)) {
+		return nil, false
+	}
+	messages, err := codec.DecodeClient(codec.JSON, []byte(`{"subscribe":{"filter":`+filter+`}}`))
+	if err != nil || messages[0].GetSubscribe() == nil {
+		return nil, false
+	}
+	options = messages[0].GetSubscribe()
+	options.Recover = query.Get("recover")
+	return options, true
+}

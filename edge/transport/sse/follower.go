@@ -1,0 +1,236 @@
+package sse
+
+import (
+	"cmp"
+	"encoding/json"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"hawser/edge/frame"
+	"hawser/edge/transport/admission"
+	"hawser/proto/cause"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
+)
+
+// A subscription that failed temporarily is retried after about firstRetry. The delay doubles
+// up to lastRetry.
+const (
+	firstRetry = time.Second
+	lastRetry  = 16 * time.Second
+)
+
+// subscriptionState is the outcome of the latest subscribe command for a channel.
+type subscriptionState uint8
+
+const (
+	statePending subscriptionState = iota // the first command has no response yet
+	stateSubscribed
+	stateRetrying
+	stateRefused
+)
+
+// followedChannel is a channel in the query of a GET. The id of its subscribe command is its
+// index plus one.
+type followedChannel struct {
+	name     string
+	position *clientv1.Position // nil if unknown, or if the channel has no history
+	state    subscriptionState
+	delay    time.Duration // before the latest retry
+}
+
+// sender delivers a frame to the engine after a delay, without blocking the caller.
+type sender interface {
+	sendAfter(delay time.Duration, op frame.Opcode, payload []byte)
+}
+
+// follower acts as the SDK of a stream that was opened by GET. It chooses the status of the
+// response, retries subscriptions, tracks positions and reports gaps. It is not safe for
+// concurrent use.
+type follower struct {
+	options  *clientv1.Subscribe // recover and filter, for every channel
+	channels []followedChannel
+	resumed  bool // the client sent the id of an event, so it expects to have missed nothing
+
+	connected  bool
+	anonymous  bool                 // connected without a user
+	temporary  bool                 // connect failed, but may succeed later
+	refusal    *admission.Refusal   // the first permanent error
+	disconnect *clientv1.Disconnect // nil until the server sends it
+	leaving    bool                 // every channel was refused, and the close frame is on its way
+}
+
+// newFollower takes the id of the last event that the client received, or "".
+func newFollower(channels []string, options *clientv1.Subscribe, lastID string) *follower {
+	f := &follower{options: options, resumed: lastID != ""}
+	positions := readPositions(lastID)
+	for _, name := range channels {
+		if f.find(name) == nil {
+			f.channels = append(f.channels, followedChannel{name: name, position: positions[name]})
+		}
+	}
+	return f
+}
+
+func (f *follower) find(channel string) *followedChannel {
+	for i := range f.channels {
+		if f.channels[i].name == channel {
+			return &f.channels[i]
+		}
+	}
+	return nil
+}
+
+// eventID returns the id for the next event. A new client gets none before its first
+// subscription, because it has missed nothing if it reconnects until then.
+func (f *follower) eventID() string {
+	if !f.resumed && f.count(stateSubscribed) == 0 {
+		return ""
+	}
+	return formatID(f.channels)
+}
+
+// firstCommands returns the frame that connects and subscribes to every channel.
+func (f *follower) firstCommands() []byte {
+	b := codec.AppendClient([]byte("["), codec.JSON, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{ClientName: "http"}}})
+	for i := range f.channels {
+		b = f.appendSubscribe(append(b, ','), i)
+	}
+	return append(b, ']')
+}
+
+func (f *follower) appendSubscribe(b []byte, i int) []byte {
+	c := f.channels[i]
+	return codec.AppendClient(b, codec.JSON, &clientv1.ClientMessage{Id: uint32(i + 1), Body: &clientv1.ClientMessage_Subscribe{
+		Subscribe: &clientv1.Subscribe{Channel: c.name, Since: c.position, Recover: f.options.GetRecover(), Filter: f.options.GetFilter()}}})
+}
+
+// handleText passes on a text frame of the server.
+func (f *follower) handleText(payload []byte, out *output, engine sender) {
+	messages, _ := codec.DecodeServer(codec.JSON, payload) // this node encoded it
+	for _, m := range messages {
+		// The gap event has the old positions, so it is repeated if the stream ends behind it.
+		if f.isGap(m, out.started) {
+			data, _ := json.Marshal(map[string]string{"channel": m.GetSubscribed().GetChannel()})
+			out.writeEvent(eventGap, f.eventID(), data)
+		}
+	}
+	for _, m := range messages {
+		f.record(m, engine)
+	}
+	out.writeEvent("", f.eventID(), payload)
+	switch {
+	case !f.connected || f.leaving || f.count(statePending) > 0:
+	case f.count(stateRefused) < len(f.channels):
+		out.start()
+	default: // if the status 200 was already sent, the client's next request gets the refusal
+		f.leaving = true
+		out.refuse(f.refusal)
+		engine.sendAfter(0, frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
+	}
+}
+
+// isGap reports whether m says that the client may have missed publications. opened is whether
+// the client has the status 200, from which moment it assumes that it receives its channels.
+func (f *follower) isGap(m *clientv1.ServerMessage, opened bool) bool {
+	s := m.GetSubscribed()
+	lostOnTheWay, late := m.GetId() == 0 && s.GetGrant() == "", m.GetId() != 0 && opened
+	return s != nil && !s.GetRecovered() && (f.resumed || lostOnTheWay || late)
+}
+
+func (f *follower) count(state subscriptionState) (n int) {
+	for _, c := range f.channels {
+		if c.state == state {
+			n++
+		}
+	}
+	return n
+}
+
+func (f *follower) record(m *clientv1.ServerMessage, engine sender) {
+	switch body := m.GetBody().(type) {
+	case *clientv1.ServerMessage_Connected:
+		f.connected, f.anonymous = true, body.Connected.GetUser() == ""
+	case *clientv1.ServerMessage_Disconnect:
+		f.disconnect = body.Disconnect
+	case *clientv1.ServerMessage_Subscribed:
+		if c := f.find(body.Subscribed.GetChannel()); c != nil {
+			c.position, c.state = body.Subscribed.GetPosition(), stateSubscribed
+		}
+	case *clientv1.ServerMessage_Publication:
+		if c := f.find(body.Publication.GetChannel()); c != nil && c.position != nil && body.Publication.GetSeq() > 0 {
+			c.position.Seq = body.Publication.GetSeq()
+		}
+	case *clientv1.ServerMessage_Error:
+		f.recordError(int(m.GetId())-1, body.Error, engine)
+	}
+}
+
+// recordError handles the failure of the subscribe command for the channel with index i, or
+// of connect if i is negative.
+func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
+	temporary := e.GetTemporary() || e.GetCode() >= 500 && e.GetCode() < 600
+	switch {
+	case i >= len(f.channels), i < 0 && f.connected:
+	case i < 0 && temporary:
+		f.temporary = true
+	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized: // it cannot send the rpc that logs in
+		f.refusal, f.channels[i].state = cmp.Or(f.refusal, refuseAnonymous), stateRefused
+	case temporary:
+		c := &f.channels[i]
+		c.state, c.delay = stateRetrying, min(max(2*c.delay, firstRetry), lastRetry)
+		engine.sendAfter(c.delay/2+rand.N(c.delay), frame.Text, f.appendSubscribe(nil, i))
+	default:
+		f.refusal = cmp.Or(f.refusal, refusalOfError(e))
+		if i >= 0 {
+			f.channels[i].state = stateRefused
+		}
+	}
+}
+
+// handleClose passes on the close frame of the server. data is the frame as JSON.
+func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
+	switch why := cause.Of(code); {
+	case !f.connected && f.refusal != nil:
+		out.refuse(f.refusal)
+	case !f.temporary && why.Advice != cause.Retry:
+		out.refuse(refusalOfCause(why))
+	}
+	id := f.eventID()
+	if f.disconnect != nil && !f.disconnect.GetReconnect() && !f.temporary {
+		id = formatID(f.channels) + finalMark + strconv.Itoa(int(code))
+	}
+	out.writeRetry(time.Duration(f.disconnect.GetRetryAfterMs()) * time.Millisecond)
+	out.writeEvent(eventClose, id, data)
+	out.start()
+}
+
+var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token", "the stream is not authenticated: send a token, or a cookie that the connect hook accepts", 0)
+
+// refusalReasons has the error codes that are used as the status of a response.
+var refusalReasons = map[int]string{400: "bad_request", 401: "bad_token", 403: "forbidden", 404: "not_found"}
+
+// refusalOfError returns the response for a permanent error. Other codes, such as the
+// application's own, become 403.
+func refusalOfError(e *clientv1.Error) *admission.Refusal {
+	status := int(e.GetCode())
+	if refusalReasons[status] == "" {
+		status = http.StatusForbidden
+	}
+	return admission.NewRefusal(status, refusalReasons[status], e.GetMessage(), 0)
+}
+
+// refusalOfCause returns the response for a close after which reconnecting does not help.
+func refusalOfCause(c cause.Cause) *admission.Refusal {
+	status := http.StatusForbidden
+	switch {
+	case c.Advice == cause.Token:
+		status = http.StatusUnauthorized
+	case slices.Contains([]cause.Code{cause.BadRequest, cause.BadUTF8, cause.TooBig}, c.Code):
+		status = http.StatusBadRequest
+	}
+	return admission.NewRefusal(status, c.Name, c.Sentence, 0)
+}

@@ -1,0 +1,130 @@
+package sse
+
+import (
+	"net/http"
+	"time"
+
+	"hawser/edge/transport/admission"
+)
+
+// maxHeldBytes bounds the events that wait for the status of the response.
+const maxHeldBytes = 64 << 10
+
+// The names of events. Messages of the server have no name.
+const (
+	eventStream = "stream"
+	eventGap    = "gap"
+	eventClose  = "close"
+)
+
+// output writes the response of a stream. It holds events back until start or refuse decides
+// the status. It is not safe for concurrent use. Write errors are returned by flush.
+type output struct {
+	w       http.ResponseWriter
+	control *http.ResponseController
+	lines   bool // the format is newline-delimited JSON, not server-sent events
+
+	held    []byte
+	started bool
+	refused bool
+}
+
+func newOutput(w http.ResponseWriter, r *http.Request) *output {
+	o := &output{w: w, control: http.NewResponseController(w), lines: admission.StreamType(r) == admission.TypeLines}
+	mediaType := admission.TypeEvents
+	if o.lines {
+		mediaType = admission.TypeLines
+	}
+	admission.SetStreamHeaders(w.Header(), mediaType)
+	return o
+}
+
+func (o *output) isHolding() bool { return !o.started && !o.refused }
+
+// start responds with status 200 and the events so far, unless the status is already decided.
+func (o *output) start() {
+	if o.isHolding() {
+		o.started = true
+		o.w.Write(o.held)
+		o.held = nil
+	}
+}
+
+// refuse responds with a refusal and discards all events, unless the status is already decided.
+func (o *output) refuse(refusal *admission.Refusal) {
+	if o.isHolding() {
+		o.refused, o.held = true, nil
+		refusal.Answer(o.w)
+	}
+}
+
+func (o *output) write(b []byte) {
+	switch {
+	case o.started:
+		o.w.Write(b)
+	case !o.refused:
+		if o.held = append(o.held, b...); len(o.held) > maxHeldBytes {
+			o.start()
+		}
+	}
+}
+
+// flush sends the events that were written. A refusal is sent when the handler returns.
+func (o *output) flush() error {
+	if !o.started {
+		return nil
+	}
+	return o.control.Flush()
+}
+
+// writeEvent writes one event whose data is JSON. name and id may be empty.
+func (o *output) writeEvent(name, id string, data []byte) {
+	b := make([]byte, 0, len(id)+len(data)+32)
+	switch {
+	case o.lines && (name == eventClose || name == eventGap):
+		b = append(appendAsLine(append(b, `{"`+name+`":`...), data), "}\n"...)
+	case o.lines:
+		b = append(appendAsLine(b, data), '\n')
+	default:
+		b = appendField(appendField(b, "event", name), "id", id)
+		b = append(appendAsLine(append(b, "data: "...), data), "\n\n"...)
+	}
+	o.write(b)
+}
+
+func appendField(b []byte, name, value string) []byte {
+	if value == "" {
+		return b
+	}
+	return append(append(append(append(b, name...), ": "...), value...), '\n')
+}
+
+// appendAsLine appends JSON with spaces in place of line ends. JSON has line ends only
+// between tokens, so the value stays the same.
+func appendAsLine(b, data []byte) []byte {
+	b = append(b, data...)
+	for i := len(b) - len(data); i < len(b); i++ {
+		if b[i] == '\n' || b[i] == '\r' {
+			b[i] = ' '
+		}
+	}
+	return b
+}
+
+// writeRetry tells an EventSource to wait at least floor before it reconnects. An event must
+// follow.
+func (o *output) writeRetry(floor time.Duration) {
+	if !o.lines {
+		o.write(admission.AppendRetry(nil, floor))
+	}
+}
+
+// writeHeartbeat writes bytes that clients ignore, because balancers close silent responses.
+func (o *output) writeHeartbeat() {
+	o.start()
+	if o.lines {
+		o.write([]byte("\n"))
+		return
+	}
+	o.write([]byte(":\n\n"))
+}

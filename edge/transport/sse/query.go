@@ -1,0 +1,72 @@
+package sse
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"hawser/edge/transport/admission"
+	"hawser/proto/names"
+)
+
+var (
+	// parameters are the query parameters of a GET. lastEventID is the spelling of Mercure.
+	parameters = []string{"channel", "recover", "filter", "lastEventId", "lastEventID"}
+	// unsupportedOptions are options of a subscription in the SDKs that a GET does not have.
+	unsupportedOptions = []string{"history", "since", "presence"}
+)
+
+// checkQuery rejects invalid channels, and parameters that are probably mistakes. It ignores other
+// unknown parameters, because polyfills, proxies and cache busters add their own.
+func checkQuery(query url.Values) *admission.Refusal {
+	reject := func(format string, args ...any) *admission.Refusal {
+		return admission.NewRefusal(400, "bad_request", fmt.Sprintf(format, args...), 0)
+	}
+	for name := range query {
+		if slices.Contains(parameters, name) {
+			continue
+		}
+		if slices.Contains(unsupportedOptions, name) {
+			return reject("the parameter %q is not supported by a GET stream: use recover=latest, lastEventId or an SDK", name)
+		}
+		folded := foldName(name)
+		for _, known := range parameters {
+			if isWithinOneEdit(folded, strings.ToLower(known)) {
+				return reject("unknown parameter %q: did you mean %q?", names.Clip(name), known)
+			}
+		}
+	}
+	channels := query["channel"]
+	if len(channels) == 0 || len(channels) > maxFollowed {
+		return reject("a GET stream needs 1 to %d channel parameters, as in ?channel=chat&channel=news, but the request has %d", maxFollowed, len(channels))
+	}
+	for _, channel := range channels {
+		if err := names.CheckChannel(channel); err != nil {
+			return reject("%v; to follow several channels, repeat the parameter, as in ?channel=chat&channel=news", err)
+		}
+	}
+	return nil
+}
+
+// foldName returns the letters of a name in lower case.
+func foldName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r < 'a' || r > 'z' {
+			return -1
+		}
+		return r
+	}, strings.ToLower(name))
+}
+
+// isWithinOneEdit reports whether a and b differ by at most one inserted, removed or replaced
+// byte, or by a swap of two neighbors.
+func isWithinOneEdit(a, b string) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+}

@@ -1,0 +1,21 @@
+package transport
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+// TestAcceptFailedLine: out of files, accept fails again at once.
+func TestAcceptFailedLine(t *testing.T) {
+	var text bytes.Buffer
+	e := &core{log: slog.New(slog.NewTextHandler(&text, nil))}
+	for range 100 {
+		e.acceptFailed(errors.New("too many open files"))
+	}
+	if n := strings.Count(text.String(), "\n"); n == 0 || n > 2 {
+		t.Errorf("got %d lines, want one", n)
+	}
+}

@@ -1,0 +1,244 @@
+package bench
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"hawser/proto/latency"
+	"hawser/sim/bench/server"
+)
+
+// apiKey is the bearer token of the load, and the api key of Centrifugo.
+const apiKey = "bench"
+
+// apiBatch is how many publications the second case has in a request.
+const apiBatch = 100
+
+// apiOptions are those of `hawser bench api`.
+type apiOptions struct {
+	options
+	centrifugo string // the program; empty: no comparison
+}
+
+func newAPICommand(o *options, launch server.Launcher) *cobra.Command {
+	a := apiOptions{}
+	cmd := &cobra.Command{
+		Use:   "api",
+		Short: "Publish by HTTP, as a backend does",
+		Long: "api starts a node and publishes over --conns connections that are kept open, each with one request at a\n" +
+			"time; once with a publication a request, and once with " + fmt.Sprint(apiBatch) + ". --centrifugo does the same with Centrifugo's\n" +
+			"HTTP API and a NATS server as its broker. Build it once:\n\n  " + centrifugoBuild,
+		Args:    cobra.NoArgs,
+		PreRunE: func(*cobra.Command, []string) error { return o.validate() },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.options = *o
+			return runAPI(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), a, launch)
+		},
+	}
+	cmd.Flags().StringVar(&a.centrifugo, "centrifugo", "", "the program of Centrifugo, to compare with")
+	return cmd
+}
+
+// apiTarget is a server with an API.
+type apiTarget struct {
+	name    string
+	address string // host:port of the API
+	path    string // of a publication
+	batch   string // path of many
+	header  string // with the key
+	meters  []server.Meter
+	close   func()
+}
+
+// runAPI measures hawser, and Centrifugo when asked to.
+func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch server.Launcher) error {
+	ctx, stop := interruptible(ctx)
+	defer stop()
+	report := newReport(o.options)
+	openers := []func(context.Context, server.Launcher, apiOptions) (*apiTarget, error){openHawserAPI}
+	if o.centrifugo != "" {
+		openers = append(openers, openCentrifugoAPI)
+		report.note("centrifugo: its CPU includes that of its NATS server, which is the one inside an idle hawser")
+	}
+	for _, open := range openers {
+		t, err := open(ctx, launch, o)
+		if err != nil {
+			return err
+		}
+		for _, publications := range []int{1, apiBatch} {
+			fmt.Fprintf(progress, "api: %s: %d publications a request\n", t.name, publications)
+			run, err := t.measure(ctx, o, publications)
+			if err != nil {
+				t.close()
+				return fmt.Errorf("%s: %w", t.name, err)
+			}
+			report.Runs = append(report.Runs, run)
+		}
+		t.close()
+	}
+	report.compare()
+	return report.write(out, o.format)
+}
+
+func openHawserAPI(ctx context.Context, launch server.Launcher, _ apiOptions) (*apiTarget, error) {
+	at, err := freeAddresses(1)
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256([]byte(apiKey))
+	c, err := server.StartHawser(ctx, launch, "--applications.listen="+at[0], "--applications.keys=bench:demo:publish:"+hex.EncodeToString(sum[:]))
+	if err != nil {
+		return nil, err
+	}
+	return &apiTarget{name: "hawser", address: at[0], path: "/v1/publish", batch: "/v1/batch", header: "Authorization: Bearer " + apiKey,
+		meters: []server.Meter{server.NewMeter("http://"+c.Addrs.Admin, 0)}, close: c.Stop}, nil
+}
+
+// openCentrifugoAPI starts one server, whose broker is the NATS server inside a
+// hawser that does nothing else.
+func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions) (*apiTarget, error) {
+	broker, err := server.StartHawser(ctx, launch)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "hawser-bench-")
+	at, err2 := freeAddresses(1)
+	if err := errors.Join(err, err2); err != nil {
+		broker.Stop()
+		return nil, fmt.Errorf("bench: %w", err)
+	}
+	file := filepath.Join(dir, "centrifugo.json")
+	m := &server.Server{Name: "centrifugo", Launch: func(args ...string) (*exec.Cmd, error) { return exec.Command(o.centrifugo, args...), nil },
+		Args: []string{"--config=" + file}, Admin: "http://" + at[0], Healthy: "/health"}
+	t := &apiTarget{name: m.Name, address: at[0], path: "/api/publish", batch: "/api/batch", header: "X-API-Key: " + apiKey,
+		meters: []server.Meter{server.NewMeter("http://"+broker.Addrs.Admin, 0), server.NewMeter(m.Admin, 0)},
+		close: func() {
+			m.Kill()
+			broker.Stop()
+			_ = os.RemoveAll(dir)
+		}}
+	err = writeCentrifugoConfig(file, netip.MustParseAddrPort(at[0]), broker.Addrs.NATS)
+	if err == nil {
+		err = m.Start()
+	}
+	if err == nil {
+		err = m.Ready(ctx, func(map[string]float64) bool { return true })
+	}
+	if err != nil {
+		t.close()
+		return nil, err
+	}
+	return t, nil
+}
+
+// request is the bytes of a request with some publications.
+func (t *apiTarget) request(publications, payload int) []byte {
+	type object map[string]any
+	one := object{"channel": "bench.api", "data": strings.Repeat("x", max(payload-2, 0))}
+	body, path := one, t.path
+	if publications > 1 {
+		commands := make([]object, publications)
+		for i := range commands {
+			commands[i] = object{"publish": one}
+		}
+		body, path = object{"commands": commands}, t.batch
+	}
+	text, _ := json.Marshal(body) // strings always encode
+	return fmt.Appendf(nil, "POST %s HTTP/1.1\r\nHost: %s\r\n%s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+		path, t.address, t.header, len(text), text)
+}
+
+// measure publishes over all connections for the duration of one case.
+func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int) (Run, error) {
+	run := Run{Target: t.name, Scenario: "api", Case: fmt.Sprint(publications), Conns: o.conns}
+	request := t.request(publications, o.payload)
+	if err := t.post(ctx, request, time.Now(), new(latency.Histogram)); err != nil { // one, to find out what is wrong
+		return run, err
+	}
+	before, err := t.cpu(ctx)
+	if err != nil {
+		return run, err
+	}
+	began := time.Now()
+	var posting sync.WaitGroup
+	times, errs := make([]latency.Histogram, o.conns), make([]error, o.conns)
+	for i := range o.conns {
+		posting.Go(func() {
+			errs[i] = t.post(ctx, request, began.Add(o.duration), &times[i])
+		})
+	}
+	posting.Wait()
+	took := time.Since(began)
+	after, err := t.cpu(ctx)
+	if err := errors.Join(append(errs, err)...); err != nil {
+		return run, err
+	}
+	var all latency.Histogram
+	for i := range times {
+		all.Merge(&times[i])
+	}
+	n := float64(all.Total()) * float64(publications)
+	run.add("publications_per_second", n/took.Seconds())
+	run.add("server_cpu_us_per_publication", float64((after-before).Microseconds())/n)
+	run.addLatency("request", &all)
+	return run, nil
+}
+
+func (t *apiTarget) cpu(ctx context.Context) (sum time.Duration, err error) {
+	for _, m := range t.meters {
+		u, err := m.Read(ctx)
+		if err != nil {
+			return 0, err
+		}
+		sum += u.CPU
+	}
+	return sum, nil
+}
+
+// post sends request again and again over one connection, at least once, until the
+// end. It is as cheap as can be, since client and server share the machine.
+func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, times *latency.Histogram) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address)
+	if err != nil {
+		return fmt.Errorf("bench: %w", err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	answers := bufio.NewReader(conn)
+	for {
+		began := time.Now()
+		if _, err := conn.Write(request); err != nil {
+			return fmt.Errorf("bench: %w", err)
+		}
+		answer, err := http.ReadResponse(answers, nil)
+		if err != nil {
+			return fmt.Errorf("bench: %w", err)
+		}
+		body, err := io.ReadAll(answer.Body)
+		if err != nil || answer.StatusCode != http.StatusOK || bytes.Contains(body, []byte(`"error":`)) {
+			return fmt.Errorf("bench: the server answered %s %.200s: %w", answer.Status, body, errors.Join(err, errors.New("want it published")))
+		}
+		times.Add(time.Since(began), 1)
+		if !time.Now().Before(end) {
+			return nil
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+
+	"hawser/cluster/fabric"
+	"hawser/sim/bench/server"
+)
+
+// centrifugoBuild is how to get the program for --centrifugo. It is no
+// dependency: only this comparison starts it.
+const centrifugoBuild = "GOBIN=$HOME/bin go install github.com/centrifugal/centrifugo/v6@v6.9.1"
+
+// centrifugoPhases are those that make sense without sessions that resume.
+var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
+
+// openCentrifugoCluster starts Centrifugo servers whose broker is the NATS
+// server inside a hawser that does nothing else. They read the subjects that
+// applications of hawser publish to, so that the publisher is the same. The
+// caller closes the cluster, also after an error.
+func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
+	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{},
+		phases: centrifugoPhases,
+		whole:  func(map[string]float64) bool { return true }} // they need not know each other
+	var err error
+	if c.dir, err = os.MkdirTemp("", "hawser-bench-"); err != nil {
+		return c, fmt.Errorf("bench: %w", err)
+	}
+	if c.broker, err = server.StartHawser(ctx, launch); err != nil {
+		return c, err
+	}
+	c.nats = c.broker.Addrs.NATS
+	at, err := freeAddresses(clusterNodes)
+	if err != nil {
+		return c, err
+	}
+	for i, address := range at {
+		edge := netip.MustParseAddrPort(address)
+		file := filepath.Join(c.dir, strconv.Itoa(i+1)+".json")
+		if err := writeCentrifugoConfig(file, edge, c.nats); err != nil {
+			return c, err
+		}
+		c.servers = append(c.servers, &server.Server{Name: "node-" + strconv.Itoa(i+1), Edge: edge,
+			Launch: func(args ...string) (*exec.Cmd, error) { return exec.Command(o.centrifugo, args...), nil },
+			Args:   []string{"--config=" + file},
+			Admin:  "http://" + address, Healthy: "/health", Meter: server.NewMeter("http://"+address, 0)})
+	}
+	return c, c.start(ctx, c.servers...)
+}
+
+// writeCentrifugoConfig writes the configuration of one server. It sends no
+// statistics: all of a benchmark stays on this host.
+func writeCentrifugoConfig(file string, edge netip.AddrPort, nats string) error {
+	type section map[string]any
+	on := section{"enabled": true}
+	text, err := json.Marshal(section{
+		"http_server": section{"address": edge.Addr().String(), "port": edge.Port()},
+		"client":      section{"insecure": true},
+		"http_api":    section{"key": apiKey},
+		"broker": section{"enabled": true, "type": "nats", "nats": section{
+			"url": nats, "raw_mode": section{"enabled": true, "prefix": fabric.DefaultPrefix + ".fire.demo."}}},
+		"prometheus": on, "health": on, "debug": on,
+		"usage_stats": section{"disabled": true},
+	})
+	if err != nil {
+		return fmt.Errorf("bench: %w", err)
+	}
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		return fmt.Errorf("bench: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/sim/bench/stamp"
+)
+
+// playDeliver publishes to each channel in turn, as an application does, and
+// waits until every client has its message.
+func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
+	p, err := fabric.DialPublisher(s.cluster.nats, "")
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	s.swarm.play(func(l *loop) script { return counter{l} })
+	s.swarm.each(func(l *loop) {
+		for _, p := range l.peers {
+			p.order = stamp.Order{Next: s.number}
+			p.visit.client.moved = false
+		}
+	})
+	payload := stamp.NewPayload(s.options.payload)
+	if err := s.round(ctx, p, payload); err != nil { // warm-up
+		return err
+	}
+	s.swarm.take()
+	all := s.cluster.meters()
+	before, err := all.Read(ctx)
+	if err != nil {
+		return err
+	}
+	sum := new(tally)
+	for began := time.Now(); time.Since(began) < s.options.duration; {
+		if err := s.round(ctx, p, payload); err != nil {
+			return err
+		}
+		sum.add(s.swarm.take())
+	}
+	after, err := all.Read(ctx)
+	if err != nil {
+		return err
+	}
+	lost, inMoves, err := s.awaitLate(ctx)
+	if err != nil {
+		return err
+	}
+	r.add("deliveries_count", float64(sum.received))
+	r.add("lost_count", float64(lost))
+	r.add("lost_in_moves_count", float64(inMoves))
+	r.add("duplicated_count", float64(sum.duplicated))
+	r.addCPU(before, after, true, time.Nanosecond, "server_cpu_ns_per_delivery", sum.received)
+	return s.addWeight(ctx, r)
+}
+
+// awaitLate waits, for socketTimeout at most, until the clients that did not move have all
+// messages. It returns how many are missing then, and how many of these at clients that moved.
+func (s *clusterStory) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
+	_, err = s.swarm.await(ctx, 0, socketTimeout, func() int {
+		lost, inMoves = s.swarm.losses(s.number)
+		return inMoves - lost
+	})
+	return lost, inMoves, err
+}
+
+// lateMessage is how long nothing may come until the rest of a round counts as
+// late: a client that moves may miss a message of a channel without history.
+const lateMessage = time.Second
+
+// round publishes one message to each channel, and returns when all have come
+// that will.
+func (s *clusterStory) round(ctx context.Context, p *fabric.Publisher, payload []byte) error {
+	stamp.Put(payload, s.number, s.swarm.now())
+	s.number++
+	for i := range min(s.options.channels, s.options.conns) {
+		if err := p.Publish("demo", s.options.channel(i), payload); err != nil {
+			return fmt.Errorf("bench: publish: %w", err)
+		}
+	}
+	flush, cancel := context.WithTimeout(ctx, socketTimeout)
+	defer cancel()
+	if err := p.Flush(flush); err != nil {
+		return fmt.Errorf("bench: publish: %w", err)
+	}
+	for got, since := 0, time.Now(); got < s.options.conns && time.Since(since) < lateMessage; {
+		if now := s.swarm.received(); now > got {
+			got, since = now, time.Now()
+		}
+		if err := pause(ctx, 200*time.Microsecond); err != nil {
+			return err
+		}
+	}
+	return nil
+}
