@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"sync"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 )
 
@@ -81,14 +82,14 @@ func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 // invalidated meanwhile. The second decision counts in any case, because a hook that disconnects
 // the user's older sessions invalidates each of its own approvals. done receives the epoch from
 // which a further change invalidates the approval.
-func (s *System) requestApproval(l Login, sessionID string, done func(Identity, uint64, error)) {
+func (s *System) requestApproval(l ports.Login, sessionID string, done func(ports.Identity, uint64, error)) {
 	v := &s.logins.invalidations
 	epoch := v.epoch()
-	s.decider.Connect(l, func(id Identity, err error) {
+	s.decider.Connect(l, func(id ports.Identity, err error) {
 		if err != nil || !v.isOutdated(hashSubject(l.Tenant, id.User, sessionID), epoch) {
 			done(id, epoch, err)
 			return
 		}
-		s.decider.Connect(l, func(id Identity, err error) { done(id, v.epoch(), err) })
+		s.decider.Connect(l, func(id ports.Identity, err error) { done(id, v.epoch(), err) })
 	})
 }

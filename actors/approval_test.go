@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 )
@@ -12,12 +13,14 @@ import (
 // slowApp holds each connect request until the test responds to it.
 type slowApp struct {
 	undecided
-	pending []func(Identity, error)
+	pending []func(ports.Identity, error)
 }
 
-func (a *slowApp) Connect(_ Login, done func(Identity, error)) { a.pending = append(a.pending, done) }
+func (a *slowApp) Connect(_ ports.Login, done func(ports.Identity, error)) {
+	a.pending = append(a.pending, done)
+}
 
-func (a *slowApp) respond(w *world, id Identity, err error) {
+func (a *slowApp) respond(w *world, id ports.Identity, err error) {
 	w.t.Helper()
 	w.settle()
 	if len(a.pending) != 1 {
@@ -42,8 +45,8 @@ func TestInvalidatedApprovalIsRequestedAgain(t *testing.T) {
 	for _, token := range []string{"", "ann"} {
 		w, app, c := connectToSlowApp(t, token)
 		w.system.InvalidateApprovals("acme", "ann", "")
-		app.respond(w, Identity{User: "ann"}, nil)
-		app.respond(w, Identity{}, errFake401)
+		app.respond(w, ports.Identity{User: "ann"}, nil)
+		app.respond(w, ports.Identity{}, errFake401)
 		if got := c.got(); strings.Contains(got, `"connected"`) || w.recorder.closedBy(cause.BadToken) != 1 {
 			t.Errorf("token %q: got %s, want a refusal", token, got)
 		}
@@ -55,7 +58,7 @@ func TestOtherInvalidationsKeepAnApproval(t *testing.T) {
 	w.system.InvalidateApprovals("acme", "bob", "")
 	w.system.InvalidateApprovals("other", "ann", "")
 	w.system.InvalidateApprovals("acme", "", "ann")
-	app.respond(w, Identity{User: "ann"}, nil)
+	app.respond(w, ports.Identity{User: "ann"}, nil)
 	c.wantsOne(`"connected"`)
 }
 
@@ -64,7 +67,7 @@ func TestHookMayDisconnectItsOwnUser(t *testing.T) {
 	w, app, c := connectToSlowApp(t, "")
 	for range 2 {
 		w.system.InvalidateApprovals("acme", "ann", "")
-		app.respond(w, Identity{User: "ann"}, nil)
+		app.respond(w, ports.Identity{User: "ann"}, nil)
 	}
 	c.wantsOne(`"connected"`)
 }
@@ -72,9 +75,9 @@ func TestHookMayDisconnectItsOwnUser(t *testing.T) {
 func TestBlockAppliesToARepeatedRequest(t *testing.T) {
 	w, app, c := connectToSlowApp(t, "")
 	w.system.InvalidateApprovals("acme", "ann", "")
-	app.respond(w, Identity{User: "ann"}, nil)
+	app.respond(w, ports.Identity{User: "ann"}, nil)
 	w.system.Block("acme", "ann", w.clock.Now().Add(time.Hour))
-	app.respond(w, Identity{User: "ann"}, nil)
+	app.respond(w, ports.Identity{User: "ann"}, nil)
 	c.wantsOne(`"code":4403`)
 }
 
@@ -82,7 +85,7 @@ func TestApprovalIsInvalidatedWhileTheJournalWrites(t *testing.T) {
 	w, app, c := connectToSlowApp(t, "")
 	journal := &fakeJournal{hold: true}
 	w.system.journal = journal
-	app.respond(w, Identity{User: "ann"}, nil)
+	app.respond(w, ports.Identity{User: "ann"}, nil)
 	w.system.InvalidateApprovals("acme", "ann", "")
 	journal.answer(nil)
 	c.wantsOne(`"code":1013`)
@@ -99,10 +102,10 @@ func TestRPCLoginIsInvalidated(t *testing.T) {
 
 func TestInvalidatedRenewalIsRequestedAgain(t *testing.T) {
 	w, app, c := connectToSlowApp(t, "")
-	app.respond(w, Identity{User: "ann", Expires: w.clock.Now().Add(20 * time.Second)}, nil)
+	app.respond(w, ports.Identity{User: "ann", Expires: w.clock.Now().Add(20 * time.Second)}, nil)
 	w.tick(17 * time.Second)
 	w.system.InvalidateApprovals("acme", "ann", "")
-	later := Identity{User: "ann", Expires: w.clock.Now().Add(time.Hour)}
+	later := ports.Identity{User: "ann", Expires: w.clock.Now().Add(time.Hour)}
 	app.respond(w, later, nil)
 	if got := c.got(); strings.Contains(got, `"refreshed"`) {
 		t.Errorf("got %s before the second approval", got)

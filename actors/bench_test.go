@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -20,7 +21,7 @@ import (
 // sink is a Transport that takes everything and keeps nothing.
 type sink struct{ conn *Conn }
 
-var _ Transport = (*sink)(nil)
+var _ ports.Transport = (*sink)(nil)
 
 // Flush implements Transport.
 func (s *sink) Flush() { _, _ = s.conn.out.Drain(everything{}) }
@@ -37,8 +38,8 @@ func (nullRecorder) Entered(_, _ session.State, _ time.Duration)         {}
 func (nullRecorder) Command(string)                                      {}
 func (nullRecorder) CommandError(uint32)                                 {}
 func (nullRecorder) Delivered(int, int)                                  {}
-func (nullRecorder) Dropped(DropReason, int)                             {}
-func (nullRecorder) Recovered(Recovery)                                  {}
+func (nullRecorder) Dropped(ports.DropReason, int)                       {}
+func (nullRecorder) Recovered(ports.Recovery)                            {}
 func (nullRecorder) HotEvicted(int)                                      {}
 
 // bench is a System with sinks for clients.

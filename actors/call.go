@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 )
@@ -8,9 +9,9 @@ import (
 // call has a service answer an rpc.
 func (c *Conn) call(e session.Request) {
 	s := c.system
-	if s.router != nil && s.router.Call(Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
+	if s.router != nil && s.router.Call(ports.Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
 		Method: e.Method, Path: e.Path, Trace: e.Trace, Claims: s.private.claims(c), Data: e.Data, Stream: int(e.Stream),
-		Unauthenticated: e.Unauthenticated, Room: c.hasRoom, Answer: func(a Answer) { c.answer(e.ID, a) }}) {
+		Unauthenticated: e.Unauthenticated, Room: c.hasRoom, Answer: func(a ports.Answer) { c.answer(e.ID, a) }}) {
 		return
 	}
 	s.broker.Request(c.tenant, e.Method, c.user, c.sessionID, e.Path, e.Trace, e.Data, func(data []byte, err error) {
@@ -19,7 +20,7 @@ func (c *Conn) call(e session.Request) {
 }
 
 // answer passes a response of the router to the actor. Any goroutine may call it.
-func (c *Conn) answer(id uint32, a Answer) {
+func (c *Conn) answer(id uint32, a ports.Answer) {
 	response := session.Answered{ID: id, Data: a.Data, More: a.More, Err: a.Err}
 	if a.Authenticated {
 		c.send(session.Accepted{Response: response, User: a.User})

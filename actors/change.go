@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 )
 
@@ -163,6 +164,6 @@ func (c *Conn) grant(e session.Join) string {
 	return c.system.grants.Grant(c.given(e.Channel, e.ByLogin))
 }
 
-func (c *Conn) given(channel string, byLogin bool) Given {
-	return Given{Tenant: c.tenant, User: c.user, Session: c.sessionID, Channel: channel, ByLogin: byLogin}
+func (c *Conn) given(channel string, byLogin bool) ports.Given {
+	return ports.Given{Tenant: c.tenant, User: c.user, Session: c.sessionID, Channel: channel, ByLogin: byLogin}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/tests/testkit"
@@ -15,7 +16,7 @@ import (
 // fakeGrants writes grants that one can read.
 type fakeGrants struct{}
 
-func (fakeGrants) Grant(g Given) string {
+func (fakeGrants) Grant(g ports.Given) string {
 	text := g.Tenant + "/" + g.User + "/" + g.Session + "/" + g.Channel
 	if g.ByLogin {
 		text += " by login"
@@ -23,7 +24,7 @@ func (fakeGrants) Grant(g Given) string {
 	return text
 }
 
-func (f fakeGrants) IsGranted(g Given, grant string) bool {
+func (f fakeGrants) IsGranted(g ports.Given, grant string) bool {
 	byApp := g
 	byApp.ByLogin = false
 	return grant == f.Grant(byApp) || !g.ByLogin && grant == f.Grant(byApp)+" by login"
@@ -59,7 +60,7 @@ func TestChange(t *testing.T) {
 	w.system.Deliver("acme", "room.1", 0, []byte("1"))
 	w.settle()
 	session := connected.Session
-	grant := fakeGrants{}.Grant(Given{Tenant: "acme", User: "ann", Session: session, Channel: "room.1"})
+	grant := fakeGrants{}.Grant(ports.Given{Tenant: "acme", User: "ann", Session: session, Channel: "room.1"})
 	if want := `{"subscribed":{"channel":"room.1","grant":"` + grant + `"}}`; !strings.Contains(ann.got(), want) || !strings.Contains(ann.got(), `{"publication"`) {
 		t.Errorf("got %s, want %s and a publication", ann.got(), want)
 	}

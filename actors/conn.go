@@ -9,6 +9,7 @@ import (
 
 	"hawser/actors/mailbox"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -29,10 +30,10 @@ type Conn struct {
 	// Immutable after Attach.
 	system    *System
 	shard     *shard
-	transport Transport
+	transport ports.Transport
 	tenant    string // interned: the handshake's string would keep the whole request
 	opened    int64  // System.clockMillis
-	wire      Wire
+	wire      ports.Wire
 
 	// In the room that wire leaves: Conn just fits its size class.
 	keepsURL bool  // see AttachParams; immutable
@@ -49,8 +50,8 @@ type Conn struct {
 
 	// Owned by the actor.
 	session session.Session
-	held    []*topic // acquired and not yet released
-	account Account  // in the journal; nil: none
+	held    []*topic      // acquired and not yet released
+	account ports.Account // in the journal; nil: none
 
 	// Written by the actor before directory.reserve and claim; then guarded by
 	// directory.mu.
@@ -167,7 +168,7 @@ func (c *Conn) SocketClosed(code cause.Code) { c.SocketEnded(code, cause.EndUnkn
 // client that has sent no close frame, and what the kernel calls it (SO_COOKIE), or 0.
 func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	if n := c.out.Abandon(); n > 0 {
-		c.system.recorder.Dropped(DropClosed, n)
+		c.system.recorder.Dropped(ports.DropClosed, n)
 	}
 	c.send(session.SocketClosed{Code: code, End: end, Socket: socket})
 }
@@ -347,10 +348,10 @@ func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	}
 	switch err {
 	case outbox.ErrOverflow:
-		c.system.recorder.Dropped(DropSlow, 1)
+		c.system.recorder.Dropped(ports.DropSlow, 1)
 		c.send(session.Disconnect{Code: cause.SlowConsumer, RetryAfter: c.system.config.RetryAfter})
 	case outbox.ErrSealed:
-		c.system.recorder.Dropped(DropClosed, 1)
+		c.system.recorder.Dropped(ports.DropClosed, 1)
 	}
 	return first, err
 }
@@ -457,7 +458,7 @@ func (c *Conn) close(e session.Close) {
 			RetryAfterMs: uint32(c.system.jittered(e.RetryAfter).Milliseconds()), Url: e.URL}}})
 	discard := e.Code == cause.SlowConsumer || e.Code == cause.PongTimeout
 	if n := c.out.Seal(discard, goodbye, c.system.encoder.Close(e.Code)); n > 0 {
-		c.system.recorder.Dropped(DropSlow, n)
+		c.system.recorder.Dropped(ports.DropSlow, n)
 	}
 }
 
@@ -488,7 +489,7 @@ func (c *Conn) end(e session.Ended) {
 	lived := time.Duration(s.clockMillis()-c.opened) * time.Millisecond
 	trace := ""
 	if c.account != nil {
-		trace = s.journal.Closed(c.account, Closing{Speaker: c.speaker(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived})
+		trace = s.journal.Closed(c.account, ports.Closing{Speaker: c.speaker(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived})
 	}
 	s.recorder.Closed(e.Code, e.End, lived, trace)
 	c.traceEnd(e, lived)
@@ -501,7 +502,7 @@ func (c *Conn) abort() {
 	if c.stopped.Load() {
 		return
 	}
-	c.system.recorder.Dropped(DropPanic, 1)
+	c.system.recorder.Dropped(ports.DropPanic, 1)
 	held := c.heldChannels()
 	before := c.session.State()
 	code := c.session.Abort()

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 )
@@ -17,7 +18,7 @@ type (
 	located struct {
 		session.Event
 		open  session.Open
-		state ResumeState
+		state ports.ResumeState
 		known bool
 	}
 	// accounted answers Journal.Open.
@@ -36,32 +37,32 @@ type (
 // configuration wants it. That may know a client without a token, as by its cookie.
 func (c *Conn) authenticate(e session.Authenticate) {
 	s := c.system
-	done := func(id Identity, err error) {
+	done := func(id ports.Identity, err error) {
 		c.send(session.Verified{ID: e.ID, Refresh: e.Refresh, Identity: id, Err: err, Now: s.clock.Now()})
 	}
 	if !s.config.ConnectByApp {
 		s.authenticator.Verify(c.tenant, e.Token, done)
 		return
 	}
-	login := Login{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
+	login := ports.Login{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
 	switch {
 	case e.Token == "" && e.Refresh:
-		done(Identity{}, errNothingNew)
+		done(ports.Identity{}, errNothingNew)
 		return
 	case e.Token == "":
-		s.requestApproval(login, "", func(id Identity, epoch uint64, err error) {
+		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
 			c.send(loggedIn{session.Verified{ID: e.ID, Identity: id, Epoch: epoch, Err: err, Now: s.clock.Now()}, login})
 		})
 		return
 	}
 	sessionID := c.sessionID
-	s.authenticator.Verify(c.tenant, e.Token, func(id Identity, err error) {
+	s.authenticator.Verify(c.tenant, e.Token, func(id ports.Identity, err error) {
 		if err != nil {
 			done(id, err)
 			return
 		}
 		login.Identity = id
-		s.requestApproval(login, sessionID, func(id Identity, epoch uint64, err error) {
+		s.requestApproval(login, sessionID, func(id ports.Identity, epoch uint64, err error) {
 			c.send(session.Verified{ID: e.ID, Refresh: e.Refresh, Identity: id, Epoch: epoch, Err: err, Now: s.clock.Now()})
 		})
 	})
@@ -90,20 +91,20 @@ func (c *Conn) open(e session.Open) {
 
 // readToken returns what a resume token says, or nothing if it is not for this
 // tenant and user.
-func (c *Conn) readToken(token string) ResumeState {
+func (c *Conn) readToken(token string) ports.ResumeState {
 	if token == "" {
-		return ResumeState{}
+		return ports.ResumeState{}
 	}
 	state, err := c.system.resumer.Open(token)
 	if err != nil || state.Tenant != c.tenant || state.User != c.user {
-		return ResumeState{}
+		return ports.ResumeState{}
 	}
 	return state
 }
 
 // record reserves the session of state, or makes one if state is empty or no good
 // any more, and has the journal accept the connection: accounted follows.
-func (c *Conn) record(e session.Open, state ResumeState) {
+func (c *Conn) record(e session.Open, state ports.ResumeState) {
 	s := c.system
 	c.since = s.clock.Now().UnixMilli()
 	resumed := false
@@ -134,7 +135,7 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 		c.send(answer)
 		return
 	}
-	c.account = s.journal.Open(Opening{Speaker: c.speaker(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
+	c.account = s.journal.Open(ports.Opening{Speaker: c.speaker(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
 		Resumed: resumed, From: from}, func(err error) {
 		answered := answer
 		answered.err = err
@@ -187,7 +188,7 @@ func (c *Conn) accounted(e accounted) {
 }
 
 func (c *Conn) issueResumeToken() string {
-	return c.system.resumer.Issue(ResumeState{Session: c.sessionID, Tenant: c.tenant, User: c.user,
+	return c.system.resumer.Issue(ports.ResumeState{Session: c.sessionID, Tenant: c.tenant, User: c.user,
 		Generation: c.generation, Node: c.system.config.Node, Issued: time.UnixMilli(c.since)})
 }
 
@@ -200,8 +201,8 @@ func (c *Conn) expiresIn(t time.Time) time.Duration {
 }
 
 // speaker is what c speaks for, to its actor.
-func (c *Conn) speaker() Speaker {
-	return Speaker{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
+func (c *Conn) speaker() ports.Speaker {
+	return ports.Speaker{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
 }
 
 // wakeAt makes the sweep send expired from t on, or never if t is zero.

@@ -1,6 +1,9 @@
 package actors
 
-import "hawser/actors/session"
+import (
+	"hawser/actors/ports"
+	"hawser/actors/session"
+)
 
 // ask has the application decide about a command. It has decided already about a channel
 // that it has subscribed the session to.
@@ -13,7 +16,7 @@ func (c *Conn) ask(e session.Ask) {
 		c.send(session.Decided{Ticket: e.Ticket, Err: errNotGiven})
 		return
 	}
-	q := Question{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Required: e.Required}
+	q := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Required: e.Required}
 	c.system.decider.Decide(q, func(data []byte, err error) {
 		c.send(session.Decided{Ticket: e.Ticket, Data: data, Err: err})
 	})
@@ -23,10 +26,12 @@ func (c *Conn) ask(e session.Ask) {
 type undecided struct{}
 
 // Connect implements Decider.
-func (undecided) Connect(_ Login, done func(Identity, error)) { done(Identity{}, errUndecided) }
+func (undecided) Connect(_ ports.Login, done func(ports.Identity, error)) {
+	done(ports.Identity{}, errUndecided)
+}
 
 // Decide implements Decider.
-func (undecided) Decide(_ Question, done func([]byte, error)) { done(nil, errUndecided) }
+func (undecided) Decide(_ ports.Question, done func([]byte, error)) { done(nil, errUndecided) }
 
 // What the actors refuse by themselves.
 var (

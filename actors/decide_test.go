@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 )
@@ -16,16 +17,16 @@ type fakeApp struct {
 	channels []string // that it subscribes clients to as they connect
 }
 
-func (a fakeApp) Connect(l Login, done func(Identity, error)) {
+func (a fakeApp) Connect(l ports.Login, done func(ports.Identity, error)) {
 	user := l.Identity.User + l.Header["Cookie"]
 	if l.Remote != "192.0.2.1" || user == a.refuses {
-		done(Identity{}, errFake401)
+		done(ports.Identity{}, errFake401)
 		return
 	}
-	done(Identity{User: user + " of the app", Channels: a.channels, ByApp: true}, nil)
+	done(ports.Identity{User: user + " of the app", Channels: a.channels, ByApp: true}, nil)
 }
 
-func (a fakeApp) Decide(q Question, done func([]byte, error)) {
+func (a fakeApp) Decide(q ports.Question, done func([]byte, error)) {
 	if q.User == a.refuses+" of the app" || q.Subscribe && q.Channel != "doc" {
 		done(nil, errFake401)
 		return
@@ -65,8 +66,8 @@ func TestDecider(t *testing.T) {
 	}
 
 	bob := &client{w: w}
-	w.system.Attach(AttachParams{Transport: bob, Wire: Wire{Protocol: codec.JSON}, Tenant: "acme", Bind: func(conn *Conn) { bob.conn = conn },
-		Handshake: Handshake{Remote: "192.0.2.1", Header: map[string]string{"Cookie": "bob"}}})
+	w.system.Attach(AttachParams{Transport: bob, Wire: ports.Wire{Protocol: codec.JSON}, Tenant: "acme", Bind: func(conn *Conn) { bob.conn = conn },
+		Handshake: ports.Handshake{Remote: "192.0.2.1", Header: map[string]string{"Cookie": "bob"}}})
 	bob.say(connectMessage(1, "", ""))
 	w.settle()
 	if user := bob.connected().User; user != "bob of the app" {
@@ -96,14 +97,14 @@ func TestLoginChannels(t *testing.T) {
 	w.settle()
 	got, connected := ann.got(), ann.connected()
 	grant := func(channel string) string {
-		return fakeGrants{}.Grant(Given{Tenant: "acme", User: "ann of the app", Session: connected.Session, Channel: channel, ByLogin: true})
+		return fakeGrants{}.Grant(ports.Given{Tenant: "acme", User: "ann of the app", Session: connected.Session, Channel: channel, ByLogin: true})
 	}
 	for _, channel := range []string{"news", "vip"} {
 		if want := `{"subscribed":{"channel":"` + channel + `","grant":"` + grant(channel) + `"}}`; !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	again := func(what string, app Decider, third string) {
+	again := func(what string, app ports.Decider, third string) {
 		t.Helper()
 		w.system.decider = app
 		c := w.attach(codec.JSON)
@@ -122,8 +123,8 @@ func TestLoginChannels(t *testing.T) {
 // fakeOutage lets clients in without the application.
 type fakeOutage struct{ undecided }
 
-func (fakeOutage) Connect(_ Login, done func(Identity, error)) {
-	done(Identity{User: "ann of the app"}, nil)
+func (fakeOutage) Connect(_ ports.Login, done func(ports.Identity, error)) {
+	done(ports.Identity{User: "ann of the app"}, nil)
 }
 
 // TestUndecided: without an application nothing is decided, and a client may try again.

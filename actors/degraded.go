@@ -21,7 +21,7 @@ type degradeNotices struct {
 	over [ports.WireCount]*outbox.Frame // on:false; immutable after newDegradeNotices
 }
 
-func newDegradeNotices(e Encoder) degradeNotices {
+func newDegradeNotices(e ports.Encoder) degradeNotices {
 	return degradeNotices{over: degradedFrames(e, &clientv1.Degraded{})}
 }
 
@@ -58,7 +58,7 @@ func (s *settings) whyDegraded() string {
 }
 
 // degradedFrames encodes m once for all clients.
-func degradedFrames(e Encoder, m *clientv1.Degraded) (frames [ports.WireCount]*outbox.Frame) {
+func degradedFrames(e ports.Encoder, m *clientv1.Degraded) (frames [ports.WireCount]*outbox.Frame) {
 	for i := range frames {
 		frames[i] = e.Message(ports.WireAt(i), &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Degraded{Degraded: m}})
 	}

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"hawser/actors/takeover"
 	"hawser/proto/cause"
 )
 
@@ -37,13 +36,13 @@ type directory struct {
 
 // absence is what is known of a session without a connection here.
 type absence struct {
-	at     int64          // when it left, unix nanoseconds
-	holder *takeover.Rank // the connection that has it now; nil: none is known; kicked: none may
-	user   string         // empty if the session is anonymous or was never connected here
+	at     int64         // when it left, unix nanoseconds
+	holder *takeoverRank // the connection that has it now; nil: none is known; kicked: none may
+	user   string        // empty if the session is anonymous or was never connected here
 }
 
 // kicked is the holder of a session that was ended for good.
-var kicked = new(takeover.Rank)
+var kicked = new(takeoverRank)
 
 // leftSession is a session that lost its connection.
 type leftSession struct {
@@ -195,7 +194,7 @@ func (d *directory) userOf(key sessionKey) string {
 }
 
 // markLeft records an absence. Call it before unlink, so that the user is recorded too.
-func (d *directory) markLeft(key sessionKey, holder *takeover.Rank, now time.Time) {
+func (d *directory) markLeft(key sessionKey, holder *takeoverRank, now time.Time) {
 	at := now.UnixNano()
 	d.left[key] = absence{at, holder, d.userOf(key)}
 	d.gone = append(d.gone, leftSession{key, at})

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 )
@@ -16,7 +17,7 @@ func (c *Conn) Cause() (code cause.Code, ended bool) {
 
 // rejectResume closes c if the node does not accept the session of state now. The session is
 // not touched, so a client that is moving keeps its previous connection.
-func (c *Conn) rejectResume(state ResumeState) bool {
+func (c *Conn) rejectResume(state ports.ResumeState) bool {
 	s := c.system
 	if state.Session == "" || s.rejectsResume == nil ||
 		!s.rejectsResume(state.Session, state.Node == s.config.Node, s.HasSession(c.tenant, state.Session)) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/actors/ports/brokertest"
 	"hawser/actors/session"
 	"hawser/proto/cause"
@@ -160,7 +161,7 @@ type fakeRequest struct {
 	done                        func([]byte, error)
 }
 
-var _ Broker = (*fakeBroker)(nil)
+var _ ports.Broker = (*fakeBroker)(nil)
 
 func newFakeBroker() *fakeBroker { return &fakeBroker{interest: make(map[channelKey]int)} }
 
@@ -335,20 +336,20 @@ func (b *fakeBroker) check(t testing.TB) {
 // fakeAuth takes tokens such as "ann", "ann expires=60s", "" for anonymous;
 // "bad" fails, and "later" waits for answer.
 type fakeAuth struct {
-	clock  Clock
+	clock  ports.Clock
 	mu     sync.Mutex
-	waits  []func(Identity, error)
+	waits  []func(ports.Identity, error)
 	onCall func()
 }
 
-func (a *fakeAuth) Verify(_, token string, done func(Identity, error)) {
+func (a *fakeAuth) Verify(_, token string, done func(ports.Identity, error)) {
 	if a.onCall != nil {
 		a.onCall()
 	}
 	user, rest, _ := strings.Cut(token, " ")
 	switch user {
 	case "bad":
-		done(Identity{}, errFake401)
+		done(ports.Identity{}, errFake401)
 		return
 	case "later":
 		a.mu.Lock()
@@ -356,7 +357,7 @@ func (a *fakeAuth) Verify(_, token string, done func(Identity, error)) {
 		a.mu.Unlock()
 		return
 	}
-	id := Identity{User: user}
+	id := ports.Identity{User: user}
 	if life, ok := strings.CutPrefix(rest, "expires="); ok {
 		d, err := time.ParseDuration(life)
 		if err != nil {
@@ -368,7 +369,7 @@ func (a *fakeAuth) Verify(_, token string, done func(Identity, error)) {
 }
 
 // answer answers the oldest Verify that waits.
-func (a *fakeAuth) answer(id Identity, err error) {
+func (a *fakeAuth) answer(id ports.Identity, err error) {
 	a.mu.Lock()
 	done := a.waits[0]
 	a.waits = a.waits[1:]
@@ -383,7 +384,7 @@ type fakeResumer struct {
 	onIssue    func()
 }
 
-func (r *fakeResumer) Issue(s ResumeState) string {
+func (r *fakeResumer) Issue(s ports.ResumeState) string {
 	if r.onIssue != nil {
 		r.onIssue()
 	}
@@ -394,7 +395,7 @@ func (r *fakeResumer) Issue(s ResumeState) string {
 	return string(text)
 }
 
-func (r *fakeResumer) Open(token string) (s ResumeState, err error) {
+func (r *fakeResumer) Open(token string) (s ports.ResumeState, err error) {
 	if err := json.Unmarshal([]byte(token), &s); err != nil {
 		return s, errors.New("forged")
 	}
@@ -410,7 +411,7 @@ type textEncoder struct {
 	publications *atomic.Int64 // encoded; nil: not counted
 }
 
-func (e textEncoder) Message(wire Wire, m *clientv1.ServerMessage) *outbox.Frame {
+func (e textEncoder) Message(wire ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
 	if e.fail != nil && e.fail.Load() {
 		panic("encoder broke")
 	}
@@ -448,14 +449,14 @@ type fakeRecorder struct {
 
 	mu        sync.Mutex
 	closed    map[cause.Code]int
-	dropped   map[DropReason]int
-	recovered map[Recovery]int
+	dropped   map[ports.DropReason]int
+	recovered map[ports.Recovery]int
 	lived     []time.Duration
 	onDrop    func()
 }
 
 func newFakeRecorder() *fakeRecorder {
-	return &fakeRecorder{closed: make(map[cause.Code]int), dropped: make(map[DropReason]int), recovered: make(map[Recovery]int)}
+	return &fakeRecorder{closed: make(map[cause.Code]int), dropped: make(map[ports.DropReason]int), recovered: make(map[ports.Recovery]int)}
 }
 
 func (r *fakeRecorder) Opened() {
@@ -472,7 +473,7 @@ func (r *fakeRecorder) Command(string)         { r.commands.Add(1) }
 func (r *fakeRecorder) CommandError(uint32)    { r.commandErrors.Add(1) }
 func (r *fakeRecorder) Delivered(conns, _ int) { r.delivered.Add(int64(conns)) }
 
-func (r *fakeRecorder) Recovered(how Recovery) {
+func (r *fakeRecorder) Recovered(how ports.Recovery) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recovered[how]++
@@ -487,7 +488,7 @@ func (r *fakeRecorder) Closed(c cause.Code, _ cause.End, lived time.Duration, _ 
 	r.lived = append(r.lived, lived)
 }
 
-func (r *fakeRecorder) Dropped(reason DropReason, n int) {
+func (r *fakeRecorder) Dropped(reason ports.DropReason, n int) {
 	if r.onDrop != nil {
 		r.onDrop()
 	}
@@ -511,7 +512,7 @@ func (r *fakeRecorder) closedAll() (n int) {
 	return n
 }
 
-func (r *fakeRecorder) drops(reason DropReason) int {
+func (r *fakeRecorder) drops(reason ports.DropReason) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.dropped[reason]
@@ -632,16 +633,16 @@ type client struct {
 }
 
 var (
-	_ Transport     = (*client)(nil)
-	_ outbox.Writer = (*client)(nil)
+	_ ports.Transport = (*client)(nil)
+	_ outbox.Writer   = (*client)(nil)
 )
 
 // attach opens a connection that has said nothing yet.
-func (w *world) attach(p codec.Protocol) *client { return w.attachWire(Wire{Protocol: p}) }
+func (w *world) attach(p codec.Protocol) *client { return w.attachWire(ports.Wire{Protocol: p}) }
 
-func (w *world) attachWire(wire Wire) *client {
+func (w *world) attachWire(wire ports.Wire) *client {
 	c := &client{w: w}
-	w.system.Attach(AttachParams{Transport: c, Wire: wire, Tenant: "acme", Handshake: Handshake{Remote: "192.0.2.1"}, Bind: func(conn *Conn) { c.conn = conn }})
+	w.system.Attach(AttachParams{Transport: c, Wire: wire, Tenant: "acme", Handshake: ports.Handshake{Remote: "192.0.2.1"}, Bind: func(conn *Conn) { c.conn = conn }})
 	return c
 }
 

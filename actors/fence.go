@@ -3,8 +3,8 @@ package actors
 import (
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
-	"hawser/actors/takeover"
 	"hawser/proto/names"
 )
 
@@ -13,12 +13,12 @@ import (
 // move, only delivers from now on. If it is the newer one, or a third node is
 // known to have one, Deps.Fence tells the others, so that in the
 // end one is left, whatever the order of the messages. Any goroutine may call it.
-func (s *System) Fenced(t Takeover) {
+func (s *System) Fenced(t ports.Takeover) {
 	if t.Node == s.config.Node || names.CheckTenant(t.Tenant) != nil {
 		return // an echo, or no tenant of ours
 	}
 	key := sessionKey{t.Tenant, t.Session}
-	ours, to, has := s.directory.giveUp(key, takeover.RankOf(t), s.config.Node, s.clock.Now())
+	ours, to, has := s.directory.giveUp(key, takeoverRankOf(t), s.config.Node, s.clock.Now())
 	if ours != nil {
 		ours.send(session.Fenced{})
 	}
@@ -27,14 +27,14 @@ func (s *System) Fenced(t Takeover) {
 
 // Heard says that another node knows of a Takeover. Until then it is sent
 // again. Any goroutine may call it.
-func (s *System) Heard(by string, t Takeover) { s.unconfirmed.Confirm(by, t) }
+func (s *System) Heard(by string, t ports.Takeover) { s.unconfirmed.Confirm(by, t) }
 
 // sendTakeover tells a node, if it is another one, which connection has a session.
-func (s *System) sendTakeover(to string, key sessionKey, has takeover.Rank) {
+func (s *System) sendTakeover(to string, key sessionKey, has takeoverRank) {
 	if to == "" || to == s.config.Node || s.fence == nil {
 		return
 	}
-	t := Takeover{Tenant: key.tenant, Session: key.session, Generation: has.Generation, Since: has.Since, Node: has.Node}
+	t := ports.Takeover{Tenant: key.tenant, Session: key.session, Generation: has.Generation, Since: has.Since, Node: has.Node}
 	s.unconfirmed.Add(to, t, s.clock.Now())
 	s.fence.Takeover(to, t)
 }
@@ -49,7 +49,7 @@ func (s *System) repeatTakeovers(now time.Time) {
 // giveUp gives a session up for the connection theirs, if those known here are
 // older. It returns the connection here that had it, or nil, and, unless to is
 // empty, the node that has yet to know that the session belongs to has.
-func (d *directory) giveUp(key sessionKey, theirs takeover.Rank, self string, now time.Time) (conn *Conn, to string, has takeover.Rank) {
+func (d *directory) giveUp(key sessionKey, theirs takeoverRank, self string, now time.Time) (conn *Conn, to string, has takeoverRank) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c := d.sessions[key.session]; c != nil && c.tenant == key.tenant {
@@ -59,31 +59,31 @@ func (d *directory) giveUp(key sessionKey, theirs takeover.Rank, self string, no
 		}
 		d.markLeft(key, &theirs, now)
 		d.unlink(c)
-		return c, "", takeover.Rank{}
+		return c, "", takeoverRank{}
 	}
 	absent := d.left[key] // the zero one after a restart, too: a token of ours may be used twice
 	switch {
 	case absent.holder == kicked:
-		return nil, "", takeover.Rank{}
+		return nil, "", takeoverRank{}
 	case absent.holder == nil:
 		d.markLeft(key, &theirs, now)
-		return nil, "", takeover.Rank{}
+		return nil, "", takeoverRank{}
 	case absent.holder.Below(theirs):
 		third := *absent.holder
 		d.markLeft(key, &theirs, now)
 		if third.Node == theirs.Node {
-			return nil, "", takeover.Rank{}
+			return nil, "", takeoverRank{}
 		}
 		return nil, third.Node, theirs
 	case absent.holder.Node == theirs.Node:
-		return nil, "", takeover.Rank{}
+		return nil, "", takeoverRank{}
 	}
 	return nil, theirs.Node, *absent.holder
 }
 
 // rank is that of c, which is on this node; directory.mu is held, or the actor of c calls.
-func (c *Conn) rank(node string) takeover.Rank {
-	return takeover.Rank{Generation: c.generation, Since: c.since, Node: node}
+func (c *Conn) rank(node string) takeoverRank {
+	return takeoverRank{Generation: c.generation, Since: c.since, Node: node}
 }
 
 // takeOver tells another node that c has its session now.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
-	"hawser/actors/takeover"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 	"hawser/tests/testkit"
@@ -17,7 +17,7 @@ import (
 // message is a Takeover under way.
 type message struct {
 	from, to string
-	Takeover
+	ports.Takeover
 }
 
 // mesh keeps the messages between nodes until somebody delivers them.
@@ -33,7 +33,7 @@ type port struct {
 }
 
 // Takeover implements Fence.
-func (p port) Takeover(to string, t Takeover) {
+func (p port) Takeover(to string, t ports.Takeover) {
 	p.waiting = append(p.waiting, message{p.node, to, t})
 }
 
@@ -185,7 +185,7 @@ func TestOldTokenElsewhere(t *testing.T) {
 // silentFence is a Fence whose requests time out.
 type silentFence struct{}
 
-func (silentFence) Takeover(string, Takeover)                            {}
+func (silentFence) Takeover(string, ports.Takeover)                      {}
 func (silentFence) Knows(_, _, _ string, ifSilent bool, done func(bool)) { done(ifSilent) }
 
 // TestSilentIssuer: if the issuing node does not respond, a stale token is accepted unless it
@@ -196,7 +196,7 @@ func TestSilentIssuer(t *testing.T) {
 		w.system.fence = silentFence{}
 		w.resumer.stale.Store(true)
 		w.resumer.ask.Store(true)
-		token := w.resumer.Issue(ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2", MustConfirm: mustConfirm})
+		token := w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2", MustConfirm: mustConfirm})
 		if resumed := w.resume("ann", token).connected().Resumed; resumed == mustConfirm {
 			t.Errorf("MustConfirm %v: resumed is %v", mustConfirm, resumed)
 		}
@@ -204,8 +204,8 @@ func TestSilentIssuer(t *testing.T) {
 }
 
 // claims is what the client's connection to a node makes of its session.
-func (c *client) claims(node string) Takeover {
-	return Takeover{Tenant: c.conn.tenant, Session: c.conn.sessionID, Generation: c.conn.generation, Since: c.conn.since, Node: node}
+func (c *client) claims(node string) ports.Takeover {
+	return ports.Takeover{Tenant: c.conn.tenant, Session: c.conn.sessionID, Generation: c.conn.generation, Since: c.conn.since, Node: node}
 }
 
 // TestLostAnswer: a client that did not hear the answer to its connect comes back
@@ -236,7 +236,7 @@ func TestFenceOrder(t *testing.T) {
 	token := all["a"].dial("ann").connected().ResumeToken
 	b, c := all["b"].resume("ann", token), all["c"].resume("ann", token)
 	session := b.connected().Session
-	for _, t := range []Takeover{b.claims("b"), c.claims("c"), {Tenant: "rival", Session: session, Since: c.conn.since + 1, Node: "b"}} {
+	for _, t := range []ports.Takeover{b.claims("b"), c.claims("c"), {Tenant: "rival", Session: session, Since: c.conn.since + 1, Node: "b"}} {
 		all["c"].system.Fenced(t)
 	}
 	if strings.Contains(c.got(), "close") {
@@ -271,7 +271,7 @@ func TestOneHomeAgainstModel(t *testing.T) {
 		for range 60 {
 			homeStep(r, m, all, names, tokens, conns)
 		}
-		for later := time.Duration(0); m.owing(all); later += takeover.RepeatAfter { // without Tick, which would miss pongs
+		for later := time.Duration(0); m.owing(all); later += RepeatAfter { // without Tick, which would miss pongs
 			for len(m.waiting) > 0 {
 				m.deliver(all, r.IntN(len(m.waiting)))
 			}

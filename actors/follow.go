@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 )
 
 // Follow replaces what is followed. With none, nothing that happens costs more than a look
 // at a pointer.
-func (s *System) Follow(all []Follow) {
+func (s *System) Follow(all []ports.Follow) {
 	if len(all) == 0 {
 		s.follows.Store(nil)
 		return
@@ -19,7 +20,7 @@ func (s *System) Follow(all []Follow) {
 }
 
 // followed are those that are followed; mostly none.
-func (s *System) followed() []Follow {
+func (s *System) followed() []ports.Follow {
 	if all := s.follows.Load(); all != nil {
 		return *all
 	}
@@ -27,7 +28,7 @@ func (s *System) followed() []Follow {
 }
 
 // show hands h to those that follow what it is about.
-func (s *System) show(h Happening) {
+func (s *System) show(h ports.Happening) {
 	for _, f := range s.followed() {
 		if f.Concerns(&h) {
 			f.Take(h)
@@ -53,7 +54,7 @@ func detail(args []any) (text, channel string) {
 
 // describePublish returns the trace event to show if the broker accepts a publication, or
 // nil if nothing is being traced.
-func (c *Conn) describePublish(e session.Publish) *Happening {
+func (c *Conn) describePublish(e session.Publish) *ports.Happening {
 	if c.system.follows.Load() == nil {
 		return nil
 	}
@@ -61,7 +62,7 @@ func (c *Conn) describePublish(e session.Publish) *Happening {
 	if e.Destination == ToChannel {
 		to = "to the subscribers"
 	}
-	return &Happening{Speaker: c.speaker(), Channel: e.Channel, What: "published", Detail: fmt.Sprintf("%d bytes, %s", len(e.Data), to)}
+	return &ports.Happening{Speaker: c.speaker(), Channel: e.Channel, What: "published", Detail: fmt.Sprintf("%d bytes, %s", len(e.Data), to)}
 }
 
 // showMember shows that a client has joined a channel, or left it.
@@ -70,13 +71,13 @@ func (s *shard) showMember(c *Conn, t *topic, what string) {
 		return
 	}
 	speaker, _ := s.system.directory.speaker(c)
-	s.system.show(Happening{Speaker: speaker, Channel: t.key.channel, What: what})
+	s.system.show(ports.Happening{Speaker: speaker, Channel: t.key.channel, What: what})
 }
 
 // showDelivery shows what came of a publication in this shard: to those that follow the
 // channel in figures, to those that follow a client by each of its connections.
 func (s *shard) showDelivery(t *tally) {
-	h := Happening{Speaker: Speaker{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, What: "delivered", Reached: t.delivered, Missed: t.missed}
+	h := ports.Happening{Speaker: ports.Speaker{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, What: "delivered", Reached: t.delivered, Missed: t.missed}
 	if t.item != nil {
 		h.Seq = t.item.Seq
 	}
@@ -96,7 +97,7 @@ func (s *shard) showDelivery(t *tally) {
 }
 
 // deliveredTo is h for one of its listeners.
-func (s *shard) deliveredTo(c *Conn, h Happening) Happening {
+func (s *shard) deliveredTo(c *Conn, h ports.Happening) ports.Happening {
 	h.Speaker, _ = s.system.directory.speaker(c)
 	h.Reached, h.Missed = 1, 0
 	if c.out.Sealed() {
@@ -108,7 +109,7 @@ func (s *shard) deliveredTo(c *Conn, h Happening) Happening {
 }
 
 // of returns the connections of a target that is no channel.
-func (d *directory) of(t Target) []*Conn {
+func (d *directory) of(t ports.Target) []*Conn {
 	if t.User != "" {
 		return d.ofUser(t.Tenant, t.User)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 )
@@ -16,7 +17,7 @@ type shown struct {
 	all []string
 }
 
-func (s *shown) take(h Happening) {
+func (s *shown) take(h ports.Happening) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	line := h.What
@@ -39,8 +40,8 @@ func (s *shown) lines() []string {
 func TestFollow(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	ann, room := new(shown), new(shown)
-	w.system.Follow([]Follow{{Target: Target{Tenant: "acme", User: "ann"}, Take: ann.take}, {Target: Target{Tenant: "acme", Channel: "room"}, Take: room.take},
-		{Target: Target{Tenant: "rival", User: "ann"}, Take: func(h Happening) { t.Errorf("another tenant sees %+v", h) }}})
+	w.system.Follow([]ports.Follow{{Target: ports.Target{Tenant: "acme", User: "ann"}, Take: ann.take}, {Target: ports.Target{Tenant: "acme", Channel: "room"}, Take: room.take},
+		{Target: ports.Target{Tenant: "rival", User: "ann"}, Take: func(h ports.Happening) { t.Errorf("another tenant sees %+v", h) }}})
 	c := w.dial("ann").subscribe("room")
 	other := w.dial("bob").subscribe("room").subscribe("side")
 	w.deliver("room", 1, 1)
@@ -70,7 +71,7 @@ func TestFollowShowsRefusals(t *testing.T) {
 	})
 	w.system.decider = fakeApp{}
 	room := new(shown)
-	w.system.Follow([]Follow{{Target: Target{Tenant: "acme", Channel: "room"}, Take: room.take}})
+	w.system.Follow([]ports.Follow{{Target: ports.Target{Tenant: "acme", Channel: "room"}, Take: room.take}})
 	w.dial("ann").say(publishMessage(2, "room", "1"))
 	w.settle()
 	w.broker.publishErr = errFake503

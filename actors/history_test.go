@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -114,7 +115,7 @@ func TestRecoverFromMemory(t *testing.T) {
 	}
 	w.recorder.mu.Lock()
 	defer w.recorder.mu.Unlock()
-	if hot, lost := w.recorder.recovered[RecoveredHot], w.recorder.recovered[Unrecovered]; hot != 6 || lost != 2 {
+	if hot, lost := w.recorder.recovered[ports.RecoveredHot], w.recorder.recovered[ports.Unrecovered]; hot != 6 || lost != 2 {
 		t.Errorf("counted %d hot and %d lost, want 6 and 2", hot, lost)
 	}
 }
@@ -650,7 +651,7 @@ func TestHistoryUnderContention(t *testing.T) {
 	w.broker.answerFetches()
 	w.recorder.mu.Lock()
 	defer w.recorder.mu.Unlock()
-	if w.recorder.recovered[RecoveredHot] == 0 || w.recorder.recovered[RecoveredFetched] == 0 {
+	if w.recorder.recovered[ports.RecoveredHot] == 0 || w.recorder.recovered[ports.RecoveredFetched] == 0 {
 		t.Errorf("recovered %v: want some from memory and some from the broker", w.recorder.recovered)
 	}
 }

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"hawser/actors/ports"
 	"slices"
 	"testing"
 )
@@ -14,8 +15,8 @@ func TestInspect(t *testing.T) {
 	if !ok || !slices.Equal(state.Channels, []string{"oldest.a", "oldest.b"}) || len(state.CatchingUp) > 0 {
 		t.Errorf("got %+v, %v, want both channels", state, ok)
 	}
-	if state.Dropped != w.recorder.drops(DropOldest) || state.Dropped == 0 || state.OutboxBytes != slow.conn.out.Queued() || state.OutboxBytes == 0 {
-		t.Errorf("got %+v, want the %d drops and what waits", state, w.recorder.drops(DropOldest))
+	if state.Dropped != w.recorder.drops(ports.DropOldest) || state.Dropped == 0 || state.OutboxBytes != slow.conn.out.Queued() || state.OutboxBytes == 0 {
+		t.Errorf("got %+v, want the %d drops and what waits", state, w.recorder.drops(ports.DropOldest))
 	}
 	if healthy, _ := w.system.Inspect("acme", fast.conn.sessionID); healthy.Dropped != 0 || healthy.OutboxBytes != 0 {
 		t.Errorf("the neighbour has %+v, want nothing that waits", healthy)

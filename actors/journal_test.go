@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 )
@@ -18,10 +19,10 @@ type fakeJournal struct {
 	refuse  bool // no account is kept
 	waiting []func(error)
 	lines   []string
-	ended   map[Account]bool
+	ended   map[ports.Account]bool
 }
 
-func (j *fakeJournal) Open(o Opening, done func(error)) Account {
+func (j *fakeJournal) Open(o ports.Opening, done func(error)) ports.Account {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	n := len(j.lines)
@@ -38,11 +39,11 @@ func (j *fakeJournal) Open(o Opening, done func(error)) Account {
 	return n
 }
 
-func (j *fakeJournal) Closed(a Account, c Closing) (trace string) {
+func (j *fakeJournal) Closed(a ports.Account, c ports.Closing) (trace string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.ended == nil {
-		j.ended = make(map[Account]bool)
+		j.ended = make(map[ports.Account]bool)
 	}
 	line := fmt.Sprintf("closed %s g%d %s", c.User, c.Generation, c.Code)
 	if j.ended[a] {
@@ -162,7 +163,7 @@ func TestClosedBeforeTheAnswer(t *testing.T) {
 	w.system.fence = fence
 	w.resumer.stale.Store(true)
 	w.resumer.ask.Store(true)
-	closeThen(w.resume("ann", w.resumer.Issue(ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2"})), func() { fence.done(true) })
+	closeThen(w.resume("ann", w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2"})), func() { fence.done(true) })
 	if len(j.waiting) != 0 {
 		t.Error("the journal was asked about a closed connection")
 	}
@@ -171,7 +172,7 @@ func TestClosedBeforeTheAnswer(t *testing.T) {
 // slowFence answers Knows when the test calls done.
 type slowFence struct{ done func(known bool) }
 
-func (*slowFence) Takeover(string, Takeover)                             {}
+func (*slowFence) Takeover(string, ports.Takeover)                       {}
 func (f *slowFence) Knows(_, _, _ string, _ bool, done func(known bool)) { f.done = done }
 
 // TestRaceForASession: of two connections that wait for the journal, who came
@@ -206,15 +207,15 @@ func TestRaceForASession(t *testing.T) {
 // TestTakenWhileOpening: another node, or a kick, gets the session before the
 // journal has answered.
 func TestTakenWhileOpening(t *testing.T) {
-	for want, take := range map[string]func(*world, Takeover){
-		"close replaced": func(w *world, by Takeover) { w.system.Fenced(by) },
-		"close kicked":   func(w *world, by Takeover) { w.system.KickSession(by.Tenant, by.Session) },
+	for want, take := range map[string]func(*world, ports.Takeover){
+		"close replaced": func(w *world, by ports.Takeover) { w.system.Fenced(by) },
+		"close kicked":   func(w *world, by ports.Takeover) { w.system.KickSession(by.Tenant, by.Session) },
 	} {
 		w, j := journaled(t)
 		first := w.dial("ann").connected()
 		j.hold = true
 		two := w.resume("ann", first.ResumeToken)
-		take(w, Takeover{Tenant: "acme", Session: first.Session, Generation: 2, Since: two.conn.since + 1, Node: "n2"})
+		take(w, ports.Takeover{Tenant: "acme", Session: first.Session, Generation: 2, Since: two.conn.since + 1, Node: "n2"})
 		j.answer(nil)
 		if got := two.got(); !strings.Contains(got, want) || strings.Contains(got, `"connected"`) {
 			t.Errorf("got %s, want %s", got, want)
@@ -284,7 +285,7 @@ func TestSessionsAndKick(t *testing.T) {
 	if w.system.KickSession("acme", "elsewhere") {
 		t.Error("kick: want a session of another node to be elsewhere")
 	}
-	away := w.resumer.Issue(ResumeState{Session: "elsewhere", Tenant: "acme", User: "eve", Generation: 1, Node: "n2"})
+	away := w.resumer.Issue(ports.ResumeState{Session: "elsewhere", Tenant: "acme", User: "eve", Generation: 1, Node: "n2"})
 	if c := w.resume("eve", away).connected(); c.Resumed {
 		t.Error("a session that was kicked at another node was resumed here")
 	}

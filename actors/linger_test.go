@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 )
 
@@ -33,7 +34,7 @@ func TestChannelLingers(t *testing.T) {
 	if subscribed, _, unsubscribed := w.broker.counts(); subscribed != 1 || unsubscribed != 0 {
 		t.Errorf("broker asked %d times, told %d times: want 1 and 0", subscribed, unsubscribed)
 	}
-	if n := w.recorder.recovered[RecoveredHot]; n != 1 {
+	if n := w.recorder.recovered[ports.RecoveredHot]; n != 1 {
 		t.Errorf("%d recoveries from memory, want 1", n)
 	}
 

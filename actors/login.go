@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 )
@@ -31,8 +32,8 @@ type logins struct {
 
 // login is owned by the actor of its connection.
 type login struct {
-	request  Login
-	identity Identity
+	request  ports.Login
+	identity ports.Identity
 	renewing bool   // stays set if the renewal fails
 	epoch    uint64 // in which the latest attempt to renew began
 	attempts int    // of the current renewal
@@ -43,14 +44,14 @@ type (
 	// loggedIn is the response to the connect request of a client without a token.
 	loggedIn struct {
 		session.Verified
-		request Login
+		request ports.Login
 	}
 	// expired says that the time in Conn.expires has come.
 	expired struct{ session.Event }
 	// renewed says that the application has confirmed a login and its subscriptions.
 	renewed struct {
 		session.Event
-		identity Identity
+		identity ports.Identity
 	}
 )
 
@@ -93,7 +94,7 @@ func (c *Conn) beginLogin(e loggedIn) {
 }
 
 // extendLogin applies a renewal, unless a token or the API has set the expiry meanwhile.
-func (c *Conn) extendLogin(id Identity) {
+func (c *Conn) extendLogin(id ports.Identity) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
 	case l.attempts == 1 && c.isApprovalOutdated(l.epoch): // repeated once, as in requestApproval
@@ -148,8 +149,8 @@ func (c *Conn) renew(l *login) {
 			channels = append(channels, channel)
 		}
 	}
-	question := Question{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
-	s.decider.Connect(request, func(id Identity, err error) {
+	question := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
+	s.decider.Connect(request, func(id ports.Identity, err error) {
 		if err != nil || !hasSameAccess(id, before) {
 			return
 		}
@@ -170,7 +171,7 @@ func (c *Conn) renew(l *login) {
 
 // hasSameAccess reports whether subscriptions that were authorized for one identity are valid for
 // the other.
-func hasSameAccess(a, b Identity) bool {
+func hasSameAccess(a, b ports.Identity) bool {
 	sameSet := func(a, b []string) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 	}

@@ -5,20 +5,21 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 )
 
 // cookieApp admits clients for eight seconds. A test changes its fields between ticks.
 type cookieApp struct {
-	clock            Clock
-	identity         Identity
+	clock            ports.Clock
+	identity         ports.Identity
 	connect, channel error
 	silent           bool
 	renewals         int
 }
 
-func (a *cookieApp) Connect(l Login, done func(Identity, error)) {
+func (a *cookieApp) Connect(l ports.Login, done func(ports.Identity, error)) {
 	if l.Renewal && l.Remote == "192.0.2.1" {
 		a.renewals++
 	}
@@ -28,7 +29,7 @@ func (a *cookieApp) Connect(l Login, done func(Identity, error)) {
 	}
 }
 
-func (a *cookieApp) Decide(_ Question, done func([]byte, error)) { done(nil, a.channel) }
+func (a *cookieApp) Decide(_ ports.Question, done func([]byte, error)) { done(nil, a.channel) }
 
 func TestLoginIsRenewed(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -49,7 +50,7 @@ func TestLoginIsRenewed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, func(c *Config) { c.ConnectByApp, c.Rules = true, []Rule{{Pattern: ">", Subscribe: ByApp}} })
-			app := &cookieApp{clock: w.clock, identity: Identity{User: "ann", Subscribe: []string{"room.*"}}}
+			app := &cookieApp{clock: w.clock, identity: ports.Identity{User: "ann", Subscribe: []string{"room.*"}}}
 			w.system.decider = app
 			c := w.dial("").subscribe("doc")
 			w.tick(8 * time.Second)

@@ -27,7 +27,7 @@ var errSearchIncomplete = errors.New("the search for a matching publication ende
 // search reads a channel's history backwards until a publication matches the filter of a view.
 // One page is requested at a time, so the broker's callbacks own it in turn.
 type search struct {
-	broker Broker
+	broker ports.Broker
 	view   *topic
 	after  uint64 // only publications with a higher seq are of interest
 	// done is called once, on any goroutine. The publication is nil if none matches.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 )
@@ -95,7 +96,7 @@ func TestMoveBeforeConnected(t *testing.T) {
 	if _, _, _, ok := c.conn.Session(); ok || c.conn.Moving() {
 		t.Error("a connection without a session moves")
 	}
-	w.auth.answer(Identity{User: "ann"}, nil)
+	w.auth.answer(ports.Identity{User: "ann"}, nil)
 	if tenant, session, user, ok := c.conn.Session(); !ok || tenant != "acme" || user != "ann" || !w.system.HasSession("acme", session) {
 		t.Errorf("got %s/%s of %s, %v", tenant, session, user, ok)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -42,7 +43,7 @@ func TestPanicClosesOneConnection(t *testing.T) {
 			if got := w.recorder.closedBy(cause.Internal); got != 1 {
 				t.Errorf("closed as internal: got %d, want 1", got)
 			}
-			if got := w.recorder.drops(DropPanic); got != 1 {
+			if got := w.recorder.drops(ports.DropPanic); got != 1 {
 				t.Errorf("panics counted: got %d, want 1", got)
 			}
 			if !victim.finished && name != "transport" {
@@ -71,7 +72,7 @@ func TestPanicKeepsFirstCause(t *testing.T) {
 	c.set(&c.stays, true)
 	c.conn.Kick(cause.Kicked, 0)
 	c.conn.Receive([]*clientv1.ClientMessage{nil}, 1) // no decoder makes this
-	if got := w.recorder.drops(DropPanic); got != 1 {
+	if got := w.recorder.drops(ports.DropPanic); got != 1 {
 		t.Fatalf("panics counted: got %d, want 1", got)
 	}
 	c.conn.SocketClosed(cause.PeerLost)

@@ -106,7 +106,7 @@ func (s *shard) fetched(m fetched) {
 // refuse ends a join for which the broker could not look.
 func (s *shard) refuse(r *recovery, err error) {
 	r.topic.count(r.conn, -1)
-	s.system.recorder.Recovered(RecoveryRefused)
+	s.system.recorder.Recovered(ports.RecoveryRefused)
 	r.conn.send(session.JoinFailed{ID: r.id, Channel: r.topic.key.channel, Attempt: r.attempt, Err: err})
 }
 
@@ -183,9 +183,9 @@ func (s *shard) splice(r *recovery, now recent.Standing) {
 }
 
 func (s *shard) countRecovered(r *recovery) {
-	how := RecoveredHot
+	how := ports.RecoveredHot
 	if r.fetches > 0 {
-		how = RecoveredFetched
+		how = ports.RecoveredFetched
 	}
 	s.system.recorder.Recovered(how)
 }
@@ -198,9 +198,9 @@ func (s *shard) restart(r *recovery, now recent.Standing) {
 	switch {
 	case ahead:
 		position, m.Epoch, m.Seq = r.since, r.since.Incarnation, r.since.Seq
-		s.system.recorder.Recovered(RecoveredFetched)
+		s.system.recorder.Recovered(ports.RecoveredFetched)
 	case r.since != nil:
-		s.system.recorder.Recovered(Unrecovered)
+		s.system.recorder.Recovered(ports.Unrecovered)
 	}
 	_ = s.put(r.conn, s.subscribed(r, position, ahead)) // an overflow ends the connection
 	s.list(r, m)
@@ -272,7 +272,7 @@ func (s *shard) putExtra(c *Conn, frames []*outbox.Frame) (fits bool) {
 
 // frameOf is a kept publication of t in the form w. The first one to need a form
 // leaves it to the others.
-func (s *System) frameOf(t *topic, it *recent.Item, w Wire) *outbox.Frame {
+func (s *System) frameOf(t *topic, it *recent.Item, w ports.Wire) *outbox.Frame {
 	if f := it.Frame(w); f != nil {
 		return f
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 )
 
@@ -23,10 +24,10 @@ func (s *System) bounds() outbox.Bounds {
 // lost counts publications that an outbox gave up.
 func (s *System) lost(l outbox.Losses) {
 	if l.Conflated > 0 {
-		s.recorder.Dropped(DropConflated, l.Conflated)
+		s.recorder.Dropped(ports.DropConflated, l.Conflated)
 	}
 	if l.Oldest > 0 {
-		s.recorder.Dropped(DropOldest, l.Oldest)
+		s.recorder.Dropped(ports.DropOldest, l.Oldest)
 	}
 }
 

@@ -1,6 +1,9 @@
 package actors
 
-import "hawser/actors/session"
+import (
+	"hawser/actors/ports"
+	"hawser/actors/session"
+)
 
 // restoreAccount asks the actor to record its connection again. The session does not see it.
 type restoreAccount struct{ session.Event }
@@ -19,5 +22,5 @@ func (c *Conn) restoreAccount() {
 		return
 	}
 	s := c.system
-	s.journal.Open(Opening{Speaker: c.speaker(), Claims: s.private.claims(c), Resumed: true, From: s.config.Node, Restores: c.account}, func(error) {})
+	s.journal.Open(ports.Opening{Speaker: c.speaker(), Claims: s.private.claims(c), Resumed: true, From: s.config.Node, Restores: c.account}, func(error) {})
 }

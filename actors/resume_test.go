@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/tests/testkit"
 )
@@ -44,8 +45,8 @@ func TestResumeIsRefused(t *testing.T) {
 	w := newWorld(t, nil)
 	for name, token := range map[string]string{
 		"forged":         "not a token",
-		"another tenant": w.resumer.Issue(ResumeState{Session: "s", Tenant: "rival", User: "ann", Generation: 1}),
-		"another user":   w.resumer.Issue(ResumeState{Session: "s", Tenant: "acme", User: "bob", Generation: 1}),
+		"another tenant": w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "rival", User: "ann", Generation: 1}),
+		"another user":   w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "acme", User: "bob", Generation: 1}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c := w.resume("ann", token).connected(); c.Resumed || c.Session == "s" {

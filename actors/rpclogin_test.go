@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -14,31 +15,31 @@ import (
 // loginRouter authenticates with the method login.USER, and has an endless stream
 // feed.prices. Tests call it from one goroutine.
 type loginRouter struct {
-	streams []Call
+	streams []ports.Call
 	users   []string // of the other calls
 }
 
-func (r *loginRouter) Call(c Call) bool {
+func (r *loginRouter) Call(c ports.Call) bool {
 	user, isLogin := strings.CutPrefix(c.Method, "login.")
 	switch {
 	case isLogin:
-		c.Answer(Answer{Authenticated: true, User: strings.TrimPrefix(user, "nobody")})
+		c.Answer(ports.Answer{Authenticated: true, User: strings.TrimPrefix(user, "nobody")})
 	case c.Unauthenticated:
-		c.Answer(Answer{Err: ErrUnauthenticated})
+		c.Answer(ports.Answer{Err: ErrUnauthenticated})
 	case c.Method == "feed.prices":
 		r.streams = append(r.streams, c)
 	default:
 		r.users = append(r.users, c.User)
-		c.Answer(Answer{})
+		c.Answer(ports.Answer{})
 	}
 	return true
 }
 
 func (r *loginRouter) EndStreams(conn any, why error) (ids []uint32) {
-	r.streams = slices.DeleteFunc(r.streams, func(c Call) bool {
+	r.streams = slices.DeleteFunc(r.streams, func(c ports.Call) bool {
 		if c.Conn == conn {
 			ids = append(ids, c.ID)
-			c.Answer(Answer{Err: why})
+			c.Answer(ports.Answer{Err: why})
 		}
 		return c.Conn == conn
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 )
@@ -19,7 +20,7 @@ type SessionQuery struct {
 
 // SessionInfo is one session with a connection here.
 type SessionInfo struct {
-	Speaker
+	ports.Speaker
 	Opened   time.Time // of its connection
 	Protocol string    // wire form: json or proto
 	Moving   bool      // the client was asked to move
@@ -46,13 +47,13 @@ func (s *System) Sessions(q SessionQuery) (found []SessionInfo, more bool) {
 
 // AbsentSessions returns the tenant, id and user of the sessions that lost their connection
 // to this node within the resume window and were not kicked.
-func (s *System) AbsentSessions() (all []Speaker) {
+func (s *System) AbsentSessions() (all []ports.Speaker) {
 	d := s.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for key, absent := range d.left {
 		if absent.holder != kicked {
-			all = append(all, Speaker{Tenant: key.tenant, Session: key.session, User: absent.user})
+			all = append(all, ports.Speaker{Tenant: key.tenant, Session: key.session, User: absent.user})
 		}
 	}
 	return all
@@ -63,7 +64,7 @@ func (s *System) candidates(q SessionQuery) []*Conn {
 	if q.Tenant == "" || q.User+q.Session == "" {
 		return s.Snapshot()
 	}
-	return s.directory.of(Target{Tenant: q.Tenant, User: q.User, Session: q.Session})
+	return s.directory.of(ports.Target{Tenant: q.Tenant, User: q.User, Session: q.Session})
 }
 
 // firstOf sorts and keeps the first n.
@@ -111,7 +112,7 @@ func (s *System) KickSession(tenant, session string) (had bool) {
 
 // speaker returns what c speaks for; ok is false when c is not, or no longer, the
 // connection of its session.
-func (d *directory) speaker(c *Conn) (s Speaker, ok bool) {
+func (d *directory) speaker(c *Conn) (s ports.Speaker, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return c.speaker(), d.sessions[c.sessionID] == c

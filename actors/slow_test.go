@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 )
 
@@ -77,7 +78,7 @@ func TestDropOldestKeepsTheNewest(t *testing.T) {
 			t.Fatalf("place %d of %d: got %s, want %s", i, len(kept), publication, want)
 		}
 	}
-	if drops := w.recorder.drops(DropOldest); len(kept) < 30 || drops != 500-len(kept) || w.recorder.closedAll() != 0 {
+	if drops := w.recorder.drops(ports.DropOldest); len(kept) < 30 || drops != 500-len(kept) || w.recorder.closedAll() != 0 {
 		t.Errorf("kept %d, counted %d dropped, %d closed; want 500 together and nobody closed", len(kept), drops, w.recorder.closedAll())
 	}
 }
@@ -91,7 +92,7 @@ func TestConflateKeepsTheNewestOfEach(t *testing.T) {
 	if kept[0] != "newest.a/1" || kept[len(kept)-1] != "newest.b/500" {
 		t.Errorf("kept %s to %s, want newest.a/1 to newest.b/500", kept[0], kept[len(kept)-1])
 	}
-	if drops := w.recorder.drops(DropConflated); drops != 501-len(kept) || w.recorder.closedAll() != 0 {
+	if drops := w.recorder.drops(ports.DropConflated); drops != 501-len(kept) || w.recorder.closedAll() != 0 {
 		t.Errorf("kept %d, counted %d conflated, %d closed; want 501 together and nobody closed", len(kept), drops, w.recorder.closedAll())
 	}
 }
@@ -183,7 +184,7 @@ func TestNodeLimit(t *testing.T) {
 	if got := len(seqs(t, few.wake())); got != 5 {
 		t.Errorf("who was hardly behind got %d publications, want 5", got)
 	}
-	if w.recorder.drops(DropOldest) == 0 || lossy.conn.out.Sealed() {
+	if w.recorder.drops(ports.DropOldest) == 0 || lossy.conn.out.Sealed() {
 		t.Error("the client of a channel that may lose publications: want it up and its backlog dropped")
 	}
 	if got := w.recorder.closedBy(cause.SlowConsumer); got == 0 || got >= len(slow) {

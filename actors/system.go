@@ -22,26 +22,25 @@ import (
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
 	"hawser/actors/session"
-	"hawser/actors/takeover"
 	clientv1 "hawser/proto/client/v1"
 )
 
 // Deps are the parts that a System needs from outside. All are required, but
 // for those that say what nil means.
 type Deps struct {
-	Broker        Broker
-	Authenticator Authenticator
-	Resumer       Resumer
-	Encoder       Encoder
-	Recorder      Recorder
-	Clock         Clock
+	Broker        ports.Broker
+	Authenticator ports.Authenticator
+	Resumer       ports.Resumer
+	Encoder       ports.Encoder
+	Recorder      ports.Recorder
+	Clock         ports.Clock
 	Random        io.Reader // session ids: crypto/rand.Reader, or a seeded one in tests
 	Jitter        *rand.Rand
 	Logger        *slog.Logger
 	// Fence tells other nodes of sessions that came here. Nil: there are none.
-	Fence Fence
+	Fence ports.Fence
 	// Journal keeps the account of connections. Nil: there is none.
-	Journal Journal
+	Journal ports.Journal
 	// Home reports whether the ring gives a session id to this node; new ids
 	// are drawn until it does. Nil: any id will do. It must not block.
 	Home func(tenant, session string) bool
@@ -50,17 +49,17 @@ type Deps struct {
 	// that the session has a connection here. Nil: none is. It must not block.
 	RejectsResume func(session string, issuedHere, connected bool) bool
 	// Presence keeps the members of channels. Nil: questions about them get 503.
-	Presence Presence
+	Presence ports.Presence
 	// Decider is the application, asked where a rule says ByApp and about connects
 	// with Config.ConnectByApp. Nil: such commands get 503.
-	Decider Decider
+	Decider ports.Decider
 	// Router answers rpc whose method has a route. Nil: Broker answers all.
-	Router Router
+	Router ports.Router
 	// Grants keep the subscriptions that applications begin. Nil: they end with the
 	// connection.
-	Grants Grants
+	Grants ports.Grants
 	// Pulse measures how long clients take to answer pings. Nil: it is not measured.
-	Pulse Pulse
+	Pulse ports.Pulse
 	// Dispatch has turn called, once and after Dispatch has returned: a shard's
 	// actor has messages. The simulator puts turns in an order of its own. Nil:
 	// each turn has a goroutine.
@@ -78,12 +77,12 @@ type System struct {
 	// Immutable after NewSystem.
 	config         *settings
 	limits         limits
-	broker         Broker
-	authenticator  Authenticator
-	resumer        Resumer
-	encoder        Encoder
-	recorder       Recorder
-	clock          Clock
+	broker         ports.Broker
+	authenticator  ports.Authenticator
+	resumer        ports.Resumer
+	encoder        ports.Encoder
+	recorder       ports.Recorder
+	clock          ports.Clock
 	log            *slog.Logger
 	start          time.Time
 	shutdown       func() // ends the actor system, once
@@ -93,23 +92,23 @@ type System struct {
 	topics         *topics
 	hot            *recent.Hot
 	directory      *directory
-	fence          Fence                                                 // nil: no other nodes
-	unconfirmed    takeover.Unconfirmed                                  // takeovers that other nodes may not know of
+	fence          ports.Fence                                           // nil: no other nodes
+	unconfirmed    unconfirmedTakeovers                                  // takeovers that other nodes may not know of
 	home           func(tenant, session string) bool                     // nil: always true
 	rejectsResume  func(session string, issuedHere, connected bool) bool // nil: always false
-	presence       Presence                                              // nil: none is kept
-	journal        Journal                                               // nil: none
-	decider        Decider
-	router         Router // nil: no method has a route
-	grants         Grants // nil: none
-	pulse          Pulse  // nil: round trips are not measured
+	presence       ports.Presence                                        // nil: none is kept
+	journal        ports.Journal                                         // nil: none
+	decider        ports.Decider
+	router         ports.Router // nil: no method has a route
+	grants         ports.Grants // nil: none
+	pulse          ports.Pulse  // nil: round trips are not measured
 	changes        changes
 	private        private
 	logins         logins
 	ping           *outbox.Frame // shared by all connections
 	degradeNotices degradeNotices
 
-	follows  atomic.Pointer[[]Follow] // nil: nothing is followed
+	follows  atomic.Pointer[[]ports.Follow] // nil: nothing is followed
 	conns    atomic.Int64
 	alive    atomic.Int64  // connection actors that have not stopped
 	millis   atomic.Uint32 // that the node has run, as of the last Tick; wraps after 49 days
@@ -198,10 +197,10 @@ func (dispatcher) Throughput() int { return math.MaxInt }
 
 // AttachParams describes a connection whose WebSocket handshake is done.
 type AttachParams struct {
-	Transport Transport
-	Wire      Wire   // what the handshake agreed on
-	Tenant    string // checked by names.CheckTenant
-	Handshake Handshake
+	Transport ports.Transport
+	Wire      ports.Wire // what the handshake agreed on
+	Tenant    string     // checked by names.CheckTenant
+	Handshake ports.Handshake
 	// KeepsURL removes the URL from each move, so that the client uses the URL that it knows.
 	KeepsURL bool
 	// Age is how long ago the handshake was: ConnectTimeout counts from there.
@@ -245,7 +244,7 @@ func (g guardian) HandleFailure(_ *actor.ActorSystem, supervisor actor.Superviso
 
 // panicked counts and logs a panic that a shard survived.
 func (s *System) panicked(reason, message any) {
-	s.recorder.Dropped(DropPanic, 1)
+	s.recorder.Dropped(ports.DropPanic, 1)
 	s.logPanic(reason, message)
 }
 

@@ -60,7 +60,7 @@ func TestEachProtocolGetsItsFrame(t *testing.T) {
 // whoever has it shares the frame, and the order is the same for all.
 func TestEachWireFormIsEncodedOnce(t *testing.T) {
 	w := newWorld(t, nil)
-	prefixes := map[Wire]string{{Protocol: codec.JSON}: "", {Protocol: codec.Proto}: "P",
+	prefixes := map[ports.Wire]string{{Protocol: codec.JSON}: "", {Protocol: codec.Proto}: "P",
 		{Protocol: codec.JSON, Deflate: true}: "Z", {Protocol: codec.Proto, Deflate: true}: "ZP",
 		{Protocol: codec.Typed}: "T"}
 	type member struct {
@@ -273,7 +273,7 @@ func TestSlowConsumerDoesNotTouchNeighbours(t *testing.T) {
 	if got := w.recorder.closedBy(cause.SlowConsumer); got != 1 {
 		t.Errorf("closed as slow_consumer: got %d, want 1", got)
 	}
-	if w.recorder.drops(DropSlow) == 0 {
+	if w.recorder.drops(ports.DropSlow) == 0 {
 		t.Error("nothing counted as dropped")
 	}
 }
@@ -406,8 +406,8 @@ func TestLateAnswersAreDropped(t *testing.T) {
 	c.take()
 	w.broker.requests[0].done([]byte("late"), nil)
 	w.broker.answerAll(nil)
-	w.auth.answer(Identity{User: "ann"}, nil)
-	w.auth.answer(Identity{}, errors.New("late"))
+	w.auth.answer(ports.Identity{User: "ann"}, nil)
+	w.auth.answer(ports.Identity{}, errors.New("late"))
 	c.wants()
 	half.wants()
 }
@@ -415,7 +415,7 @@ func TestLateAnswersAreDropped(t *testing.T) {
 func TestHandshakeTokenServesOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	c := &client{w: w}
-	w.system.Attach(AttachParams{Transport: c, Tenant: "acme", Handshake: Handshake{Token: "ann"}, Bind: func(conn *Conn) { c.conn = conn }})
+	w.system.Attach(AttachParams{Transport: c, Tenant: "acme", Handshake: ports.Handshake{Token: "ann"}, Bind: func(conn *Conn) { c.conn = conn }})
 	c.say(connectMessage(1, "", ""))
 	if got := c.connected().User; got != "ann" {
 		t.Errorf("user %q, want ann", got)
@@ -471,7 +471,7 @@ func TestShardSurvivesDefect(t *testing.T) {
 	w.system.Deliver("acme", "news", 1, []byte("1"))
 	w.settle()
 	again.wants(`{"publication":{"channel":"news","seq":1,"data":1}}`)
-	if got := w.recorder.drops(DropPanic); got != 1 {
+	if got := w.recorder.drops(ports.DropPanic); got != 1 {
 		t.Errorf("panics counted: got %d, want 1", got)
 	}
 }

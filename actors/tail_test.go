@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 )
 
@@ -95,7 +96,7 @@ func TestFormsAreSharedWhenRecovering(t *testing.T) {
 	w.settle()
 	w.encoded.Store(0)
 	for range 3 {
-		c := w.attachWire(Wire{Deflate: true})
+		c := w.attachWire(ports.Wire{Deflate: true})
 		c.say(connectMessage(1, "bob", ""), subscribeSince(2, "news", at(0)))
 		w.idle()
 		if got := strings.Count(c.got(), "publication"); got != 20 {

@@ -105,7 +105,7 @@ type waiter struct {
 // so that the broker's late answer cannot be taken for that of a new one.
 type topics struct {
 	// Immutable after newTopics.
-	broker Broker
+	broker ports.Broker
 	hot    *recent.Hot
 	config *settings
 
@@ -114,7 +114,7 @@ type topics struct {
 	lingering lingering             // guarded by mu
 }
 
-func newTopics(broker Broker, hot *recent.Hot, config *settings) *topics {
+func newTopics(broker ports.Broker, hot *recent.Hot, config *settings) *topics {
 	return &topics{broker: broker, hot: hot, config: config, byKey: make(map[channelKey]*topic),
 		lingering: lingering{wait: uint32(config.Linger.Milliseconds()), limit: maxLingering}}
 }

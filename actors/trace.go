@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -26,7 +27,7 @@ func (c *Conn) trace(msg string, args ...any) {
 	c.system.log.Debug(msg, append(about, args...)...)
 	if c.system.follows.Load() != nil {
 		text, channel := detail(args)
-		c.system.show(Happening{Speaker: c.speaker(), Channel: channel, What: msg, Detail: text})
+		c.system.show(ports.Happening{Speaker: c.speaker(), Channel: channel, What: msg, Detail: text})
 	}
 }
 

@@ -183,7 +183,7 @@ func (s *System) positionFrames(v *topic, p *clientv1.Position, recovered bool) 
 	return frames
 }
 
-func (s *System) positionFrame(t *topic, w Wire, p *clientv1.Position, recovered bool) *outbox.Frame {
+func (s *System) positionFrame(t *topic, w ports.Wire, p *clientv1.Position, recovered bool) *outbox.Frame {
 	return s.encoder.Message(w, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{
 		Subscribed: &clientv1.Subscribed{Channel: t.key.channel, Recoverable: true, Position: p, Recovered: recovered}}})
 }

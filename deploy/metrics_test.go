@@ -66,7 +66,7 @@ func dashboardQueries(t *testing.T) (all []string) {
 func documented(t *testing.T) map[string]string {
 	t.Helper()
 	kinds := map[string]string{}
-	text := read(t, filepath.Join("..", "edge", "metrics", "METRICS.md"))
+	text := read(t, filepath.Join("manual", "reference", "metrics.md"))
 	for _, row := range regexp.MustCompile("(?m)^\\| `((?:hawser|conn)_\\w+)` \\| (\\w+) \\|").FindAllStringSubmatch(text, -1) {
 		kinds[row[1]] = row[2]
 	}

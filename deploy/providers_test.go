@@ -10,7 +10,7 @@ import (
 // TestProviders: the settings of each identity provider are good, and leave
 // nothing to warn about.
 func TestProviders(t *testing.T) {
-	blocks := strings.Split(read(t, "PROVIDERS.md"), "```yaml\n")[1:]
+	blocks := strings.Split(read(t, "manual/apps/providers.md"), "```yaml\n")[1:]
 	if len(blocks) < 8 {
 		t.Fatalf("got %d providers, want 8", len(blocks))
 	}

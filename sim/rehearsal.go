@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/check"
 	"hawser/sim/event"
 	"hawser/sim/fault"
@@ -16,14 +17,14 @@ import (
 // Runner plays a scenario with a seed and adds what was seen to log. cfg is the
 // nodes' configuration, before what the scenario sets. An error says that the
 // run is void: it is no verdict on the cluster. Each tier has one.
-type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) error
+type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error
 
 // Rehearsal is one run.
 type Rehearsal struct {
 	Run      Runner
 	Scenario *scenario.Scenario // its first tier is that of Run
 	Seed     uint64
-	Config   node.Config
+	Config   config.Config
 	Trace    *report.Trace // gets all events; nil: none
 	Hasty    bool          // end as soon as an invariant is broken, as nothing can mend it
 }
@@ -79,7 +80,7 @@ func (r *Rehearsal) Do(ctx context.Context) Outcome {
 
 // voting returns s with as many voters as the nodes' configuration has, where s leaves
 // that open. All parts must know the number: faults spare the majority of the voters.
-func voting(s *scenario.Scenario, c node.Config) *scenario.Scenario {
+func voting(s *scenario.Scenario, c config.Config) *scenario.Scenario {
 	odd := func(n int) int { return n - (n+1)%2 } // as clusters have it
 	want := c.Cluster.Voters
 	if n, err := strconv.Atoi(s.Set["cluster.voters"]); err == nil {
@@ -95,7 +96,7 @@ func voting(s *scenario.Scenario, c node.Config) *scenario.Scenario {
 }
 
 // timesOf is what judges must know of the nodes' configuration.
-func timesOf(c node.Config) check.Times {
+func timesOf(c config.Config) check.Times {
 	return check.Times{Ping: c.Edge.PingInterval, Pong: c.Edge.PongTimeout, Close: c.Edge.CloseTimeout, Drain: c.Node.DrainTimeout,
 		Leader: c.Cluster.LeaderTimeout, MoveWithin: c.Cluster.MoveWithin}
 }

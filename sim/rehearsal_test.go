@@ -3,14 +3,14 @@ package sim
 import (
 	"testing"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/check"
 	"hawser/sim/scenario"
 )
 
 // TestTimesOf: judges and nodes have the same defaults.
 func TestTimesOf(t *testing.T) {
-	if got, want := timesOf(node.DefaultConfig()), check.DefaultTimes(); got != want {
+	if got, want := timesOf(config.Default()), check.DefaultTimes(); got != want {
 		t.Errorf("nodes have %+v by default, and judges think of %+v", got, want)
 	}
 }
@@ -25,7 +25,7 @@ func TestVoting(t *testing.T) {
 		{5, 0, 3, "", 0}, {2, 0, 3, "", 0}, {1, 0, 3, "", 0}, {3, 0, 5, "", 0}, {4, 0, 5, "", 0},
 		{5, 0, 5, "", 5}, {5, 0, 1, "", 1}, {5, 3, 5, "", 3}, {5, 0, 3, "5", 5},
 	} {
-		cfg := node.DefaultConfig()
+		cfg := config.Default()
 		cfg.Cluster.Voters = c.config
 		s := &scenario.Scenario{Nodes: c.nodes, Voters: c.scenario, Set: map[string]string{"cluster.voters": c.set}}
 		if got := voting(s, cfg).Voters; got != c.want {

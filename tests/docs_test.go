@@ -209,7 +209,7 @@ func TestPromises(t *testing.T) {
 		}
 	}
 	room := ""
-	for _, m := range promised.FindAllStringSubmatch(harness.MustRead(t, "PROMISES.md"), -1) {
+	for _, m := range promised.FindAllStringSubmatch(harness.MustRead(t, "../deploy/manual/reference/guarantees.md"), -1) {
 		if m[1] != "" {
 			room = m[1]
 		} else if !tests[room+" "+m[0]] {

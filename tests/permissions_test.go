@@ -14,6 +14,7 @@ import (
 
 	"hawser/edge/client"
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -127,13 +128,13 @@ func startPermitted(t *testing.T, config string) *server.Server {
 // application, and waits until it is green.
 func startPermittedNode(t *testing.T, url string) *node.Node {
 	t.Helper()
-	cfg := node.DevConfig()
+	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.NATS.URL, cfg.NATS.User, cfg.NATS.Password = url, "hawser", "node-secret"
-	cfg.Channels = []node.ChannelRule{
-		{Pattern: "orders", Subscribe: node.Refuse, Publish: node.Allow, PublishTo: node.ToApp},
-		{Pattern: "log", Subscribe: node.Allow, Publish: node.Allow, PublishTo: node.ToChannel, Class: node.History},
-		{Pattern: ">", Subscribe: node.Allow, Publish: node.Refuse, Presence: true},
+	cfg.Channels = []config.ChannelRule{
+		{Pattern: "orders", Subscribe: config.Refuse, Publish: config.Allow, PublishTo: config.ToApp},
+		{Pattern: "log", Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel, Class: config.History},
+		{Pattern: ">", Subscribe: config.Allow, Publish: config.Refuse, Presence: true},
 	}
 	log := new(harness.Log)
 	n, err := node.New(cfg, slog.New(slog.NewJSONHandler(log, nil)))

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -126,7 +126,7 @@ func typeTable() string {
 
 // limitTable has the defaults a client can meet.
 func limitTable() string {
-	c := node.DefaultConfig()
+	c := config.Default()
 	rows := []struct {
 		key      string
 		value    any

@@ -95,7 +95,7 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 		}
 		var result struct{ Status, Error string }
 		if json.Unmarshal(answer, &result) != nil || result.Status == "invalid" {
-			done(false, &Error{Code: CodeBadName, Message: "the message was refused: " + result.Error})
+			done(false, &status.Error{Code: status.CodeBadName, Message: "the message was refused: " + result.Error})
 			return
 		}
 		done(result.Status == "delivered", nil)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -108,8 +109,8 @@ func TestSend(t *testing.T) {
 	} {
 		c.send(c.tenant, c.name, []byte("hi"), end)
 		r := natstest.Take(t, "end of the send", done)
-		status, _ := r.err.(*Error)
-		if r.delivered != c.delivered || (status != nil && status.Code == CodeBadName) != c.refused {
+		refusal, _ := r.err.(*status.Error)
+		if r.delivered != c.delivered || (refusal != nil && refusal.Code == status.CodeBadName) != c.refused {
 			t.Errorf("%s %q: got %+v, want delivered %v, refused %v", c.tenant, c.name, r, c.delivered, c.refused)
 		}
 	}

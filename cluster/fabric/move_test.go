@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 )
 
@@ -64,7 +65,7 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 		t.Fatalf("the new replica does not lead: %+v, %v", after, err)
 	}
 	info := natstest.StreamOf(t, nc, stream).CachedInfo()
-	if Epoch(info) != epoch || info.State.LastSeq != uint64(published) || info.Config.Placement != nil {
-		t.Errorf("got epoch %s, %d publications and placement %v; want %s, %d and none", Epoch(info), info.State.LastSeq, info.Config.Placement, epoch, published)
+	if history.Epoch(info) != epoch || info.State.LastSeq != uint64(published) || info.Config.Placement != nil {
+		t.Errorf("got epoch %s, %d publications and placement %v; want %s, %d and none", history.Epoch(info), info.State.LastSeq, info.Config.Placement, epoch, published)
 	}
 }

@@ -16,6 +16,8 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/streams"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
 	"hawser/proto/support/ticks"
@@ -43,7 +45,7 @@ type NATSGroup struct {
 // Stream is one of hawser's own, with its copies.
 type Stream struct {
 	Name   string
-	Copies fabric.Copies
+	Copies streams.Copies
 	Err    error // why it cannot be used
 }
 
@@ -121,7 +123,7 @@ func (g *NATSGroup) remember(ids []string) {
 			return
 		}
 		for _, id := range gone {
-			if group.Leader == "" || slices.ContainsFunc(group.Servers, func(s fabric.GroupServer) bool { return s.Peer == fabric.PeerID(id) }) {
+			if group.Leader == "" || slices.ContainsFunc(group.Servers, func(s embedded.GroupServer) bool { return s.Peer == embedded.PeerID(id) }) {
 				former[id] = true
 			}
 		}
@@ -142,7 +144,7 @@ func (g *NATSGroup) remember(ids []string) {
 
 // due are the servers that are to go now. Those of other clusters, and those
 // without a known node, are left alone.
-func (g *NATSGroup) due(ids []string, now time.Time) (due []fabric.GroupServer) {
+func (g *NATSGroup) due(ids []string, now time.Time) (due []embedded.GroupServer) {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -175,7 +177,7 @@ func (g *NATSGroup) due(ids []string, now time.Time) (due []fabric.GroupServer) 
 const never = time.Duration(math.MaxInt64)
 
 // patience is how long a server may count without a member behind it. mu is held.
-func (g *NATSGroup) patience(l *leaver, s fabric.GroupServer) time.Duration {
+func (g *NATSGroup) patience(l *leaver, s embedded.GroupServer) time.Duration {
 	switch {
 	case g.former[s.Node]:
 		return formerFor
@@ -190,7 +192,7 @@ func (g *NATSGroup) patience(l *leaver, s fabric.GroupServer) time.Duration {
 // expelTry bounds one try to take a server out.
 const expelTry = 20 * time.Second
 
-func (g *NATSGroup) expel(ctx context.Context, s fabric.GroupServer) {
+func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
 	ctx, cancel := context.WithTimeout(ctx, expelTry)
 	defer cancel()
 	if !g.isGone(ctx, s.Node) {
@@ -200,7 +202,7 @@ func (g *NATSGroup) expel(ctx context.Context, s fabric.GroupServer) {
 	l := g.leaving[s.Peer]
 	abandon := l != nil && l.abandon
 	g.mu.Unlock()
-	g.logExpulsion(s, g.fabric.Expel(ctx, s.Node, fabric.Expulsion{Peer: s.Peer, Abandon: abandon}))
+	g.logExpulsion(s, g.fabric.Expel(ctx, s.Node, embedded.Expulsion{Peer: s.Peer, Abandon: abandon}))
 }
 
 // isGone asks the voters once more: this node may have been replaced as their
@@ -214,7 +216,7 @@ func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 }
 
 // logExpulsion logs what became of a server, once for each reason.
-func (g *NATSGroup) logExpulsion(s fabric.GroupServer, err error) {
+func (g *NATSGroup) logExpulsion(s embedded.GroupServer, err error) {
 	name := cmp.Or(s.Node, s.Peer)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -257,7 +259,7 @@ func (g *NATSGroup) State() *api.NATS {
 	return state
 }
 
-func (g *NATSGroup) server(s fabric.GroupServer, ids []string) api.NATSServer {
+func (g *NATSGroup) server(s embedded.GroupServer, ids []string) api.NATSServer {
 	server := api.NATSServer{Node: cmp.Or(s.Node, s.Peer), Up: s.Up, Member: slices.Contains(ids, s.Node)}
 	if !server.Member {
 		g.mu.Lock()
@@ -274,7 +276,7 @@ func (g *NATSGroup) server(s fabric.GroupServer, ids []string) api.NATSServer {
 func (g *NATSGroup) peer(node string) string {
 	if group := g.fabric.Group([]string{node}); group != nil {
 		for _, s := range group.Servers {
-			if s.Peer == node || s.Peer == fabric.PeerID(node) {
+			if s.Peer == node || s.Peer == embedded.PeerID(node) {
 				return s.Peer
 			}
 		}
@@ -287,9 +289,9 @@ func (g *NATSGroup) Counts(node string) bool { return g.peer(node) != "" }
 
 // Free implements admin.Servers.
 func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) error {
-	how := fabric.Expulsion{Abandon: abandon, DryRun: dry, Prepare: true}
+	how := embedded.Expulsion{Abandon: abandon, DryRun: dry, Prepare: true}
 	err := g.tryExpel(ctx, node, how)
-	stays := new(fabric.StayError)
+	stays := new(embedded.StayError)
 	switch {
 	case err == nil:
 		return nil
@@ -312,7 +314,7 @@ func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pendi
 		l.asked, l.abandon = true, l.abandon || abandon
 	}
 	g.mu.Unlock()
-	if err := g.tryExpel(ctx, node, fabric.Expulsion{Abandon: abandon, Peer: peer}); err != nil {
+	if err := g.tryExpel(ctx, node, embedded.Expulsion{Abandon: abandon, Peer: peer}); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -320,12 +322,12 @@ func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pendi
 
 // tryExpel has the fabric try until it is done, cannot be done soon, or ctx ends. It
 // returns why it is not done.
-func (g *NATSGroup) tryExpel(ctx context.Context, node string, how fabric.Expulsion) error {
+func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Expulsion) error {
 	const pause = 300 * time.Millisecond
 	var last error
 	for {
 		err := g.fabric.Expel(ctx, node, how)
-		stays := new(fabric.StayError)
+		stays := new(embedded.StayError)
 		if err == nil || how.DryRun || errors.As(err, &stays) && !stays.Soon {
 			return err
 		}
@@ -342,7 +344,7 @@ func (g *NATSGroup) tryExpel(ctx context.Context, node string, how fabric.Expuls
 // have not run since the stream's leader started.
 func nodeOf(server string, ids []string) string {
 	for _, id := range ids {
-		if strings.Contains(server, "(peerID: "+fabric.PeerID(id)+")") {
+		if strings.Contains(server, "(peerID: "+embedded.PeerID(id)+")") {
 			return id
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
@@ -27,7 +27,7 @@ const (
 
 // SealJournal closes, while this node leads, the accounts of nodes that are lost,
 // until ctx ends.
-func (m *Member) SealJournal(ctx context.Context, j *fabric.Journal) {
+func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 	s := &sealer{journal: j, view: m.View}
 	unsealed := m.log.New(conditions.Kind{Began: "accounts of lost nodes could not be closed, trying on", Over: "accounts of lost nodes are closed",
 		Grace: 3 * conditions.DefaultGrace}, "node", m.Self)
@@ -57,12 +57,12 @@ func (m *Member) SealJournal(ctx context.Context, j *fabric.Journal) {
 // sealer closes the accounts of lost nodes.
 type sealer struct {
 	journal interface {
-		Unsealed(ctx context.Context) ([]fabric.Chapter, error)
-		Seal(ctx context.Context, c fabric.Chapter) (int, error)
+		Unsealed(ctx context.Context) ([]journal.Chapter, error)
+		Seal(ctx context.Context, c journal.Chapter) (int, error)
 	}
 	view   func() *ring.View
-	first  map[fabric.Chapter]time.Time // when each was first seen without life
-	looked time.Time                    // when nothing was left to do; zero: look
+	first  map[journal.Chapter]time.Time // when each was first seen without life
+	looked time.Time                     // when nothing was left to do; zero: look
 }
 
 // round seals what is due, as long as something is. It does nothing between
@@ -92,9 +92,9 @@ func (s *sealer) round(ctx context.Context, now time.Time) error {
 
 // due are the chapters of lost nodes, those first that were lost last, and how many
 // of others must be waited for.
-func (s *sealer) due(chapters []fabric.Chapter, now time.Time) (due []fabric.Chapter, waiting int) {
-	view, first := s.view(), make(map[fabric.Chapter]time.Time)
-	var old []fabric.Chapter
+func (s *sealer) due(chapters []journal.Chapter, now time.Time) (due []journal.Chapter, waiting int) {
+	view, first := s.view(), make(map[journal.Chapter]time.Time)
+	var old []journal.Chapter
 	for _, c := range chapters {
 		node := view.Node(c.Node)
 		wait, lost := IsLost(node, c.Incarnation)

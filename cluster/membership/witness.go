@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/status"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -57,7 +57,7 @@ func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
-		if e := new(fabric.Error); errors.As(err, &e) && e.Code == fabric.CodeTimeout {
+		if e := new(status.Error); errors.As(err, &e) && e.Code == status.CodeTimeout {
 			http.Error(w, "the node listens there, and is slow", http.StatusServiceUnavailable)
 			return
 		}

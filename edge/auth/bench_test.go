@@ -3,7 +3,7 @@ package auth
 import (
 	"testing"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // BenchmarkVerify is one token with a cached key.
@@ -20,7 +20,7 @@ func BenchmarkVerify(b *testing.B) {
 			v := newVerifier(b, cfg, Options{})
 			claims := goodClaims().with(fields{"hw": fields{"sub": []string{"news", "room.*"}, "pub": []string{"room.*"}}})
 			token := sign(b, alg, key, fields{"kid": pair.ID}, claims)
-			done := func(_ actors.Identity, err error) {
+			done := func(_ ports.Identity, err error) {
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -47,7 +47,7 @@ func BenchmarkForged(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				v.Verify("demo", token, func(_ actors.Identity, err error) {
+				v.Verify("demo", token, func(_ ports.Identity, err error) {
 					if err == nil {
 						b.Fatal("accepted")
 					}

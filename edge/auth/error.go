@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // Reason is the outcome of one verification, for metrics: a fixed list, so
@@ -92,7 +92,7 @@ type Error struct {
 	Message string
 }
 
-var _ actors.StatusError = (*Error)(nil)
+var _ ports.StatusError = (*Error)(nil)
 
 // Error is the message.
 func (e *Error) Error() string { return e.Message }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // Inspection explains a token to a person. The fields of an unverified token are its
@@ -81,7 +81,7 @@ func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection 
 	}
 	in.Verified = true
 	verdict := make(chan error, 1) // room for the one answer, wanted or not
-	v.Verify(tenant, text, func(_ actors.Identity, err error) { verdict <- err })
+	v.Verify(tenant, text, func(_ ports.Identity, err error) { verdict <- err })
 	select {
 	case err := <-verdict:
 		in.conclude(err)

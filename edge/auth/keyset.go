@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 const (
@@ -54,7 +54,7 @@ type remoteKeys struct {
 	timeout     time.Duration
 	client      *http.Client
 	ownClient   bool // close its idle connections at the end
-	clock       actors.Clock
+	clock       ports.Clock
 	log         *slog.Logger
 	wake        chan struct{} // one slot; await fills it; never closed
 

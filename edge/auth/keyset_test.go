@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/tests/testkit"
 )
 
@@ -452,7 +452,7 @@ func TestSlowEndpoint(t *testing.T) {
 				v.Open(t.Context())
 				start := time.Now()
 				got := make(chan error)
-				v.Verify("demo", token, func(_ actors.Identity, err error) { got <- err })
+				v.Verify("demo", token, func(_ ports.Identity, err error) { got <- err })
 				wantReason(t, <-got, ReasonKeysUnavailable, true)
 				if took := time.Since(start); took != DefaultJWKSTimeout {
 					t.Errorf("gave up after %v, want %v", took, DefaultJWKSTimeout)

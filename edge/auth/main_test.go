@@ -18,7 +18,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/tests/testkit"
 )
 
@@ -155,7 +155,7 @@ func signSecret(t testing.TB, head, payload fields) string {
 
 // answer is what done was called with.
 type answer struct {
-	id  actors.Identity
+	id  ports.Identity
 	err error
 }
 
@@ -165,7 +165,7 @@ func verify(t testing.TB, v *Verifier, tenant, token string) <-chan answer {
 	t.Helper()
 	answers := make(chan answer, 1)
 	var calls atomic.Int32
-	v.Verify(tenant, token, func(id actors.Identity, err error) {
+	v.Verify(tenant, token, func(id ports.Identity, err error) {
 		if calls.Add(1) > 1 {
 			t.Errorf("done called twice")
 			return
@@ -176,7 +176,7 @@ func verify(t testing.TB, v *Verifier, tenant, token string) <-chan answer {
 }
 
 // verifyNow wants the answer before Verify returns.
-func verifyNow(t testing.TB, v *Verifier, tenant, token string) (actors.Identity, error) {
+func verifyNow(t testing.TB, v *Verifier, tenant, token string) (ports.Identity, error) {
 	t.Helper()
 	select {
 	case a := <-verify(t, v, tenant, token):

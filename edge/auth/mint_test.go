@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // TestMintVerifies: what Mint signs, Verify accepts, for each algorithm.
@@ -39,7 +39,7 @@ func TestMintVerifies(t *testing.T) {
 			t.Fatalf("%s: %v", alg, err)
 		}
 		got.Expires = got.Expires.UTC()
-		want := actors.Identity{User: "ann", Expires: epoch.Add(DefaultTTL + DefaultLeeway), Subscribe: opts.Subscribe, Publish: opts.Publish}
+		want := ports.Identity{User: "ann", Expires: epoch.Add(DefaultTTL + DefaultLeeway), Subscribe: opts.Subscribe, Publish: opts.Publish}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", alg, got, want)
 		}

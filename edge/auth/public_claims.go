@@ -8,6 +8,7 @@ import (
 	"maps"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/codec"
 )
 
@@ -37,7 +38,7 @@ func checkNames(field string, names []string) error {
 
 // publish adds to id what other clients, and what applications, may see of the bearer of a
 // good token.
-func (v *Verifier) publish(r *rules, t token, id *actors.Identity, err error) {
+func (v *Verifier) publish(r *rules, t token, id *ports.Identity, err error) {
 	if err != nil {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/names"
 )
 
@@ -82,12 +82,12 @@ type ResumeClaims struct {
 // called from any goroutine and never block.
 type Resumer struct {
 	// Immutable after NewResumer.
-	clock   actors.Clock
+	clock   ports.Clock
 	signers []*signer // the first one seals, all open
 }
 
 // NewResumer makes a resumer. A nil clock is the system's.
-func NewResumer(cfg ResumeConfig, clock actors.Clock) (*Resumer, error) {
+func NewResumer(cfg ResumeConfig, clock ports.Clock) (*Resumer, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

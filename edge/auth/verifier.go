@@ -10,14 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/names"
 )
 
 // Options are what a Verifier gets from outside. The zero value works.
 type Options struct {
 	// Clock judges expiry and spaces fetches. Nil: the system's.
-	Clock actors.Clock
+	Clock ports.Clock
 	// HTTPClient fetches the key set. Nil: one of its own, which follows a
 	// redirect only from https to https. Config.JWKSTimeout applies to either.
 	HTTPClient *http.Client
@@ -36,7 +36,7 @@ type Options struct {
 // any goroutine, at any time.
 type Verifier struct {
 	// Immutable after New.
-	clock   actors.Clock
+	clock   ports.Clock
 	log     *slog.Logger
 	observe func(Reason)
 	omitted func(claims int)
@@ -45,7 +45,7 @@ type Verifier struct {
 	rules atomic.Pointer[rules] // swapped by Reload
 }
 
-var _ actors.Authenticator = (*Verifier)(nil)
+var _ ports.Authenticator = (*Verifier)(nil)
 
 // rules is a Config made ready for use. Immutable.
 type rules struct {
@@ -160,20 +160,20 @@ func (v *Verifier) Stats() KeySetStats {
 // is refused. It is called before Verify returns, unless the token names a key
 // that has to be fetched first: then later, on the fetching goroutine, so it
 // must not block. It is called exactly once in either case.
-func (v *Verifier) Verify(tenant, text string, done func(actors.Identity, error)) {
+func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error)) {
 	r := v.rules.Load()
 	if text == "" {
-		v.finish(done, actors.Identity{}, r.anonymous())
+		v.finish(done, ports.Identity{}, r.anonymous())
 		return
 	}
 	t, err := parseToken(text, r.MaxTokenBytes)
 	if err != nil {
-		v.finish(done, actors.Identity{}, err)
+		v.finish(done, ports.Identity{}, err)
 		return
 	}
 	keys, guess, err := v.find(r, t.header)
 	if err != nil {
-		v.finish(done, actors.Identity{}, err)
+		v.finish(done, ports.Identity{}, err)
 		return
 	}
 	if len(keys) == 0 && v.remote != nil {
@@ -191,9 +191,9 @@ func (v *Verifier) Verify(tenant, text string, done func(actors.Identity, error)
 
 // verifyLater waits until a fetch has the token's key. It is apart from Verify, so that
 // its closure costs the usual path nothing.
-func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, done func(actors.Identity, error)) {
+func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, done func(ports.Identity, error)) {
 	v.remote.await(wanted{t.header.keyID, guess}, func(settled bool, err error) {
-		var id actors.Identity
+		var id ports.Identity
 		var keys []key
 		if err == nil {
 			keys, _, err = v.find(r, t.header)
@@ -216,7 +216,7 @@ func isUnproven(err error) bool {
 	return reason == ReasonBadSignature || reason == ReasonUnknownKey
 }
 
-func (v *Verifier) finish(done func(actors.Identity, error), id actors.Identity, err error) {
+func (v *Verifier) finish(done func(ports.Identity, error), id ports.Identity, err error) {
 	v.observe(ReasonOf(err))
 	done(id, err)
 }
@@ -277,30 +277,30 @@ func (r *rules) refuseAlgorithm(alg string) *Error {
 }
 
 // judge checks signature and claims.
-func (v *Verifier) judge(r *rules, t token, keys []key, tenant string, now time.Time) (actors.Identity, error) {
+func (v *Verifier) judge(r *rules, t token, keys []key, tenant string, now time.Time) (ports.Identity, error) {
 	if len(keys) == 0 {
-		return actors.Identity{}, unknownKey(t.header.keyID)
+		return ports.Identity{}, unknownKey(t.header.keyID)
 	}
 	if !signedByOne(t, keys) {
-		return actors.Identity{}, refuse(ReasonBadSignature, "token signature does not verify")
+		return ports.Identity{}, refuse(ReasonBadSignature, "token signature does not verify")
 	}
 	c, err := parseClaims(t.payload, r.claimNames())
 	if err != nil {
-		return actors.Identity{}, refuse(ReasonBadClaims, "token %v", err)
+		return ports.Identity{}, refuse(ReasonBadClaims, "token %v", err)
 	}
 	if err := r.checkTimes(c, now); err != nil {
-		return actors.Identity{}, err
+		return ports.Identity{}, err
 	}
 	if err := r.checkIssuer(c); err != nil {
-		return actors.Identity{}, err
+		return ports.Identity{}, err
 	}
 	if err := r.checkTenant(c, tenant); err != nil {
-		return actors.Identity{}, err
+		return ports.Identity{}, err
 	}
 	if c.ignored != nil {
 		v.log.Warn("ignoring a grant with an invalid channel name in a token", "tenant", tenant, "err", c.ignored)
 	}
-	return actors.Identity{User: c.user, Expires: r.until(c), Subscribe: c.subscribe, Publish: c.publish}, nil
+	return ports.Identity{User: c.user, Expires: r.until(c), Subscribe: c.subscribe, Publish: c.publish}, nil
 }
 
 // until is when the session must end or have a new token. The leeway is in it:

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 func TestVerifyAccepts(t *testing.T) {
@@ -27,37 +27,37 @@ func TestVerifyAccepts(t *testing.T) {
 		change func(*Config)
 		head   fields
 		claims fields
-		want   actors.Identity
+		want   ports.Identity
 	}{
-		"plain":               {want: actors.Identity{User: "ann", Expires: hour}},
-		"tenant without mark": {claims: fields{"aud": "demo"}, want: actors.Identity{User: "ann", Expires: hour}},
-		"audience list":       {claims: fields{"aud": []string{"api", "hawser:demo"}}, want: actors.Identity{User: "ann", Expires: hour}},
-		"tenant claim agrees": {claims: fields{"tenant": "demo"}, want: actors.Identity{User: "ann", Expires: hour}},
+		"plain":               {want: ports.Identity{User: "ann", Expires: hour}},
+		"tenant without mark": {claims: fields{"aud": "demo"}, want: ports.Identity{User: "ann", Expires: hour}},
+		"audience list":       {claims: fields{"aud": []string{"api", "hawser:demo"}}, want: ports.Identity{User: "ann", Expires: hour}},
+		"tenant claim agrees": {claims: fields{"tenant": "demo"}, want: ports.Identity{User: "ann", Expires: hour}},
 		"tenant claim under audience": {
 			change: func(c *Config) { c.Audiences = []string{"https://api"} },
 			claims: fields{"aud": "https://api", "tenant": []string{"other", "demo"}},
-			want:   actors.Identity{User: "ann", Expires: hour},
+			want:   ports.Identity{User: "ann", Expires: hour},
 		},
 		"tenant in aud under audience": {
 			change: func(c *Config) { c.Audiences = []string{"https://api"} },
 			claims: fields{"aud": []string{"https://api", "hawser:demo"}},
-			want:   actors.Identity{User: "ann", Expires: hour},
+			want:   ports.Identity{User: "ann", Expires: hour},
 		},
-		"issuer":         {change: func(c *Config) { c.Issuers = []string{"https://id"} }, claims: fields{"iss": "https://id"}, want: actors.Identity{User: "ann", Expires: hour}},
-		"expired within": {claims: fields{"exp": at(-29 * time.Second)}, want: actors.Identity{User: "ann", Expires: epoch.Add(time.Second).UTC()}},
-		"early within":   {claims: fields{"nbf": at(30 * time.Second), "iat": at(30 * time.Second)}, want: actors.Identity{User: "ann", Expires: hour}},
-		"no expiry":      {change: func(c *Config) { c.RequireExpiry = false }, claims: fields{"exp": nil}, want: actors.Identity{User: "ann"}},
-		"fraction":       {claims: fields{"exp": 1772370000.5}, want: actors.Identity{User: "ann", Expires: time.Unix(1772370030, 5e8).UTC()}},
+		"issuer":         {change: func(c *Config) { c.Issuers = []string{"https://id"} }, claims: fields{"iss": "https://id"}, want: ports.Identity{User: "ann", Expires: hour}},
+		"expired within": {claims: fields{"exp": at(-29 * time.Second)}, want: ports.Identity{User: "ann", Expires: epoch.Add(time.Second).UTC()}},
+		"early within":   {claims: fields{"nbf": at(30 * time.Second), "iat": at(30 * time.Second)}, want: ports.Identity{User: "ann", Expires: hour}},
+		"no expiry":      {change: func(c *Config) { c.RequireExpiry = false }, claims: fields{"exp": nil}, want: ports.Identity{User: "ann"}},
+		"fraction":       {claims: fields{"exp": 1772370000.5}, want: ports.Identity{User: "ann", Expires: time.Unix(1772370030, 5e8).UTC()}},
 		"permissions": {
 			claims: fields{"hw": fields{"sub": []string{"news", "room.*"}, "pub": "room.>", "later": 1}},
-			want:   actors.Identity{User: "ann", Expires: hour, Subscribe: []string{"news", "room.*"}, Publish: []string{"room.>"}},
+			want:   ports.Identity{User: "ann", Expires: hour, Subscribe: []string{"news", "room.*"}, Publish: []string{"room.>"}},
 		},
-		"most permissions": {claims: fields{"hw": fields{"sub": many}}, want: actors.Identity{User: "ann", Expires: hour, Subscribe: many}},
-		"wide user":        {claims: fields{"sub": "auth0|ann@example.org"}, want: actors.Identity{User: "auth0|ann@example.org", Expires: hour}},
-		"foreign key id":   {head: fields{"kid": "2019-key"}, want: actors.Identity{User: "ann", Expires: hour}},
+		"most permissions": {claims: fields{"hw": fields{"sub": many}}, want: ports.Identity{User: "ann", Expires: hour, Subscribe: many}},
+		"wide user":        {claims: fields{"sub": "auth0|ann@example.org"}, want: ports.Identity{User: "auth0|ann@example.org", Expires: hour}},
+		"foreign key id":   {head: fields{"kid": "2019-key"}, want: ports.Identity{User: "ann", Expires: hour}},
 		"header tricks ignored": {
 			head: fields{"jku": "http://127.0.0.1:1/evil", "x5u": "http://127.0.0.1:1/evil", "jwk": fields{"kty": "oct", "k": "AA"}, "x5c": []string{"AA"}},
-			want: actors.Identity{User: "ann", Expires: hour},
+			want: ports.Identity{User: "ann", Expires: hour},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -231,7 +231,7 @@ func TestVerifyAnonymous(t *testing.T) {
 	cfg.AllowAnonymous = true
 	v := newVerifier(t, cfg, Options{})
 	id, err := verifyNow(t, v, "demo", "")
-	if err != nil || !reflect.DeepEqual(id, actors.Identity{}) {
+	if err != nil || !reflect.DeepEqual(id, ports.Identity{}) {
 		t.Fatalf("no token: got %+v, %v, want an empty identity", id, err)
 	}
 	_, err = verifyNow(t, v, "demo", signSecret(t, nil, goodClaims()))

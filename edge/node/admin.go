@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"hawser/edge/node/config"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,8 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"hawser/edge/node/trust"
 )
 
 // adminServer serves health and metrics.
@@ -23,7 +22,7 @@ import (
 //	GET /metrics  Prometheus
 //	    /v1/      the cluster's management, see package admin, and GET /v1/hello
 //	    /console/ its web console
-func (n *Node) adminServer(cfg Config, registry *prometheus.Registry) *http.Server {
+func (n *Node) adminServer(cfg config.Config, registry *prometheus.Registry) *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { answer(w, nil) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Ready()) })
@@ -61,12 +60,12 @@ func answer(w http.ResponseWriter, err error) {
 
 // serveAdmin serves until the listener is closed, with TLS where there is a
 // certificate.
-func serveAdmin(server *http.Server, l net.Listener, cfg Config, log *slog.Logger) error {
+func serveAdmin(server *http.Server, l net.Listener, cfg config.Config, log *slog.Logger) error {
 	if cfg.Admin.TLSCertFile == "" {
 		return server.Serve(l)
 	}
 	var err error
-	if server.TLSConfig, err = trust.AdminTLS(cfg, log); err != nil {
+	if server.TLSConfig, err = adminTLS(cfg, log); err != nil {
 		return err
 	}
 	return server.ServeTLS(l, "", "") // the configuration has a certificate

@@ -9,7 +9,6 @@ import (
 	"hawser/cluster/fabric"
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/config"
-	"hawser/edge/node/trust"
 	"hawser/edge/observe/metrics"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -26,7 +25,7 @@ const appService = "app"
 
 // serveApp answers applications by NATS, and on l, which may be nil, until stop: that
 // waits for the calls under way.
-func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop func(), err error) {
+func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (stop func(), err error) {
 	access, err := appAccess(cfg)
 	if err != nil {
 		return nil, err
@@ -35,7 +34,7 @@ func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop fu
 	c := appapi.Config{MaxCalls: cfg.Applications.MaxCalls, MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
 		MaxSends: max(cfg.NATS.MaxRequests/2, 1), MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2)}
 	if cfg.Applications.TLSCertFile != "" {
-		if c.TLS, err = trust.NewTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, n.log); err != nil {
+		if c.TLS, err = newTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, n.log); err != nil {
 			return nil, err
 		}
 		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC needs the first
@@ -62,7 +61,7 @@ func (n *Node) serveApp(cfg Config, l net.Listener, m *metrics.Metrics) (stop fu
 }
 
 // appAccess is what the configuration says of applications.
-func appAccess(c Config) (a appapi.Access, err error) {
+func appAccess(c config.Config) (a appapi.Access, err error) {
 	for _, r := range c.Rules() {
 		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Presence: r.Presence, Bytes: r.Data == config.BytesData})
 	}
@@ -71,7 +70,7 @@ func appAccess(c Config) (a appapi.Access, err error) {
 }
 
 // reloadApp takes over the keys of applications, and the rules of channels.
-func (n *Node) reloadApp(c Config) error {
+func (n *Node) reloadApp(c config.Config) error {
 	if n.app == nil {
 		return nil
 	}

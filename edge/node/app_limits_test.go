@@ -35,7 +35,9 @@ func postToAPI(t *testing.T, n *Node, key, method, body string) string {
 
 // TestLargeCallsFitSmallQueues sends much more in one call than the queues to NATS hold.
 func TestLargeCallsFitSmallQueues(t *testing.T) {
-	n := startDev(t, func(c *Config) { c.NATS.PublishQueue, c.NATS.PublishQueueBytes, c.NATS.MaxRequests = 32, 64<<10, 32 })
+	n := startDev(t, func(c *config.Config) {
+		c.NATS.PublishQueue, c.NATS.PublishQueueBytes, c.NATS.MaxRequests = 32, 64<<10, 32
+	})
 	testkit.Eventually(t, "the stream accepts publications", func() bool {
 		return postToAPI(t, n, config.DevAppKey, "publish", `{"tenant":"demo","channel":"first"}`) == "{}"
 	})

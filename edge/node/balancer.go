@@ -59,7 +59,7 @@ func (n *Node) balancerPart(name string) (known bool, err error) {
 }
 
 // tellRing has the xDS clients of asked follow the ring until ctx ends.
-func (n *Node) tellRing(ctx context.Context, cfg Config, clients, applications net.Listener, asked *balancer.Server) {
+func (n *Node) tellRing(ctx context.Context, cfg config.Config, clients, applications net.Listener, asked *balancer.Server) {
 	t := &place.Teller{Ports: place.Listeners{Clients: portOf(clients)}, Beside: n.beside, Proxy: len(cfg.Edge.ProxyProtocolFrom) > 0, View: n.member.View, Changed: n.member.Changed,
 		Unknown: n.lasting.New(conditions.Kind{Began: "xDS clients do not learn of a node, as its name has no address", Over: "xDS clients learn of all nodes again"}, "node", n.member.Self)}
 	if applications != nil && (!config.IsLocal(cfg.Applications.Listen) || config.IsLocal(n.addrs.Peer)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/edge/balancer"
+	"hawser/edge/node/config"
 	"hawser/edge/observe/host"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
@@ -30,7 +31,7 @@ type balancing struct {
 
 // prepareBalancing must be called before heartbeats begin. previous is the node's record in the
 // last ring that it stored, or nil.
-func (n *Node) prepareBalancing(cfg Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
+func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
 	b := &n.balancing
 	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_edge_balancer_dropped_total",
 		Help: "Connections closed and xDS streams rejected at a limit of edge.balancer_listen."}, []string{"reason"})
@@ -51,7 +52,7 @@ func (n *Node) prepareBalancing(cfg Config, l listeners, previous *clusterv1.Nod
 }
 
 // serveBalancers serves edge.balancer_listen until the returned server is closed and ctx ends.
-func (n *Node) serveBalancers(ctx context.Context, cfg Config, l listeners) *balancer.Server {
+func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listeners) *balancer.Server {
 	b := &n.balancing
 	server := balancer.New(balancer.Node{Status: n.balancerStatus, Part: n.balancerPart, Refused: n.ringRefused(), Dropped: b.recordDrop}, n.log)
 	n.loops.Go(func() { n.failed <- server.Serve(l.balancer) })

@@ -1,10 +1,13 @@
 package node
 
-import "testing"
+import (
+	"hawser/edge/node/config"
+	"testing"
+)
 
 // TestBalancerParts: each part that the RUNBOOK names works, and there are no others.
 func TestBalancerParts(t *testing.T) {
-	n := startNode(t, func(c *Config) { c.Edge.Shards = 2 })
+	n := startNode(t, func(c *config.Config) { c.Edge.Shards = 2 })
 	for name, want := range map[string]bool{"nats": true, "raft": true, "disk": true, "shard/0": true, "shard/1": true,
 		"shard/2": false, "shard/-1": false, "shard/01": false, "shard/": false, "0": false, "redis": false} {
 		await(t, func() bool { _, err := n.balancerPart(name); return err == nil })

@@ -8,15 +8,16 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/edge/client"
+	"hawser/edge/node/config"
 )
 
 // TestExplainChannel asks a real node about a channel and about the session
 // that is subscribed to it.
 func TestExplainChannel(t *testing.T) {
-	n := startNode(t, func(c *Config) {
-		c.Channels = []ChannelRule{
-			{Pattern: "live", Subscribe: Allow},
-			{Pattern: "news", Subscribe: Allow, Publish: Allow, PublishTo: "channel", Class: History},
+	n := startNode(t, func(c *config.Config) {
+		c.Channels = []config.ChannelRule{
+			{Pattern: "live", Subscribe: config.Allow},
+			{Pattern: "news", Subscribe: config.Allow, Publish: config.Allow, PublishTo: "channel", Class: config.History},
 		}
 	})
 	ctx := t.Context()

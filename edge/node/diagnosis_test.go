@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
 
 func TestRejectedClientsAreATrouble(t *testing.T) {
-	n := startDev(t, func(c *Config) { c.Edge.Origins = []string{"https://app.example"} })
+	n := startDev(t, func(c *config.Config) { c.Edge.Origins = []string{"https://app.example"} })
 	testkit.Eventually(t, "the node reports the rejected origin", func() bool {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addrs().Edge+"/ws/demo", nil)
 		if err != nil {
@@ -29,7 +30,7 @@ func TestRejectedClientsAreATrouble(t *testing.T) {
 }
 
 func TestFullNodeIsATrouble(t *testing.T) {
-	n := startDev(t, func(c *Config) { c.Edge.MaxConnections = 1 })
+	n := startDev(t, func(c *config.Config) { c.Edge.MaxConnections = 1 })
 	conn, err := net.Dial("tcp", n.Addrs().Edge)
 	if err != nil {
 		t.Fatal(err)

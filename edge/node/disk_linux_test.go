@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"hawser/edge/client"
+	"hawser/edge/node/config"
 )
 
 // TestFullDisk: a node whose disk is full says so to balancers and clients, and
@@ -32,9 +33,9 @@ func TestFullDisk(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	n := startNode(t, func(c *Config) {
+	n := startNode(t, func(c *config.Config) {
 		c.Node.DataDir = dir
-		c.Channels = []ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: History}}
+		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
 	})
 	await(t, func() bool { return n.Delivers() == nil })
 	c := connect(t, client.Config{URL: n.Addrs().WebSocket("demo")})

@@ -10,12 +10,13 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/detector"
+	"hawser/edge/node/config"
 )
 
 // TestEventOfAnotherNode: operators see what the failure detector suspects
 // whichever node they ask, and not only at the leader, which runs it.
 func TestEventOfAnotherNode(t *testing.T) {
-	cfg := DevConfig()
+	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"
 	first, stop := start(t, cfg)

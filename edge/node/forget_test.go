@@ -11,6 +11,7 @@ import (
 
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/client"
+	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
 
@@ -28,7 +29,7 @@ func TestCacheClearedForAbsentSession(t *testing.T) {
 		_, _ = io.WriteString(w, `{"user":"`+user+`","cache_ms":600000}`)
 	}))
 	defer application.Close()
-	n := startDev(t, func(c *Config) {
+	n := startDev(t, func(c *config.Config) {
 		c.Hooks.URL, c.Hooks.Connect, c.Hooks.Headers = application.URL, true, []string{"Cookie"}
 	})
 	// visit connects and disconnects. It reports whether the application was called.

@@ -5,26 +5,27 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/edge/backend/webhook"
-	"hawser/edge/observe/gauges"
+	"hawser/edge/node/config"
+	"hawser/edge/observe/metrics"
 )
 
 // registerGauges registers what is read from the parts at each scrape.
-func (n *Node) registerGauges(r prometheus.Registerer, cfg Config) {
-	gauges.Register(r, gauges.Sources{Actors: n.system.Stats, Fabric: n.fabric.Stats, Sockets: n.edge.Sockets, Relayed: n.edge.GuestsFrom, Cluster: n.readCluster,
+func (n *Node) registerGauges(r prometheus.Registerer, cfg config.Config) {
+	metrics.RegisterGauges(r, metrics.GaugeSources{Actors: n.system.Stats, Fabric: n.fabric.Stats, Sockets: n.edge.Sockets, Relayed: n.edge.GuestsFrom, Cluster: n.readCluster,
 		Journal: n.readJournal, Webhooks: n.readWebhooks, NATS: n.natsGroup.State, Presence: n.presence.Stats, Pending: n.mover.Pending.Load, Moved: n.mover.Done.Load,
-		Lists:      func() gauges.Lists { return gauges.Lists(n.registry.Stats()) },
-		Evacuation: func() gauges.Evacuation { return gauges.Evacuation(n.evacuator.Stats()) },
+		Lists:      func() metrics.Lists { return metrics.Lists(n.registry.Stats()) },
+		Evacuation: func() metrics.Evacuation { return metrics.Evacuation(n.evacuator.Stats()) },
 		Alike:      n.alike.Load, Backend: n.endBackend(), BreaksLost: n.breaksLost,
 		Trips: n.pulse.Groups, Release: cmp.Or(cfg.Node.Release, n.version),
 		Ready: n.Ready, Drains: n.drains, Degraded: n.system.Degraded, Clock: n.clock.Seconds,
 		Node: cfg.Node.ID, Version: n.version, Engine: n.edge.Engine()})
 }
 
-func (n *Node) readCluster() gauges.Cluster {
+func (n *Node) readCluster() metrics.Cluster {
 	m := n.member
-	c := gauges.Cluster{View: m.View(), Control: n.control.Stats(), Peer: m.Port.Stats(), Rejected: m.Follower.Rejected(),
+	c := metrics.Cluster{View: m.View(), Control: n.control.Stats(), Peer: m.Port.Stats(), Rejected: m.Follower.Rejected(),
 		Blocked: n.control.Blocked() != ""}
 	c.Self, c.Moves = c.View.Node(m.Self), n.spreader.Stats()
 	if m.Group != nil {
@@ -51,9 +52,9 @@ func (n *Node) readWebhooks() webhook.Stats {
 }
 
 // readJournal is all zero where no journal is kept.
-func (n *Node) readJournal() fabric.JournalStats {
+func (n *Node) readJournal() journal.Stats {
 	if j := n.journal(); j != nil {
 		return j.Stats()
 	}
-	return fabric.JournalStats{}
+	return journal.Stats{}
 }

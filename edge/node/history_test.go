@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
@@ -23,11 +23,11 @@ import (
 // the reader is moved, disconnected, and its hot buffer taken away; it sees
 // each of them once, in order, and hears of no gap.
 func TestHistoryFromStreamToClient(t *testing.T) {
-	n := startNode(t, func(c *Config) {
-		c.Channels = []ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: History}}
+	n := startNode(t, func(c *config.Config) {
+		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
 		c.Edge.HotBytes, c.Edge.HotTotalBytes = 2*config.KiB, 2*config.KiB
 		c.Edge.RateMessages = 0
-		c.Journal.Mode = JournalOff // the story wants the reader back within 15 publications
+		c.Journal.Mode = config.JournalOff // the story wants the reader back within 15 publications
 	})
 	ctx := t.Context()
 	var mu sync.Mutex
@@ -110,7 +110,7 @@ func (n *Node) eachOf(c *client.Client, do func(shifted)) {
 }
 
 // startNode runs a node until the test ends. It returns once the node has its streams.
-func startNode(t *testing.T, change func(*Config)) *Node {
+func startNode(t *testing.T, change func(*config.Config)) *Node {
 	t.Helper()
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
@@ -136,7 +136,7 @@ func startNode(t *testing.T, change func(*Config)) *Node {
 		t.Fatal(err)
 	}
 	await(t, func() bool { // of the channels with history
-		return !slices.ContainsFunc(n.fabric.Streams(), func(s fabric.StreamState) bool { return s.Err != nil })
+		return !slices.ContainsFunc(n.fabric.Streams(), func(s history.StreamState) bool { return s.Err != nil })
 	})
 	return n
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/fabric/status"
 	"hawser/edge/backend/hooks"
 	"hawser/edge/node/config"
@@ -14,7 +14,7 @@ import (
 )
 
 // openHooks creates the client for the hooks of the application. decider is nil without hooks.url.
-func (n *Node) openHooks(cfg Config, m *metrics.Metrics) (decider actors.Decider, err error) {
+func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.Decider, err error) {
 	h := cfg.Hooks
 	if h.URL == "" {
 		return nil, nil
@@ -72,7 +72,7 @@ func (n *Node) closeHooks() {
 // answerer has the application answer the calls of clients that hooks.rpc names. Services
 // on NATS answer the others.
 type answerer struct {
-	actors.Broker
+	ports.Broker
 	hooks *hooks.Client
 }
 

@@ -26,7 +26,7 @@ import (
 const devSecret = "0123456789abcdef0123456789abcdef"
 
 // startDev runs a node like that of hawser dev, on free ports, until the test ends.
-func startDev(t *testing.T, change func(*Config)) *Node {
+func startDev(t *testing.T, change func(*config.Config)) *Node {
 	t.Helper()
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
@@ -84,7 +84,7 @@ func TestLoginByCookie(t *testing.T) {
 		}
 	}))
 	defer application.Close()
-	n := startDev(t, func(cfg *Config) {
+	n := startDev(t, func(cfg *config.Config) {
 		cfg.Auth = config.Default().Auth // no key at all
 		cfg.Hooks.URL, cfg.Hooks.Connect, cfg.Hooks.Headers = application.URL+"/hawser", true, []string{"cookie"}
 		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.ByApp, Publish: config.ByApp, PublishTo: config.ToChannel}}
@@ -145,7 +145,7 @@ func TestHookClaimsFollowTheLists(t *testing.T) {
 		appClaims <- string(q.AppClaims)
 	}))
 	defer application.Close()
-	n := startDev(t, func(cfg *Config) {
+	n := startDev(t, func(cfg *config.Config) {
 		cfg.Auth.PublicClaims, cfg.Auth.AppClaims = []string{"name"}, []string{"role"}
 		cfg.Hooks.URL, cfg.Hooks.Connect = application.URL, true
 		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow, Publish: config.ByApp, PublishTo: config.ToChannel, Sender: true}}
@@ -182,7 +182,7 @@ func connectAnonymously(t *testing.T, n *Node) *client.Client {
 }
 
 func TestNATSHookWithoutResponders(t *testing.T) {
-	n := startDev(t, func(cfg *Config) {
+	n := startDev(t, func(cfg *config.Config) {
 		cfg.Hooks.URL, cfg.Hooks.Outage = "nats://shop.hooks", config.AllowOutage
 		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.ByApp}}
 	})
@@ -202,7 +202,7 @@ func TestNATSHookWithoutResponders(t *testing.T) {
 func TestApprovedPublicationNeedsADestination(t *testing.T) {
 	application := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer application.Close()
-	n := startDev(t, func(cfg *Config) {
+	n := startDev(t, func(cfg *config.Config) {
 		cfg.Hooks.URL = application.URL
 		cfg.Channels = []config.ChannelRule{{Pattern: "orders", Subscribe: config.Allow, Publish: config.ByApp, PublishTo: config.ToHook},
 			{Pattern: "room", Subscribe: config.Allow, Publish: config.ByApp}}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"hawser/edge/node/config"
-	"hawser/edge/node/trust"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/tcp"
 )
@@ -32,7 +31,7 @@ func (h Host) real() bool { return h.Listen == nil && h.Dial == nil }
 // withinFiles lowers edge.max_connections to what the limit of open files leaves
 // room for. Placement goes by it as well: a node that promises more gets sessions
 // that it has to refuse.
-func (h Host) withinFiles(c Config, log *slog.Logger) Config {
+func (h Host) withinFiles(c config.Config, log *slog.Logger) config.Config {
 	files := admission.FileLimit()
 	if files == 0 || !h.real() {
 		return c
@@ -61,7 +60,7 @@ type listeners struct {
 }
 
 // listenAll opens the ports that cfg names, or none of them.
-func (h Host) listenAll(cfg Config) (l listeners, err error) {
+func (h Host) listenAll(cfg config.Config) (l listeners, err error) {
 	defer func() {
 		if err != nil {
 			l.close()
@@ -99,7 +98,7 @@ func (l listeners) close() {
 
 // listen opens the listener of a key; clients is for sockets of clients, whose
 // options are the edge's.
-func (h Host) listen(cfg Config, key, address string, clients bool) (net.Listener, error) {
+func (h Host) listen(cfg config.Config, key, address string, clients bool) (net.Listener, error) {
 	if h.Listen != nil {
 		return h.Listen("tcp", address)
 	}
@@ -111,7 +110,7 @@ func (h Host) listen(cfg Config, key, address string, clients bool) (net.Listene
 }
 
 // listenIfSet is listen for a key that may be empty; the listener is then nil.
-func (h Host) listenIfSet(cfg Config, key, address string) (net.Listener, error) {
+func (h Host) listenIfSet(cfg config.Config, key, address string) (net.Listener, error) {
 	if address == "" {
 		return nil, nil
 	}
@@ -133,7 +132,7 @@ func (d dialer) Dial(network, address string) (net.Conn, error) {
 
 // transport is trust.AdminTransport over this machine's network.
 func (h Host) transport(c config.Cluster) *http.Transport {
-	transport := trust.AdminTransport(c)
+	transport := adminTransport(c)
 	if h.Dial != nil {
 		transport.Proxy, transport.DialContext = nil, h.Dial
 	}

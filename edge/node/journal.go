@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/detector"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/fabric/journal/losses"
 	"hawser/edge/node/config"
 	"hawser/edge/observe/host"
@@ -23,19 +23,19 @@ import (
 // accounts is actors.Journal over the fabric's, which is opened after the
 // actors and before the first client.
 type accounts struct {
-	journal atomic.Pointer[fabric.Journal]
+	journal atomic.Pointer[journal.Journal]
 	probe   *ebpf.Probe // set before the first client; nil: none
 }
 
-var _ actors.Journal = (*accounts)(nil)
+var _ ports.Journal = (*accounts)(nil)
 
 // Open implements actors.Journal.
-func (a *accounts) Open(o actors.Opening, done func(error)) actors.Account {
+func (a *accounts) Open(o ports.Opening, done func(error)) ports.Account {
 	record := &clusterv1.JournalRecord{
 		Tenant: o.Tenant, Session: o.Session, User: o.User, Generation: o.Generation, TimeMs: time.Now().UnixMilli(),
 		Remote: o.Remote, ClientName: o.ClientName, ClientVersion: o.ClientVersion, Resumed: o.Resumed, From: o.From, AppClaims: o.Claims}
 	if o.Restores != nil {
-		a.journal.Load().Restore(o.Restores.(*fabric.JournalTicket), record)
+		a.journal.Load().Restore(o.Restores.(*journal.Ticket), record)
 		done(nil)
 		return o.Restores
 	}
@@ -47,8 +47,8 @@ func (a *accounts) Open(o actors.Opening, done func(error)) actors.Account {
 }
 
 // Closed implements actors.Journal.
-func (a *accounts) Closed(account actors.Account, c actors.Closing) (trace string) {
-	a.journal.Load().Shut(account.(*fabric.JournalTicket), &clusterv1.JournalRecord{
+func (a *accounts) Closed(account ports.Account, c ports.Closing) (trace string) {
+	a.journal.Load().Shut(account.(*journal.Ticket), &clusterv1.JournalRecord{
 		Tenant: c.Tenant, Session: c.Session, User: c.User, Generation: c.Generation, TimeMs: time.Now().UnixMilli(),
 		Cause: uint32(cause.Of(c.Code).Code), End: uint32(c.End), LivedMs: c.Lived.Milliseconds(), AppClaims: c.Claims})
 	if a.probe != nil && c.Socket != 0 {
@@ -58,20 +58,20 @@ func (a *accounts) Closed(account actors.Account, c actors.Closing) (trace strin
 }
 
 // keepsJournal reports whether a node of this configuration keeps accounts.
-func keepsJournal(c Config) bool {
+func keepsJournal(c config.Config) bool {
 	return c.Journal.Mode != config.JournalOff && (c.NATS.URL != "" || c.NATS.JetStream)
 }
 
 // journalConfig is the configuration as package fabric has it.
-func journalConfig(c Config) fabric.JournalConfig {
-	j := fabric.DefaultJournalConfig()
+func journalConfig(c config.Config) journal.Config {
+	j := journal.DefaultConfig()
 	j.Require, j.Wait, j.MaxAge, j.MaxBytes = c.Journal.Mode == config.JournalRequire, c.Journal.Wait, c.Journal.Age, int64(c.Journal.Bytes)
 	j.Replicas, j.Queue, j.Events, j.EventRate = c.Journal.Replicas, c.Journal.Queue, c.Journal.Events, c.Journal.EventRate
 	return j
 }
 
 // keeper is what the actors get; nil where no accounts are kept.
-func (n *Node) keeper(cfg Config) actors.Journal {
+func (n *Node) keeper(cfg config.Config) ports.Journal {
 	if !keepsJournal(cfg) {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (n *Node) keeper(cfg Config) actors.Journal {
 }
 
 // openJournal begins the account of this start.
-func (n *Node) openJournal(cfg Config) error {
+func (n *Node) openJournal(cfg config.Config) error {
 	if n.accounts == nil {
 		return nil
 	}
@@ -108,12 +108,12 @@ func (n *Node) closeJournal() {
 
 // openProbe has the kernel say what breaks the clients' connections, where this process
 // may ask for it. The node does without as well.
-func (n *Node) openProbe(cfg Config, clients net.Listener, m *metrics.Metrics) {
+func (n *Node) openProbe(cfg config.Config, clients net.Listener, m *metrics.Metrics) {
 	if cfg.Edge.EBPF == "off" || !n.host.real() {
 		return
 	}
 	p, err := ebpf.Open(ebpf.Config{Port: uint16(clients.Addr().(*net.TCPAddr).Port), Count: m.Broke, Tell: func(account any, how cause.Break) {
-		n.journal().Explain(account.(*fabric.JournalTicket), how)
+		n.journal().Explain(account.(*journal.Ticket), how)
 	}})
 	const message = "how connections end is known"
 	if err != nil {
@@ -150,7 +150,7 @@ func (n *Node) breaksLost() uint64 {
 }
 
 // journal is nil where no accounts are kept.
-func (n *Node) journal() *fabric.Journal {
+func (n *Node) journal() *journal.Journal {
 	if n.accounts == nil {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (n *Node) reborn(ctx context.Context, incarnation uint64) {
 }
 
 // watchLosses tells the cluster of clients that are lost in the same way, until ctx ends.
-func (n *Node) watchLosses(ctx context.Context, j *fabric.Journal) {
+func (n *Node) watchLosses(ctx context.Context, j *journal.Journal) {
 	w := &host.Losses{Read: j.Losses, Leads: n.leader.IsHere, Log: n.lasting, Most: &n.alike, Tell: func(g losses.Group) {
 		n.member.BroadcastEvent(detector.Event{Kind: detector.Losses, Node: g.Node(), Reason: g.String()}, n.shown.Event)
 	}}

@@ -6,7 +6,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/balancer"
 	"hawser/edge/observe/traffic"
-	"hawser/edge/sessions/follow"
 	"hawser/edge/sessions/registry"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
@@ -15,13 +14,13 @@ import (
 // overview is what only the console and hawser trace use.
 type overview struct {
 	traffic  traffic.History
-	teller   *follow.Teller
+	teller   *registry.FeedPublisher
 	balancer *balancer.Server // nil without edge.balancer_listen
 }
 
 // openOverview returns what the registry has of this node for them.
 func (n *Node) openOverview() registry.Overview {
-	n.overview.teller = follow.New(n.member.Self, n.system.Follow, registry.TellNews(n.fabric))
+	n.overview.teller = registry.NewFeedPublisher(n.member.Self, n.system.Follow, registry.TellNews(n.fabric))
 	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.links, NATS: func() *api.NATS { return n.natsGroup.State() },
 		Webhooks: n.webhookStates, Teller: n.overview.teller, IsSilent: n.isSilent}
 }

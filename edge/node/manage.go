@@ -9,12 +9,11 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/deploy"
 	"hawser/edge/node/config"
-	"hawser/edge/node/webhooks"
 )
 
 // openAdmin starts the management endpoint; its handler is mounted beside
 // health and metrics.
-func (n *Node) openAdmin(ctx context.Context, cfg Config, listener string) (err error) {
+func (n *Node) openAdmin(ctx context.Context, cfg config.Config, listener string) (err error) {
 	if !manages(cfg, listener) {
 		return nil
 	}
@@ -22,7 +21,7 @@ func (n *Node) openAdmin(ctx context.Context, cfg Config, listener string) (err 
 	deps := admin.Deps{Feed: m, Fleet: n.control.Fleet, Logger: n.log, Conditions: n.lasting, Home: n.registry.NodeOf, Sessions: n.registry, Channels: n.registry, Overview: n.registry, Messages: n.registry, Tracer: n.registry, Servers: n.natsGroup, Forward: n.web.Transport,
 		Leader: n.leader.ID, Restart: n.restart}
 	if n.webhooks != nil {
-		deps.Webhooks = webhooks.Admin{Service: n.webhooks}
+		deps.Webhooks = webhookAdmin{Service: n.webhooks}
 	}
 	if n.tickets != nil {
 		deps.Tickets = n.tickets
@@ -39,7 +38,7 @@ func (n *Node) openAdmin(ctx context.Context, cfg Config, listener string) (err 
 }
 
 // adminConfig is the configuration as package admin has it.
-func adminConfig(c Config, listener string) admin.Config {
+func adminConfig(c config.Config, listener string) admin.Config {
 	a := admin.DefaultConfig()
 	a.NodeID, a.Listen, a.PeerCluster = c.Node.ID, listener, c.Cluster.Name
 	a.Runbook = deploy.Runbook
@@ -59,10 +58,12 @@ func adminConfig(c Config, listener string) admin.Config {
 // manages reports whether the admin listener may manage: others than this
 // machine need a token or a certificate, and without any configured there are
 // none.
-func manages(c Config, listener string) bool { return c.Admin.Guarded() || config.IsLocal(listener) }
+func manages(c config.Config, listener string) bool {
+	return c.Admin.Guarded() || config.IsLocal(listener)
+}
 
 // reloadAdmin takes over the tokens and certificates of operators.
-func (n *Node) reloadAdmin(c Config) error {
+func (n *Node) reloadAdmin(c config.Config) error {
 	if n.admin == nil {
 		if c.Admin.Guarded() {
 			n.log.Warn("admin.tokens and admin.certificates count from the next restart on: this node was started without any", "node", n.member.Self)

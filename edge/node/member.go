@@ -8,13 +8,14 @@ import (
 
 	"hawser/cluster/detector"
 	"hawser/cluster/membership"
+	"hawser/edge/node/config"
 )
 
 // ErrRemoved is why a node that was removed from its cluster does not run.
 var ErrRemoved = membership.ErrRemoved
 
 // membershipConfig is the configuration as package membership has it.
-func membershipConfig(c Config, addrs Addrs, version string) membership.Config {
+func membershipConfig(c config.Config, addrs Addrs, version string) membership.Config {
 	return membership.Config{DataDir: c.Node.DataDir, Record: recordOf(c, addrs, version), Peer: peerConfig(c), Join: c.Cluster.Join,
 		JoinToken: c.Cluster.JoinToken.Reveal(), BootstrapExpect: c.Cluster.BootstrapExpect, Voters: c.Cluster.Voters, LeaderTimeout: c.Cluster.LeaderTimeout}
 }

@@ -17,9 +17,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/admin"
 	"hawser/cluster/detector"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/cluster/peer"
 	"hawser/cluster/presence"
@@ -31,13 +34,8 @@ import (
 	"hawser/edge/backend/route"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/demo"
-	"hawser/edge/node/events"
-	"hawser/edge/node/streams"
-	"hawser/edge/node/trust"
-	"hawser/edge/node/webhooks"
-	"hawser/edge/observe/budget"
+	"hawser/edge/node/config"
 	"hawser/edge/observe/host"
-	"hawser/edge/observe/memory"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/observe/otlp"
 	"hawser/edge/observe/rtt"
@@ -56,7 +54,7 @@ import (
 
 // The interfaces between the rooms, where both sides are in sight.
 var (
-	_ actors.Broker   = (*fabric.Fabric)(nil)
+	_ ports.Broker    = (*fabric.Fabric)(nil)
 	_ fabric.Receiver = (*receiver)(nil)
 	_ admin.Servers   = (*membership.NATSGroup)(nil)
 )
@@ -88,8 +86,8 @@ type Node struct {
 	kill    context.CancelCauseFunc // of killed
 	web     *http.Client            // to the admin endpoints of other nodes
 	host    Host
-	failed  chan error     // of capacity 6: the five servers, and replaced; never closed
-	streams fabric.Classes // Config.streams when they were made
+	failed  chan error      // of capacity 6: the five servers, and replaced; never closed
+	streams history.Classes // Config.streams when they were made
 
 	supervised bool                       // set before Run
 	beside     map[string]place.Listeners // set before Run; of the nodes in this process, nil: it is alone
@@ -122,7 +120,7 @@ type Node struct {
 	evacuator    *evacuate.Evacuator
 	accounts     *accounts                // nil: no journal is kept
 	probe        *ebpf.Probe              // nil: the kernel does not say what breaks connections
-	marks        *fabric.JournalMarks     // nil: as accounts
+	marks        *journal.Marks           // nil: as accounts
 	webhooks     *webhook.Service         // nil: as accounts
 	tickets      *tickets.Keeper          // nil: TLS sessions are resumed where they began
 	heldPatterns atomic.Pointer[[]string] // of channels that webhooks hear of; nil: none
@@ -133,9 +131,9 @@ type Node struct {
 	clock        *host.Clock
 	disks        host.Disks
 	appFailures  appFailures
-	goroutines   *budget.Budget // nil: on a simulated machine
+	goroutines   *host.Budget // nil: on a simulated machine
 	alive        alive
-	shown        events.Shown
+	shown        formatEvent
 	overview     overview
 	diagnosis    diagnosis
 	balancing    balancing
@@ -144,14 +142,14 @@ type Node struct {
 	loops        sync.WaitGroup
 
 	mu     sync.Mutex
-	config Config // guarded by mu; its live keys change with Reload
+	config config.Config // guarded by mu; its live keys change with Reload
 }
 
 // New checks cfg. Nothing is opened yet.
-func New(cfg Config, log *slog.Logger) (*Node, error) { return NewOn(Host{}, cfg, log) }
+func New(cfg config.Config, log *slog.Logger) (*Node, error) { return NewOn(Host{}, cfg, log) }
 
 // NewOn is New on another machine than this one.
-func NewOn(host Host, cfg Config, log *slog.Logger) (*Node, error) {
+func NewOn(host Host, cfg config.Config, log *slog.Logger) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -238,7 +236,7 @@ func (n *Node) delivers() error {
 	return nil
 }
 
-func (n *Node) current() Config {
+func (n *Node) current() config.Config {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.config
@@ -269,7 +267,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 
 // openParts opens what the node is made of, each part with those that it needs,
 // and serves.
-func (n *Node) openParts(ctx context.Context, cfg Config, l listeners) (err error) {
+func (n *Node) openParts(ctx context.Context, cfg config.Config, l listeners) (err error) {
 	registry := prometheus.NewRegistry()
 	m := metrics.New(registry)
 	n.certificates = host.NewCertificates(cfg, n.lasting)
@@ -367,7 +365,7 @@ func (n *Node) openParts(ctx context.Context, cfg Config, l listeners) (err erro
 
 // serve starts the node's own goroutines and its servers, and drains when ctx
 // ends or the node cannot go on.
-func (n *Node) serve(ctx context.Context, cfg Config, l listeners, registry *prometheus.Registry, m *metrics.Metrics) (err error) {
+func (n *Node) serve(ctx context.Context, cfg config.Config, l listeners, registry *prometheus.Registry, m *metrics.Metrics) (err error) {
 	admin := n.adminServer(cfg, registry)
 	defer n.loops.Wait()
 	ticking, stopTicking := context.WithCancel(context.Background())
@@ -376,7 +374,7 @@ func (n *Node) serve(ctx context.Context, cfg Config, l listeners, registry *pro
 	defer stopServing()
 	n.loops.Go(func() { n.tickLoop(ticking, actorsConfig(cfg).TickInterval()) })
 	if n.host.real() {
-		n.loops.Go(func() { memory.Trim(ticking) })
+		n.loops.Go(func() { host.TrimMemory(ticking) })
 		n.loops.Go(func() { n.goroutines.Run(ticking) })
 		n.loops.Go(func() { n.diagnosis.rejections.Run(ticking) })
 		n.loops.Go(func() { n.diagnosis.ports.Run(serving) })
@@ -468,7 +466,7 @@ func (n *Node) closing(part string, close func(context.Context) error) {
 // closeTimeout bounds the close of each part after the drain.
 const closeTimeout = membership.CloseTimeout
 
-func (n *Node) openAuth(ctx context.Context, cfg Config, m *metrics.Metrics) error {
+func (n *Node) openAuth(ctx context.Context, cfg config.Config, m *metrics.Metrics) error {
 	c, err := cfg.Verifier()
 	if err != nil {
 		return err
@@ -481,7 +479,7 @@ func (n *Node) openAuth(ctx context.Context, cfg Config, m *metrics.Metrics) err
 	return nil
 }
 
-func (n *Node) openSystem(cfg Config, m *metrics.Metrics) error {
+func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	resumer, err := auth.NewResumer(auth.ResumeConfig{Secret: cfg.Auth.ResumeSecret.Reveal()}, nil)
 	if err != nil {
 		return err
@@ -493,14 +491,14 @@ func (n *Node) openSystem(cfg Config, m *metrics.Metrics) error {
 	if err != nil {
 		return err
 	}
-	router, broker, err := n.openRoutes(cfg, m, &webhooks.Fabric{Fabric: n.fabric, Journal: n.journal, Patterns: &n.heldPatterns})
+	router, broker, err := n.openRoutes(cfg, m, &webhookFabric{Fabric: n.fabric, Journal: n.journal, Patterns: &n.heldPatterns})
 	if err != nil {
 		return err
 	}
 	if n.hooks != nil {
 		broker = answerer{broker, n.hooks}
 	}
-	var grants actors.Grants // none where sessions are not resumed
+	var grants ports.Grants // none where sessions are not resumed
 	var keeper *registry.Grants
 	if cfg.Auth.ResumeWindow > 0 {
 		keeper = registry.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
@@ -532,21 +530,21 @@ func (n *Node) openSystem(cfg Config, m *metrics.Metrics) error {
 
 // openPlacing makes what decides where sessions live. It comes before the
 // actors, which ask it when they name a session.
-func (n *Node) openPlacing(cfg Config, tokens place.Tokens) {
+func (n *Node) openPlacing(cfg config.Config, tokens place.Tokens) {
 	n.loads = place.NewLoads(n.member.Self, func() int { return 0 })
 	n.placer = &place.Placer{Self: n.member.Self, View: n.member.View, Loads: n.loads, Open: tokens.Open,
 		Redirects: cfg.Cluster.Placement == transport.PlaceRedirect}
 	n.fence = &registry.Fence{Node: n.member.Self, Fabric: n.fabric, View: n.member.View, Log: n.lasting, Context: n.killed, Asking: &n.loops}
 }
 
-func (n *Node) openEdge(cfg Config, m *metrics.Metrics) (err error) {
+func (n *Node) openEdge(cfg config.Config, m *metrics.Metrics) (err error) {
 	c := edgeConfig(cfg)
 	c.Fallback, c.NameSockets = demo.SDK(transport.NotFound), n.probe != nil
 	if cfg.Edge.Demo {
 		c.Fallback = demo.Handler(n.demoSubjects)
 	}
 	if cfg.Edge.TLSCertFile != "" {
-		if c.TLS, err = trust.NewTLS("edge", cfg.Edge.TLSCertFile, cfg.Edge.TLSKeyFile, n.log); err != nil {
+		if c.TLS, err = newTLS("edge", cfg.Edge.TLSCertFile, cfg.Edge.TLSKeyFile, n.log); err != nil {
 			return err
 		}
 		if cfg.Edge.HTTP2 == "on" {
@@ -563,8 +561,8 @@ func (n *Node) openEdge(cfg Config, m *metrics.Metrics) (err error) {
 }
 
 // streamNodes returns the way to the event streams of other nodes, and theirs to this one's.
-func (n *Node) streamNodes() *streams.Nodes {
-	return &streams.Nodes{Self: n.member.Self, View: n.member.View, Fabric: n.fabric, Asking: &n.loops}
+func (n *Node) streamNodes() *streamRouter {
+	return &streamRouter{Self: n.member.Self, View: n.member.View, Fabric: n.fabric, Asking: &n.loops}
 }
 
 // listenToNodes hears what other nodes say over NATS, until stop.
@@ -596,7 +594,7 @@ func (n *Node) tickLoop(ctx context.Context, every time.Duration) {
 
 // Reload takes over the live keys of next. Keys that need a restart stay as
 // they are and are named in the log.
-func (n *Node) Reload(next Config) error {
+func (n *Node) Reload(next config.Config) error {
 	if err := next.Validate(); err != nil {
 		return err
 	}

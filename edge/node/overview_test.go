@@ -8,6 +8,7 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/edge/client"
+	"hawser/edge/node/config"
 )
 
 // happenings collects what a stream of the admin endpoint shows.
@@ -31,8 +32,8 @@ func (h *happenings) has(text string) bool {
 // TestFollowed follows a channel of a real node, publishes to it as an operator, and asks
 // afterwards what became of the publication.
 func TestFollowed(t *testing.T) {
-	n := startNode(t, func(c *Config) {
-		c.Channels = []ChannelRule{{Pattern: "live", Subscribe: Allow}, {Pattern: "news", Subscribe: Allow, Class: History}}
+	n := startNode(t, func(c *config.Config) {
+		c.Channels = []config.ChannelRule{{Pattern: "live", Subscribe: config.Allow}, {Pattern: "news", Subscribe: config.Allow, Class: config.History}}
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var looking sync.WaitGroup
@@ -94,7 +95,7 @@ func TestFollowed(t *testing.T) {
 
 // TestTopology: a real node has its place on the map, with its client.
 func TestTopology(t *testing.T) {
-	n := startNode(t, func(*Config) {})
+	n := startNode(t, func(*config.Config) {})
 	connect(t, client.Config{URL: n.Addrs().WebSocket("demo")})
 	var top *api.Topology
 	await(t, func() (there bool) { // once the ring has the node

@@ -6,14 +6,15 @@ import (
 	"testing"
 
 	"hawser/edge/client"
+	"hawser/edge/node/config"
 )
 
 // TestPagesOfANode has the real parts in one process: pages of a stream in the
 // embedded NATS come through fabric, actors, engine and SDK, in both forms, and
 // from memory and from the stream they are the same.
 func TestPagesOfANode(t *testing.T) {
-	n := startNode(t, func(c *Config) {
-		c.Channels = []ChannelRule{{Pattern: ">", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: History}}
+	n := startNode(t, func(c *config.Config) {
+		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel, Class: config.History}}
 		c.Edge.RateMessages = 0
 	})
 	const publications = 30
@@ -50,7 +51,7 @@ func TestPagesOfANode(t *testing.T) {
 // TestSDKWithoutDemo: the README's import works on any node, and the demo page
 // stays off.
 func TestSDKWithoutDemo(t *testing.T) {
-	n := startNode(t, func(c *Config) { c.Edge.Demo = false })
+	n := startNode(t, func(c *config.Config) { c.Edge.Demo = false })
 	for path, want := range map[string]int{"/hawser.js": http.StatusOK, "/hawser.tgz": http.StatusOK, "/": http.StatusNotFound} {
 		resp, err := http.Get("http://" + n.Addrs().Edge + path)
 		if err != nil {

@@ -28,7 +28,7 @@ func TestPaths(t *testing.T) {
 		paths <- r.URL.Path + " " + q.Path
 	}))
 	defer application.Close()
-	n := startDev(t, func(cfg *Config) {
+	n := startDev(t, func(cfg *config.Config) {
 		cfg.Hooks.URL, cfg.Hooks.Connect = application.URL, true
 		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.ByApp}}
 		cfg.Paths = []config.PathRule{{Path: "kiosk/*", Channels: []string{"news.>"}}}

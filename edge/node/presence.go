@@ -3,16 +3,17 @@ package node
 import (
 	"fmt"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/presence"
+	"hawser/edge/node/config"
 	clientv1 "hawser/proto/client/v1"
 )
 
 // The interfaces between the rooms, where both sides are in sight.
 var (
-	_ actors.Presence    = (*presence.Service)(nil)
-	_ presence.Sink      = (*receiver)(nil)
-	_ actors.StatusError = (*presence.Error)(nil)
+	_ ports.Presence    = (*presence.Service)(nil)
+	_ presence.Sink     = (*receiver)(nil)
+	_ ports.StatusError = (*presence.Error)(nil)
 )
 
 // PresenceChanged implements presence.Sink.
@@ -31,7 +32,7 @@ func (r *receiver) Evict(tenant, session string) {
 
 // openPresence starts this node's part in the cluster's presence. It comes
 // before the actors, and is closed when they are silent.
-func (n *Node) openPresence(cfg Config, inbox *receiver) (err error) {
+func (n *Node) openPresence(cfg config.Config, inbox *receiver) (err error) {
 	n.presence, err = presence.Open(presenceConfig(cfg), presence.Deps{
 		Gossip: n.fabric, View: n.member.View, Sink: inbox, Now: wallClock{}.Now, Logger: n.lasting.Slog(),
 		Self: func() (string, uint64) { return n.member.ClusterID(), n.member.Incarnation() },
@@ -43,7 +44,7 @@ func (n *Node) openPresence(cfg Config, inbox *receiver) (err error) {
 }
 
 // presenceConfig is the configuration as package presence has it.
-func presenceConfig(c Config) presence.Config {
+func presenceConfig(c config.Config) presence.Config {
 	p := presence.DefaultConfig()
 	p.NodeID, p.Grace, p.MaxSessionsPerUser = c.Node.ID, c.Edge.PresenceGrace, c.Auth.MaxSessionsPerUser
 	return p

@@ -8,13 +8,14 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/natstest"
+	"hawser/edge/node/config"
 )
 
 // TestRollCallOfApplications: "nobody is there" and "nobody counts" are two
 // answers.
 func TestRollCallOfApplications(t *testing.T) {
-	n := startNode(t, func(c *Config) {
-		c.Channels = []ChannelRule{{Pattern: "room.*", Subscribe: Allow, Presence: true}, {Pattern: "news", Subscribe: Allow}}
+	n := startNode(t, func(c *config.Config) {
+		c.Channels = []config.ChannelRule{{Pattern: "room.*", Subscribe: config.Allow, Presence: true}, {Pattern: "news", Subscribe: config.Allow}}
 	})
 	app := natstest.Connect(t, n.fabric.URL())
 	until(t, "the node takes questions", func() bool {

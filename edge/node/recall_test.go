@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // start runs a node until the returned function, which waits for its end.
-func start(t *testing.T, cfg Config) (*Node, func()) {
+func start(t *testing.T, cfg config.Config) (*Node, func()) {
 	t.Helper()
 	n, err := New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -35,7 +36,7 @@ func start(t *testing.T, cfg Config) (*Node, func()) {
 // TestNewDisk: a node that comes back with an empty disk is a later start to the
 // others, though it can remember none, and is let in.
 func TestNewDisk(t *testing.T) {
-	cfg := DevConfig()
+	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"
 	first, stop := start(t, cfg)

@@ -6,11 +6,12 @@ import (
 
 	"hawser/cluster/peer"
 	"hawser/cluster/ring"
+	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // recordOf is what a node of this configuration says of itself.
-func recordOf(c Config, addrs Addrs, version string) *clusterv1.Node {
+func recordOf(c config.Config, addrs Addrs, version string) *clusterv1.Node {
 	return &clusterv1.Node{Id: c.Node.ID, PublicUrl: c.PublicURL(addrs.Edge), PeerAddr: c.Cluster.Advertise, AdminUrl: c.AdminURL(addrs.Admin),
 		Zone: c.Cluster.Zone, Program: version, Weight: uint32(c.Cluster.Weight), MaxSessions: uint32(c.Edge.MaxConnections),
 		VoterEligible: c.Cluster.Voter, CommandSet: ring.CommandSet, NatsRoute: c.NATSRoute()}
@@ -18,7 +19,7 @@ func recordOf(c Config, addrs Addrs, version string) *clusterv1.Node {
 
 // routes are those of the configuration, and of the members that the last ring
 // had: by then the configured ones may all have been replaced.
-func routes(c Config, last *ring.View) []string {
+func routes(c config.Config, last *ring.View) []string {
 	routes := slices.Clone(c.NATS.Routes)
 	if c.NATS.ClusterName == "" {
 		return routes
@@ -32,7 +33,7 @@ func routes(c Config, last *ring.View) []string {
 }
 
 // peerConfig is the configuration as package peer has it.
-func peerConfig(c Config) peer.Config {
+func peerConfig(c config.Config) peer.Config {
 	p := peer.DefaultConfig()
 	p.NodeID, p.ClusterID, p.Listen = c.Node.ID, c.Cluster.Name, c.Cluster.Listen
 	if c.Cluster.TLSCertFile != "" {

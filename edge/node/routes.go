@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/edge/auth"
 	"hawser/edge/backend/route"
 	"hawser/edge/node/config"
@@ -16,7 +16,7 @@ import (
 // openRoutes opens the routes. It returns broker with a limit on each user's and tenant's
 // share of nats.max_requests, which routes to NATS use as well. A simulated machine has no
 // routes.
-func (n *Node) openRoutes(cfg Config, m *metrics.Metrics, broker actors.Broker) (actors.Router, actors.Broker, error) {
+func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Broker) (ports.Router, ports.Broker, error) {
 	if !n.host.real() {
 		return nil, broker, nil
 	}
@@ -73,7 +73,7 @@ func (n *Node) closeRoutes() {
 
 // reloadAuthAndRoutes orders the two reloads so that anonymous clients are never admitted
 // without the route that is to authenticate them, even if the first reload fails.
-func (n *Node) reloadAuthAndRoutes(c Config, verifier auth.Config) error {
+func (n *Node) reloadAuthAndRoutes(c config.Config, verifier auth.Config) error {
 	first, second := func() error { return n.verifier.Reload(verifier) }, func() error { return n.reloadRoutes(c) }
 	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Authenticates }) {
 		first, second = second, first
@@ -85,7 +85,7 @@ func (n *Node) reloadAuthAndRoutes(c Config, verifier auth.Config) error {
 }
 
 // reloadRoutes applies the routes of c, and reads their descriptor sets again.
-func (n *Node) reloadRoutes(c Config) error {
+func (n *Node) reloadRoutes(c config.Config) error {
 	if n.routes == nil {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (n *Node) reloadRoutes(c Config) error {
 
 // fairBroker keeps one user or tenant from filling the table of NATS requests.
 type fairBroker struct {
-	actors.Broker
+	ports.Broker
 	limiter *route.Limiter
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/transport"
@@ -16,7 +17,7 @@ import (
 )
 
 // actorsConfig is the configuration as package actors has it.
-func actorsConfig(c Config) actors.Config {
+func actorsConfig(c config.Config) actors.Config {
 	a := actors.DefaultConfig()
 	a.Node = c.Node.ID
 	a.Shards = c.Edge.Shards
@@ -36,7 +37,7 @@ func actorsConfig(c Config) actors.Config {
 	return a
 }
 
-func rulesOf(c Config) []actors.Rule {
+func rulesOf(c config.Config) []actors.Rule {
 	rules := make([]actors.Rule, len(c.Channels))
 	for i, r := range c.Rules() {
 		rules[i] = actors.Rule{Pattern: r.Pattern, Subscribe: accesses[r.Subscribe], Publish: accesses[r.Publish], Slow: slowPolicies[r.Slow], History: r.Class == config.History,
@@ -62,7 +63,7 @@ var (
 )
 
 // edgeConfig is the configuration as package edge has it, without TLS and fallback.
-func edgeConfig(c Config) transport.Config {
+func edgeConfig(c config.Config) transport.Config {
 	e := transport.DefaultConfig()
 	e.Engine = c.Edge.Engine
 	e.NodeID, e.ClusterID, e.Placement = c.Node.ID, c.Cluster.Name, c.Cluster.Placement
@@ -96,34 +97,34 @@ func networks(all []string) (parsed []netip.Prefix) {
 }
 
 // encoderOf makes the frames of all connections.
-func encoderOf(c Config) message.Encoder {
+func encoderOf(c config.Config) message.Encoder {
 	return message.Encoder{CompressMinBytes: int(c.Edge.CompressionMinBytes)}
 }
 
-func limitsOf(c Config) admission.Limits {
+func limitsOf(c config.Config) admission.Limits {
 	return admission.Limits{MaxConns: c.Edge.MaxConnections, MaxConnsPerIP: c.Edge.MaxConnectionsPerIP,
 		AcceptRate: c.Edge.AcceptRate, AcceptBurst: c.Edge.AcceptBurst, Origins: c.Edge.Origins,
 		Open: c.Auth.AllowAnonymous && config.IsLocal(c.Edge.Listen)}
 }
 
 // fabricConfig is the configuration as package fabric has it.
-func fabricConfig(c Config, log *slog.Logger, m *metrics.Metrics) fabric.Config {
+func fabricConfig(c config.Config, log *slog.Logger, m *metrics.Metrics) fabric.Config {
 	f := fabric.DefaultConfig()
 	f.NodeID, f.Prefix, f.URL = c.Node.ID, c.NATS.Prefix, c.NATS.URL
 	f.CredentialsFile, f.User = c.NATS.CredentialsFile, c.NATS.User
 	f.Password, f.Token = c.NATS.Password.Reveal(), c.NATS.Token.Reveal()
-	f.TLS = fabric.TLS{CAFile: c.NATS.TLSCAFile, CertFile: c.NATS.TLSCertFile, KeyFile: c.NATS.TLSKeyFile}
+	f.TLS.CAFile, f.TLS.CertFile, f.TLS.KeyFile = c.NATS.TLSCAFile, c.NATS.TLSCertFile, c.NATS.TLSKeyFile
 	f.JetStreamDomain = c.NATS.JetStreamDomain
 	f.RPCTimeout, f.InterestLinger, f.DataConns = c.NATS.RPCTimeout, c.NATS.InterestLinger, c.NATS.DataConnections
 	f.PendingRequests, f.MaxInterests = c.NATS.MaxRequests, c.NATS.MaxSubscriptions
 	f.PendingPublishes, f.PendingPublishBytes = c.NATS.PublishQueue, int(c.NATS.PublishQueueBytes)
 	f.FetchRate, f.PendingFetches = c.NATS.HistoryRate, c.NATS.HistoryQueue
 	f.RecoveryMessages, f.RecoveryBytes = c.Edge.RecoveryMessages, max(int(c.Edge.RecoveryBytes), 1)
-	f.Embedded = fabric.Embedded{
+	f.Embedded = embedded.Config{
 		Listen: c.NATS.Listen, Advertise: c.NATSHost(), ServerName: c.Node.ID, JetStream: c.NATS.JetStream, StoreDir: c.Node.DataDir,
 		AcceptFreshStore: c.NATS.AcceptFreshStore, MaxMemoryBytes: int64(c.NATS.MaxMemory), MaxStoreBytes: int64(c.NATS.MaxStore),
 		SyncInterval: c.NATS.SyncInterval,
-		Cluster:      fabric.Cluster{Name: c.NATS.ClusterName, Listen: c.NATS.ClusterListen, Advertise: c.NATSRoute(), Routes: c.NATS.Routes},
+		Cluster:      embedded.Cluster{Name: c.NATS.ClusterName, Listen: c.NATS.ClusterListen, Advertise: c.NATSRoute(), Routes: c.NATS.Routes},
 	}
 	f.Classes = c.Classes()
 	f.Logger, f.OnCanary = log, m.Canary
@@ -132,7 +133,7 @@ func fabricConfig(c Config, log *slog.Logger, m *metrics.Metrics) fabric.Config 
 
 // Rooms returns the configurations of the packages that have the rules of a node,
 // for the simulator, which runs them without a Node.
-func Rooms(c Config) (actors.Config, fabric.Config) {
+func Rooms(c config.Config) (actors.Config, fabric.Config) {
 	f := fabricConfig(c, slog.New(slog.DiscardHandler), new(metrics.Metrics))
 	f.OnCanary = nil
 	return actorsConfig(c), f

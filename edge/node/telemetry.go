@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/cluster/fabric/journal/losses"
+	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/observe/otlp"
 	"hawser/proto/names"
@@ -11,7 +12,7 @@ import (
 )
 
 // openTelemetry makes what sends metrics and traces to a collector, where there is one.
-func (n *Node) openTelemetry(cfg Config, registry *prometheus.Registry, m *metrics.Metrics) {
+func (n *Node) openTelemetry(cfg config.Config, registry *prometheus.Registry, m *metrics.Metrics) {
 	if !cfg.Telemetry.On() {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 
 // openTickets has clients resume the TLS sessions of all nodes here, where that is
 // configured.
-func (n *Node) openTickets(cfg Config, c *tls.Config) (err error) {
+func (n *Node) openTickets(cfg config.Config, c *tls.Config) (err error) {
 	if cfg.Edge.TLSTickets != config.ClusterTickets {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"hawser/edge/node/config"
-	"hawser/edge/observe/budget"
 	"hawser/edge/observe/host"
 	"hawser/edge/transport/admission"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -29,10 +28,10 @@ func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 
 // newBudget returns what watches the goroutines: clients have some here, and applications in
 // the NATS server.
-func (n *Node) newBudget(cfg Config) *budget.Budget {
-	return budget.New(filepath.Join(cfg.Node.DataDir, "recordings"), n.lasting,
-		budget.Part{Needs: n.edge.Goroutines, Code: []string{"hawser/edge.", "hawser/edge/transport/internal/h2.", "net/http."}},
-		budget.Part{Needs: n.fabric.ServerGoroutines, Code: []string{"github.com/nats-io/nats-server/"}})
+func (n *Node) newBudget(cfg config.Config) *host.Budget {
+	return host.NewBudget(filepath.Join(cfg.Node.DataDir, "recordings"), n.lasting,
+		host.BudgetPart{Needs: n.edge.Goroutines, Code: []string{"hawser/edge/transport.", "hawser/edge/transport/internal/h2.", "net/http."}},
+		host.BudgetPart{Needs: n.fabric.ServerGoroutines, Code: []string{"github.com/nats-io/nats-server/"}})
 }
 
 // fileTroubles is an edge.max_connections that an operator chose, and that the limit

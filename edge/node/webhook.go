@@ -5,13 +5,13 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/edge/backend/webhook"
-	"hawser/edge/node/webhooks"
+	"hawser/edge/node/config"
 	"hawser/proto/support/conditions"
 )
 
 // openWebhooks prepares the webhooks. Where no accounts are kept they have
 // nothing to send.
-func (n *Node) openWebhooks(cfg Config) error {
+func (n *Node) openWebhooks(cfg config.Config) error {
 	j := n.journal()
 	if j == nil || !n.host.real() {
 		return nil
@@ -25,7 +25,7 @@ func (n *Node) openWebhooks(cfg Config) error {
 	if len(receivers) > 0 {
 		n.marks.Need()
 	}
-	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, Leads: n.leader.IsHere, Journal: webhooks.Journal{Journal: j}, Marks: webhooks.Marks{JournalMarks: n.marks},
+	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, Leads: n.leader.IsHere, Journal: webhookJournal{Journal: j}, Marks: webhookMarks{Marks: n.marks},
 		Condition: func(began, receiver string) webhook.Condition {
 			return n.lasting.New(conditions.Kind{Began: began, Grace: conditions.DefaultGrace}, "webhook", receiver)
 		}, Logger: n.lasting.Slog()}, receivers)
@@ -50,7 +50,7 @@ func (n *Node) closeWebhooks() {
 }
 
 // reloadWebhooks takes over the receivers with their secrets.
-func (n *Node) reloadWebhooks(c Config) error {
+func (n *Node) reloadWebhooks(c config.Config) error {
 	if n.webhooks == nil {
 		return nil
 	}
@@ -71,5 +71,5 @@ func (n *Node) webhookStates(ctx context.Context) (*api.Webhooks, error) {
 	if n.webhooks == nil {
 		return new(api.Webhooks), nil
 	}
-	return webhooks.Admin{Service: n.webhooks}.Webhooks(ctx)
+	return webhookAdmin{Service: n.webhooks}.Webhooks(ctx)
 }

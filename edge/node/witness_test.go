@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"hawser/cluster/membership"
+	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -46,8 +47,8 @@ func readyz(t *testing.T, n *Node) (status int, why string) {
 }
 
 // memberConfig is a node with a NATS server of its own, on free ports.
-func memberConfig(t *testing.T, id string, join ...string) Config {
-	cfg := DevConfig()
+func memberConfig(t *testing.T, id string, join ...string) config.Config {
+	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = id, t.TempDir(), "a secret that all nodes of this know"
 	cfg.Cluster.Join, cfg.Cluster.Voter = join, len(join) == 0

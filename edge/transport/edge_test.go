@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
@@ -386,7 +387,7 @@ func TestSlowConsumer_DropsOldest(t *testing.T) {
 		}
 		filler := strings.Repeat("x", 16<<10)
 		n := 0
-		for ; r.counts.drops(actors.DropOldest) < 10; n++ {
+		for ; r.counts.drops(ports.DropOldest) < 10; n++ {
 			r.system.Deliver("demo", "news", uint64(n+1), fmt.Appendf(nil, `"%s"`, filler))
 			if got := good.next().GetPublication().GetSeq(); got != uint64(n+1) {
 				t.Fatalf("the neighbour got %d, want %d", got, n+1)
@@ -403,7 +404,7 @@ func TestSlowConsumer_DropsOldest(t *testing.T) {
 			}
 			last = seq
 		}
-		if drops := r.counts.drops(actors.DropOldest); got+drops != n {
+		if drops := r.counts.drops(ports.DropOldest); got+drops != n {
 			t.Errorf("read %d of %d publications, %d counted as dropped", got, n, drops)
 		}
 	})

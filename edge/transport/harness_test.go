@@ -23,6 +23,7 @@ import (
 
 	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
@@ -49,7 +50,7 @@ type counts struct {
 	writes   int
 	frames   int
 	blocked  int
-	dropped  map[actors.DropReason]int
+	dropped  map[ports.DropReason]int
 	commands int
 	placed   map[Decision]int
 	relayed  map[RelaySide]int // up
@@ -60,7 +61,7 @@ type counts struct {
 }
 
 func newCounts() *counts {
-	return &counts{closed: map[cause.Code]int{}, ended: map[cause.End]int{}, refused: map[string]int{}, dropped: map[actors.DropReason]int{},
+	return &counts{closed: map[cause.Code]int{}, ended: map[cause.End]int{}, refused: map[string]int{}, dropped: map[ports.DropReason]int{},
 		placed: map[Decision]int{}, relayed: map[RelaySide]int{}, secured: map[bool]int{}, proofs: map[sse.Proof]int{}}
 }
 
@@ -70,8 +71,8 @@ func (c *counts) Opened()                                     { c.with(func() { 
 func (c *counts) Command(string)                              { c.with(func() { c.commands++ }) }
 func (c *counts) CommandError(uint32)                         {}
 func (c *counts) Delivered(int, int)                          {}
-func (c *counts) Dropped(r actors.DropReason, n int)          { c.with(func() { c.dropped[r] += n }) }
-func (c *counts) Recovered(actors.Recovery)                   {}
+func (c *counts) Dropped(r ports.DropReason, n int)           { c.with(func() { c.dropped[r] += n }) }
+func (c *counts) Recovered(ports.Recovery)                    {}
 func (c *counts) HotEvicted(int)                              {}
 func (c *counts) Entered(_, _ session.State, _ time.Duration) {}
 func (c *counts) Refused(r *admission.Refusal)                { c.with(func() { c.refused[r.Reason]++ }) }
@@ -122,9 +123,9 @@ func (c *counts) refusedAs(r *admission.Refusal) (n int) {
 	c.with(func() { n = c.refused[r.Reason] })
 	return n
 }
-func (c *counts) shaken(resumed bool) (n int)       { c.with(func() { n = c.secured[resumed] }); return n }
-func (c *counts) hurried() (n int)                  { c.with(func() { n = c.early }); return n }
-func (c *counts) drops(r actors.DropReason) (n int) { c.with(func() { n = c.dropped[r] }); return n }
+func (c *counts) shaken(resumed bool) (n int)      { c.with(func() { n = c.secured[resumed] }); return n }
+func (c *counts) hurried() (n int)                 { c.with(func() { n = c.early }); return n }
+func (c *counts) drops(r ports.DropReason) (n int) { c.with(func() { n = c.dropped[r] }); return n }
 
 // memoryBroker delivers publications to the System of the same process.
 type memoryBroker struct{ system *actors.System }
@@ -152,23 +153,23 @@ func (b *memoryBroker) Request(_, _, _, _, _, _ string, data []byte, done func([
 
 type anyone struct{}
 
-func (anyone) Verify(_, token string, done func(actors.Identity, error)) {
+func (anyone) Verify(_, token string, done func(ports.Identity, error)) {
 	if token == "expired" {
-		done(actors.Identity{}, session.Refused(401, "the token has expired", false))
+		done(ports.Identity{}, session.Refused(401, "the token has expired", false))
 		return
 	}
 	if token == "bad" {
-		done(actors.Identity{}, errors.New("bad token"))
+		done(ports.Identity{}, errors.New("bad token"))
 		return
 	}
-	done(actors.Identity{User: token}, nil)
+	done(ports.Identity{User: token}, nil)
 }
 
 type noResume struct{}
 
-func (noResume) Issue(actors.ResumeState) string { return "" }
-func (noResume) Open(string) (actors.ResumeState, error) {
-	return actors.ResumeState{}, errors.New("no")
+func (noResume) Issue(ports.ResumeState) string { return "" }
+func (noResume) Open(string) (ports.ResumeState, error) {
+	return ports.ResumeState{}, errors.New("no")
 }
 
 type wall struct{}
@@ -355,7 +356,7 @@ func (echoSessions) Attach(p actors.AttachParams, bind func(message.Conn)) {
 
 type echoConn struct {
 	out       outbox.Outbox
-	transport actors.Transport
+	transport ports.Transport
 	deflate   bool
 }
 

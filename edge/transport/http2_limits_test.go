@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/h2"
 	"hawser/edge/transport/message"
@@ -75,7 +76,7 @@ func TestHeaderTimeout_HTTP3(t *testing.T) {
 // handshakes reports the handshake of each connection.
 type handshakes struct {
 	Sessions
-	seen chan actors.Handshake
+	seen chan ports.Handshake
 }
 
 func (h handshakes) Attach(p actors.AttachParams, bind func(message.Conn)) {
@@ -86,7 +87,7 @@ func (h handshakes) Attach(p actors.AttachParams, bind func(message.Conn)) {
 // TestPassHeaders: the application gets Host, which net/http keeps apart from other headers.
 func TestPassHeaders(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
-		seen := make(chan actors.Handshake, 1)
+		seen := make(chan ports.Handshake, 1)
 		r := newRig(t, way, rigOptions{edge: func(c *Config) { c.PassHeaders = []string{"host", "tracestate"} },
 			deps: func(d *Deps) { d.Sessions = handshakes{d.Sessions, seen} }})
 		const header = "Host: acme.example.org\nTracestate: a=1\nTracestate: b=2\n"

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
 )
@@ -99,14 +100,14 @@ func (e *core) place(s *pendingConn, resumeToken string) (Placement, Decision) {
 }
 
 // wire is the form of the connection's frames.
-func (s *pendingConn) wire() actors.Wire {
-	return actors.Wire{Protocol: s.Protocol, Deflate: s.Deflate}
+func (s *pendingConn) wire() ports.Wire {
+	return ports.Wire{Protocol: s.Protocol, Deflate: s.Deflate}
 }
 
 // attach makes a connection of a pending one. bind gets its Conn before anything
 // can use the transport.
-func (e *core) attach(t actors.Transport, s *pendingConn, bind func(message.Conn)) {
-	params := actors.AttachParams{Transport: t, Wire: s.wire(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: actors.Handshake{Token: s.Token, Remote: addrText(s.address(t)), Header: s.Header, Path: s.Path}}
+func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
+	params := actors.AttachParams{Transport: t, Wire: s.wire(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.address(t)), Header: s.Header, Path: s.Path}}
 	if !s.shaken.IsZero() {
 		params.Age = time.Since(s.shaken)
 	}

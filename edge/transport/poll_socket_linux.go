@@ -8,13 +8,12 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
-	"hawser/edge/transport/tcpend"
 	"hawser/proto/cause"
 )
 
@@ -67,9 +66,9 @@ type pollState struct {
 }
 
 var (
-	_ actors.Transport = (*pollSocket)(nil)
-	_ outbox.Writer    = (*pollSocket)(nil)
-	_ message.Host     = (*pollSocket)(nil)
+	_ ports.Transport = (*pollSocket)(nil)
+	_ outbox.Writer   = (*pollSocket)(nil)
+	_ message.Host    = (*pollSocket)(nil)
 )
 
 // Flush implements actors.Transport. What the socket does not take waits for
@@ -143,7 +142,7 @@ func (s *pollSocket) endAfter(err error) {
 	switch {
 	case s.conn == nil:
 	case s.code == 0:
-		s.conn.SocketEnded(cause.PeerLost, tcpend.Of(int(s.fd), err), s.name())
+		s.conn.SocketEnded(cause.PeerLost, tcp.EndOf(int(s.fd), err), s.name())
 	default:
 		s.conn.SocketEnded(s.code, cause.EndUnknown, s.name())
 	}
@@ -162,7 +161,7 @@ func (s *pollSocket) name() uint64 {
 	if !s.loop.engine.config.NameSockets {
 		return 0
 	}
-	return tcpend.Name(int(s.fd))
+	return tcp.EndName(int(s.fd))
 }
 
 // read takes what the socket has, at most turns buffers of it. It reports

@@ -11,21 +11,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/edge/transport/internal/relay"
-	"hawser/edge/transport/internal/trunk"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
-	"hawser/edge/transport/tcpend"
 	"hawser/proto/cause"
 )
 
 // tunnelBufferBytes is the most that one read takes from a relayed client.
-const tunnelBufferBytes = trunk.MaxFrame
+const tunnelBufferBytes = relay.MaxFrame
 
 // homing is the look for the home of a client, which leaves the loop.
 type homing struct {
 	to    Placement
 	key   relay.Way
-	trunk *trunk.Trunk // owned by the loop; the home was asked in a line of it
+	trunk *relay.Trunk // owned by the loop; the home was asked in a line of it
 
 	found *foundHome // guarded by pollLoop.mu; nil until there is news
 	over  bool       // guarded by pollLoop.mu; no news is wanted
@@ -34,7 +32,7 @@ type homing struct {
 // foundHome is news of that: one of the fields is set, or none when the home has
 // taken the client in its line.
 type foundHome struct {
-	trunk *trunk.Trunk // to the home
+	trunk *relay.Trunk // to the home
 	nc    net.Conn     // a stream of the client's own, which the home has taken
 	err   error
 }
@@ -44,7 +42,7 @@ type foundHome struct {
 type pollTunnel struct {
 	// Immutable after openLine.
 	socket *pollSocket
-	line   *trunk.Line
+	line   *relay.Line
 
 	// Owned by the loop.
 	early []byte // what the client had sent before, and the line has not taken
@@ -62,7 +60,7 @@ type pollTunnel struct {
 	since  time.Duration // guarded by mu; when the client last took some of it, since pollEngine.start
 }
 
-var _ trunk.User = (*pollTunnel)(nil)
+var _ relay.LineUser = (*pollTunnel)(nil)
 
 // relay asks the home of a client to take it. What the client sends meanwhile
 // waits in the kernel.
@@ -112,14 +110,14 @@ func (e *pollEngine) findHome(h *homing, st *pendingConn, shared bool) *foundHom
 }
 
 // askIn asks the home in a line of a trunk.
-func (s *pollSocket) askIn(t *trunk.Trunk) {
+func (s *pollSocket) askIn(t *relay.Trunk) {
 	e, h, st := s.loop.engine, s.state.homing, s.state.pending
 	first, err := proto.Marshal(e.relayOpen(st, h.to))
 	switch {
 	case err != nil:
 		s.stay(err)
 		return
-	case len(first) > trunk.MaxFrame: // a long token
+	case len(first) > relay.MaxFrame: // a long token
 		s.lookAway(false)
 		return
 	}
@@ -431,7 +429,7 @@ func (s *pollSocket) endRelay(stage pollStage, err error) {
 		s.endHoming()
 	case stageRelayed:
 		if p := s.state.tunnel; !p.over && !p.told {
-			p.line.Because(byte(tcpend.Of(int(s.fd), err)))
+			p.line.Because(byte(tcp.EndOf(int(s.fd), err)))
 		}
 		s.state.tunnel.close()
 		s.loop.engine.tunnels.leave()

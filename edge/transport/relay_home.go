@@ -12,7 +12,6 @@ import (
 	"hawser/actors"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/relay"
-	"hawser/edge/transport/internal/trunk"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
 	"hawser/proto/cause"
@@ -112,7 +111,7 @@ func (d *relayHome) share(nc net.Conn, from string) {
 	err := relay.WriteMessage(nc, &clusterv1.RelayAnswer{Accepted: true})
 	if err == nil {
 		nc.SetDeadline(time.Time{})
-		err = trunk.New(nc, s.config.RelayStall, func(l *trunk.Line, first []byte) { s.board(nc, l, first) }).Run()
+		err = relay.NewTrunk(nc, s.config.RelayStall, func(l *relay.Line, first []byte) { s.board(nc, l, first) }).Run()
 	}
 	nc.Close()
 	s.log.Debug("a connection for relayed clients has ended", "peer", from, "err", err)

@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/edge/frame"
-	"hawser/edge/transport/internal/trunk"
+	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/message"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -24,7 +24,7 @@ import (
 type lineSocket struct {
 	// Immutable after board.
 	core   *core
-	line   *trunk.Line
+	line   *relay.Line
 	conn   message.Conn
 	remote netip.Addr // what admission counted
 
@@ -37,14 +37,14 @@ type lineSocket struct {
 }
 
 var (
-	_ actors.Transport = (*lineSocket)(nil)
-	_ outbox.Writer    = (*lineSocket)(nil)
-	_ message.Host     = (*lineSocket)(nil)
-	_ trunk.User       = (*lineSocket)(nil)
+	_ ports.Transport = (*lineSocket)(nil)
+	_ outbox.Writer   = (*lineSocket)(nil)
+	_ message.Host    = (*lineSocket)(nil)
+	_ relay.LineUser  = (*lineSocket)(nil)
 )
 
 // board takes a client for which a node has opened a line, or answers why not.
-func (s *Server) board(nc net.Conn, l *trunk.Line, first []byte) {
+func (s *Server) board(nc net.Conn, l *relay.Line, first []byte) {
 	k := &lineSocket{core: s.engine.common(), line: l}
 	l.Serve(k)
 	var open clusterv1.RelayOpen

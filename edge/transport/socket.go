@@ -7,12 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/edge/frame"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
-	"hawser/edge/transport/tcpend"
 	"hawser/proto/cause"
 )
 
@@ -43,8 +42,8 @@ type socket struct {
 }
 
 var (
-	_ actors.Transport = (*socket)(nil)
-	_ message.Host     = (*socket)(nil)
+	_ ports.Transport = (*socket)(nil)
+	_ message.Host    = (*socket)(nil)
 )
 
 func newSocket(e *goroutineEngine, nc net.Conn, remote netip.Addr, deflate bool) *socket {
@@ -52,7 +51,7 @@ func newSocket(e *goroutineEngine, nc net.Conn, remote netip.Addr, deflate bool)
 	k.in.Start(e.config.frameLimits(deflate))
 	k.fast = tcp.NewWriter(nc, e.recorder)
 	if e.config.NameSockets {
-		k.name = tcpend.NameOf(nc) // now, as any goroutine may close it
+		k.name = tcp.EndNameOf(nc) // now, as any goroutine may close it
 	}
 	k.holders.Store(1)
 	return k
@@ -157,7 +156,7 @@ func (k *socket) release() {
 // says it. err is of the last read or write.
 func (k *socket) look(err error) {
 	if k.code.Load() == 0 && k.looked.Load() == 0 {
-		k.looked.CompareAndSwap(0, 1+uint32(tcpend.OfConn(k.nc, err)))
+		k.looked.CompareAndSwap(0, 1+uint32(tcp.EndOfConn(k.nc, err)))
 	}
 }
 

@@ -11,9 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/edge/transport/internal/relay"
-	"hawser/edge/transport/internal/trunk"
 	"hawser/edge/transport/tcp"
-	"hawser/edge/transport/tcpend"
 )
 
 // lineTunnel is a relayed client of the goroutine engine, in a line of a trunk.
@@ -23,7 +21,7 @@ type lineTunnel struct {
 	// Immutable after ask.
 	core   *core
 	client net.Conn
-	line   *trunk.Line
+	line   *relay.Line
 
 	answer chan error    // room for one, the home's
 	room   chan struct{} // room for one: the line has some again
@@ -41,7 +39,7 @@ type lineTunnel struct {
 	done  chan struct{} // closed when the client gets nothing more
 }
 
-var _ trunk.User = (*lineTunnel)(nil)
+var _ relay.LineUser = (*lineTunnel)(nil)
 
 func newLineTunnel(e *core, client net.Conn) *lineTunnel {
 	return &lineTunnel{core: e, client: client, answer: make(chan error, 1), room: make(chan struct{}, 1), done: make(chan struct{})}
@@ -60,7 +58,7 @@ func (t *lineTunnel) ask(s *pendingConn, to Placement) error {
 	if err != nil {
 		return err
 	}
-	if len(first) > trunk.MaxFrame { // a long token
+	if len(first) > relay.MaxFrame { // a long token
 		return relay.ErrUnshared
 	}
 	ctx, cancel := t.core.links.Limit()
@@ -97,7 +95,7 @@ func (t *lineTunnel) reply(err error) bool {
 	return true
 }
 
-func (t *lineTunnel) open(ctx context.Context, key relay.Way, first []byte) (*trunk.Trunk, error) {
+func (t *lineTunnel) open(ctx context.Context, key relay.Way, first []byte) (*relay.Trunk, error) {
 	for {
 		way, err := t.core.links.Trunk(ctx, key)
 		if err != nil {
@@ -119,7 +117,7 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	if err == nil {
 		err = tcp.LendReads(t.client, t.send)
 	}
-	t.line.Because(byte(tcpend.OfConn(t.client, err)))
+	t.line.Because(byte(tcp.EndOfConn(t.client, err)))
 	if err == io.EOF { // the client has ended its side: its home hears it, and may have sent more
 		t.line.End()
 		late := time.NewTimer(t.core.config.CloseTimeout)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"hawser/cluster/fabric"
-	"hawser/sim/bench/stamp"
 )
 
 // playDeliver publishes to each channel in turn, as an application does, and
@@ -20,11 +19,11 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 	s.swarm.play(func(l *loop) script { return counter{l} })
 	s.swarm.each(func(l *loop) {
 		for _, p := range l.peers {
-			p.order = stamp.Order{Next: s.number}
+			p.order = stampOrder{Next: s.number}
 			p.visit.client.moved = false
 		}
 	})
-	payload := stamp.NewPayload(s.options.payload)
+	payload := newStampedPayload(s.options.payload)
 	if err := s.round(ctx, p, payload); err != nil { // warm-up
 		return err
 	}
@@ -74,7 +73,7 @@ const lateMessage = time.Second
 // round publishes one message to each channel, and returns when all have come
 // that will.
 func (s *clusterStory) round(ctx context.Context, p *fabric.Publisher, payload []byte) error {
-	stamp.Put(payload, s.number, s.swarm.now())
+	putStamp(payload, s.number, s.swarm.now())
 	s.number++
 	for i := range min(s.options.channels, s.options.conns) {
 		if err := p.Publish("demo", s.options.channel(i), payload); err != nil {

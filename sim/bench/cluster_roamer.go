@@ -7,7 +7,6 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
-	"hawser/sim/bench/stamp"
 )
 
 // roamer is a client of a cluster, which outlives its connections: it comes
@@ -30,7 +29,7 @@ type roamer struct {
 	lost     time.Duration  // since when the client is away
 	failures int            // attempts in a row
 	refusals int            // nodes in a row that do not listen
-	order    stamp.Order    // of its messages, while it is away
+	order    stampOrder     // of its messages, while it is away
 	moved    bool           // since the messages are counted
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"hawser/sim/bench/server"
-	"hawser/sim/bench/stamp"
 	"hawser/tests/testkit"
 )
 
@@ -223,7 +222,7 @@ func TestServerGoesAway(t *testing.T) {
 	if _, err := s.join(t.Context(), 10, sameChannel(fanoutChannel)); err != nil {
 		t.Fatal(err)
 	}
-	f := &fanout{target: target, options: o, swarm: s, publisher: discard{}, payload: stamp.NewPayload(64)}
+	f := &fanout{target: target, options: o, swarm: s, publisher: discard{}, payload: newStampedPayload(64)}
 	complete, err := f.round(t.Context(), 1)
 	if err != nil || complete {
 		t.Errorf("nothing published: got %v, %v, want incomplete after %v", complete, err, o.tolerance)

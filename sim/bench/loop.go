@@ -10,7 +10,6 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/latency"
-	"hawser/sim/bench/stamp"
 )
 
 // socket is the engine's side of a peer. Its methods are called with the
@@ -189,16 +188,16 @@ func (l *loop) refused(p *peer, e *clientv1.Error) {
 
 // stamped reads and counts the stamp of a message. Needs mu.
 func (l *loop) stamped(p *peer, data []byte) (sent time.Duration, ok bool) {
-	number, sent, ok := stamp.Read(data)
+	number, sent, ok := readStamp(data)
 	if !ok {
 		l.tally.strange++
 		return 0, false
 	}
 	switch p.order.See(number) {
-	case stamp.Duplicated:
+	case Duplicated:
 		l.tally.duplicated++
 		return 0, false
-	case stamp.Reordered:
+	case Reordered:
 		l.tally.reordered++
 	}
 	l.tally.deliveries.Add(l.swarm.now()-sent, 1)

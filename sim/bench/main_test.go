@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
 
@@ -50,7 +51,7 @@ func serveNode(args []string) error {
 		key, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		flags[key] = value
 	}
-	cfg, err := node.Load(node.Sources{Base: node.DefaultConfig(), Flags: flags})
+	cfg, err := config.Load(config.Sources{Base: config.Default(), Flags: flags})
 	if err != nil {
 		return err
 	}

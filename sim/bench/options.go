@@ -13,7 +13,6 @@ import (
 
 	"hawser/proto/codec"
 	"hawser/proto/names"
-	"hawser/sim/bench/stamp"
 )
 
 // options are the flags. The zero value is not useful; see addFlags for the
@@ -63,7 +62,7 @@ func (o options) validate() error {
 		value, least, most int
 	}{
 		{"conns", o.conns, 1, maxConns},
-		{"payload", o.payload, stamp.MinBytes, maxPayload},
+		{"payload", o.payload, MinBytes, maxPayload},
 		{"rate", o.rate, 0, maxRate},
 		{"window", o.window, 1, maxWindow},
 	} {

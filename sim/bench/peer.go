@@ -17,7 +17,6 @@ import (
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 	"hawser/sim/bench/bare"
-	"hawser/sim/bench/stamp"
 )
 
 // peer is one connection of the load without its socket: what came in goes to
@@ -29,7 +28,7 @@ type peer struct {
 	socket  socket // of the engine
 	began   time.Duration
 	phase   phase
-	order   stamp.Order
+	order   stampOrder
 	in      []byte // an incomplete frame or response head; nil when none
 	text    []byte // fragments of an open message; nil when none
 	number  uint32 // echo: of the next message

@@ -15,7 +15,6 @@ import (
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 	"hawser/sim/bench/bare"
-	"hawser/sim/bench/stamp"
 )
 
 // scripted is an engine without a network: the test plays the server.
@@ -81,8 +80,8 @@ func subscribed() *clientv1.ServerMessage {
 }
 
 func publication(number uint32) *clientv1.ServerMessage {
-	data := stamp.NewPayload(64)
-	stamp.Put(data, number, 0)
+	data := newStampedPayload(64)
+	putStamp(data, number, 0)
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: &clientv1.Publication{Channel: "c", Seq: 7, Data: data}}}
 }
 

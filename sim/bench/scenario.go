@@ -9,7 +9,6 @@ import (
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/sim/bench/server"
-	"hawser/sim/bench/stamp"
 )
 
 // scenario measures one thing on one target.
@@ -177,7 +176,7 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 	}
 	defer publisher.close()
 	s.play(func(l *loop) script { return counter{l} })
-	f := &fanout{target: t, options: o, swarm: s, publisher: publisher, payload: stamp.NewPayload(o.payload)}
+	f := &fanout{target: t, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
 	if _, err := f.round(ctx, o.bursts[0]); err != nil { // warm-up
 		return nil, err
 	}
@@ -266,7 +265,7 @@ func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error
 		return false, errors.New("bench: the server closed all connections")
 	}
 	for range burst {
-		stamp.Put(f.payload, f.number, f.swarm.now())
+		putStamp(f.payload, f.number, f.swarm.now())
 		f.number++
 		if err := f.publisher.publish(f.payload); err != nil {
 			return false, fmt.Errorf("bench: publish: %w", err)
@@ -313,7 +312,7 @@ func (e *echo) send(p *peer, due time.Duration) bool {
 	if e.stopped || p.phase != ready {
 		return false
 	}
-	stamp.Put(e.payload, p.number, due)
+	putStamp(e.payload, p.number, due)
 	p.number++
 	e.loop.publish(p, e.payload)
 	return true
@@ -342,7 +341,9 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 	if _, err := s.join(ctx, o.conns, ownChannel); err != nil {
 		return nil, err
 	}
-	s.play(func(l *loop) script { return &echo{loop: l, closed: o.rate == 0, payload: stamp.NewPayload(o.payload)} })
+	s.play(func(l *loop) script {
+		return &echo{loop: l, closed: o.rate == 0, payload: newStampedPayload(o.payload)}
+	})
 	begin := s.now()
 	before, after, known, err := t.metered(ctx, func() error {
 		if o.rate == 0 {

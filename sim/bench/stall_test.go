@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"hawser/sim/bench/server"
-	"hawser/sim/bench/stamp"
 )
 
 func TestFanoutWithStalledReaders(t *testing.T) {
@@ -83,7 +82,7 @@ func TestStalledReadersAreCut(t *testing.T) {
 	}
 	defer publisher.close()
 	s.play(func(l *loop) script { return counter{l} })
-	f := &fanout{target: target, options: o, swarm: s, publisher: publisher, payload: stamp.NewPayload(o.payload)}
+	f := &fanout{target: target, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
 	if err := s.stall(o.stallers()); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 
-	"hawser/edge/node"
 	"hawser/edge/node/config"
 	"hawser/sim/driver"
 )
@@ -21,7 +20,7 @@ type machine struct {
 	w      *world
 	id     string
 	dir    string // has hawser.yml, and disk and its copies
-	config *node.Config
+	config *config.Config
 	log    *Tail
 
 	// Guarded by driver.Node: each call comes after the one before.
@@ -29,7 +28,7 @@ type machine struct {
 	binary  string   // of the next process
 }
 
-func (w *world) newMachine(id string, c *node.Config) *machine {
+func (w *world) newMachine(id string, c *config.Config) *machine {
 	return &machine{w: w, id: id, dir: filepath.Join(w.dir, id), config: c, binary: w.binary,
 		log: NewTail(func(line []byte) { w.driver.ReadLog(id, line) })}
 }
@@ -114,12 +113,12 @@ func (p *nodeProcess) Kill() error {
 
 // yamlOf is a configuration file with what differs from the defaults, so that
 // another version reads it too.
-func yamlOf(c node.Config) []byte {
+func yamlOf(c config.Config) []byte {
 	defaults := make(map[string]string)
-	for _, k := range config.Keys(node.DefaultConfig()) {
+	for _, k := range config.Keys(config.Default()) {
 		defaults[k.Path] = k.Default
 	}
-	secrets := map[string]node.Secret{"auth.resume_secret": c.Auth.ResumeSecret, "cluster.join_token": c.Cluster.JoinToken}
+	secrets := map[string]config.Secret{"auth.resume_secret": c.Auth.ResumeSecret, "cluster.join_token": c.Cluster.JoinToken}
 	var text strings.Builder
 	section := ""
 	for _, k := range config.Keys(c) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
 
@@ -36,7 +37,7 @@ func TestMain(m *testing.M) {
 }
 
 func serve(file string) error {
-	cfg, err := node.Load(node.Sources{Base: node.DefaultConfig(), File: file})
+	cfg, err := config.Load(config.Sources{Base: config.Default(), File: file})
 	if err != nil {
 		return err
 	}

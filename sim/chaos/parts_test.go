@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/sim/driver"
 	"hawser/sim/scenario"
@@ -34,7 +34,7 @@ func TestVerbs(t *testing.T) {
 func TestYAML(t *testing.T) {
 	w := &world{scenario: &scenario.Scenario{Set: map[string]string{"edge.ping_interval": "20s", "channels": `[{pattern: "a.>", subscribe: allow}]`}},
 		brokers: make([]*broker, 3)}
-	want, err := w.baseConfig(node.DefaultConfig())
+	want, err := w.baseConfig(config.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestYAML(t *testing.T) {
 	if err := os.WriteFile(file, yamlOf(want), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got, err := node.Load(node.Sources{Base: node.DefaultConfig(), File: file})
+	got, err := config.Load(config.Sources{Base: config.Default(), File: file})
 	if err != nil {
 		t.Fatalf("%v\n%s", err, yamlOf(want))
 	}

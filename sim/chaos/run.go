@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/driver"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
@@ -36,7 +36,7 @@ type Programs struct {
 }
 
 // Run plays a scenario on this machine with the zero Programs; see there.
-func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) error {
+func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	return Programs{}.Run(ctx, s, seed, cfg, log)
 }
 
@@ -46,7 +46,7 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config
 // configuration; what concerns the machine, and channels for the clients, are
 // set here. An error says that the run is void, and is no verdict on the
 // cluster. seed decides what is hit and when, but not what the kernel does.
-func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) (err error) {
+func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (err error) {
 	if err := p.fill(); err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (p *Programs) fill() error {
 }
 
 // form starts NATS and the nodes, and waits until all are ready.
-func (w *world) form(cfg node.Config) (err error) {
+func (w *world) form(cfg config.Config) (err error) {
 	if !w.programs.Embedded {
 		if err := w.startNATS(3); err != nil {
 			return err

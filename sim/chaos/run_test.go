@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/check"
 	"hawser/sim/event"
 	"hawser/sim/report"
@@ -27,7 +27,7 @@ func (p Programs) play(t *testing.T, text string, sinks ...func(*event.Event)) *
 	checks, figures := check.All(s), report.NewCollector(s, scenario.S3, 1)
 	figures.Around(checks.Broken)
 	log := event.NewLog(now, append([]func(*event.Event){checks.Take, figures.Take}, sinks...)...)
-	if err := p.Run(t.Context(), s, 1, node.DefaultConfig(), log); err != nil {
+	if err := p.Run(t.Context(), s, 1, config.Default(), log); err != nil {
 		t.Fatalf("the run is void: %v", err)
 	}
 	end := now()

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/proto/support/freeport"
 	"hawser/sim/driver"
 	"hawser/sim/fault"
@@ -22,10 +22,10 @@ type world struct {
 	scenario *scenario.Scenario
 	dir      string
 	network  *Network
-	web      *http.Client // for /readyz
-	base     node.Config  // of all nodes
-	brokers  []*broker    // none with Programs.Embedded
-	natsURLs []string     // of the servers themselves, past the network
+	web      *http.Client  // for /readyz
+	base     config.Config // of all nodes
+	brokers  []*broker     // none with Programs.Embedded
+	natsURLs []string      // of the servers themselves, past the network
 	driver   *driver.Driver
 	binary   string   // of new machines: Next from the time that all are connected
 	routes   []string // between embedded servers
@@ -140,7 +140,7 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 }
 
 // pickAddresses gives a process of a node free ports, and others a way to it.
-func (w *world) pickAddresses(id string, c *node.Config, host string, free *freeport.Reservation) (err error) {
+func (w *world) pickAddresses(id string, c *config.Config, host string, free *freeport.Reservation) (err error) {
 	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err
 	}

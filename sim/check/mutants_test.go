@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/check"
 	"hawser/sim/event"
 	"hawser/sim/model"
@@ -36,7 +36,7 @@ func record(t *testing.T) (*scenario.Scenario, []event.Event) {
 	}
 	var all []event.Event
 	log := event.NewLog(nil, func(e *event.Event) { all = append(all, *e) })
-	if err := model.Run(t.Context(), s, 1, node.DefaultConfig(), log); err != nil {
+	if err := model.Run(t.Context(), s, 1, config.Default(), log); err != nil {
 		t.Fatal(err)
 	}
 	return s, all

@@ -4,14 +4,14 @@ import (
 	"encoding/json"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/sim/event"
 )
 
 // SessionEvent returns the event in a message that applications get on
 // hw.event.<tenant>.session.<what>.
 func SessionEvent(data []byte) event.Event {
-	var s fabric.SessionEvent
+	var s journal.SessionEvent
 	if err := json.Unmarshal(data, &s); err != nil {
 		return event.Event{Kind: event.Note, Text: "a session event is not JSON: " + err.Error()}
 	}

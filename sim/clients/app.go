@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
@@ -150,7 +150,7 @@ func (a *app) epoch(ack *jetstream.PubAck) string {
 		ctx, cancel := context.WithTimeout(context.Background(), ackWithin)
 		defer cancel()
 		if stream, err := a.js.Stream(ctx, ack.Stream); err == nil {
-			at.epoch = fabric.Epoch(stream.CachedInfo())
+			at.epoch = history.Epoch(stream.CachedInfo())
 		}
 	}
 	at.last = max(at.last, ack.Sequence)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/scenario"
 )
 
@@ -69,13 +69,13 @@ func class(crowd *scenario.Crowd) string {
 
 // Rules are the channel rules that the crowds of s need. History is kept as in
 // the first rule of own that has some, by so many servers.
-func Rules(s *scenario.Scenario, own []node.ChannelRule, replicas int) []node.ChannelRule {
-	kept := node.ChannelRule{}
-	if i := slices.IndexFunc(own, func(r node.ChannelRule) bool { return r.Class == node.History }); i >= 0 {
+func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []config.ChannelRule {
+	kept := config.ChannelRule{}
+	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.History }); i >= 0 {
 		kept = own[i]
 	}
-	kept.Class, kept.Replicas = node.History, replicas
-	rules := []node.ChannelRule{rule(kept, &scenario.Crowd{History: true}), rule(node.ChannelRule{}, &scenario.Crowd{})}
+	kept.Class, kept.Replicas = config.History, replicas
+	rules := []config.ChannelRule{rule(kept, &scenario.Crowd{History: true}), rule(config.ChannelRule{}, &scenario.Crowd{})}
 	for i := range s.Clients {
 		crowd := &s.Clients[i]
 		if !crowd.History || crowd.Keep == 0 {
@@ -83,7 +83,7 @@ func Rules(s *scenario.Scenario, own []node.ChannelRule, replicas int) []node.Ch
 		}
 		few := rule(kept, crowd)
 		few.HistoryMessages = crowd.Keep
-		if !slices.ContainsFunc(rules, func(r node.ChannelRule) bool { return r.Pattern == few.Pattern }) {
+		if !slices.ContainsFunc(rules, func(r config.ChannelRule) bool { return r.Pattern == few.Pattern }) {
 			rules = append(rules, few)
 		}
 	}
@@ -91,8 +91,8 @@ func Rules(s *scenario.Scenario, own []node.ChannelRule, replicas int) []node.Ch
 }
 
 // rule is r for the channels of a crowd, with all rights there.
-func rule(r node.ChannelRule, crowd *scenario.Crowd) node.ChannelRule {
+func rule(r config.ChannelRule, crowd *scenario.Crowd) config.ChannelRule {
 	r.Pattern = class(crowd) + ".>"
-	r.Subscribe, r.Publish, r.PublishTo = node.Allow, node.Allow, node.ToChannel
+	r.Subscribe, r.Publish, r.PublishTo = config.Allow, config.Allow, config.ToChannel
 	return r
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/scenario"
 )
 
@@ -22,7 +23,7 @@ const limit = 30 * time.Second
 // serve runs a node with short timeouts.
 func serve(t *testing.T) *node.Node {
 	t.Helper()
-	cfg := node.DefaultConfig()
+	cfg := config.Default()
 	cfg.Node.DataDir, cfg.Node.DrainTimeout = t.TempDir(), time.Second
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Edge.PingInterval, cfg.Edge.PongTimeout = 500*time.Millisecond, 200*time.Millisecond

@@ -7,32 +7,32 @@ import (
 	"strings"
 
 	"hawser/cluster/fabric"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/event"
 )
 
 // queue is a bounded queue of a node, by its metric.
 type queue struct {
 	metric, name string
-	limit        func(c node.Config) int64
+	limit        func(c config.Config) int64
 }
 
 // queues are those with a gauge. The others refuse or drop beyond their limit,
 // and count it.
 var queues = []queue{
-	{"hawser_actors_stuck_bytes", "bytes behind full sockets", func(c node.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
-	{"hawser_actors_hot_bytes", "bytes in hot buffers", func(c node.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
-	{"hawser_edge_sockets", "sockets", func(c node.Config) int64 { return int64(c.Edge.MaxConnections) }},
-	{"hawser_fabric_pending_messages", "messages of a lane", func(node.Config) int64 { return fabric.DefaultPendingMessages }},
-	{"hawser_fabric_pending_publishes", "publications for NATS", func(node.Config) int64 { return fabric.DefaultPendingPublishes }},
-	{"hawser_fabric_requests_in_flight", "requests", func(node.Config) int64 { return fabric.DefaultPendingRequests }},
-	{"hawser_fabric_history_fetches_pending", "reads of history", func(node.Config) int64 { return fabric.DefaultPendingFetches }},
-	{"hawser_fabric_interests", "channels at NATS", func(node.Config) int64 { return fabric.DefaultMaxInterests }},
+	{"hawser_actors_stuck_bytes", "bytes behind full sockets", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
+	{"hawser_actors_hot_bytes", "bytes in hot buffers", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
+	{"hawser_edge_sockets", "sockets", func(c config.Config) int64 { return int64(c.Edge.MaxConnections) }},
+	{"hawser_fabric_pending_messages", "messages of a lane", func(config.Config) int64 { return fabric.DefaultPendingMessages }},
+	{"hawser_fabric_pending_publishes", "publications for NATS", func(config.Config) int64 { return fabric.DefaultPendingPublishes }},
+	{"hawser_fabric_requests_in_flight", "requests", func(config.Config) int64 { return fabric.DefaultPendingRequests }},
+	{"hawser_fabric_history_fetches_pending", "reads of history", func(config.Config) int64 { return fabric.DefaultPendingFetches }},
+	{"hawser_fabric_interests", "channels at NATS", func(config.Config) int64 { return fabric.DefaultMaxInterests }},
 }
 
 // ReadMetrics returns the events for /metrics of a node with configuration c: its
 // accounts, and the queues that have a limit. open is how many connections it has.
-func ReadMetrics(r io.Reader, id string, c node.Config) (events []event.Event, open int64, err error) {
+func ReadMetrics(r io.Reader, id string, c config.Config) (events []event.Event, open int64, err error) {
 	names := []string{"hawser_actors_opened_total", "hawser_actors_closed_total", "hawser_actors_connections"}
 	for _, q := range queues {
 		names = append(names, q.metric)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/clients"
 	"hawser/sim/scenario"
 )
@@ -19,8 +19,8 @@ func Founders(s *scenario.Scenario) int {
 // can be that of simulated nodes: names, addresses, certificates and keys are taken
 // out, the rest stays. replicas is how many NATS servers hold a stream. adapt makes
 // it one of the tier before the scenario's settings apply.
-func BaseConfig(s *scenario.Scenario, user node.Config, replicas int, adapt func(*node.Config)) (node.Config, error) {
-	c := node.DefaultConfig()
+func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt func(*config.Config)) (config.Config, error) {
+	c := config.Default()
 	c.Edge = user.Edge
 	c.Edge.TLSCertFile, c.Edge.TLSKeyFile, c.Edge.Demo, c.Edge.ProxyProtocolFrom = "", "", false, nil
 	c.Auth.AllowAnonymous, c.Auth.ResumeSecret = true, "a secret that all simulated nodes know"
@@ -32,11 +32,11 @@ func BaseConfig(s *scenario.Scenario, user node.Config, replicas int, adapt func
 	c.Journal = user.Journal
 	c.Journal.Replicas = replicas
 	adapt(&c)
-	return node.Load(node.Sources{Base: c, Flags: s.Set})
+	return config.Load(config.Sources{Base: c, Flags: s.Set})
 }
 
 // SetNode gives a node's configuration its number and zone.
-func SetNode(c *node.Config, s *scenario.Scenario, number int) {
+func SetNode(c *config.Config, s *scenario.Scenario, number int) {
 	c.Node.ID = fmt.Sprintf("n%d", number)
 	if zones := s.Zones; len(zones) > 0 {
 		c.Cluster.Zone = zones[(number-1)%len(zones)]

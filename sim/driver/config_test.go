@@ -4,16 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/scenario"
 )
 
 // TestBaseConfig: the voters and their timeout are the user's.
 func TestBaseConfig(t *testing.T) {
-	cfg := node.DefaultConfig()
+	cfg := config.Default()
 	cfg.Cluster.LeaderTimeout, cfg.Cluster.Voters = 2*time.Second, 5
 	for voters, want := range map[int]int{0: 5, 3: 3} {
-		got, err := BaseConfig(&scenario.Scenario{Nodes: 5, Voters: voters}, cfg, 1, func(*node.Config) {})
+		got, err := BaseConfig(&scenario.Scenario{Nodes: 5, Voters: voters}, cfg, 1, func(*config.Config) {})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"hawser/cluster/admin/api"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 	"hawser/sim/fault"
@@ -27,7 +27,7 @@ func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 		if err != nil {
 			return fmt.Errorf("driver: create a join token for %s: %w", n.ID, err)
 		}
-		n.Config.Cluster.BootstrapExpect, n.Config.Cluster.JoinToken, n.Config.Cluster.Join = 0, node.Secret(token.Secret), nil
+		n.Config.Cluster.BootstrapExpect, n.Config.Cluster.JoinToken, n.Config.Cluster.Join = 0, config.Secret(token.Secret), nil
 		for _, other := range d.All() {
 			if other != n {
 				n.Config.Cluster.Join = append(n.Config.Cluster.Join, "http://"+other.Admin)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/proto/support/ticks"
 	"hawser/sim/event"
 )
@@ -44,7 +44,7 @@ type Node struct {
 	// Immutable after Driver.Start, except that replace changes how Config joins the cluster.
 	ID          string
 	Edge, Admin string // the addresses for clients and for operators
-	Config      node.Config
+	Config      config.Config
 	Machine     Machine
 
 	mu     sync.Mutex // guards the rest

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"hawser/edge/transport/pace"
+	"hawser/edge/transport/admission"
 )
 
 // noStorm is the storm of clients that come back by themselves.
@@ -164,7 +164,7 @@ func (f *fleet) dial(c cohort) {
 // maxSlotSeconds is the longest Retry-After of a slot, and fullRetry that of
 // admission.RefuseFull.
 const (
-	maxSlotSeconds = int(pace.MaxSlotWait / time.Second)
+	maxSlotSeconds = int(admission.MaxSlotWait / time.Second)
 	fullRetry      = 5
 )
 

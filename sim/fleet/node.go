@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"hawser/edge/transport/pace"
+	"hawser/edge/transport/admission"
 )
 
 // node is one machine with its process. What the ring says of it is in the
@@ -27,7 +27,7 @@ type node struct {
 	total  int // of online
 
 	bucket *rate.Limiter // nil: no limit
-	slots  pace.Slots
+	slots  admission.Slots
 	most   int           // connections it accepts; 0: no limit
 	busy   time.Duration // when its CPU will have done what came
 
@@ -46,7 +46,7 @@ func newNode(number int, id string, e Edge) *node {
 
 // restart forgets what a process forgets.
 func (n *node) restart(e Edge) {
-	n.slots, n.beats = pace.Slots{}, 0
+	n.slots, n.beats = admission.Slots{}, 0
 	if e.AcceptRate > 0 {
 		n.bucket = rate.NewLimiter(rate.Limit(e.AcceptRate), e.AcceptBurst)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
 )
@@ -21,7 +21,7 @@ func BenchmarkRun(b *testing.B) {
 	events := 0
 	for seed := range uint64(b.N) {
 		log := event.NewLog(func() time.Duration { return 0 }, func(*event.Event) { events++ })
-		if err := Run(context.Background(), s, seed, node.DefaultConfig(), log); err != nil {
+		if err := Run(context.Background(), s, seed, config.Default(), log); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"hawser/edge/client/machine"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/sim/event"
 )
@@ -22,9 +22,9 @@ func TestStrayMove(t *testing.T) {
 				ends = append(ends, e.Cause)
 			}
 		})
-		config := node.DefaultConfig()
-		config.Journal.Mode = node.JournalOff
-		w, err := newWorld(parse(t, "nodes 3\nclients 1\n"), seed, config, log)
+		cfg := config.Default()
+		cfg.Journal.Mode = config.JournalOff
+		w, err := newWorld(parse(t, "nodes 3\nclients 1\n"), seed, cfg, log)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 )
@@ -35,13 +35,13 @@ func (f *frames) add(one frame, size int) *outbox.Frame {
 // of is the frame that begins b.
 func (f *frames) of(b []byte) frame { return f.all[binary.LittleEndian.Uint64(b)] }
 
-var _ actors.Encoder = (*frames)(nil)
+var _ ports.Encoder = (*frames)(nil)
 
 // headerBytes is a server's frame header, RFC 6455 §5.2, up to 64 KiB.
 const headerBytes = 4
 
 // Message implements actors.Encoder.
-func (f *frames) Message(_ actors.Wire, m *clientv1.ServerMessage) *outbox.Frame {
+func (f *frames) Message(_ ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
 	size := headerBytes
 	if p := m.GetPublication(); p != nil {
 		size += len(p.Channel) + len(p.Data) + 12 // tags, lengths and a seq

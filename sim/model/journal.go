@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"hawser/actors"
-	"hawser/edge/node"
+	"hawser/actors/ports"
+	"hawser/edge/node/config"
 	"hawser/proto/cause"
 	"hawser/sim/event"
 )
@@ -24,7 +24,7 @@ type journal struct {
 
 // account is one connection's.
 type account struct {
-	actors.Speaker
+	ports.Speaker
 	key         string
 	node        string
 	incarnation uint64 // start of the node
@@ -41,20 +41,20 @@ type nodeJournal struct {
 func (j *journal) of(n *member) nodeJournal { return nodeJournal{j, n} }
 
 // keeper is what the actors of n get: nil with journal.mode off.
-func (j *journal) keeper(n *member) actors.Journal {
-	if j.w.cfg.Journal.Mode == node.JournalOff {
+func (j *journal) keeper(n *member) ports.Journal {
+	if j.w.cfg.Journal.Mode == config.JournalOff {
 		return nil
 	}
 	return j.of(n)
 }
 
-var _ actors.Journal = nodeJournal{}
+var _ ports.Journal = nodeJournal{}
 
 // patience is how long a client waits for its account, journal.mode prefer.
 const patience = time.Second
 
 // Open implements actors.Journal.
-func (d nodeJournal) Open(o actors.Opening, done func(error)) actors.Account {
+func (d nodeJournal) Open(o ports.Opening, done func(error)) ports.Account {
 	if o.Restores != nil {
 		d.restore(o.Restores.(*account))
 		done(nil)
@@ -111,7 +111,7 @@ func (j *journal) write(a *account) {
 }
 
 // Closed implements actors.Journal.
-func (d nodeJournal) Closed(of actors.Account, c actors.Closing) (trace string) {
+func (d nodeJournal) Closed(of ports.Account, c ports.Closing) (trace string) {
 	a := of.(*account)
 	if a.over = c.Code.String(); a.written {
 		d.close(a, a.over)

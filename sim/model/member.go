@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/fabric"
 	"hawser/cluster/health"
 	"hawser/cluster/home"
@@ -186,7 +187,7 @@ type broker struct {
 	*fabric.Fabric
 }
 
-var _ actors.Broker = broker{}
+var _ ports.Broker = broker{}
 
 // Subscribe implements actors.Broker.
 func (b broker) Subscribe(tenant, channel string, ready func(*clientv1.Position, error)) {
@@ -255,15 +256,15 @@ func (r receiver) DeliverSession(tenant, session string, data []byte) bool {
 type acceptAll struct{}
 
 // Verify implements actors.Authenticator.
-func (acceptAll) Verify(_, token string, done func(actors.Identity, error)) {
-	done(actors.Identity{User: token}, nil)
+func (acceptAll) Verify(_, token string, done func(ports.Identity, error)) {
+	done(ports.Identity{User: token}, nil)
 }
 
 // fence sends other nodes over NATS which connection has a session.
 type fence struct{ *member }
 
 // Takeover implements actors.Fence.
-func (f fence) Takeover(to string, t actors.Takeover) {
+func (f fence) Takeover(to string, t ports.Takeover) {
 	other := f.w.named(to)
 	if f.link == nil || other == nil {
 		return

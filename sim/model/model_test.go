@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim"
 	"hawser/sim/event"
 	"hawser/sim/report"
@@ -28,10 +28,10 @@ func parse(t *testing.T, text string) *scenario.Scenario {
 // rehearse plays a scenario and judges it. A void run fails the test.
 func rehearse(t *testing.T, s *scenario.Scenario, seed uint64, m mutant) *report.Result {
 	t.Helper()
-	run := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) error {
+	run := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 		return play(ctx, s, seed, cfg, log, m)
 	}
-	r := sim.Rehearsal{Run: run, Scenario: s, Seed: seed, Config: node.DefaultConfig()}
+	r := sim.Rehearsal{Run: run, Scenario: s, Seed: seed, Config: config.Default()}
 	result := r.Do(t.Context()).Result
 	if result.Void != "" {
 		t.Fatalf("seed %d: void: %s", seed, result.Void)

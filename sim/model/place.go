@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/home"
 	"hawser/cluster/ring"
 )
@@ -14,7 +14,7 @@ import (
 
 // token is a resume token: clients have its number.
 type token struct {
-	actors.ResumeState
+	ports.ResumeState
 	expires time.Duration
 }
 
@@ -22,7 +22,7 @@ type token struct {
 type resumer struct{ *member }
 
 // Issue implements actors.Resumer.
-func (r resumer) Issue(s actors.ResumeState) string {
+func (r resumer) Issue(s ports.ResumeState) string {
 	w := r.w
 	if w.cfg.Auth.ResumeWindow == 0 {
 		return ""
@@ -34,10 +34,10 @@ func (r resumer) Issue(s actors.ResumeState) string {
 var errForged = errors.New("forged")
 
 // Open implements actors.Resumer.
-func (r resumer) Open(text string) (actors.ResumeState, error) {
+func (r resumer) Open(text string) (ports.ResumeState, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > len(r.w.tokens) {
-		return actors.ResumeState{}, errForged
+		return ports.ResumeState{}, errForged
 	}
 	t := r.w.tokens[n-1]
 	if r.w.now > t.expires {

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	"hawser/sim/event"
@@ -17,7 +17,7 @@ type recorder struct {
 	opened, closed int64
 }
 
-var _ actors.Recorder = (*recorder)(nil)
+var _ ports.Recorder = (*recorder)(nil)
 
 // Opened implements actors.Recorder.
 func (r *recorder) Opened() { r.opened++ }
@@ -42,10 +42,10 @@ func (r *recorder) CommandError(uint32) {}
 func (r *recorder) Delivered(int, int) {}
 
 // Dropped implements actors.Recorder.
-func (r *recorder) Dropped(actors.DropReason, int) {}
+func (r *recorder) Dropped(ports.DropReason, int) {}
 
 // Recovered implements actors.Recorder.
-func (r *recorder) Recovered(actors.Recovery) {}
+func (r *recorder) Recovered(ports.Recovery) {}
 
 // HotEvicted implements actors.Recorder.
 func (r *recorder) HotEvicted(int) {}

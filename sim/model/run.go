@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/event"
 	"hawser/sim/fault"
 	"hawser/sim/scenario"
@@ -21,11 +21,11 @@ const formTime = time.Minute
 // edge, auth.resume_window, channels, nats.interest_linger, cluster.placement,
 // cluster.move_within and the limits of a drain. An error says that the run is
 // void: it is no verdict.
-func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) error {
+func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	return play(ctx, s, seed, cfg, log, mutant{})
 }
 
-func play(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log, m mutant) error {
+func play(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log, m mutant) error {
 	w, err := newWorld(s, seed, cfg, log)
 	if err != nil {
 		return err

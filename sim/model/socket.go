@@ -6,6 +6,7 @@ import (
 
 	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 )
@@ -30,8 +31,8 @@ type socket struct {
 }
 
 var (
-	_ actors.Transport = (*socket)(nil)
-	_ outbox.Writer    = (*socket)(nil)
+	_ ports.Transport = (*socket)(nil)
+	_ outbox.Writer   = (*socket)(nil)
 )
 
 // bufferBytes is what the kernels of both sides take for a client that does not
@@ -101,7 +102,7 @@ func (s *socket) relay(home *member, connect *clientv1.ClientMessage) {
 // attach makes the connection's actor.
 func (s *socket) attach(n *member, connect *clientv1.ClientMessage) {
 	s.home = n
-	n.system.Attach(actors.AttachParams{Transport: s, Tenant: s.client.tenant, Handshake: actors.Handshake{Remote: "192.0.2.1"}, Bind: func(c *actors.Conn) { s.conn = c }})
+	n.system.Attach(actors.AttachParams{Transport: s, Tenant: s.client.tenant, Handshake: ports.Handshake{Remote: "192.0.2.1"}, Bind: func(c *actors.Conn) { s.conn = c }})
 	s.conn.Receive([]*clientv1.ClientMessage{connect}, commandBytes)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 )
 
 // stream is what a class with history keeps in NATS, with the rules of
@@ -39,7 +40,7 @@ type kept struct {
 	gone int
 }
 
-func newStream(name string, class fabric.Class, created time.Time) *stream {
+func newStream(name string, class history.Class, created time.Time) *stream {
 	s := &stream{name: name, keeps: class.MaxMessages, age: class.MaxAge}
 	s.begin(created)
 	return s

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
 	"hawser/tests/testkit"
@@ -108,7 +109,7 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 	const keeps = 3
 	r := testkit.Random(t)
 	real := newJetStream(t, keeps)
-	model := newStream("S", fabric.Class{MaxMessages: keeps}, time.Unix(0, 0))
+	model := newStream("S", history.Class{MaxMessages: keeps}, time.Unix(0, 0))
 	subjects := []string{"pub.a", "pub.b", "pub.c", "pub.d"}
 	now := time.Duration(0)
 	for step := range 300 {

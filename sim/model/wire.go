@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 )
 
 // wire is a node's way to NATS, for its fabric: over the link of the moment.
@@ -64,13 +65,13 @@ func (w wire) Read(name string, q fabric.StreamQuery, answer func(fabric.StreamA
 }
 
 // Look implements fabric.Wire.
-func (w wire) Look(name, renew string, answer func(fabric.StreamLook, bool)) {
+func (w wire) Look(name, renew string, answer func(history.StreamLook, bool)) {
 	w.say(func(l *link) {
 		s := w.w.bus.named(name)
 		if renew != "" && renew == s.epoch() {
 			s.epochs++
 		}
-		look := fabric.StreamLook{Epoch: s.epoch(), Created: s.created, FirstSeq: s.begins(), LastSeq: s.last,
+		look := history.StreamLook{Epoch: s.epoch(), Created: s.created, FirstSeq: s.begins(), LastSeq: s.last,
 			MaxAge: s.age, MaxMessages: int64(s.keeps)}
 		l.answer(func() { answer(look, true) })
 	})

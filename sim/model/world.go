@@ -12,6 +12,7 @@ import (
 	"hawser/actors"
 	"hawser/cluster/fabric"
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/proto/names"
 	"hawser/sim/clients"
 	"hawser/sim/event"
@@ -29,7 +30,7 @@ type world struct {
 	// Immutable after newWorld.
 	scenario     *scenario.Scenario
 	seed         uint64
-	cfg          node.Config
+	cfg          config.Config
 	actorsConfig actors.Config
 	fabricConfig fabric.Config
 	log          *event.Log
@@ -63,7 +64,7 @@ type mutant struct {
 	silentLoss bool                                  // nodes do not say what they lost
 }
 
-func newWorld(s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) (*world, error) {
+func newWorld(s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (*world, error) {
 	w := &world{scenario: s, seed: seed, log: log, frames: new(frames), streams: make(map[string]string)}
 	w.ties = w.random(0)
 	var err error
@@ -107,11 +108,11 @@ func (s sink) Add(e event.Event) { s.w.tell(e) }
 
 // settled is the configuration that all nodes have: the user's, with the
 // channels of the scenario's crowds, and without what depends on this machine.
-func settled(s *scenario.Scenario, c node.Config) (node.Config, error) {
+func settled(s *scenario.Scenario, c config.Config) (config.Config, error) {
 	if len(s.Set) > 0 {
 		c.Auth.AllowAnonymous = true // else it wants a key
 		var err error
-		if c, err = node.Load(node.Sources{Base: c, Flags: s.Set}); err != nil {
+		if c, err = config.Load(config.Sources{Base: c, Flags: s.Set}); err != nil {
 			return c, fmt.Errorf("model: set: %w", err)
 		}
 	}

@@ -1,7 +1,7 @@
 package stack
 
 import (
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/driver"
 	"hawser/sim/stack/network"
 )
@@ -21,8 +21,8 @@ const (
 )
 
 // baseConfig is that of all nodes.
-func (w *world) baseConfig(user node.Config) (node.Config, error) {
-	return driver.BaseConfig(w.scenario, user, 1, func(c *node.Config) {
+func (w *world) baseConfig(user config.Config) (config.Config, error) {
+	return driver.BaseConfig(w.scenario, user, 1, func(c *config.Config) {
 		c.Node.DrainTimeout, c.Node.DrainRate = user.Node.DrainTimeout, user.Node.DrainRate
 		// To the configuration a host is this machine. The simulated network makes
 		// its own address of it.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/driver"
 	"hawser/sim/stack/network"
 )
@@ -23,8 +24,8 @@ type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	host   *network.Host
-	disk   string       // directory of directories: one for each life after a crash
-	config *node.Config // the node's, but for its directory
+	disk   string         // directory of directories: one for each life after a crash
+	config *config.Config // the node's, but for its directory
 	loss   *messageLoss
 
 	// Guarded by driver.Node: each call comes after the one before.
@@ -37,7 +38,7 @@ type machine struct {
 const lossDice uint64 = 101 << 32
 
 // newMachine makes a machine with a host of that name.
-func (w *world) newMachine(host string, number int, cfg *node.Config) *machine {
+func (w *world) newMachine(host string, number int, cfg *config.Config) *machine {
 	loss := &messageLoss{rng: rand.New(rand.NewPCG(w.seed, lossDice+uint64(number-1))), broker: w.broker.address(), on: w.scenario.Random != nil}
 	for _, s := range w.scenario.Steps {
 		loss.on = loss.on || s.Verb == "nats-loss"

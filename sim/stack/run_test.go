@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim"
 	"hawser/sim/report"
 	"hawser/sim/scenario"
@@ -42,7 +42,7 @@ func playHere(name string) error {
 	if s, err = s.On(scenario.S1); err != nil {
 		return err
 	}
-	r := sim.Rehearsal{Run: Run, Scenario: s, Seed: 1, Config: node.DefaultConfig()}
+	r := sim.Rehearsal{Run: Run, Scenario: s, Seed: 1, Config: config.Default()}
 	return r.Do(context.Background()).Result.WriteJSON(os.Stdout)
 }
 

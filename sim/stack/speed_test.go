@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
 )
@@ -30,7 +30,7 @@ func BenchmarkRun(b *testing.B) {
 				Clients: []scenario.Crowd{{Count: c.clients, Kind: "sdk", Channels: 60, Each: 2, History: true}},
 				Apps:    []scenario.App{{Rate: c.rate, Size: 100}}, Set: map[string]string{"cluster.leader_timeout": c.leader}}
 			for b.Loop() {
-				if err := Run(b.Context(), s, 1, node.DefaultConfig(), event.NewLog(func() time.Duration { return 0 })); err != nil {
+				if err := Run(b.Context(), s, 1, config.Default(), event.NewLog(func() time.Duration { return 0 })); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/admin/api"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/sim/driver"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
@@ -28,7 +28,7 @@ type world struct {
 	// Immutable after run has begun.
 	scenario *scenario.Scenario
 	seed     uint64
-	base     node.Config // of all nodes
+	base     config.Config // of all nodes
 	net      *network.Network
 	dir      string
 	broker   *broker
@@ -45,7 +45,7 @@ var _ driver.Tier = (*world)(nil)
 // configuration; what concerns the machine, and channels for the clients, are
 // set here. An error says that the run is void, and is no verdict. One run at a
 // time in a process, and none inside a bubble.
-func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg node.Config, log *event.Log) error {
+func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	dir, err := os.MkdirTemp(memoryDir(), "hawser-sim-")
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func memoryDir() string {
 	return ""
 }
 
-func (w *world) run(ctx context.Context, cfg node.Config, log *event.Log) (err error) {
+func (w *world) run(ctx context.Context, cfg config.Config, log *event.Log) (err error) {
 	w.net.SetDefault(w.link)
 	w.broker = &broker{host: w.net.Host("nats"), dir: filepath.Join(w.dir, "nats")}
 	if w.base, err = w.baseConfig(cfg); err != nil {
@@ -175,7 +175,7 @@ func (w *world) Join(ctx context.Context, number int) (*driver.Node, error) {
 		return nil, fmt.Errorf("stack: no join token: %w", err)
 	}
 	n := w.newNode(number)
-	n.Config.Cluster.BootstrapExpect, n.Config.Cluster.JoinToken = 0, node.Secret(token.Secret)
+	n.Config.Cluster.BootstrapExpect, n.Config.Cluster.JoinToken = 0, config.Secret(token.Secret)
 	for _, other := range w.driver.All() {
 		if other.Up() {
 			n.Config.Cluster.Join = append(n.Config.Cluster.Join, "http://"+other.Admin)

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/node"
 	"hawser/edge/node/config"
 	"hawser/proto/support/ticks"
 )
@@ -19,7 +18,7 @@ func TestConsoleReportsApplications(t *testing.T) {
 	t.Parallel()
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	t.Cleanup(hook.Close)
-	b, n := newBrowser(t), startNode(t, serveAPI, func(c *node.Config) { c.Hooks.URL, c.Hooks.Connect = hook.URL, true })
+	b, n := newBrowser(t), startNode(t, serveAPI, func(c *config.Config) { c.Hooks.URL, c.Hooks.Connect = hook.URL, true })
 	repeat(t, func() {
 		for _, key := range []string{config.DevAppKey, "wrong"} {
 			send(t, http.MethodPost, "http://"+n.addrs.App+"/v1/publish", "Authorization", "Bearer "+key, `{"tenant":"demo","channel":"chat","data":1}`)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 )
 
 // openDemo opens the page and waits until it is in its room.
@@ -180,7 +180,7 @@ func TestCommands(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-func serveAPI(c *node.Config) { c.Applications.Listen = "127.0.0.1:0" }
+func serveAPI(c *config.Config) { c.Applications.Listen = "127.0.0.1:0" }
 
 // TestCurlCommand runs the page's curl command in a shell.
 func TestCurlCommand(t *testing.T) {
@@ -209,7 +209,7 @@ var downtime = regexp.MustCompile(`WebSocket connection to '[^']*' failed|net::E
 
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	b, n := newBrowser(t), startNode(t, func(c *node.Config) {
+	b, n := newBrowser(t), startNode(t, func(c *config.Config) {
 		c.Edge.Listen = local(t, freePorts(t, 1)) // which stays free while the node is down
 	})
 	tab := openDemo(b, n, "one")

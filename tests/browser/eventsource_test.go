@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 )
 
 // eventSourcePage follows a channel on another origin with the manual's function, and
@@ -41,7 +41,7 @@ func TestEventSource(t *testing.T) {
 	if follow == nil {
 		t.Fatal("the manual has no function follow")
 	}
-	b, n := newBrowser(t), startNode(t, func(c *node.Config) { c.Hooks.Headers = []string{"Cookie"} })
+	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Hooks.Headers = []string{"Cookie"} })
 	var down atomic.Bool
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.addrs.Edge})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

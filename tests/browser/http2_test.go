@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"hawser/cluster/peer/peertest"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 )
 
 // counter passes TCP connections on to a node, and counts them.
@@ -64,7 +64,7 @@ const closeSockets = `Promise.all(all.map((ws) => new Promise((done) => { ws.onc
 func TestHTTP2(t *testing.T) {
 	t.Parallel()
 	files := peertest.NewCA(t).Files(t, "edge")
-	b, n := newBrowser(t), startNode(t, func(c *node.Config) {
+	b, n := newBrowser(t), startNode(t, func(c *config.Config) {
 		c.Edge.TLSCertFile, c.Edge.TLSKeyFile, c.Edge.HTTP2 = files.Cert, files.Key, "on"
 	})
 	front := countConns(t, n.addrs.Edge)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 )
 
 // localPage is a page of a developer's own: the README's example, with what
@@ -55,7 +55,7 @@ func TestLocalPages(t *testing.T) {
 // TestRefusedPage: the developer of a page that may not connect reads why.
 func TestRefusedPage(t *testing.T) {
 	t.Parallel()
-	b, n := newBrowser(t), startNode(t, func(c *node.Config) { c.Edge.Origins = []string{"https://app.example.org"} })
+	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.Origins = []string{"https://app.example.org"} })
 	file := filepath.Join(t.TempDir(), "index.html")
 	if err := os.WriteFile(file, fmt.Appendf(nil, localPage, n.addrs.Edge), 0o600); err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ log("all connected");
 // to come back, and does not try again and again.
 func TestPagesLearnTheirSlot(t *testing.T) {
 	t.Parallel()
-	b, n := newBrowser(t), startNode(t, func(c *node.Config) { c.Edge.AcceptRate, c.Edge.AcceptBurst = 2, 1 })
+	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.AcceptRate, c.Edge.AcceptBurst = 2, 1 })
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/hawser.js" {
 			http.ServeFile(w, r, sdk+"/dist/hawser.js")

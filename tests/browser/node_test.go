@@ -9,13 +9,14 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/edge/node"
+	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
 
 // Node is a hawser as `hawser dev` makes it, in this process.
 type Node struct {
 	t    *testing.T
-	cfg  node.Config
+	cfg  config.Config
 	stop func() // ends Run and waits for it
 
 	addrs node.Addrs
@@ -23,9 +24,9 @@ type Node struct {
 
 // startNode starts a node on free ports, changed by options, and stops it with
 // the test.
-func startNode(t *testing.T, options ...func(*node.Config)) *Node {
+func startNode(t *testing.T, options ...func(*config.Config)) *Node {
 	t.Helper()
-	cfg := node.DevConfig()
+	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Cluster.Listen = "127.0.0.1:0"
 	cfg.Node.DataDir = t.TempDir()

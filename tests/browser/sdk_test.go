@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/edge/auth"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 )
 
 // sdk is the JavaScript SDK's room.
@@ -32,7 +32,7 @@ func TestSDKTokens(t *testing.T) {
 	t.Parallel()
 	runSDK := buildSDKTests(t)
 	const secret = "a secret of the tests, of 32 bytes or more"
-	n := startNode(t, func(c *node.Config) {
+	n := startNode(t, func(c *config.Config) {
 		c.Auth.AllowAnonymous = false
 		c.Auth.HMACSecret = secret
 		c.Auth.Leeway = 0 // it would lengthen the tokens that the tests wait for

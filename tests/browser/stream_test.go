@@ -8,13 +8,13 @@ import (
 	"regexp"
 	"testing"
 
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 )
 
 // TestPageWithoutWebSockets: a proxy lets no WebSocket through, as in some offices and
 // hotels, and the page works all the same.
 func TestPageWithoutWebSockets(t *testing.T) {
-	b, n := newBrowser(t), startNode(t, func(c *node.Config) { c.Edge.StreamSecret = "required" })
+	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.StreamSecret = "required" })
 	page, err := url.Parse(n.Page())
 	if err != nil {
 		t.Fatal(err)

@@ -83,9 +83,11 @@ func (c *cluster) logs(t *testing.T) {
 	}
 }
 
-func (c *cluster) keys() string              { return filepath.Join(c.dir, "keys") }
-func (c *cluster) file(name string) string   { return filepath.Join(c.keys(), filepath.FromSlash(name)) }
-func (c *cluster) deploy(name string) string { return filepath.Join("..", filepath.FromSlash(name)) }
+func (c *cluster) keys() string            { return filepath.Join(c.dir, "keys") }
+func (c *cluster) file(name string) string { return filepath.Join(c.keys(), filepath.FromSlash(name)) }
+func (c *cluster) deploy(name string) string {
+	return filepath.Join("..", "..", "deploy", filepath.FromSlash(name))
+}
 
 // secret is one that all nodes share.
 func (c *cluster) secret(t *testing.T, name string) string {

@@ -38,7 +38,7 @@ type object = map[string]any
 func buildDocument(t *testing.T) []byte {
 	t.Helper()
 	compiler := protocompile.Compiler{SourceInfoMode: protocompile.SourceInfoStandard,
-		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{"../../proto"}})}
+		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{"../../../proto"}})}
 	files, err := compiler.Compile(t.Context(), "app/v1/app.proto")
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 // readExamples returns the request and the response that the manual shows for each method.
 func readExamples(t *testing.T) map[string][]string {
 	t.Helper()
-	text, err := os.ReadFile("../../deploy/manual/apps/api.md")
+	text, err := os.ReadFile("../../../deploy/manual/apps/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

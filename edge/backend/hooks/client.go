@@ -7,13 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/edge/backend/outbound"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/names"
 )
 
-var _ actors.Decider = (*Client)(nil)
+var _ ports.Decider = (*Client)(nil)
 
 // Recorder counts requests; edge/observe/metrics implements it.
 type Recorder interface {
@@ -95,7 +95,7 @@ func (c *Client) Close() {
 func (c *Client) Trouble(now time.Time) error { return c.health.trouble(now) }
 
 // Connect implements actors.Decider.
-func (c *Client) Connect(l actors.Login, done func(actors.Identity, error)) {
+func (c *Client) Connect(l ports.Login, done func(ports.Identity, error)) {
 	token := l.Identity
 	// Without a token, only the application can tell who the client is.
 	r := &request{hook: "connect", trace: l.Trace, tenant: l.Tenant, requester: requester{tenant: l.Tenant, user: token.User}, optional: token.User != "", fresh: l.Renewal}
@@ -111,7 +111,7 @@ func (c *Client) Connect(l actors.Login, done func(actors.Identity, error)) {
 	r.done = func(d decision, err error) {
 		switch {
 		case err != nil:
-			done(actors.Identity{}, err)
+			done(ports.Identity{}, err)
 		case d == nil:
 			done(token, nil)
 		default:
@@ -122,7 +122,7 @@ func (c *Client) Connect(l actors.Login, done func(actors.Identity, error)) {
 }
 
 // Decide implements actors.Decider.
-func (c *Client) Decide(q actors.Question, done func(data []byte, err error)) {
+func (c *Client) Decide(q ports.Question, done func(data []byte, err error)) {
 	r := &request{trace: q.Trace, tenant: q.Tenant, requester: requester{tenant: q.Tenant, user: q.User}, session: q.Session, optional: !q.Required}
 	private := c.privateClaims(q.Session)
 	if q.Subscribe {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -50,7 +50,7 @@ var (
 // refusal is the error of a decision, as the client receives it.
 type refusal struct{ of *clientv1.Error }
 
-var _ actors.StatusError = refusal{}
+var _ ports.StatusError = refusal{}
 
 // Error implements error.
 func (r refusal) Error() string { return r.of.GetMessage() }

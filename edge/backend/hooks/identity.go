@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
@@ -67,7 +67,7 @@ func (c *Client) filtersClaims() bool {
 }
 
 // identify combines a decision with the identity in the client's token.
-func (c *Client) identify(d *appv1.ConnectDecision, token actors.Identity) actors.Identity {
+func (c *Client) identify(d *appv1.ConnectDecision, token ports.Identity) ports.Identity {
 	id := token
 	if d.User != "" {
 		id.User = d.User

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
@@ -49,7 +49,7 @@ func readReply(hook string, body []byte, err error) result {
 	if failure, ok := errors.AsType[*Failure](err); ok {
 		return result{failure: failure}
 	}
-	status, ok := errors.AsType[actors.StatusError](err)
+	status, ok := errors.AsType[ports.StatusError](err)
 	if !ok {
 		return result{failure: &Failure{Invalid, err}}
 	}

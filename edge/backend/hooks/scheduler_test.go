@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 func TestNobodyTakesAllRequests(t *testing.T) {
@@ -18,22 +18,22 @@ func TestNobodyTakesAllRequests(t *testing.T) {
 		want int
 	}{
 		"one session": {func(c *Client, _ int) {
-			c.Decide(actors.Question{Tenant: "evil", User: "eve", Session: "s"}, func([]byte, error) {})
+			c.Decide(ports.Question{Tenant: "evil", User: "eve", Session: "s"}, func([]byte, error) {})
 		}, maxPerSession},
 		"one user with rpc": {func(c *Client, i int) {
 			c.Request("evil", "a.b", "eve", fmt.Sprint(i), "", "", nil, func([]byte, error) {})
 		}, 31},
 		"anonymous sessions": {func(c *Client, i int) {
-			c.Decide(actors.Question{Tenant: "evil", Session: fmt.Sprint(i)}, func([]byte, error) {})
+			c.Decide(ports.Question{Tenant: "evil", Session: fmt.Sprint(i)}, func([]byte, error) {})
 		}, 125},
 		"one IPv6 network in many tenants": {func(c *Client, i int) {
-			c.Connect(actors.Login{Tenant: fmt.Sprint(i), Handshake: actors.Handshake{Remote: fmt.Sprintf("2001:db8::%x", i)}}, func(actors.Identity, error) {})
+			c.Connect(ports.Login{Tenant: fmt.Sprint(i), Handshake: ports.Handshake{Remote: fmt.Sprintf("2001:db8::%x", i)}}, func(ports.Identity, error) {})
 		}, 31},
 		"one tenant": {func(c *Client, i int) {
-			c.Decide(actors.Question{Tenant: "evil", User: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
+			c.Decide(ports.Question{Tenant: "evil", User: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
 		}, 750},
 		"anonymous sessions in many tenants": {func(c *Client, i int) {
-			c.Decide(actors.Question{Tenant: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
+			c.Decide(ports.Question{Tenant: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
 		}, 750},
 	} {
 		withModel(t, func(t *testing.T, start func(modelApp) *Client) {

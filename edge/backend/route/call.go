@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // errEnded is the cause of a call that its client has ended.
@@ -20,7 +20,7 @@ var errEnded = errors.New("the client ended the call")
 // call is an rpc in progress.
 type call struct {
 	// Immutable after newCall.
-	actors.Call
+	ports.Call
 	route     *entry
 	began     time.Time
 	ctx       context.Context // ends with the connection or the Table, or if the client ends the call
@@ -33,7 +33,7 @@ type call struct {
 	credit    atomic.Int64 // how many more messages the client allows
 }
 
-func newCall(ctx context.Context, c actors.Call, e *entry) *call {
+func newCall(ctx context.Context, c ports.Call, e *entry) *call {
 	running := &call{Call: c, route: e, began: time.Now(), creditCh: make(chan struct{}, 1)}
 	running.credit.Store(int64(c.Stream))
 	running.ctx, running.cancel = context.WithCancelCause(ctx)
@@ -58,7 +58,7 @@ func (c *call) steer(messages int, end bool) {
 
 // run calls a gRPC service. It sends the messages of a stream itself, and returns the last
 // response.
-func (c *call) run() actors.Answer {
+func (c *call) run() ports.Answer {
 	data, metadata, err := c.invoke()
 	interrupted := context.Cause(c.ctx)
 	if c.streaming.Load() {
@@ -66,7 +66,7 @@ func (c *call) run() actors.Answer {
 	}
 	switch {
 	case interrupted == errEnded:
-		return actors.Answer{}
+		return ports.Answer{}
 	case err != nil && interrupted != nil:
 		return c.fail(failureOf(interrupted))
 	case err != nil:

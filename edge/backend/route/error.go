@@ -7,7 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // failure is an error as a client gets it.
@@ -17,7 +17,7 @@ type failure struct {
 	temporary bool
 }
 
-var _ actors.StatusError = failure{}
+var _ ports.StatusError = failure{}
 
 // Error makes f an error.
 func (f failure) Error() string { return f.message }
@@ -65,8 +65,8 @@ var codes = map[connect.Code]uint32{
 
 // failureOf returns the error that a client gets. A status of the service is passed on;
 // details of the network and the schema are for the operator only.
-func failureOf(err error) actors.StatusError {
-	if own, ok := errors.AsType[actors.StatusError](err); ok {
+func failureOf(err error) ports.StatusError {
+	if own, ok := errors.AsType[ports.StatusError](err); ok {
 		return own
 	}
 	switch code := connect.CodeOf(err); {

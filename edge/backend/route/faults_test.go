@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/tests/testkit"
 )
@@ -47,9 +48,9 @@ func envelope(message []byte) []byte {
 }
 
 // callAs begins a call with the given members, and returns its responses.
-func callAs(routes *Table, c actors.Call) <-chan actors.Answer {
-	answers := make(chan actors.Answer, 100)
-	c.Answer, c.Room = func(a actors.Answer) { answers <- a }, func(int) bool { return true }
+func callAs(routes *Table, c ports.Call) <-chan ports.Answer {
+	answers := make(chan ports.Answer, 100)
+	c.Answer, c.Room = func(a ports.Answer) { answers <- a }, func(int) bool { return true }
 	if !routes.Call(c) {
 		close(answers)
 	}
@@ -57,7 +58,7 @@ func callAs(routes *Table, c actors.Call) <-chan actors.Answer {
 }
 
 func statusOf(err error) (code uint32, temporary bool) {
-	if status, ok := err.(actors.StatusError); ok {
+	if status, ok := err.(ports.StatusError); ok {
 		code, _, temporary = status.Status()
 	}
 	return code, temporary
@@ -123,8 +124,8 @@ func TestStalledStreamHoldsNoWholeMessage(t *testing.T) {
 func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 	var route Route
 	routes, _ := table(t, startShop(t, "127.0.0.1:0"), func(r *Route) { r.Descriptors = built.descriptors; route = *r })
-	endless := actors.Call{User: "eve", Method: "shop.prices", Data: []byte(`{"item": "endless", "messages": 1}`), Stream: 1}
-	var streams []<-chan actors.Answer
+	endless := ports.Call{User: "eve", Method: "shop.prices", Data: []byte(`{"item": "endless", "messages": 1}`), Stream: 1}
+	var streams []<-chan ports.Answer
 	for conn := range route.MaxInFlight {
 		endless.Conn = conn
 		if answers := callAs(routes, endless); (<-answers).More {
@@ -153,7 +154,7 @@ func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 
 func TestEndStreamsSparesUnaryCalls(t *testing.T) {
 	routes, _ := table(t, startShop(t, "127.0.0.1:0", "reflection"), nil)
-	unary := callAs(routes, actors.Call{Conn: t, ID: 1, Method: "shop.order", Data: []byte(`{"item": "slow"}`), Stream: 1})
+	unary := callAs(routes, ports.Call{Conn: t, ID: 1, Method: "shop.order", Data: []byte(`{"item": "slow"}`), Stream: 1})
 	stream := begin(t, routes, "shop.prices", `{"item": "endless", "messages": 2}`, 1)
 	<-stream
 	why := failure{503, "moved", true}
@@ -178,17 +179,17 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 	}
 	defer routes.Close()
 	for conn := range 10 {
-		callAs(routes, actors.Call{Conn: conn, User: "eve", Method: "billing.quote"})
+		callAs(routes, ports.Call{Conn: conn, User: "eve", Method: "billing.quote"})
 	}
-	if callAs(routes, actors.Call{Conn: t, User: "ann", Method: "billing.quote"}); len(pending) != 7 {
+	if callAs(routes, ports.Call{Conn: t, User: "ann", Method: "billing.quote"}); len(pending) != 7 {
 		t.Errorf("got %d requests, want 6 of one user and 1 of the other", len(pending))
 	}
 	for _, method := range []string{"billing.quote", "without.route"} {
-		if a := <-callAs(routes, actors.Call{Conn: "new", Method: method, Unauthenticated: true}); a.Err != actors.ErrUnauthenticated {
+		if a := <-callAs(routes, ports.Call{Conn: "new", Method: method, Unauthenticated: true}); a.Err != actors.ErrUnauthenticated {
 			t.Errorf("%s before the login: got %v", method, a.Err)
 		}
 	}
-	login := actors.Call{Conn: "new", Method: "login.now", Unauthenticated: true}
+	login := ports.Call{Conn: "new", Method: "login.now", Unauthenticated: true}
 	answers := callAs(routes, login)
 	pending[len(pending)-1](nil, failure{401, "no", false})
 	if a := <-answers; a.Authenticated || a.Close != cause.BadToken {
@@ -223,7 +224,7 @@ func TestTraceReachesTheServiceUnchanged(t *testing.T) {
 	const id = "0af7651916cd43dd8448eb211c80319c"
 	for _, flags := range []string{"00", "01", "03"} {
 		parent := "00-" + id + "-b7ad6b7169203331-" + flags
-		a := <-callAs(routes, actors.Call{Conn: t, Method: "shop.order", Data: []byte(`{"item": "metadata"}`), Trace: parent + " vendor=a"})
+		a := <-callAs(routes, ports.Call{Conn: t, Method: "shop.order", Data: []byte(`{"item": "metadata"}`), Trace: parent + " vendor=a"})
 		var reply struct{ Metadata map[string]string }
 		if err := json.Unmarshal(a.Data, &reply); err != nil || reply.Metadata["traceparent"] != parent || reply.Metadata["tracestate"] != "vendor=a" || reply.Metadata["x-request-id"] != id {
 			t.Errorf("flags %s: got %s, %v", flags, a.Data, a.Err)

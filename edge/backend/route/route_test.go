@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/tests/testkit"
 )
@@ -158,23 +158,23 @@ func table(t *testing.T, s *shop, change func(*Route)) (*Table, *counted) {
 }
 
 // begin is a call of ann's, with its answers.
-func begin(t *testing.T, routes *Table, method, data string, stream int) <-chan actors.Answer {
+func begin(t *testing.T, routes *Table, method, data string, stream int) <-chan ports.Answer {
 	t.Helper()
-	answers := make(chan actors.Answer, 1000)
-	if !routes.Call(actors.Call{Conn: t, ID: 7, Tenant: "demo", Session: "s1", User: "ann", Method: method, Data: []byte(data), Stream: stream,
-		Answer: func(a actors.Answer) { answers <- a }, Room: func(int) bool { return true }}) {
+	answers := make(chan ports.Answer, 1000)
+	if !routes.Call(ports.Call{Conn: t, ID: 7, Tenant: "demo", Session: "s1", User: "ann", Method: method, Data: []byte(data), Stream: stream,
+		Answer: func(a ports.Answer) { answers <- a }, Room: func(int) bool { return true }}) {
 		t.Fatalf("%s has no route", method)
 	}
 	return answers
 }
 
-func ask(t *testing.T, routes *Table, method, data string) actors.Answer {
+func ask(t *testing.T, routes *Table, method, data string) ports.Answer {
 	t.Helper()
 	return <-begin(t, routes, method, data, 0)
 }
 
 func codeOf(err error) uint32 {
-	var status actors.StatusError
+	var status ports.StatusError
 	if !errors.As(err, &status) {
 		return 0
 	}
@@ -209,7 +209,7 @@ func TestOrder(t *testing.T) {
 			if trace, id := reply.Metadata["traceparent"], reply.Metadata["x-request-id"]; trace != "" || len(id) != 32 {
 				t.Errorf("got traceparent %q and x-request-id %q, want only an id", trace, id)
 			}
-			if routes.Call(actors.Call{Method: "billing.pay"}) {
+			if routes.Call(ports.Call{Method: "billing.pay"}) {
 				t.Error("billing.pay: got a route")
 			}
 		})
@@ -281,7 +281,7 @@ func TestLimits(t *testing.T) {
 	if a := ask(t, routes, "shop.order", `{"item": "slow"}`); codeOf(a.Err) != 504 {
 		t.Errorf("slow: got %v, want code 504", a.Err)
 	}
-	streams := []<-chan actors.Answer{begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5), begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5)}
+	streams := []<-chan ports.Answer{begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5), begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5)}
 	if a := ask(t, routes, "shop.order", `{}`); codeOf(a.Err) != 503 || !strings.Contains(a.Err.Error(), "under way") {
 		t.Errorf("the third: got %v, want code 503", a.Err)
 	}

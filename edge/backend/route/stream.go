@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 )
 
 // The initial and the maximum interval at which a stream checks whether the client's outbox has room.
@@ -42,7 +42,7 @@ func (c *call) forwardStream(procedure *client, request *connect.Request[raw], d
 		}
 		c.credit.Add(-1)
 		started = true
-		c.Answer(actors.Answer{Data: data, More: true})
+		c.Answer(ports.Answer{Data: data, More: true})
 	}
 	if err := stream.Err(); err != nil {
 		if started && failureOf(err) == errAway {

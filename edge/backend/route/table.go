@@ -12,11 +12,11 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/names"
 )
 
-var _ actors.Router = (*Table)(nil)
+var _ ports.Router = (*Table)(nil)
 
 // Recorder counts calls; edge/observe/metrics implements it.
 type Recorder interface {
@@ -104,20 +104,20 @@ func (t *Table) Unusable() []error {
 }
 
 // Call implements actors.Router.
-func (t *Table) Call(c actors.Call) bool {
+func (t *Table) Call(c ports.Call) bool {
 	running, err := t.begin(c)
 	switch {
 	case err != nil:
-		c.Answer(actors.Answer{Err: err})
+		c.Answer(ports.Answer{Err: err})
 		return true
 	case running == nil:
 		return false
 	}
 	if err := running.route.limiter.Acquire(running.caller()); err != nil {
-		t.end(running, actors.Answer{Err: err})
+		t.end(running, ports.Answer{Err: err})
 		return true
 	}
-	finish := func(last actors.Answer) {
+	finish := func(last ports.Answer) {
 		running.route.limiter.Release(running.caller())
 		t.end(running, last)
 	}
@@ -136,7 +136,7 @@ func (t *Table) Call(c actors.Call) bool {
 }
 
 // begin registers a call. It returns nil if the method has no route.
-func (t *Table) begin(c actors.Call) (*call, error) {
+func (t *Table) begin(c ports.Call) (*call, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var e *entry
@@ -159,7 +159,7 @@ func (t *Table) begin(c actors.Call) (*call, error) {
 }
 
 // end removes a call and sends its last response.
-func (t *Table) end(c *call, last actors.Answer) {
+func (t *Table) end(c *call, last ports.Answer) {
 	t.mu.Lock()
 	if last.Authenticated && c.User == "" && last.User == "" && c.ctx.Err() == nil { // otherwise Leave may have been called
 		t.accepted[c.Conn] = true
@@ -177,7 +177,7 @@ func (t *Table) end(c *call, last actors.Answer) {
 	if b != nil {
 		defer t.work.Done()
 		var code uint32
-		if status, failed := errors.AsType[actors.StatusError](last.Err); failed {
+		if status, failed := errors.AsType[ports.StatusError](last.Err); failed {
 			code, _, _ = status.Status()
 		}
 		t.deps.Recorder.Routed(code, time.Since(c.began), c.Trace)

@@ -33,7 +33,7 @@ import (
 // section returns the manual page about gRPC services.
 func section(t *testing.T) string {
 	t.Helper()
-	return harness.MustRead(t, "../../deploy/manual/apps/grpc-services.md")
+	return harness.MustRead(t, "../../../deploy/manual/apps/grpc-services.md")
 }
 
 // block is the first code block of a kind.

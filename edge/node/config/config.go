@@ -6,6 +6,7 @@ import (
 
 	"hawser/cluster/admin"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/placement"
 	"hawser/edge/auth"
 	appapi "hawser/edge/backend/api"
@@ -302,12 +303,12 @@ func Default() Config {
 		},
 		Journal: Journal{
 			Mode:      JournalPrefer,
-			Wait:      fabric.DefaultJournalWait,
-			Age:       fabric.DefaultJournalMaxAge,
-			Bytes:     fabric.DefaultJournalMaxBytes,
-			Queue:     fabric.DefaultJournalQueue,
+			Wait:      journal.DefaultWait,
+			Age:       journal.DefaultMaxAge,
+			Bytes:     journal.DefaultMaxBytes,
+			Queue:     journal.DefaultQueue,
 			Events:    true,
-			EventRate: fabric.DefaultJournalEventRate,
+			EventRate: journal.DefaultEventRate,
 		},
 		Admin:        Admin{Listen: "127.0.0.1:8090", AuditBytes: admin.DefaultMaxAuditBytes},
 		Applications: Applications{MaxCalls: appapi.DefaultMaxCalls},

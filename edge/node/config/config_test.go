@@ -456,7 +456,7 @@ func TestMarkdownGolden(t *testing.T) {
 	if err := WriteMarkdown(&got); err != nil {
 		t.Fatal(err)
 	}
-	golden := filepath.Join("..", "..", "..", "deploy", "CONFIG.md")
+	golden := filepath.Join("..", "..", "..", "deploy", "manual", "reference", "configuration.md")
 	if *update {
 		if err := os.WriteFile(golden, got.Bytes(), 0o644); err != nil {
 			t.Fatal(err)

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"hawser/edge/node/config/syntax"
 	"hawser/edge/observe/otlp"
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
@@ -125,7 +124,7 @@ func WithoutEnvFile(environ []string, path string) []string {
 		return environ
 	}
 	own := slices.Clone(environ)
-	for _, v := range syntax.EnvFile(text) {
+	for _, v := range parseEnvFile(text) {
 		own = slices.DeleteFunc(own, func(entry string) bool {
 			return strings.HasPrefix(v.Name, envPrefix) && entry == v.Name+"="+v.Value
 		})
@@ -149,8 +148,8 @@ func (l *loader) addEnvFile(path string) {
 		l.fail(origin{layer: layerEnvFile}, "%w", err)
 		return
 	}
-	last := map[string]syntax.Assignment{} // of two, the second counts, as in systemd
-	for _, v := range syntax.EnvFile(text) {
+	last := map[string]assignment{} // of two, the second counts, as in systemd
+	for _, v := range parseEnvFile(text) {
 		last[v.Name] = v
 	}
 	for _, v := range last {

@@ -12,7 +12,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/node/config/syntax"
 	"hawser/edge/observe/otlp"
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
@@ -176,7 +175,7 @@ func (l *loader) invisibleHint(at origin) string {
 	if at.layer != layerFile || at.line < 1 || at.line > len(l.lines) {
 		return ""
 	}
-	if found := syntax.Invisible(l.lines[at.line-1]); found != "" {
+	if found := findInvisible(l.lines[at.line-1]); found != "" {
 		return fmt.Sprintf("; line %d %s", at.line, found)
 	}
 	return ""
@@ -207,7 +206,7 @@ func (l *loader) addFile(path string) {
 		l.fail(origin{layer: layerFile}, "configuration file: %w", err)
 		return
 	}
-	root, line, err := syntax.YAML(text)
+	root, line, err := parseYAML(text)
 	if err != nil {
 		l.fail(origin{layer: layerFile, name: path, line: line}, "%w", err)
 		return

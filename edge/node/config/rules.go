@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/journal"
 	"hawser/proto/names"
 )
 
@@ -70,7 +71,7 @@ func (c Config) reservations() (over []reservation) {
 		store.sum, store.of = c.Journal.Bytes, []string{"journal.bytes"}
 	}
 	if len(c.Webhooks) > 0 {
-		store.sum, store.of = store.sum+fabric.MaxMarksBytes, append(store.of, "webhooks")
+		store.sum, store.of = store.sum+journal.MaxMarksBytes, append(store.of, "webhooks")
 	}
 	classes, ruleOf := c.classesOfRules()
 	for i, class := range classes {
@@ -93,19 +94,19 @@ func (c Config) reservations() (over []reservation) {
 
 // Classes returns the channel rules as package fabric has them. A rule that shares
 // the history of a later one has no class of its own: its channels fall to that.
-func (c Config) Classes() fabric.Classes {
+func (c Config) Classes() history.Classes {
 	classes, _ := c.classesOfRules()
 	return classes
 }
 
 // classesOfRules also returns the index of the rule that each class is made of.
-func (c Config) classesOfRules() (classes fabric.Classes, ruleOf []int) {
+func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 	rules := c.Rules()
 	for i, r := range rules {
 		if host := hostOf(rules, i); host > 0 && r.amounts() == rules[host].amounts() {
 			continue
 		}
-		classes = append(classes, fabric.Class{
+		classes = append(classes, history.Class{
 			Pattern: r.Pattern, History: r.Class == History, MaxMessages: r.HistoryMessages, MaxAge: r.HistoryAge,
 			MaxBytes: int64(r.HistoryBytes), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == InMemory,
 		})
@@ -116,7 +117,7 @@ func (c Config) classesOfRules() (classes fabric.Classes, ruleOf []int) {
 
 // Streams returns the classes up to the last with history: a change of those
 // below changes no stream.
-func (c Config) Streams() fabric.Classes {
+func (c Config) Streams() history.Classes {
 	classes := c.Classes()
 	for len(classes) > 0 && !classes[len(classes)-1].History {
 		classes = classes[:len(classes)-1]

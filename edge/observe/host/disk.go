@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
@@ -30,8 +30,8 @@ type Disks []*disk
 // disk is one of them. Only look asks the file system, which may hang: heartbeats and
 // metrics have what it found.
 type disk struct {
-	setting, path string                       // path is a directory
-	space         atomic.Pointer[fabric.Space] // nil: not known
+	setting, path string                         // path is a directory
+	space         atomic.Pointer[embedded.Space] // nil: not known
 	full          atomic.Bool
 	low, over     *conditions.Condition
 }
@@ -41,8 +41,8 @@ type disk struct {
 func NewDisks(dataDir, auditFile string, log *conditions.Log) Disks {
 	all := Disks{newDisk("node.data_dir", dataDir, log)}
 	audit := filepath.Dir(auditFile)
-	data, err := fabric.SpaceOf(dataDir)
-	other, errOther := fabric.SpaceOf(audit)
+	data, err := embedded.SpaceOf(dataDir)
+	other, errOther := embedded.SpaceOf(audit)
 	if err == nil && errOther == nil && other.Device != data.Device {
 		all = append(all, newDisk("admin.audit_file", audit, log))
 	}
@@ -72,7 +72,7 @@ func (d Disks) Run(ctx context.Context) {
 }
 
 func (d *disk) look() {
-	space, err := fabric.SpaceOf(d.path)
+	space, err := embedded.SpaceOf(d.path)
 	if err != nil {
 		d.space.Store(nil)
 		return
@@ -92,7 +92,7 @@ func (d *disk) look() {
 	}
 }
 
-func isLow(s fabric.Space) bool { return s.Free < s.Total/lowPart }
+func isLow(s embedded.Space) bool { return s.Free < s.Total/lowPart }
 
 // ErrFull is why a node does not deliver while the disk of its data is full.
 var ErrFull = errors.New("the disk of node.data_dir is full: free some space, and the node goes on by itself")

@@ -18,7 +18,7 @@ var (
 // TestAlarmsSeeTheFirstEvent: increase() of a series that begins at 1 is 0, so
 // every series that an alarm is about has to be there from the start.
 func TestAlarmsSeeTheFirstEvent(t *testing.T) {
-	rules, err := os.ReadFile("../../deploy/prometheus/hawser.rules.yml")
+	rules, err := os.ReadFile("../../../deploy/prometheus/hawser.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/edge/auth"
@@ -39,7 +38,7 @@ type Metrics struct {
 	deliveries    prometheus.Counter
 	deliveryBytes prometheus.Counter
 	dropped       *prometheus.CounterVec
-	recoveries    map[actors.Recovery]prometheus.Counter // complete; read only after New
+	recoveries    map[ports.Recovery]prometheus.Counter // complete; read only after New
 	states        *states
 	evictions     prometheus.Counter
 
@@ -82,7 +81,7 @@ type Metrics struct {
 }
 
 var (
-	_ actors.Recorder    = (*Metrics)(nil)
+	_ ports.Recorder     = (*Metrics)(nil)
 	_ transport.Recorder = (*Metrics)(nil)
 	_ api.Recorder       = (*Metrics)(nil)
 	_ hooks.Recorder     = (*Metrics)(nil)
@@ -153,7 +152,7 @@ func New(r prometheus.Registerer) *Metrics {
 			m.broken[i] = broken.WithLabelValues(row.Name)
 		}
 	}
-	m.recoveries = make(map[actors.Recovery]prometheus.Counter, len(ports.Recoveries))
+	m.recoveries = make(map[ports.Recovery]prometheus.Counter, len(ports.Recoveries))
 	recoveries := f.counters("actors", "recoveries_total", "Subscriptions with a position to go on from, by how they were answered.", "kind")
 	for _, how := range ports.Recoveries {
 		m.recoveries[how] = recoveries.WithLabelValues(string(how))
@@ -316,12 +315,12 @@ func (m *Metrics) Delivered(conns, bytes int) {
 }
 
 // Dropped implements actors.Recorder.
-func (m *Metrics) Dropped(reason actors.DropReason, n int) {
+func (m *Metrics) Dropped(reason ports.DropReason, n int) {
 	m.dropped.WithLabelValues(string(reason)).Add(float64(n))
 }
 
 // Recovered implements actors.Recorder.
-func (m *Metrics) Recovered(how actors.Recovery) { m.recoveries[how].Inc() }
+func (m *Metrics) Recovered(how ports.Recovery) { m.recoveries[how].Inc() }
 
 // HotEvicted implements actors.Recorder.
 func (m *Metrics) HotEvicted(channels int) { m.evictions.Add(float64(channels)) }

@@ -18,7 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/peer/peertest"
 	"hawser/edge/auth"
 	"hawser/edge/node"
@@ -162,7 +162,7 @@ func TestDocument(t *testing.T) {
 	for _, m := range all {
 		checkForm(t, m)
 	}
-	compare(t, "METRICS.md", all)
+	compare(t, "../../../deploy/manual/reference/metrics.md", all)
 }
 
 // checkForm is STYLE's: hawser_<room>_<noun>_<unit>[_total], base units, and
@@ -231,8 +231,8 @@ func TestCounts(t *testing.T) {
 	m.CommandError(404)
 	m.CommandError(1234) // an application's
 	m.Delivered(3, 300)
-	m.Dropped(actors.DropSlow, 2)
-	m.Recovered(actors.RecoveredHot)
+	m.Dropped(ports.DropSlow, 2)
+	m.Recovered(ports.RecoveredHot)
 	m.HotEvicted(4)
 	m.Refused(admission.RefuseOrigin)
 	m.Refused(admission.RefuseEarly)

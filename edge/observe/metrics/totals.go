@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/edge/observe/traffic"
 	"hawser/proto/cause"
@@ -26,7 +25,7 @@ func (m *Metrics) Totals() traffic.Totals {
 		t.Closed[code] = count(c)
 	}
 	for _, reason := range ports.DropReasons {
-		if reason != actors.DropClosed { // those had left
+		if reason != ports.DropClosed { // those had left
 			t.Dropped += count(m.dropped.WithLabelValues(string(reason)))
 		}
 	}

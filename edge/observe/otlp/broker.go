@@ -1,7 +1,7 @@
 package otlp
 
 import (
-	"hawser/actors"
+	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
 	otlpv1 "hawser/proto/otlp/v1"
 	"hawser/proto/trace"
@@ -9,12 +9,12 @@ import (
 
 // Broker makes spans of what clients publish and call.
 type Broker struct {
-	actors.Broker
+	ports.Broker
 	telemetry *Telemetry
 }
 
 // Broker returns b with spans. Without spans it is b.
-func (t *Telemetry) Broker(b actors.Broker) actors.Broker {
+func (t *Telemetry) Broker(b ports.Broker) ports.Broker {
 	if !t.traces() {
 		return b
 	}

@@ -3,7 +3,7 @@ package otlp
 import (
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	otlpv1 "hawser/proto/otlp/v1"
 	"hawser/proto/trace"
@@ -14,13 +14,13 @@ import (
 // anyway, so that a connection costs nothing while it is open.
 type Journal struct {
 	telemetry *Telemetry
-	next      actors.Journal // nil: no accounts are kept
+	next      ports.Journal // nil: no accounts are kept
 }
 
-var _ actors.Journal = (*Journal)(nil)
+var _ ports.Journal = (*Journal)(nil)
 
 // Journal returns j with spans for its connections. Without spans it is j.
-func (t *Telemetry) Journal(j actors.Journal) actors.Journal {
+func (t *Telemetry) Journal(j ports.Journal) ports.Journal {
 	if !t.traces() {
 		return j
 	}
@@ -33,15 +33,15 @@ type unsampled struct{}
 // sampled is the account of a connection whose client has it in a trace.
 type sampled struct {
 	above   trace.Context
-	account actors.Account
+	account ports.Account
 }
 
 // Open implements actors.Journal.
-func (j *Journal) Open(o actors.Opening, done func(error)) actors.Account {
+func (j *Journal) Open(o ports.Opening, done func(error)) ports.Account {
 	if o.Restores != nil {
 		return j.restore(o, done)
 	}
-	var account actors.Account
+	var account ports.Account
 	if j.next != nil {
 		account = j.next.Open(o, done)
 	} else {
@@ -57,7 +57,7 @@ func (j *Journal) Open(o actors.Opening, done func(error)) actors.Account {
 }
 
 // restore passes on the restoration of an account. The connection keeps its one span.
-func (j *Journal) restore(o actors.Opening, done func(error)) actors.Account {
+func (j *Journal) restore(o ports.Opening, done func(error)) ports.Account {
 	own := o.Restores
 	if s, ok := own.(*sampled); ok {
 		o.Restores = s.account
@@ -71,7 +71,7 @@ func (j *Journal) restore(o actors.Opening, done func(error)) actors.Account {
 }
 
 // Closed implements actors.Journal.
-func (j *Journal) Closed(a actors.Account, c actors.Closing) (traceparent string) {
+func (j *Journal) Closed(a ports.Account, c ports.Closing) (traceparent string) {
 	var above trace.Context
 	if s, ok := a.(*sampled); ok {
 		above, a = s.above, s.account
@@ -94,7 +94,7 @@ func (j *Journal) Closed(a actors.Account, c actors.Closing) (traceparent string
 }
 
 // record makes the span. It is apart from Closed, as what it refers to is allocated.
-func (j *Journal) record(above, place trace.Context, c actors.Closing, normal bool) (traceparent string) {
+func (j *Journal) record(above, place trace.Context, c ports.Closing, normal bool) (traceparent string) {
 	row, now := cause.Of(c.Code), time.Now()
 	span := newRecord(above, place)
 	span.Name, span.Kind = "connection", otlpv1.Span_KIND_SERVER

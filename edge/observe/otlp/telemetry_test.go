@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	otlpv1 "hawser/proto/otlp/v1"
 	"hawser/tests/testkit"
@@ -299,7 +299,7 @@ func BenchmarkJournal(b *testing.B) {
 			j := s.Journal(nil)
 			b.ReportAllocs()
 			for b.Loop() {
-				j.Closed(j.Open(actors.Opening{}, func(error) {}), actors.Closing{Speaker: actors.Speaker{Tenant: "demo", Session: "s-3f9c0a"}, Code: cause.PeerLost, Lived: time.Minute})
+				j.Closed(j.Open(ports.Opening{}, func(error) {}), ports.Closing{Speaker: ports.Speaker{Tenant: "demo", Session: "s-3f9c0a"}, Code: cause.PeerLost, Lived: time.Minute})
 				if lost {
 					proto.Marshal(s.take()[0])
 				}

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/home"
 	"hawser/cluster/ring"
 	"hawser/edge/transport"
@@ -18,7 +18,7 @@ type Placer struct {
 	Self  string
 	View  func() *ring.View
 	Loads *Loads
-	Open  func(token string) (actors.ResumeState, error)
+	Open  func(token string) (ports.ResumeState, error)
 	// Redirects says that clients are told where to go, and come to a node that may
 	// see its share differently: only one at its bound sends them on.
 	Redirects bool

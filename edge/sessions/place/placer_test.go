@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -41,8 +41,8 @@ func testPlacer(v *ring.View, sessions map[string]int) *Placer {
 		told = append(told, &clusterv1.NodeLoad{Node: node, Sessions: uint32(n)})
 	}
 	l.Take(&clusterv1.Loads{Term: 1, Nodes: told})
-	return &Placer{Self: "n1", View: func() *ring.View { return v }, Loads: l, Open: func(token string) (actors.ResumeState, error) {
-		var s actors.ResumeState
+	return &Placer{Self: "n1", View: func() *ring.View { return v }, Loads: l, Open: func(token string) (ports.ResumeState, error) {
+		var s ports.ResumeState
 		if n, _ := fmt.Sscanf(token, "%s %s", &s.Session, &s.Node); n != 2 {
 			return s, errors.New("forged")
 		}

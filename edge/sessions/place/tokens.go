@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/home"
 	"hawser/cluster/ring"
 	"hawser/edge/auth"
@@ -23,7 +23,7 @@ type Tokens struct {
 }
 
 // Issue implements actors.Resumer.
-func (r Tokens) Issue(s actors.ResumeState) string {
+func (r Tokens) Issue(s ports.ResumeState) string {
 	if r.Window == 0 {
 		return "" // resume is off
 	}
@@ -32,9 +32,9 @@ func (r Tokens) Issue(s actors.ResumeState) string {
 }
 
 // Open implements actors.Resumer.
-func (r Tokens) Open(token string) (actors.ResumeState, error) {
+func (r Tokens) Open(token string) (ports.ResumeState, error) {
 	c, err := r.Resumer.Open(token)
-	s := actors.ResumeState{Session: c.Session, Tenant: c.Tenant, User: c.User, Generation: c.Generation, Node: c.Node,
+	s := ports.ResumeState{Session: c.Session, Tenant: c.Tenant, User: c.User, Generation: c.Generation, Node: c.Node,
 		Issued: c.Expires.Add(-r.Window)}
 	var failed *auth.Error
 	if errors.As(err, &failed) && failed.Reason == auth.ReasonExpired {

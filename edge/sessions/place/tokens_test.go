@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/ring"
 	"hawser/edge/auth"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -45,7 +45,7 @@ func TestStaleTokens(t *testing.T) {
 			Began: now.Add(-c.began)}
 		token := resumer.Issue(auth.ResumeClaims{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Expires: now.Add(-time.Minute)})
 		got, err := r.Open(token)
-		want := (actors.ResumeState{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Stale: c.stale, Ask: c.ask, Issued: got.Issued})
+		want := (ports.ResumeState{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Stale: c.stale, Ask: c.ask, Issued: got.Issued})
 		if err != nil || got != want || got.Issued.UnixMilli() != now.Add(-time.Minute-window).UnixMilli() {
 			t.Errorf("%s: got %+v, %v; want stale %v", name, got, err, c.stale)
 		}

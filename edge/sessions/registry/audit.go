@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/cluster/ring"
 )
@@ -24,7 +24,7 @@ func (r *Registry) Audit(ctx context.Context) (*api.Audit, error) {
 }
 
 // auditOf adds accounts up. The ring says which of their nodes live.
-func auditOf(accounts []*fabric.Account, view *ring.View) *api.Audit {
+func auditOf(accounts []*journal.Account, view *ring.View) *api.Audit {
 	a := &api.Audit{Causes: map[string]uint64{}, Accounts: []api.Account{}}
 	for _, one := range accounts {
 		_, lost := membership.IsLost(view.Node(one.Node), one.Incarnation)

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
+	"hawser/cluster/fabric/status"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -19,7 +20,7 @@ var errNoJournal = api.Errorf(api.ReasonUnsupported, "no account of connections 
 
 // journalError returns the answer for a journal that could not be read.
 func journalError(err error) error {
-	var busy *fabric.Error
+	var busy *status.Error
 	if errors.As(err, &busy) {
 		return api.Errorf(api.ReasonUnavailable, "%s", busy.Message)
 	}
@@ -47,7 +48,7 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 	return a, nil
 }
 
-func entryOf(h fabric.Happening) api.AutopsyEntry {
+func entryOf(h journal.Happening) api.AutopsyEntry {
 	r := h.Record
 	e := api.AutopsyEntry{Time: time.UnixMilli(r.GetTimeMs()).UTC(), Node: h.Node, Incarnation: h.Incarnation, Conn: r.GetConn(),
 		Generation: r.GetGeneration(), From: r.GetFrom(), Remote: r.GetRemote(), Client: strings.TrimSpace(r.GetClientName() + " " + r.GetClientVersion())}
@@ -109,8 +110,8 @@ func closedText(e api.AutopsyEntry, row cause.Cause, end cause.End, tcp cause.Br
 }
 
 // verdict sums up what became of a session.
-func verdict(found []fabric.Happening) string {
-	open := map[fabric.Chapter]map[uint64]bool{}
+func verdict(found []journal.Happening) string {
+	open := map[journal.Chapter]map[uint64]bool{}
 	connections, lost := 0, 0
 	for _, h := range found {
 		if open[h.Chapter] == nil {
@@ -136,7 +137,7 @@ func verdict(found []fabric.Happening) string {
 }
 
 // ended describes the end of the last connection.
-func ended(found []fabric.Happening) string {
+func ended(found []journal.Happening) string {
 	for i := len(found) - 1; i >= 0; i-- {
 		if r := found[i].Record; r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
 			at, code := time.UnixMilli(r.GetTimeMs()).UTC().Format(time.RFC3339), cause.Code(r.GetCause())

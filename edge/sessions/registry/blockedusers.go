@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/status"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
 )
@@ -135,7 +135,7 @@ func (l *blockedUsers) newBlock(tenant, user string, until, now time.Time) (*clu
 	if !found || known.lifted {
 		if why := l.checkLimits(tenant); why != "" {
 			l.overflow.add(tenant, 1)
-			return nil, &fabric.Error{Code: 429, Message: why}
+			return nil, &status.Error{Code: 429, Message: why}
 		}
 	}
 	return blockOf(tenant, user, entry{since: max(now.UnixMilli(), known.since+1), until: until.UnixMilli()}), nil

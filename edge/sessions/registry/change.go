@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -92,7 +93,7 @@ func (r *Registry) ownChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
 	answer := &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	for _, u := range unchanged {
 		refusal := &clusterv1.ChangeAnswer_Refusal{Session: u.Session, Channel: u.Channel, Code: 500, Message: "hawser failed; the log of the node has the reason"}
-		var status actors.StatusError
+		var status ports.StatusError
 		if errors.As(u.Err, &status) {
 			refusal.Code, refusal.Message, refusal.Temporary = status.Status()
 		}

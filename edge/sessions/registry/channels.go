@@ -12,7 +12,7 @@ import (
 
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/status"
 	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -116,7 +116,7 @@ func notesOn(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error, for
 	case string(config.ByToken):
 		note("only clients whose token grants it may subscribe: hawser token check shows what a token grants")
 	}
-	var status *fabric.Error
+	var status *status.Error
 	if errors.As(lost, &status) {
 		note("nothing can be kept or delivered now: %s", status.Message)
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/cluster/fabric"
 	"hawser/cluster/membership"
 	"hawser/cluster/ring"
@@ -27,7 +28,7 @@ type Fence struct {
 	Asking  *sync.WaitGroup // joined by the node
 }
 
-var _ actors.Fence = (*Fence)(nil)
+var _ ports.Fence = (*Fence)(nil)
 
 // Subjects behind node.<id>.
 const (
@@ -79,7 +80,7 @@ func (f *Fence) answerKnown(s *actors.System) (stop func(), err error) {
 }
 
 // Takeover implements actors.Fence.
-func (f *Fence) Takeover(to string, t actors.Takeover) {
+func (f *Fence) Takeover(to string, t ports.Takeover) {
 	f.tell(to, &clusterv1.Takeover{Tenant: t.Tenant, Session: t.Session, Generation: t.Generation, SinceMs: t.Since,
 		Node: t.Node, Version: f.View().State.GetVersion(), From: f.Node})
 }
@@ -102,7 +103,7 @@ func (f *Fence) hear(s *actors.System) (stop func(), err error) {
 			f.Log.Warn("a takeover was not understood", "err", err)
 			return
 		}
-		t := actors.Takeover{Tenant: m.GetTenant(), Session: m.GetSession(), Generation: m.GetGeneration(), Since: m.GetSinceMs(), Node: m.GetNode()}
+		t := ports.Takeover{Tenant: m.GetTenant(), Session: m.GetSession(), Generation: m.GetGeneration(), Since: m.GetSinceMs(), Node: m.GetNode()}
 		if m.GetHeard() {
 			s.Heard(m.GetFrom(), t)
 			return

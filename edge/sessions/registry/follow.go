@@ -17,7 +17,6 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
-	"hawser/edge/sessions/follow"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -82,7 +81,7 @@ func (f *following) hear(_ string, data []byte, _ func([]byte)) {
 // run shows what happens until ctx ends.
 func (f *following) run(ctx context.Context, show func(api.TraceEvent)) {
 	defer f.tasks.Wait()
-	again := time.NewTicker(follow.Renew)
+	again := time.NewTicker(Renew)
 	defer again.Stop()
 	f.tasks.Go(func() { f.askNodes(ctx) })
 	for asking := true; ; {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -33,7 +34,7 @@ type Grants struct {
 	trustedMs atomic.Int64
 }
 
-var _ actors.Grants = (*Grants)(nil)
+var _ ports.Grants = (*Grants)(nil)
 
 const (
 	withdrawnFile = "withdrawn.jsonl" // in data_dir
@@ -52,7 +53,7 @@ func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 // Grant implements actors.Grants. A grant contains the time of a revocation that precedes
 // it, and not the current time, so differing clocks cannot make it outlive a later
 // revocation. A grant from a login contains the complement of that time.
-func (g *Grants) Grant(s actors.Given) string {
+func (g *Grants) Grant(s ports.Given) string {
 	_, since := g.lookUp(s)
 	if s.ByLogin {
 		since = ^since
@@ -61,7 +62,7 @@ func (g *Grants) Grant(s actors.Given) string {
 }
 
 // IsGranted implements actors.Grants.
-func (g *Grants) IsGranted(s actors.Given, grant string) bool {
+func (g *Grants) IsGranted(s ports.Given, grant string) bool {
 	since, ok := g.sealer.Granted(s.Tenant, s.Session, s.Channel, grant)
 	if since < 0 {
 		since, ok = ^since, ok && !s.ByLogin
@@ -72,7 +73,7 @@ func (g *Grants) IsGranted(s actors.Given, grant string) bool {
 
 // lookUp returns the time of the latest revocation or cutoff that applies to a
 // subscription, or 0, and the time to put into a new grant.
-func (g *Grants) lookUp(s actors.Given) (revoked, issued int64) {
+func (g *Grants) lookUp(s ports.Given) (revoked, issued int64) {
 	l := g.withdrawn
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +111,7 @@ func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []
 // sessionFinder is the part of actors.System that extendRevocations needs.
 type sessionFinder interface {
 	Sessions(q actors.SessionQuery) (found []actors.SessionInfo, more bool)
-	AbsentSessions() []actors.Speaker
+	AbsentSessions() []ports.Speaker
 }
 
 // extendRevocations keeps the revocations active that concern a session of this node,
@@ -153,7 +154,7 @@ func (r *Registry) applyMissedRevocations(ctx context.Context, blocks []*cluster
 
 // Guard returns a Resumer that also rejects the tokens of kicked sessions. If g is nil,
 // Guard returns tokens.
-func (g *Grants) Guard(tokens actors.Resumer) actors.Resumer {
+func (g *Grants) Guard(tokens ports.Resumer) ports.Resumer {
 	if g == nil {
 		return tokens
 	}
@@ -161,14 +162,14 @@ func (g *Grants) Guard(tokens actors.Resumer) actors.Resumer {
 }
 
 type guardedResumer struct {
-	actors.Resumer
+	ports.Resumer
 	grants *Grants
 }
 
 var errKicked = errors.New("registry: the session was kicked")
 
 // Open implements actors.Resumer.
-func (r guardedResumer) Open(token string) (actors.ResumeState, error) {
+func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 	s, err := r.Resumer.Open(token)
 	if err != nil {
 		return s, err
@@ -176,7 +177,7 @@ func (r guardedResumer) Open(token string) (actors.ResumeState, error) {
 	g := r.grants
 	kicked, kickCutoff := g.kicked.checkSession(s.Tenant, s.Session)
 	if kicked {
-		return actors.ResumeState{}, errKicked
+		return ports.ResumeState{}, errKicked
 	}
 	if _, cutoff := g.withdrawn.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
 		// The session may have been revoked. It continues only if this node or the issuing node

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/ring"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -13,17 +13,17 @@ import (
 func TestAuditNamesWhatIsWrong(t *testing.T) {
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{
 		{Id: "n1", Incarnation: 2, State: clusterv1.NodeState_NODE_STATE_ACTIVE}}})
-	live := &fabric.Account{Chapter: fabric.Chapter{Node: "n1", Incarnation: 2}, State: "open", Opened: 5, Closed: 2, Causes: map[string]uint64{"moved": 2}}
-	dead := &fabric.Account{Chapter: fabric.Chapter{Node: "n1", Incarnation: 1}, State: "open", Opened: 3, Closed: 1}
-	if a := auditOf([]*fabric.Account{live}, view); !a.Exact || a.Open != 3 || a.Causes["moved"] != 2 {
+	live := &journal.Account{Chapter: journal.Chapter{Node: "n1", Incarnation: 2}, State: "open", Opened: 5, Closed: 2, Causes: map[string]uint64{"moved": 2}}
+	dead := &journal.Account{Chapter: journal.Chapter{Node: "n1", Incarnation: 1}, State: "open", Opened: 3, Closed: 1}
+	if a := auditOf([]*journal.Account{live}, view); !a.Exact || a.Open != 3 || a.Causes["moved"] != 2 {
 		t.Errorf("got %+v, want it exact with 3 open", a)
 	}
-	a := auditOf([]*fabric.Account{dead, live}, view)
+	a := auditOf([]*journal.Account{dead, live}, view)
 	if a.Exact || len(a.Problems) != 1 || !strings.Contains(a.Problems[0], "n1/1 is lost") {
 		t.Errorf("got %+v, want the lost one named", a)
 	}
 	dead.State, dead.Closed, dead.Forgotten = "sealed", 2, 1
-	a = auditOf([]*fabric.Account{dead, live}, view)
+	a = auditOf([]*journal.Account{dead, live}, view)
 	if a.Exact || a.Forgotten != 1 || !strings.Contains(a.Problems[0], "journal.age") {
 		t.Errorf("got %+v, want what was forgotten", a)
 	}
@@ -31,8 +31,8 @@ func TestAuditNamesWhatIsWrong(t *testing.T) {
 
 func TestAutopsyInWords(t *testing.T) {
 	const open, closed = clusterv1.JournalKind_JOURNAL_KIND_OPEN, clusterv1.JournalKind_JOURNAL_KIND_CLOSE
-	first, second := fabric.Chapter{Node: "n1", Incarnation: 1}, fabric.Chapter{Node: "n2", Incarnation: 1}
-	story := []fabric.Happening{
+	first, second := journal.Chapter{Node: "n1", Incarnation: 1}, journal.Chapter{Node: "n2", Incarnation: 1}
+	story := []journal.Happening{
 		{Chapter: first, Writer: "n1", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Remote: "192.0.2.1", ClientName: "app", ClientVersion: "2"}},
 		{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Resumed: true, From: "n1"}},
 		{Chapter: first, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.NodeLost)}},
@@ -46,14 +46,14 @@ func TestAutopsyInWords(t *testing.T) {
 	if got, want := verdict(story), "2 connections, 1 lost with a node; it is up on n2."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := verdict([]fabric.Happening{story[0], story[2]}); !strings.Contains(got, "its end is unknown: the cluster had lost contact with n1") {
+	if got := verdict([]journal.Happening{story[0], story[2]}); !strings.Contains(got, "its end is unknown: the cluster had lost contact with n1") {
 		t.Errorf("got %q, want no claim about the end", got)
 	}
-	corrected := fabric.Happening{Chapter: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}
+	corrected := journal.Happening{Chapter: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}
 	if got := entryOf(corrected).Text; !strings.Contains(got, "corrected the record") {
 		t.Errorf("got %q, want the correction", got)
 	}
-	story = append(story, fabric.Happening{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Kicked)}})
+	story = append(story, journal.Happening{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Kicked)}})
 	if got := verdict(story); !strings.Contains(got, "it ended at 1970-01-01T00:00:00Z: kicked.") {
 		t.Errorf("got %q, want its end", got)
 	}
@@ -71,7 +71,7 @@ func TestEndInWords(t *testing.T) {
 		{cause.Shutdown, cause.EndNode, cause.Of(cause.Shutdown).Sentence},
 		{cause.PongTimeout, cause.EndUnacked, cause.Of(cause.PongTimeout).Sentence + " " + cause.EndUnacked.Of().Sentence},
 	} {
-		e := entryOf(fabric.Happening{Chapter: fabric.Chapter{Node: "n1"}, Writer: "n1", Record: &clusterv1.JournalRecord{
+		e := entryOf(journal.Happening{Chapter: journal.Chapter{Node: "n1"}, Writer: "n1", Record: &clusterv1.JournalRecord{
 			Kind: clusterv1.JournalKind_JOURNAL_KIND_CLOSE, Cause: uint32(c.code), End: uint32(c.end)}})
 		if want := "closed on n1: " + c.want; e.Text != want {
 			t.Errorf("got %q, want %q", e.Text, want)

@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -70,7 +71,7 @@ func await[A any](ctx context.Context, begin func(done func(A, error))) (A, erro
 	case a := <-answers:
 		return a.value, a.err
 	case <-ctx.Done():
-		return *new(A), &fabric.Error{Code: fabric.CodeUnavailable, Message: "no answer in time", Temporary: true}
+		return *new(A), &status.Error{Code: status.CodeUnavailable, Message: "no answer in time", Temporary: true}
 	}
 }
 
@@ -88,15 +89,15 @@ func messageOf(seq uint64, from *clientv1.Sender, data []byte) api.Message {
 
 // fabricError is an error of the fabric for operators.
 func fabricError(err error) error {
-	var refused *fabric.Error
+	var refused *status.Error
 	switch {
 	case err == nil:
 		return nil
 	case !errors.As(err, &refused):
 		return err
-	case refused.Code == fabric.CodeNotFound:
+	case refused.Code == status.CodeNotFound:
 		return api.Errorf(api.ReasonNotFound, "%s", refused.Message)
-	case refused.Code == fabric.CodeUnavailable:
+	case refused.Code == status.CodeUnavailable:
 		return api.Errorf(api.ReasonUnavailable, "%s", refused.Message)
 	}
 	return api.Errorf(api.ReasonBadRequest, "%s", refused.Message)

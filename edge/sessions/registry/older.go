@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/status"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -51,7 +51,7 @@ func (r *Registry) changeOlder(ctx context.Context, ask *clusterv1.ChangeAsk, un
 		}
 		for _, s := range a.GetSessions() {
 			refusals = append(refusals, &clusterv1.ChangeAnswer_Refusal{Session: s.GetSession(), Channel: ask.GetSubscribe()[0],
-				Code: fabric.CodeUnavailable, Message: r.whyOlder(a.GetNode()), Temporary: true})
+				Code: status.CodeUnavailable, Message: r.whyOlder(a.GetNode()), Temporary: true})
 		}
 	}
 	return refusals, left
@@ -91,5 +91,5 @@ func (r *Registry) Heard(unanswered []string) error {
 	if len(reasons) == 0 {
 		return nil
 	}
-	return &fabric.Error{Code: fabric.CodeUnavailable, Message: strings.Join(reasons, "; "), Temporary: true}
+	return &status.Error{Code: status.CodeUnavailable, Message: strings.Join(reasons, "; "), Temporary: true}
 }

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"hawser/actors"
+	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -50,7 +50,7 @@ func (r *Registry) answerPresence(tenant, channel string, _ []byte, reply func([
 }
 
 func newMemberList(members []*clientv1.Member, total int, err error) any {
-	var status actors.StatusError
+	var status ports.StatusError
 	if errors.As(err, &status) {
 		code, message, _ := status.Status()
 		return refusal{message, code}

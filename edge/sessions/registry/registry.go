@@ -12,11 +12,11 @@ import (
 	"hawser/actors"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
 	"hawser/cluster/ring"
 	"hawser/edge/node/config"
-	"hawser/edge/sessions/follow"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -29,7 +29,7 @@ type Deps struct {
 	System   *actors.System
 	Fabric   *fabric.Fabric
 	Presence *presence.Service
-	Journal  func() *fabric.Journal             // nil where no accounts are kept
+	Journal  func() *journal.Journal            // nil where no accounts are kept
 	Forget   func(tenant, user, session string) // what hooks have kept about a user, or an anonymous session
 	Grants   *Grants                            // nil where sessions are not resumed
 	Logger   *slog.Logger
@@ -42,7 +42,7 @@ type Overview struct {
 	Links    func() *clusterv1.LinksAnswer                                    // how it is linked
 	NATS     func() *api.NATS                                                 // nil while it is not known
 	Webhooks func(context.Context) (*api.Webhooks, error)                     // the receivers of events
-	Teller   *follow.Teller                                                   // tells what happens here
+	Teller   *FeedPublisher                                                   // tells what happens here
 	IsSilent func(node string) bool                                           // reports whether the heartbeats of a node have stopped; may be nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -24,10 +25,10 @@ func (plainSealer) Granted(_, _, _, grant string) (int64, bool) {
 }
 
 // fixedResumer opens every token to the same state.
-type fixedResumer actors.ResumeState
+type fixedResumer ports.ResumeState
 
-func (fixedResumer) Issue(actors.ResumeState) string           { return "" }
-func (r fixedResumer) Open(string) (actors.ResumeState, error) { return actors.ResumeState(r), nil }
+func (fixedResumer) Issue(ports.ResumeState) string           { return "" }
+func (r fixedResumer) Open(string) (ports.ResumeState, error) { return ports.ResumeState(r), nil }
 
 // resumes reports whether a session would be resumed although no node knows it.
 func resumes(g *Grants, tenant, session string, issued time.Time) bool {
@@ -35,8 +36,8 @@ func resumes(g *Grants, tenant, session string, issued time.Time) bool {
 	return err == nil && (!s.Stale || s.Ask && !s.MustConfirm)
 }
 
-func given(tenant, user string) actors.Given {
-	return actors.Given{Tenant: tenant, User: user, Session: "of-" + user, Channel: "board"}
+func given(tenant, user string) ports.Given {
+	return ports.Given{Tenant: tenant, User: user, Session: "of-" + user, Channel: "board"}
 }
 
 // newSmallGrants returns lists for 100 entries of a tenant and 250 in all, loaded from dir.
@@ -59,7 +60,7 @@ func TestRevocationsSurviveOverflow(t *testing.T) {
 	for _, tenants := range []int{1, 4, 500} {
 		now, dir, random := time.Now(), t.TempDir(), rand.New(rand.NewPCG(uint64(tenants), 0))
 		g, other := newSmallGrants(t, dir, now), newSmallGrants(t, t.TempDir(), now)
-		revoked := make(map[actors.Given]string)
+		revoked := make(map[ports.Given]string)
 		for i := range 1500 {
 			s := given(fmt.Sprint("t", random.IntN(tenants)), fmt.Sprint("u", random.IntN(400)))
 			if revoked[s] = g.Grant(s); !g.IsGranted(s, revoked[s]) {
@@ -149,8 +150,8 @@ func (fakeSessions) Sessions(q actors.SessionQuery) ([]actors.SessionInfo, bool)
 	return nil, false
 }
 
-func (fakeSessions) AbsentSessions() []actors.Speaker {
-	return []actors.Speaker{{Tenant: "demo", User: "absent", Session: "s"}}
+func (fakeSessions) AbsentSessions() []ports.Speaker {
+	return []ports.Speaker{{Tenant: "demo", User: "absent", Session: "s"}}
 }
 
 // TestRevocationsAreExtended: a revocation stays active while its session is connected or

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"hawser/edge/transport/pace"
 )
 
 // MaxHeld is how many refused sockets may wait at a time to be told why, and how
@@ -47,7 +45,7 @@ type Admission struct {
 	mu     sync.Mutex
 	limits Limits             // guarded by mu
 	bucket *rate.Limiter      // guarded by mu; nil: no limit
-	slots  pace.Slots         // guarded by mu; of those that bucket refuses
+	slots  Slots              // guarded by mu; of those that bucket refuses
 	conns  int                // guarded by mu
 	held   int                // guarded by mu; refused, and not in conns
 	holds  *rate.Limiter      // guarded by mu; of held

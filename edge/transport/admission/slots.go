@@ -2,8 +2,6 @@ package admission
 
 import (
 	"time"
-
-	"hawser/edge/transport/pace"
 )
 
 // slotStep is how exactly a page is told its slot. Clients add more than that
@@ -11,7 +9,7 @@ import (
 const slotStep = 50 * time.Millisecond
 
 // rateRefusals are RefuseRate with each wait that there is, in steps.
-var rateRefusals = func() (all [int(pace.MaxSlotWait/slotStep) + 1]*Refusal) {
+var rateRefusals = func() (all [int(MaxSlotWait/slotStep) + 1]*Refusal) {
 	for step := range all {
 		r := *RefuseRate
 		r.wait = max(time.Duration(step), 1) * slotStep
@@ -22,7 +20,7 @@ var rateRefusals = func() (all [int(pace.MaxSlotWait/slotStep) + 1]*Refusal) {
 }()
 
 // rateRefusal is RefuseRate for one client, with the slot that is its own.
-func rateRefusal(s *pace.Slots, now time.Time, acceptRate int) *Refusal {
+func rateRefusal(s *Slots, now time.Time, acceptRate int) *Refusal {
 	wait := s.Next(now, acceptRate)
 	return rateRefusals[min(int((wait+slotStep-1)/slotStep), len(rateRefusals)-1)]
 }

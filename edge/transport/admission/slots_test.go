@@ -3,13 +3,11 @@ package admission
 import (
 	"testing"
 	"time"
-
-	"hawser/edge/transport/pace"
 )
 
 func TestSlots(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	var s pace.Slots
+	var s Slots
 	spread := map[int]int{}
 	for range 12_000 {
 		spread[rateRefusal(&s, now, 100).RetryAfter]++

@@ -13,7 +13,7 @@ import (
 	"github.com/cilium/ebpf"
 	"golang.org/x/sys/unix"
 
-	"hawser/edge/transport/tcpend"
+	"hawser/edge/transport/tcp"
 	"hawser/proto/cause"
 	"hawser/tests/testkit"
 )
@@ -84,7 +84,7 @@ func TestKernel(t *testing.T) {
 	sockets := make([]uint64, len(ways))
 	for i, w := range ways {
 		node, client := pair(t, ln)
-		name := tcpend.NameOf(node)
+		name := tcp.EndNameOf(node)
 		t.Run(w.name, func(t *testing.T) {
 			w.do(t, node, client)
 			sockets[i] = name // it was not skipped
@@ -98,7 +98,7 @@ func TestKernel(t *testing.T) {
 		if w.want == cause.BreakUnacked || w.want == cause.BreakKeepalive {
 			testkit.AwaitTimeoutEvent(t, func() bool { read(); return seen[sockets[i]] != cause.BreakNone }, func() {
 				node, client := pair(t, ln)
-				sockets[i] = tcpend.NameOf(node)
+				sockets[i] = tcp.EndNameOf(node)
 				w.do(t, node, client)
 			})
 		}
@@ -237,7 +237,7 @@ func load(t testing.TB, ln net.Listener, room uint32) *kernel {
 func reset(t testing.TB, ln net.Listener) uint64 {
 	t.Helper()
 	node, client := pair(t, ln)
-	name := tcpend.NameOf(node)
+	name := tcp.EndNameOf(node)
 	client.SetLinger(0)
 	client.Close()
 	node.Close()

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/edge/frame"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -76,12 +76,12 @@ func TestEncoder_Compresses(t *testing.T) {
 		{"does not compress", random, true, false},
 		{"holds a resume token", secret, true, false},
 	} {
-		b := sent(t, e.Message(actors.Wire{Protocol: codec.Proto, Deflate: test.deflate}, test.message))
+		b := sent(t, e.Message(ports.Wire{Protocol: codec.Proto, Deflate: test.deflate}, test.message))
 		if h, size := frame.Next(b); h.RSV1 != test.want || size != len(b) || h.Op != frame.Binary {
 			t.Errorf("%s: got %+v of %d bytes, want RSV1 %v", test.name, h, size, test.want)
 		}
 	}
-	zero := sent(t, Encoder{}.Message(actors.Wire{Deflate: true}, publication(60)))
+	zero := sent(t, Encoder{}.Message(ports.Wire{Deflate: true}, publication(60)))
 	if h, _ := frame.Next(zero); !h.RSV1 {
 		t.Error("without CompressMinBytes, 60 bytes that compress well were not")
 	}

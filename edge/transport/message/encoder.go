@@ -3,8 +3,8 @@ package message
 import (
 	"sync"
 
-	"hawser/actors"
 	"hawser/actors/outbox"
+	"hawser/actors/ports"
 	"hawser/edge/frame"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -19,10 +19,10 @@ type Encoder struct {
 	CompressMinBytes int
 }
 
-var _ actors.Encoder = Encoder{}
+var _ ports.Encoder = Encoder{}
 
 // Message implements actors.Encoder.
-func (e Encoder) Message(w actors.Wire, m *clientv1.ServerMessage) *outbox.Frame {
+func (e Encoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
 	op := frame.Binary
 	if w.Protocol.Text() {
 		op = frame.Text
@@ -71,6 +71,6 @@ func (Encoder) Close(c cause.Code) *outbox.Frame {
 // Goodbye is all that a client hears of a node that does not serve it: a
 // disconnect message and the close frame.
 func Goodbye(protocol codec.Protocol, d *clientv1.Disconnect, why string) []byte {
-	m := Encoder{}.Message(actors.Wire{Protocol: protocol}, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Disconnect{Disconnect: d}})
+	m := Encoder{}.Message(ports.Wire{Protocol: protocol}, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Disconnect{Disconnect: d}})
 	return frame.AppendClose(m.Bytes(), cause.Code(d.Code), why)
 }

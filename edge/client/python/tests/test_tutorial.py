@@ -16,7 +16,7 @@ import hawser
 
 from .test_node import API, KEY, URL
 
-PAGE = Path(__file__).parents[3] / "tutorial" / "PYTHON.md"
+PAGE = Path(__file__).parents[4] / "deploy" / "manual" / "start" / "tutorial-python.md"
 SECRET = b"a secret of the tests, of 32 bytes or more"  # as in the Go test
 
 

@@ -3,8 +3,6 @@ package relay
 import (
 	"maps"
 	"slices"
-
-	"hawser/edge/transport/internal/trunk"
 )
 
 // Homes returns the nodes to which a trunk is open, in order.
@@ -16,7 +14,7 @@ func (l *Links) Homes() []string {
 
 // Disconnect closes the trunks to a node, and with them the clients in those trunks.
 func (l *Links) Disconnect(node string) {
-	var trunks []*trunk.Trunk
+	var trunks []*Trunk
 	l.mu.Lock()
 	for t, home := range l.running {
 		if home == node {
@@ -31,11 +29,11 @@ func (l *Links) Disconnect(node string) {
 
 // register lists a trunk until the returned function is called. Unlike ways, the list includes
 // trunks that take no new clients.
-func (l *Links) register(t *trunk.Trunk, node string) (remove func()) {
+func (l *Links) register(t *Trunk, node string) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.running == nil {
-		l.running = make(map[*trunk.Trunk]string)
+		l.running = make(map[*Trunk]string)
 	}
 	l.running[t] = node
 	return func() {

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/edge/transport/internal/trunk"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -63,8 +62,8 @@ type Links struct {
 	turn  atomic.Uint32  // of Next
 
 	mu      sync.Mutex
-	ways    map[Way]*trial          // guarded by mu
-	running map[*trunk.Trunk]string // guarded by mu; the node of each open trunk
+	ways    map[Way]*trial    // guarded by mu
+	running map[*Trunk]string // guarded by mu; the node of each open trunk
 }
 
 // NewLinks returns Links that are not connected yet.

@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"time"
 
-	"hawser/edge/transport/internal/trunk"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -34,13 +33,13 @@ func NewWay(node, addr string, loop int) Way { return Way{node, addr, loop % max
 // trial is a trunk, or the try to open it.
 type trial struct {
 	done  chan struct{} // closed when the rest is set
-	trunk *trunk.Trunk
+	trunk *Trunk
 	err   error
 	until time.Time // when err is no answer any more
 }
 
 // up is the trunk, once it is open.
-func (w *trial) up() *trunk.Trunk {
+func (w *trial) up() *Trunk {
 	select {
 	case <-w.done:
 		return w.trunk
@@ -64,7 +63,7 @@ func (l *Links) Next(node, addr string) Way {
 }
 
 // Up is the trunk, if there is one already.
-func (l *Links) Up(to Way) *trunk.Trunk {
+func (l *Links) Up(to Way) *Trunk {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if w := l.ways[to]; w != nil {
@@ -74,7 +73,7 @@ func (l *Links) Up(to Way) *trunk.Trunk {
 }
 
 // Trunk is Up, or waits for a trunk that is opened.
-func (l *Links) Trunk(ctx context.Context, to Way) (*trunk.Trunk, error) {
+func (l *Links) Trunk(ctx context.Context, to Way) (*Trunk, error) {
 	l.mu.Lock()
 	w := l.ways[to]
 	if w == nil || w.isStale(time.Now()) {
@@ -102,7 +101,7 @@ func (l *Links) serve(to Way, w *trial) {
 		return
 	}
 	defer nc.Close()
-	w.trunk = trunk.New(nc, l.config.Stall, nil)
+	w.trunk = NewTrunk(nc, l.config.Stall, nil)
 	defer l.register(w.trunk, to.node)()
 	stop := context.AfterFunc(l.ctx, w.trunk.Close)
 	defer stop()
@@ -115,7 +114,7 @@ func (l *Links) serve(to Way, w *trial) {
 }
 
 // forget gives the next client another trunk.
-func (l *Links) forget(to Way, t *trunk.Trunk) {
+func (l *Links) forget(to Way, t *Trunk) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if w := l.ways[to]; w != nil && w.up() == t {
@@ -124,7 +123,7 @@ func (l *Links) forget(to Way, t *trunk.Trunk) {
 }
 
 // Leave is forget for a trunk that may be of no use, but for those in it.
-func (l *Links) Leave(to Way, t *trunk.Trunk) {
+func (l *Links) Leave(to Way, t *Trunk) {
 	l.forget(to, t)
 	t.Retire()
 }

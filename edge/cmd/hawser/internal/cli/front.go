@@ -22,8 +22,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/front"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
-	"hawser/edge/node"
+	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/textfile"
 )
@@ -48,7 +47,7 @@ type balancerFile struct {
 	check      string
 	out, run   string
 	follow     bool
-	configured node.Config
+	configured config.Config
 	due        bool // the command has yet to succeed for what --out holds
 
 	// For nginx with --follow.
@@ -57,7 +56,7 @@ type balancerFile struct {
 }
 
 func newFront(p command.Process) *cobra.Command {
-	b := &balancerFile{sources: &command.Sources{Base: node.DefaultConfig(), Environ: p.Environ, Foreign: true}}
+	b := &balancerFile{sources: &command.Sources{Base: config.Default(), Environ: p.Environ, Foreign: true}}
 	cmd := &cobra.Command{
 		Use:   "front " + strings.Join(front.Kinds, "|"),
 		Short: "Write the configuration of a load balancer, or check one",
@@ -127,7 +126,7 @@ func (b *balancerFile) checkFile() error {
 		return nil
 	}
 	for _, f := range found {
-		fmt.Fprintf(show.Lines(b.w), "%s: %s\n", b.check, f)
+		fmt.Fprintf(command.Lines(b.w), "%s: %s\n", b.check, f)
 	}
 	return command.ExitCode(command.ExitFailed)
 }
@@ -310,7 +309,7 @@ func (b *balancerFile) followRing(ctx context.Context) error {
 		}
 		if failed != err.Error() {
 			failed = err.Error()
-			fmt.Fprintln(show.Lines(b.note), "hawser:", failed+"; trying again")
+			fmt.Fprintln(command.Lines(b.note), "hawser:", failed+"; trying again")
 		}
 		select {
 		case <-ctx.Done():

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/edge/node"
 	"hawser/proto/cause"
 )
@@ -90,11 +89,11 @@ func newVersion() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b := thisBuild()
 			return out.Write(cmd.OutOrStdout(), b, func(w io.Writer) {
-				show.Row(w, "hawser", b.Version)
-				show.Row(w, "revision", b.Revision)
-				show.Row(w, "time", b.Time)
-				show.Row(w, "go", b.Go)
-				show.Row(w, "platform", b.Platform)
+				command.Row(w, "hawser", b.Version)
+				command.Row(w, "revision", b.Revision)
+				command.Row(w, "time", b.Time)
+				command.Row(w, "go", b.Go)
+				command.Row(w, "platform", b.Platform)
 			})
 		},
 	}

@@ -17,7 +17,6 @@ import (
 
 	"hawser/edge/client"
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/proto/names"
 )
 
@@ -44,7 +43,7 @@ func newVisitor(p command.Process, cmd *cobra.Command) *visitor {
 
 // say writes a line for the person at the terminal.
 func (v *visitor) say(format string, args ...any) {
-	fmt.Fprintln(v.stderr, "hawser:", show.Printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(v.stderr, "hawser:", command.Printable(fmt.Sprintf(format, args...)))
 }
 
 // connect returns a client that Close must end. end is called when there is no
@@ -77,7 +76,7 @@ func (v *visitor) connect(ctx context.Context, tenant string, end context.Cancel
 	defer cancel()
 	if err := c.Connect(limited); err != nil {
 		leave(c)
-		return nil, show.Error(fmt.Errorf("%s: %w", cfg.URL, cmp.Or(context.Cause(ctx), err)))
+		return nil, command.Error(fmt.Errorf("%s: %w", cfg.URL, cmp.Or(context.Cause(ctx), err)))
 	}
 	return c, nil
 }
@@ -130,7 +129,7 @@ func newPub(p command.Process) *cobra.Command {
 			return err
 		}
 		defer leave(c)
-		return show.Error(c.Publish(ctx, args[1], []byte(args[2])))
+		return command.Error(c.Publish(ctx, args[1], []byte(args[2])))
 	}
 	return cmd
 }
@@ -173,7 +172,7 @@ func newSub(p command.Process) *cobra.Command {
 		v.say("subscribed to %s of %s", args[1], args[0])
 		select {
 		case <-s.Done():
-			return show.Error(s.Err())
+			return command.Error(s.Err())
 		case <-ctx.Done():
 			return enough(context.Cause(ctx))
 		}
@@ -186,7 +185,7 @@ func enough(err error) error {
 	if errors.Is(err, errCounted) {
 		return nil
 	}
-	return show.Error(err)
+	return command.Error(err)
 }
 
 // line is a publication on one line: JSON without the line ends between its
@@ -196,5 +195,5 @@ func line(data []byte) string {
 	if bytes.ContainsAny(data, "\r\n\t") && json.Compact(&compact, data) == nil {
 		data = compact.Bytes()
 	}
-	return show.Printable(string(data))
+	return command.Printable(string(data))
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/proto/support/spell"
 )
 
@@ -61,7 +60,7 @@ func Run(p Process, commands ...*cobra.Command) int {
 		return ExitOK
 	}
 	for line := range strings.Lines(err.Error()) { // none of an ExitCode
-		fmt.Fprintln(p.Stderr, "hawser:", show.Printable(strings.TrimSuffix(line, "\n")))
+		fmt.Fprintln(p.Stderr, "hawser:", Printable(strings.TrimSuffix(line, "\n")))
 	}
 	if code := ExitCode(0); errors.As(err, &code) {
 		return int(code)

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/proto/support/spell"
 )
 
@@ -54,7 +53,7 @@ func (o *Output) Write(w io.Writer, v any, table func(io.Writer)) error {
 		return WriteYAML(w, v)
 	case "table":
 		aligned := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		table(show.Lines(aligned))
+		table(Lines(aligned))
 		return aligned.Flush()
 	}
 	return o.Check()
@@ -67,7 +66,7 @@ func EncodeJSON(v any, indent string) (string, error) {
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", indent)
 	err := encoder.Encode(v)
-	return show.PrintableLines(b.String()), err
+	return PrintableLines(b.String()), err
 }
 
 // WriteYAML goes through JSON, which is YAML, so that the names and their
@@ -88,7 +87,7 @@ func WriteYAML(w io.Writer, v any) error {
 	if err := errors.Join(encoder.Encode(&document), encoder.Close()); err != nil {
 		return err
 	}
-	_, err = io.WriteString(w, show.PrintableLines(b.String()))
+	_, err = io.WriteString(w, PrintableLines(b.String()))
 	return err
 }
 
@@ -108,7 +107,7 @@ func blockStyle(n *yaml.Node) {
 // needsQuotes asks the encoder of Go values, which knows the words of YAML 1.1:
 // to PyYAML, yes is true and 1:20 is 80.
 func needsQuotes(text string) bool {
-	if strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), show.Unprintable) {
+	if strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), Unprintable) {
 		return true
 	}
 	alone, err := yaml.Marshal(text)

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
-
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 // hostile is what a stranger may have in a name or a token.
@@ -26,14 +24,14 @@ func TestStrangersText(t *testing.T) {
 		o := Output{format}
 		table := func(w io.Writer) {
 			for _, text := range hostile {
-				show.Row(w, "name", text)
+				Row(w, "name", text)
 			}
 		}
 		if err := o.Write(&b, hostile, table); err != nil {
 			t.Fatalf("%s: %v", format, err)
 		}
 		text := b.String()
-		if strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), show.Unprintable) {
+		if strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), Unprintable) {
 			t.Errorf("%s: a terminal would act on %q", format, text)
 		}
 		var got []string

@@ -16,7 +16,6 @@ import (
 
 	"hawser/edge/auth"
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/edge/node/config"
 	"hawser/proto/textfile"
 )
@@ -194,7 +193,7 @@ func newTokenCheck(p command.Process) *cobra.Command {
 				return command.Usage(err)
 			}
 			// The log says why keys cannot be fetched, which clients are not told.
-			log := slog.New(slog.NewTextHandler(show.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
+			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			in, err := inspect(cmd.Context(), s, log, tenant, token)
 			if err != nil {
 				return err
@@ -255,21 +254,21 @@ func inspect(ctx context.Context, s *command.Sources, log *slog.Logger, tenant, 
 }
 
 func inspectionTable(w io.Writer, in auth.Inspection) {
-	show.Row(w, "algorithm", in.Algorithm)
-	show.Row(w, "key id", in.KeyID)
-	show.Row(w, "user", in.User)
-	show.Row(w, "tenants", strings.Join(in.Tenants, ", "))
-	show.Row(w, "audience", strings.Join(in.Audience, ", "))
-	show.Row(w, "issuer", in.Issuer)
-	show.Row(w, "issued at", timeText(in.IssuedAt))
-	show.Row(w, "not before", timeText(in.NotBefore))
-	show.Row(w, "expires", timeText(in.Expires))
-	show.Row(w, "subscribe", strings.Join(in.Subscribe, ", "))
-	show.Row(w, "publish", strings.Join(in.Publish, ", "))
+	command.Row(w, "algorithm", in.Algorithm)
+	command.Row(w, "key id", in.KeyID)
+	command.Row(w, "user", in.User)
+	command.Row(w, "tenants", strings.Join(in.Tenants, ", "))
+	command.Row(w, "audience", strings.Join(in.Audience, ", "))
+	command.Row(w, "issuer", in.Issuer)
+	command.Row(w, "issued at", timeText(in.IssuedAt))
+	command.Row(w, "not before", timeText(in.NotBefore))
+	command.Row(w, "expires", timeText(in.Expires))
+	command.Row(w, "subscribe", strings.Join(in.Subscribe, ", "))
+	command.Row(w, "publish", strings.Join(in.Publish, ", "))
 	for _, c := range in.Checks {
-		show.Row(w, "check "+c.Name, checkText(c))
+		command.Row(w, "check "+c.Name, checkText(c))
 	}
-	show.Row(w, "verdict", in.Message)
+	command.Row(w, "verdict", in.Message)
 }
 
 func timeText(t *time.Time) string {

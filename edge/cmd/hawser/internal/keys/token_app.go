@@ -9,7 +9,6 @@ import (
 
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/proto/support/spell"
 )
 
@@ -41,8 +40,8 @@ func newTokenApp() *cobra.Command {
 				return err
 			}
 			return out.Write(cmd.OutOrStdout(), k, func(w io.Writer) {
-				show.Row(w, "key", k.Key)
-				show.Row(w, "applications.keys", k.Config)
+				command.Row(w, "key", k.Key)
+				command.Row(w, "applications.keys", k.Config)
 			})
 		},
 	}

@@ -16,7 +16,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/proto/support/spell"
 )
 
@@ -44,13 +43,13 @@ func newTokenJoin(p command.Process) *cobra.Command {
 		create.Uses, create.TTLSeconds = &uses, uint32(ttl/time.Second)
 		return c.CreateToken(ctx, create, remote.DryRun(dryRun)...)
 	}, func(w io.Writer, t *api.CreatedToken) {
-		show.Row(w, "token", t.Secret)
-		show.Row(w, "id", t.Token.ID)
-		show.Row(w, "expires", show.Instant(t.Token.Expires))
-		show.Row(w, "uses", show.Limit(uint64(t.Token.UsesLeft)))
-		show.Row(w, "may vote", show.YesNo(t.Token.Voter))
+		command.Row(w, "token", t.Secret)
+		command.Row(w, "id", t.Token.ID)
+		command.Row(w, "expires", command.Instant(t.Token.Expires))
+		command.Row(w, "uses", command.Limit(uint64(t.Token.UsesLeft)))
+		command.Row(w, "may vote", command.YesNo(t.Token.Voter))
 		if t.DryRun {
-			show.Row(w, "outcome", "dry run: nothing was changed, and this token is good for nothing")
+			command.Row(w, "outcome", "dry run: nothing was changed, and this token is good for nothing")
 		}
 	})
 }
@@ -67,7 +66,7 @@ func newTokenList(p command.Process) *cobra.Command {
 	}, func(w io.Writer, all *api.Tokens) {
 		fmt.Fprintln(w, "TOKEN\tEXPIRES\tUSES\tMAY VOTE")
 		for _, t := range all.Tokens {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", t.ID, show.Instant(t.Expires), show.Limit(uint64(t.UsesLeft)), show.YesNo(t.Voter))
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", t.ID, command.Instant(t.Expires), command.Limit(uint64(t.UsesLeft)), command.YesNo(t.Voter))
 		}
 	})
 }
@@ -114,8 +113,8 @@ func newTokenAdmin() *cobra.Command {
 				return err
 			}
 			return out.Write(cmd.OutOrStdout(), t, func(w io.Writer) {
-				show.Row(w, "token", t.Token)
-				show.Row(w, "admin.tokens", t.Config)
+				command.Row(w, "token", t.Token)
+				command.Row(w, "admin.tokens", t.Config)
 			})
 		},
 	}

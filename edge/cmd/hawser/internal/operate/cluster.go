@@ -18,7 +18,6 @@ import (
 	"hawser/cluster/admin/checkup"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newCluster(p command.Process) *cobra.Command {
@@ -36,22 +35,22 @@ func newClusterStatus(p command.Process) *cobra.Command {
 }
 
 func clusterTable(w io.Writer, c *api.Cluster) {
-	show.Row(w, "cluster", c.ClusterID)
-	show.Row(w, "leader", show.Dash(c.Leader))
-	show.Row(w, "term", fmt.Sprint(c.Term))
-	show.Row(w, "ring version", fmt.Sprint(c.Version))
-	show.Row(w, "ring hash", c.RingHash)
-	show.Row(w, "modify index", fmt.Sprint(c.ModifyIndex))
-	show.Row(w, "nodes", counts(c.Nodes))
-	show.Row(w, "sessions", fmt.Sprint(c.Sessions))
-	show.Row(w, "frozen", frozen(c.Frozen, c.FrozenReason))
+	command.Row(w, "cluster", c.ClusterID)
+	command.Row(w, "leader", command.Dash(c.Leader))
+	command.Row(w, "term", fmt.Sprint(c.Term))
+	command.Row(w, "ring version", fmt.Sprint(c.Version))
+	command.Row(w, "ring hash", c.RingHash)
+	command.Row(w, "modify index", fmt.Sprint(c.ModifyIndex))
+	command.Row(w, "nodes", counts(c.Nodes))
+	command.Row(w, "sessions", fmt.Sprint(c.Sessions))
+	command.Row(w, "frozen", frozen(c.Frozen, c.FrozenReason))
 	if c.Survives != nil {
-		show.Row(w, "may fail", nodesOf(*c.Survives))
+		command.Row(w, "may fail", nodesOf(*c.Survives))
 	}
 	if len(c.Zones) > 0 {
-		show.Row(w, "zone loss", checkup.ZoneLoss(c.Zones))
+		command.Row(w, "zone loss", checkup.ZoneLoss(c.Zones))
 	}
-	show.Row(w, "answered by", answeredBy(c.Source))
+	command.Row(w, "answered by", answeredBy(c.Source))
 	if len(c.Zones) > 0 {
 		zoneTable(w, c.Zones)
 	}
@@ -64,7 +63,7 @@ func clusterTable(w io.Writer, c *api.Cluster) {
 func zoneTable(w io.Writer, zones []api.Zone) {
 	fmt.Fprintf(w, "\nZONE\tNODES\tLOSS\tREASON\n")
 	for _, z := range zones {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", z.Name, strings.Join(z.Nodes, ", "), strings.ReplaceAll(z.Loss, "_", " "), show.Dash(checkup.ZoneReasons(z)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", z.Name, strings.Join(z.Nodes, ", "), strings.ReplaceAll(z.Loss, "_", " "), command.Dash(checkup.ZoneReasons(z)))
 	}
 }
 
@@ -88,13 +87,13 @@ func natsTables(w io.Writer, n *api.NATS) {
 			if !s.Member {
 				reason = "still counts: " + reason
 			}
-			fmt.Fprintf(w, "%s%s\t%s\t%s\n", s.Node, leaderMark(s.Node == n.Leader), show.YesNo(s.Up), show.Dash(reason))
+			fmt.Fprintf(w, "%s%s\t%s\t%s\n", s.Node, leaderMark(s.Node == n.Leader), command.YesNo(s.Up), command.Dash(reason))
 		}
 	}
 	if len(n.Streams) > 0 {
 		fmt.Fprintf(w, "\nSTREAM\tCOPIES\tON\tREASON\n")
 		for _, s := range n.Streams {
-			fmt.Fprintf(w, "%s\t%d of %d\t%s\t%s\n", s.Name, max(s.Replicas, len(s.Copies))-s.Missing, s.Replicas, show.Dash(checkup.CopiesOn(s)), show.Dash(s.Reason))
+			fmt.Fprintf(w, "%s\t%d of %d\t%s\t%s\n", s.Name, max(s.Replicas, len(s.Copies))-s.Missing, s.Replicas, command.Dash(checkup.CopiesOn(s)), command.Dash(s.Reason))
 		}
 	}
 }
@@ -240,7 +239,7 @@ func (f *follower) print(e api.Event) error {
 
 func (f *follower) write(e api.Event) error {
 	return writeEvent(f.w, f.remote.Out.Format, e, func(w io.Writer) error {
-		_, err := fmt.Fprintf(show.Lines(w), "%s  %-12s  %s\n", e.Time.UTC().Format("15:04:05.000"), e.Kind, happened(e))
+		_, err := fmt.Fprintf(command.Lines(w), "%s  %-12s  %s\n", e.Time.UTC().Format("15:04:05.000"), e.Kind, happened(e))
 		return err
 	})
 }
@@ -285,9 +284,9 @@ func happened(e api.Event) string {
 	}
 	switch e.Kind {
 	case api.EventRing:
-		return fmt.Sprintf("version %d, %s of the keys moved", d.Version, show.Percent(d.MovedPercent))
+		return fmt.Sprintf("version %d, %s of the keys moved", d.Version, command.Percent(d.MovedPercent))
 	case api.EventNode:
-		return withReason(fmt.Sprintf("%s is %s, weight %d, health %s", d.ID, d.State, d.Weight, show.Permille(d.HealthPermille)), d.Reason)
+		return withReason(fmt.Sprintf("%s is %s, weight %d, health %s", d.ID, d.State, d.Weight, command.Permille(d.HealthPermille)), d.Reason)
 	case api.EventNodeRemoved:
 		return d.ID + " was removed"
 	case api.EventFrozen:

@@ -17,7 +17,6 @@ import (
 	"hawser/cluster/admin/checkup"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/proto/names"
 )
 
@@ -67,10 +66,10 @@ func checkupTable(w io.Writer, c *api.Checkup, s *examined) {
 	}
 	fmt.Fprintln(w, "WHERE\tWHAT IS WRONG\tWHAT TO DO")
 	for _, f := range c.Findings {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Where, show.Printable(f.What), runbook(f.Runbook))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Where, command.Printable(f.What), runbook(f.Runbook))
 	}
 	for _, f := range c.Unsure {
-		fmt.Fprintf(w, "%s\tunsure: %s\t%s\n", f.Where, show.Printable(f.What), runbook(f.Runbook))
+		fmt.Fprintf(w, "%s\tunsure: %s\t%s\n", f.Where, command.Printable(f.What), runbook(f.Runbook))
 	}
 }
 

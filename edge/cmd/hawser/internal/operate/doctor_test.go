@@ -34,7 +34,7 @@ func TestDoctorSections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	watchers, err := filepath.Glob(filepath.Join(root, "edge", "node", "watch", "*[^t].go"))
+	watchers, err := filepath.Glob(filepath.Join(root, "edge", "observe", "host", "*[^t].go"))
 	if err != nil {
 		t.Fatal(err)
 	}

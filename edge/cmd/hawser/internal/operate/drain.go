@@ -13,7 +13,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 // drainLook is how often drain --wait asks: as often as nodes report.
@@ -150,7 +149,7 @@ func (d *watch) look(p *api.DrainProgress) (line string, last bool, err error) {
 func (d *watch) tell(line string) {
 	if d.remote.Out.Format == command.Formats[0] && line != d.told {
 		d.told = line
-		fmt.Fprintln(show.Lines(d.w), line)
+		fmt.Fprintln(command.Lines(d.w), line)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"hawser/cluster/ring"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newExplain(p command.Process) *cobra.Command {
@@ -30,22 +29,22 @@ func newExplainSession(p command.Process) *cobra.Command {
 }
 
 func explanationTable(w io.Writer, e *ring.Explanation) {
-	show.Row(w, "session", e.Key)
-	show.Row(w, "lives on", show.Dash(e.Home))
-	show.Row(w, "placed on", show.Dash(e.Node))
-	show.Row(w, "why", e.Why)
-	show.Row(w, "reason", string(e.Reason))
-	show.Row(w, "pinned to", e.Pin)
-	show.Row(w, "hash", e.Hash)
-	show.Row(w, "decided by", fmt.Sprintf("point %s of %s", e.Point, show.Dash(e.Owner)))
-	show.Row(w, "ring", fmt.Sprintf("version %d, hash %s, index %d", e.Version, e.RingHash, e.ModifyIndex))
+	command.Row(w, "session", e.Key)
+	command.Row(w, "lives on", command.Dash(e.Home))
+	command.Row(w, "placed on", command.Dash(e.Node))
+	command.Row(w, "why", e.Why)
+	command.Row(w, "reason", string(e.Reason))
+	command.Row(w, "pinned to", e.Pin)
+	command.Row(w, "hash", e.Hash)
+	command.Row(w, "decided by", fmt.Sprintf("point %s of %s", e.Point, command.Dash(e.Owner)))
+	command.Row(w, "ring", fmt.Sprintf("version %d, hash %s, index %d", e.Version, e.RingHash, e.ModifyIndex))
 	if e.Frozen {
-		show.Row(w, "frozen", show.YesNo(e.Frozen))
+		command.Row(w, "frozen", command.YesNo(e.Frozen))
 	}
 	fmt.Fprintln(w, "\nNODE\tSTATE\tWEIGHT\tHEALTH\tPOINTS\tSHARE\tSESSIONS\tBOUND\tVERDICT")
 	for _, c := range e.Candidates {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s\t%s\n", c.Node, c.State, c.Weight, show.Permille(c.HealthPermille), c.Points,
-			show.Percent(percentOf(c.SharePPM)), c.Sessions, bound(c), c.Verdict)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s\t%s\n", c.Node, c.State, c.Weight, command.Permille(c.HealthPermille), c.Points,
+			command.Percent(percentOf(c.SharePPM)), c.Sessions, bound(c), c.Verdict)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newExplainChannel(p command.Process) *cobra.Command {
@@ -28,19 +27,19 @@ func newExplainChannel(p command.Process) *cobra.Command {
 }
 
 func channelTable(w io.Writer, c *api.Channel) {
-	show.Row(w, "channel", c.Tenant+"/"+c.Channel)
-	show.Row(w, "publish to", c.Subject)
+	command.Row(w, "channel", c.Tenant+"/"+c.Channel)
+	command.Row(w, "publish to", c.Subject)
 	if r := c.Rule; r != nil {
-		show.Row(w, "rule", fmt.Sprintf("channels[%d], %s", r.Number-1, r.Pattern))
-		show.Row(w, "subscribe", r.Subscribe)
-		show.Row(w, "publish", publishText(r))
-		show.Row(w, "class", classText(r))
-		show.Row(w, "slow readers", r.Slow)
+		command.Row(w, "rule", fmt.Sprintf("channels[%d], %s", r.Number-1, r.Pattern))
+		command.Row(w, "subscribe", r.Subscribe)
+		command.Row(w, "publish", publishText(r))
+		command.Row(w, "class", classText(r))
+		command.Row(w, "slow readers", r.Slow)
 	}
 	if h := c.History; h != nil {
-		show.Row(w, "kept", keptText(h))
+		command.Row(w, "kept", keptText(h))
 	}
-	show.Row(w, "subscribers", fmt.Sprint(c.Subscribers))
+	command.Row(w, "subscribers", fmt.Sprint(c.Subscribers))
 	fmt.Fprintln(w, "\nNODE\tSUBSCRIBERS\tREAD UP TO")
 	for _, n := range c.Nodes {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", n.Node, n.Subscribers, orDash(n.ReadSeq))
@@ -67,7 +66,7 @@ func classText(r *api.ChannelRule) string {
 	if r.HistoryMessages == 0 {
 		return r.Class + ": at most once, nothing is kept"
 	}
-	return fmt.Sprintf("%s: %d publications, for %s", r.Class, r.HistoryMessages, show.Seconds(r.HistorySeconds))
+	return fmt.Sprintf("%s: %d publications, for %s", r.Class, r.HistoryMessages, command.Seconds(r.HistorySeconds))
 }
 
 func keptText(h *api.ChannelHistory) string {
@@ -90,8 +89,8 @@ func stateRows(w io.Writer, s *api.SessionState) {
 	if s == nil {
 		return
 	}
-	show.Row(w, "channels", show.Dash(strings.Join(s.Channels, ", ")))
-	show.Row(w, "catching up", strings.Join(s.CatchingUp, ", "))
-	show.Row(w, "unread", fmt.Sprintf("%d bytes", s.OutboxBytes))
-	show.Row(w, "dropped", fmt.Sprintf("%d publications", s.Dropped))
+	command.Row(w, "channels", command.Dash(strings.Join(s.Channels, ", ")))
+	command.Row(w, "catching up", strings.Join(s.CatchingUp, ", "))
+	command.Row(w, "unread", fmt.Sprintf("%d bytes", s.OutboxBytes))
+	command.Row(w, "dropped", fmt.Sprintf("%d publications", s.Dropped))
 }

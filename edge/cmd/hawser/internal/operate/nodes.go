@@ -13,7 +13,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newNode(p command.Process) *cobra.Command {
@@ -33,9 +32,9 @@ func newNodeList(p command.Process) *cobra.Command {
 func nodesTable(w io.Writer, all *api.Nodes) {
 	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE\tVERSION\tREASON")
 	for _, n := range all.Nodes {
-		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, show.Permille(n.HealthPermille),
-			show.Percent(n.SharePercent), status(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
-			status(n, readiness), show.Dash(n.Zone), show.Dash(n.Program), show.Dash(n.Reason))
+		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, command.Permille(n.HealthPermille),
+			command.Percent(n.SharePercent), status(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
+			status(n, readiness), command.Dash(n.Zone), command.Dash(n.Program), command.Dash(n.Reason))
 	}
 }
 
@@ -73,27 +72,27 @@ func newNodeShow(p command.Process) *cobra.Command {
 }
 
 func nodeTable(w io.Writer, n *api.Node) {
-	show.Row(w, "node", n.ID)
-	show.Row(w, "state", n.State)
-	show.Row(w, "since", show.Instant(n.StateSince))
-	show.Row(w, "reason", n.Reason)
-	show.Row(w, "leader", strconv.FormatBool(n.Leader))
-	show.Row(w, "weight", fmt.Sprint(n.Weight))
-	show.Row(w, "health", show.Permille(n.HealthPermille))
-	show.Row(w, "share", show.Percent(n.SharePercent))
-	show.Row(w, "max sessions", show.Limit(uint64(n.MaxSessions)))
-	show.Row(w, "reduced weight", n.HealthReason)
-	show.Row(w, "clients at", n.PublicURL)
-	show.Row(w, "nodes at", n.PeerAddr)
-	show.Row(w, "admin at", n.AdminURL)
-	show.Row(w, "zone", n.Zone)
-	show.Row(w, "program", n.Program)
-	show.Row(w, "may vote", strconv.FormatBool(n.VoterEligible))
-	show.Row(w, "joined", show.Instant(n.Joined))
-	show.Row(w, "incarnation", fmt.Sprint(n.Incarnation))
-	show.Row(w, "modify index", fmt.Sprint(n.ModifyIndex))
+	command.Row(w, "node", n.ID)
+	command.Row(w, "state", n.State)
+	command.Row(w, "since", command.Instant(n.StateSince))
+	command.Row(w, "reason", n.Reason)
+	command.Row(w, "leader", strconv.FormatBool(n.Leader))
+	command.Row(w, "weight", fmt.Sprint(n.Weight))
+	command.Row(w, "health", command.Permille(n.HealthPermille))
+	command.Row(w, "share", command.Percent(n.SharePercent))
+	command.Row(w, "max sessions", command.Limit(uint64(n.MaxSessions)))
+	command.Row(w, "reduced weight", n.HealthReason)
+	command.Row(w, "clients at", n.PublicURL)
+	command.Row(w, "nodes at", n.PeerAddr)
+	command.Row(w, "admin at", n.AdminURL)
+	command.Row(w, "zone", n.Zone)
+	command.Row(w, "program", n.Program)
+	command.Row(w, "may vote", strconv.FormatBool(n.VoterEligible))
+	command.Row(w, "joined", command.Instant(n.Joined))
+	command.Row(w, "incarnation", fmt.Sprint(n.Incarnation))
+	command.Row(w, "modify index", fmt.Sprint(n.ModifyIndex))
 	if d := n.Drain; d != nil {
-		show.Row(w, "drain", fmt.Sprintf("%s at %s, %s", d.ID, rate(d.Rate), deadline(d.Deadline)))
+		command.Row(w, "drain", fmt.Sprintf("%s at %s, %s", d.ID, rate(d.Rate), deadline(d.Deadline)))
 	}
 	if s := n.Status; s != nil {
 		statusTable(w, s)
@@ -101,25 +100,25 @@ func nodeTable(w io.Writer, n *api.Node) {
 }
 
 func statusTable(w io.Writer, s *api.NodeStatus) {
-	show.Row(w, "ready", readiness(s))
-	show.Row(w, "suspect", s.Suspect)
-	show.Row(w, "release", s.Release)
-	show.Row(w, "round trips", s.ReleaseJitter)
-	show.Row(w, "last heartbeat", (time.Duration(s.HeartbeatAgeMS)*time.Millisecond).String()+" ago")
-	show.Row(w, "score", show.Permille(s.ScorePermille))
-	show.Row(w, "ring version", fmt.Sprint(s.Version))
-	show.Row(w, "sessions", fmt.Sprint(s.Sessions))
-	show.Row(w, "connections", fmt.Sprint(s.Connections))
-	show.Row(w, "cpu", fmt.Sprintf("%.2f cores", float64(s.CPUPermille)/1000))
-	show.Row(w, "loop lag p99", (time.Duration(s.LoopLagUS) * time.Microsecond).String())
-	show.Row(w, "errors", fmt.Sprintf("%.1f %%", float64(s.ErrorsPermille)/10))
-	show.Row(w, "moves pending", fmt.Sprint(s.MovesPending))
-	show.Row(w, "moves done", fmt.Sprint(s.MovesDone))
+	command.Row(w, "ready", readiness(s))
+	command.Row(w, "suspect", s.Suspect)
+	command.Row(w, "release", s.Release)
+	command.Row(w, "round trips", s.ReleaseJitter)
+	command.Row(w, "last heartbeat", (time.Duration(s.HeartbeatAgeMS)*time.Millisecond).String()+" ago")
+	command.Row(w, "score", command.Permille(s.ScorePermille))
+	command.Row(w, "ring version", fmt.Sprint(s.Version))
+	command.Row(w, "sessions", fmt.Sprint(s.Sessions))
+	command.Row(w, "connections", fmt.Sprint(s.Connections))
+	command.Row(w, "cpu", fmt.Sprintf("%.2f cores", float64(s.CPUPermille)/1000))
+	command.Row(w, "loop lag p99", (time.Duration(s.LoopLagUS) * time.Microsecond).String())
+	command.Row(w, "errors", fmt.Sprintf("%.1f %%", float64(s.ErrorsPermille)/10))
+	command.Row(w, "moves pending", fmt.Sprint(s.MovesPending))
+	command.Row(w, "moves done", fmt.Sprint(s.MovesDone))
 	for _, t := range s.Troubles {
-		show.Row(w, "trouble", t.What+": see "+runbook(t.Runbook))
+		command.Row(w, "trouble", t.What+": see "+runbook(t.Runbook))
 	}
 	for _, t := range s.Unsure {
-		show.Row(w, "unsure", t.What+": see "+runbook(t.Runbook))
+		command.Row(w, "unsure", t.What+": see "+runbook(t.Runbook))
 	}
 }
 
@@ -134,7 +133,7 @@ func deadline(at *time.Time) string {
 	if at == nil {
 		return "no deadline"
 	}
-	return "until " + show.Instant(*at)
+	return "until " + command.Instant(*at)
 }
 
 func newNodeWeight(p command.Process) *cobra.Command {

@@ -17,7 +17,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newRaft(p command.Process) *cobra.Command {
@@ -55,7 +54,7 @@ func serversTable(w io.Writer, s *servers) {
 	}
 	fmt.Fprintln(w, "NODE\tVOTER\tHEALTHY\tADDRESS\tREASON")
 	for _, m := range s.Servers {
-		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n", m.ID, leaderMark(m.Leader), show.YesNo(m.Voter), show.YesNo(m.Healthy), show.Dash(m.Addr), show.Dash(reasons[m.ID]))
+		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n", m.ID, leaderMark(m.Leader), command.YesNo(m.Voter), command.YesNo(m.Healthy), command.Dash(m.Addr), command.Dash(reasons[m.ID]))
 	}
 	fmt.Fprintf(w, "\nquorum\t%d\n", s.Quorum)
 	fmt.Fprintf(w, "voters that may fail\t%d\n", s.Autopilot.FailureTolerance)
@@ -68,9 +67,9 @@ func newRaftStats(p command.Process) *cobra.Command {
 		return c.RaftStats(ctx)
 	}, func(w io.Writer, s *api.RaftStats) {
 		for _, name := range slices.Sorted(maps.Keys(s.Stats)) {
-			show.Row(w, name, s.Stats[name])
+			command.Row(w, name, s.Stats[name])
 		}
-		show.Row(w, "answered by", s.Source.Node)
+		command.Row(w, "answered by", s.Source.Node)
 	})
 }
 
@@ -96,8 +95,8 @@ func doneTable(w io.Writer, d *api.RaftDone) {
 	if d.DryRun {
 		outcome = "dry run: nothing was changed"
 	}
-	show.Row(w, "outcome", outcome)
-	show.Row(w, "message", d.Message)
+	command.Row(w, "outcome", outcome)
+	command.Row(w, "message", d.Message)
 }
 
 // newRaftMember is a command about one member of the group.
@@ -141,8 +140,8 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*saved, error) {
 		return save(ctx, c, args[0])
 	}, func(w io.Writer, s *saved) {
-		show.Row(w, "file", s.File)
-		show.Row(w, "bytes", strconv.FormatInt(s.Bytes, 10))
+		command.Row(w, "file", s.File)
+		command.Row(w, "bytes", strconv.FormatInt(s.Bytes, 10))
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/edge/node/offline"
 	"hawser/proto/textfile"
 )
@@ -40,21 +39,21 @@ func newRaftInspect() *cobra.Command {
 }
 
 func reportTable(w io.Writer, r *offline.RaftReport) {
-	show.Row(w, "directory", r.Dir)
-	show.Row(w, "cluster", r.ClusterID)
-	show.Row(w, "last term", fmt.Sprint(r.LastTerm))
-	show.Row(w, "last index", fmt.Sprint(r.LastIndex))
-	show.Row(w, "committed index", fmt.Sprint(r.CommitIndex))
-	show.Row(w, "first index", fmt.Sprint(r.FirstIndex))
-	show.Row(w, "term", fmt.Sprint(r.Term))
-	show.Row(w, "voted for", r.VotedFor)
-	show.Row(w, "ring version", fmt.Sprint(r.State.Version))
-	show.Row(w, "ring hash", r.State.RingHash)
-	show.Row(w, "nodes", fmt.Sprint(r.State.Nodes))
-	show.Row(w, "frozen", show.YesNo(r.State.Frozen))
+	command.Row(w, "directory", r.Dir)
+	command.Row(w, "cluster", r.ClusterID)
+	command.Row(w, "last term", fmt.Sprint(r.LastTerm))
+	command.Row(w, "last index", fmt.Sprint(r.LastIndex))
+	command.Row(w, "committed index", fmt.Sprint(r.CommitIndex))
+	command.Row(w, "first index", fmt.Sprint(r.FirstIndex))
+	command.Row(w, "term", fmt.Sprint(r.Term))
+	command.Row(w, "voted for", r.VotedFor)
+	command.Row(w, "ring version", fmt.Sprint(r.State.Version))
+	command.Row(w, "ring hash", r.State.RingHash)
+	command.Row(w, "nodes", fmt.Sprint(r.State.Nodes))
+	command.Row(w, "frozen", command.YesNo(r.State.Frozen))
 	fmt.Fprintln(w, "\nMEMBER\tVOTER\tADDRESS")
 	for _, s := range r.Servers {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", s.ID, show.YesNo(s.Voter), show.Dash(s.Addr))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", s.ID, command.YesNo(s.Voter), command.Dash(s.Addr))
 	}
 	if len(r.Snapshots) == 0 {
 		return

@@ -11,7 +11,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newRebalance(p command.Process) *cobra.Command {
@@ -34,9 +33,9 @@ func newRebalancePlan(p command.Process) *cobra.Command {
 }
 
 func planTable(w io.Writer, p *api.RebalancePlan) {
-	show.Row(w, "sessions to move", fmt.Sprint(p.Sessions))
+	command.Row(w, "sessions to move", fmt.Sprint(p.Sessions))
 	if p.Sessions > 0 {
-		show.Row(w, "takes", fmt.Sprintf("%s at %d a second", show.Seconds(p.ETASeconds), p.Rate))
+		command.Row(w, "takes", fmt.Sprintf("%s at %d a second", command.Seconds(p.ETASeconds), p.Rate))
 	}
 	transfersTable(w, p.Transfers)
 	fmt.Fprintln(w, "\nNODE\tSHARE\tNOW\tAFTER")
@@ -83,19 +82,19 @@ func rebalanceTable(w io.Writer, s *api.RebalanceStatus) {
 		fmt.Fprintln(w, "There was no rebalance yet.")
 		return
 	}
-	show.Row(w, "rebalance", r.ID)
+	command.Row(w, "rebalance", r.ID)
 	state, moved := r.State, fmt.Sprintf("%d of %d, %.0f %%", r.Moved, r.Sessions, r.Percent)
 	if r.Shortfall != "" { // the nodes have lowered the total to the number that moved
 		state, moved = state+", but the shares were not reached", fmt.Sprint(r.Moved)
 	}
-	show.Row(w, "state", state)
-	show.Row(w, "reason", r.Reason)
-	show.Row(w, "started", show.Instant(r.Started))
-	show.Row(w, "moved", moved)
+	command.Row(w, "state", state)
+	command.Row(w, "reason", r.Reason)
+	command.Row(w, "started", command.Instant(r.Started))
+	command.Row(w, "moved", moved)
 	if r.State == "running" {
-		show.Row(w, "left", fmt.Sprintf("at least %s at %d a second", show.Seconds(r.ETASeconds), r.Rate))
+		command.Row(w, "left", fmt.Sprintf("at least %s at %d a second", command.Seconds(r.ETASeconds), r.Rate))
 	}
-	show.Row(w, "shares not reached", r.Shortfall)
+	command.Row(w, "shares not reached", r.Shortfall)
 	transfersTable(w, r.Transfers)
 	if len(r.Nodes) > 0 {
 		fmt.Fprintln(w, "\nNODE\tSHARE\tNOW")

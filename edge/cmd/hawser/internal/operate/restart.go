@@ -16,7 +16,6 @@ import (
 	"hawser/cluster/admin/checkup"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 const (
@@ -53,7 +52,7 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		}
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()
-		x.w = show.Lines(cmd.OutOrStdout())
+		x.w = command.Lines(cmd.OutOrStdout())
 		return x.run(ctx, args)
 	}
 	return cmd

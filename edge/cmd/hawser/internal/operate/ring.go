@@ -12,7 +12,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newRing(p command.Process) *cobra.Command {
@@ -37,20 +36,20 @@ func newRingShow(p command.Process) *cobra.Command {
 func ringTable(w io.Writer, r *api.Ring) {
 	s := r.State
 	if s == nil {
-		show.Row(w, "cluster", show.Dash(r.ClusterID))
+		command.Row(w, "cluster", command.Dash(r.ClusterID))
 		return
 	}
-	show.Row(w, "cluster", r.ClusterID)
-	show.Row(w, "ring version", fmt.Sprint(s.Version))
-	show.Row(w, "ring hash", s.RingHash)
-	show.Row(w, "points", fmt.Sprintf("%d, %d for weight 100", s.Points, s.Config.PointsPerWeight100))
-	show.Row(w, "bounded load", fmt.Sprintf("%d %% of a node's share", s.Config.BoundedLoadPercent))
-	show.Row(w, "frozen", frozen(s.Frozen, s.FrozenReason))
-	show.Row(w, "modify index", fmt.Sprint(r.ModifyIndex))
-	show.Row(w, "answered by", answeredBy(r.Source))
+	command.Row(w, "cluster", r.ClusterID)
+	command.Row(w, "ring version", fmt.Sprint(s.Version))
+	command.Row(w, "ring hash", s.RingHash)
+	command.Row(w, "points", fmt.Sprintf("%d, %d for weight 100", s.Points, s.Config.PointsPerWeight100))
+	command.Row(w, "bounded load", fmt.Sprintf("%d %% of a node's share", s.Config.BoundedLoadPercent))
+	command.Row(w, "frozen", frozen(s.Frozen, s.FrozenReason))
+	command.Row(w, "modify index", fmt.Sprint(r.ModifyIndex))
+	command.Row(w, "answered by", answeredBy(r.Source))
 	fmt.Fprintln(w, "\nNODE\tSTATE\tWEIGHT\tHEALTH\tSHARE")
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", n.ID, n.State, n.Weight, show.Permille(n.HealthPermille), show.Percent(n.SharePercent))
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", n.ID, n.State, n.Weight, command.Permille(n.HealthPermille), command.Percent(n.SharePercent))
 	}
 	if len(s.Pins) == 0 {
 		return
@@ -68,12 +67,12 @@ func newRingLookup(p command.Process) *cobra.Command {
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Lookup, error) {
 		return c.Lookup(ctx, args[0], args[1], most)
 	}, func(w io.Writer, l *api.Lookup) {
-		show.Row(w, "key", l.Key)
-		show.Row(w, "hash", l.Hash)
-		show.Row(w, "pinned to", l.Pinned)
-		show.Row(w, "owners", show.Dash(strings.Join(l.Owners, ", ")))
-		show.Row(w, "ring version", fmt.Sprint(l.Version))
-		show.Row(w, "answered by", answeredBy(l.Source))
+		command.Row(w, "key", l.Key)
+		command.Row(w, "hash", l.Hash)
+		command.Row(w, "pinned to", l.Pinned)
+		command.Row(w, "owners", command.Dash(strings.Join(l.Owners, ", ")))
+		command.Row(w, "ring version", fmt.Sprint(l.Version))
+		command.Row(w, "answered by", answeredBy(l.Source))
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 	"hawser/cluster/ring"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/textfile"
 )
@@ -58,8 +57,8 @@ func newRingDiff(p command.Process) *cobra.Command {
 		}
 		return compare(before, after)
 	}, func(w io.Writer, d *ringDiff) {
-		show.Row(w, "before", fmt.Sprintf("version %d, hash %s", d.Before.Version, d.Before.RingHash))
-		show.Row(w, "after", fmt.Sprintf("version %d, hash %s", d.After.Version, d.After.RingHash))
+		command.Row(w, "before", fmt.Sprintf("version %d, hash %s", d.Before.Version, d.Before.RingHash))
+		command.Row(w, "after", fmt.Sprintf("version %d, hash %s", d.After.Version, d.After.RingHash))
 		remote.EffectTable(w, d.Effect)
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newRingSimulate(p command.Process) *cobra.Command {
@@ -42,8 +41,8 @@ func newRingSimulate(p command.Process) *cobra.Command {
 		}
 		return c.Simulate(ctx, changes)
 	}, func(w io.Writer, s *api.Simulation) {
-		show.Row(w, "ring version", fmt.Sprint(s.Version))
-		show.Row(w, "points after", fmt.Sprint(s.Points))
+		command.Row(w, "ring version", fmt.Sprint(s.Version))
+		command.Row(w, "points after", fmt.Sprint(s.Points))
 		remote.EffectTable(w, s.Effect)
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newSession(p command.Process) *cobra.Command {
@@ -58,8 +57,8 @@ func listSessions(ctx context.Context, c *adminclient.Client, q api.SessionQuery
 func sessionsTable(w io.Writer, s *api.Sessions) {
 	fmt.Fprintln(w, "TENANT\tSESSION\tUSER\tNODE\tCONNECTION\tSINCE\tPROTOCOL\tMOVING")
 	for _, one := range s.Sessions {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n", one.Tenant, one.Session, show.Dash(one.User), one.Node, one.Generation,
-			one.Opened.Format(time.RFC3339), one.Protocol, show.YesNo(one.Moving))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n", one.Tenant, one.Session, command.Dash(one.User), one.Node, one.Generation,
+			one.Opened.Format(time.RFC3339), one.Protocol, command.YesNo(one.Moving))
 	}
 	if len(s.Unanswered) > 0 {
 		fmt.Fprintf(w, "\nno answer from %s: what they have is missing\n", strings.Join(s.Unanswered, ", "))
@@ -74,13 +73,13 @@ func newSessionGet(p command.Process) *cobra.Command {
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Session, error) {
 		return c.Session(ctx, args[0], args[1])
 	}, func(w io.Writer, s *api.Session) {
-		show.Row(w, "session", s.Tenant+"/"+s.Session)
-		show.Row(w, "user", show.Dash(s.User))
-		show.Row(w, "lives on", s.Node)
-		show.Row(w, "connection", strconv.FormatUint(s.Generation, 10))
-		show.Row(w, "since", s.Opened.Format(time.RFC3339))
-		show.Row(w, "protocol", s.Protocol)
-		show.Row(w, "moving", show.YesNo(s.Moving))
+		command.Row(w, "session", s.Tenant+"/"+s.Session)
+		command.Row(w, "user", command.Dash(s.User))
+		command.Row(w, "lives on", s.Node)
+		command.Row(w, "connection", strconv.FormatUint(s.Generation, 10))
+		command.Row(w, "since", s.Opened.Format(time.RFC3339))
+		command.Row(w, "protocol", s.Protocol)
+		command.Row(w, "moving", command.YesNo(s.Moving))
 		stateRows(w, s.State)
 	})
 }
@@ -96,9 +95,9 @@ func newSessionKick(p command.Process) *cobra.Command {
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Kicked, error) {
 		return c.KickSession(ctx, args[0], args[1], reason)
 	}, func(w io.Writer, k *api.Kicked) {
-		show.Row(w, "closed on", show.Dash(k.Node))
-		show.Row(w, "refused by", strings.Join(k.Refusing, ", "))
-		show.Row(w, "no answer", strings.Join(k.Unanswered, ", "))
+		command.Row(w, "closed on", command.Dash(k.Node))
+		command.Row(w, "refused by", strings.Join(k.Refusing, ", "))
+		command.Row(w, "no answer", strings.Join(k.Unanswered, ", "))
 	})
 }
 
@@ -136,14 +135,14 @@ func newSessionAudit(p command.Process) *cobra.Command {
 }
 
 func auditTable(w io.Writer, a *api.Audit) {
-	show.Row(w, "exact", show.YesNo(a.Exact))
-	show.Row(w, "opened", fmt.Sprint(a.Opened))
-	show.Row(w, "closed", fmt.Sprint(a.Closed))
-	show.Row(w, "open", fmt.Sprint(a.Open))
+	command.Row(w, "exact", command.YesNo(a.Exact))
+	command.Row(w, "opened", fmt.Sprint(a.Opened))
+	command.Row(w, "closed", fmt.Sprint(a.Closed))
+	command.Row(w, "open", fmt.Sprint(a.Open))
 	if a.Forgotten > 0 {
-		show.Row(w, "forgotten", fmt.Sprint(a.Forgotten))
+		command.Row(w, "forgotten", fmt.Sprint(a.Forgotten))
 	}
-	show.Row(w, "causes", causesOf(a.Causes))
+	command.Row(w, "causes", causesOf(a.Causes))
 	fmt.Fprintln(w, "\nNODE\tINCARNATION\tSTATE\tOPENED\tCLOSED\tOPEN\tCAUSES")
 	for _, one := range a.Accounts {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\n", one.Node, one.Incarnation, one.State, one.Opened, one.Closed, one.Open, causesOf(one.Causes))
@@ -162,5 +161,5 @@ func causesOf(n map[string]uint64) string {
 	for name, count := range n {
 		parts[name] = int(count)
 	}
-	return show.Dash(counts(parts))
+	return command.Dash(counts(parts))
 }

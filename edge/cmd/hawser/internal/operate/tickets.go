@@ -12,7 +12,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newTickets(p command.Process) *cobra.Command {
@@ -38,7 +37,7 @@ func ticketsTable(w io.Writer, t *api.TicketKeys) {
 	}
 	fmt.Fprintln(w, "KEY\tUSE\tMADE")
 	for _, k := range t.Keys {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", k.ID, k.Use, show.Instant(k.Made))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", k.ID, k.Use, command.Instant(k.Made))
 	}
 	if len(t.Behind) > 0 {
 		fmt.Fprintf(w, "\n! not known yet to %s\n", strings.Join(t.Behind, ", "))

@@ -16,7 +16,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newTrace(p command.Process) *cobra.Command {
@@ -146,7 +145,7 @@ func traceLine(w io.Writer, e api.TraceEvent) error {
 	if e.Detail != "" {
 		parts = append(parts, e.Detail)
 	}
-	_, err := fmt.Fprintf(show.Lines(w), "%s  %-10s  %-17s  %s\n", e.Time.UTC().Format("15:04:05.000"), show.Dash(e.Node), e.What, strings.Join(parts, ", "))
+	_, err := fmt.Fprintf(command.Lines(w), "%s  %-10s  %-17s  %s\n", e.Time.UTC().Format("15:04:05.000"), command.Dash(e.Node), e.What, strings.Join(parts, ", "))
 	return err
 }
 
@@ -186,11 +185,11 @@ func newTraceMessage(p command.Process) *cobra.Command {
 }
 
 func messageTable(w io.Writer, m *api.MessageTrace) {
-	show.Row(w, "publication", fmt.Sprintf("%d of %s/%s", m.Seq, m.Tenant, m.Channel))
-	show.Row(w, "stored", fmt.Sprintf("%s, by stream %s", m.Stored.UTC().Format(time.RFC3339Nano), m.Stream))
-	show.Row(w, "from", senderText(m.Sender))
-	show.Row(w, "length", fmt.Sprintf("%d bytes", m.Bytes))
-	show.Row(w, "id", m.MessageID)
+	command.Row(w, "publication", fmt.Sprintf("%d of %s/%s", m.Seq, m.Tenant, m.Channel))
+	command.Row(w, "stored", fmt.Sprintf("%s, by stream %s", m.Stored.UTC().Format(time.RFC3339Nano), m.Stream))
+	command.Row(w, "from", senderText(m.Sender))
+	command.Row(w, "length", fmt.Sprintf("%d bytes", m.Bytes))
+	command.Row(w, "id", m.MessageID)
 	fmt.Fprintln(w, "\nNODE\tFATE\tQUEUED TO\tMISSED BY\tFILTERED OUT BY\tSUBSCRIBERS NOW")
 	for _, n := range m.Nodes {
 		reached, missed, filtered := "?", "?", "?"

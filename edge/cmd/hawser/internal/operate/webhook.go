@@ -12,7 +12,6 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 func newWebhook(p command.Process) *cobra.Command {
@@ -32,7 +31,7 @@ func newWebhookList(p command.Process) *cobra.Command {
 func webhooksTable(w io.Writer, all *api.Webhooks) {
 	fmt.Fprintln(w, "NAME\tSENT BY\tWAITING\tOLDEST\tGIVEN UP\tURL")
 	for _, one := range all.Webhooks {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\t%s\n", one.Name, show.Dash(one.Node), one.Waiting, dashTime(one.Oldest), one.Dead, one.URL)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\t%s\n", one.Name, command.Dash(one.Node), one.Waiting, dashTime(one.Oldest), one.Dead, one.URL)
 	}
 	for _, one := range all.Webhooks {
 		if one.Down != "" {
@@ -50,7 +49,7 @@ func webhooksTable(w io.Writer, all *api.Webhooks) {
 // dashTime is a time, or a dash without one.
 func dashTime(t *time.Time) string {
 	if t == nil {
-		return show.Dash("")
+		return command.Dash("")
 	}
 	return t.Format(time.RFC3339)
 }
@@ -65,5 +64,5 @@ func newWebhookReplay(p command.Process) *cobra.Command {
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit log")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Replayed, error) {
 		return c.ReplayWebhook(ctx, args[0], reason)
-	}, func(w io.Writer, r *api.Replayed) { show.Row(w, "events", fmt.Sprint(r.Events)) })
+	}, func(w io.Writer, r *api.Replayed) { command.Row(w, "events", fmt.Sprint(r.Events)) })
 }

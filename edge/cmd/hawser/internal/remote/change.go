@@ -10,7 +10,6 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 )
 
 // Condition is the flags of every command that changes a cluster.
@@ -52,10 +51,10 @@ func OutcomeTable(w io.Writer, o *api.Outcome) {
 	if o.DryRun {
 		outcome = "dry run: nothing was changed"
 	}
-	show.Row(w, "outcome", outcome)
-	show.Row(w, "message", o.Message)
-	show.Row(w, "ring version", fmt.Sprint(o.Version))
-	show.Row(w, "modify index", fmt.Sprint(o.ModifyIndex))
+	command.Row(w, "outcome", outcome)
+	command.Row(w, "message", o.Message)
+	command.Row(w, "ring version", fmt.Sprint(o.Version))
+	command.Row(w, "modify index", fmt.Sprint(o.ModifyIndex))
 	if o.Effect != nil {
 		EffectTable(w, *o.Effect)
 	}
@@ -63,17 +62,17 @@ func OutcomeTable(w io.Writer, o *api.Outcome) {
 
 // EffectTable prints how much of the ring each node gains or loses.
 func EffectTable(w io.Writer, e api.Effect) {
-	show.Row(w, "keys that move", show.Percent(e.MovedPercent))
+	command.Row(w, "keys that move", command.Percent(e.MovedPercent))
 	if len(e.Moves) > 0 {
 		fmt.Fprintln(w, "\nFROM\tTO\tKEYS")
 		for _, m := range e.Moves {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", show.Dash(m.From), show.Dash(m.To), show.Percent(m.Percent))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", command.Dash(m.From), command.Dash(m.To), command.Percent(m.Percent))
 		}
 	}
 	if len(e.Shares) > 0 {
 		fmt.Fprintln(w, "\nNODE\tSHARE NOW\tSHARE AFTER")
 		for _, s := range e.Shares {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", s.Node, show.Percent(s.BeforePercent), show.Percent(s.AfterPercent))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", s.Node, command.Percent(s.BeforePercent), command.Percent(s.AfterPercent))
 		}
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/edge/cmd/hawser/internal/show"
 	"hawser/edge/node/config"
 	"hawser/proto/names"
 	"hawser/proto/textfile"
@@ -192,7 +191,7 @@ func (r *Access) call(ctx context.Context, warnings io.Writer, ask func(context.
 	defer cancel()
 	if warnings != nil || len(r.Addresses()) > 1 {
 		if node := r.PreferLeader(ctx, c); node != "" && warnings != nil {
-			fmt.Fprintf(warnings, "hawser: warning: no responding node of --admin knows a leader; this is the view of %s, which may be outdated or incomplete\n", show.Printable(node))
+			fmt.Fprintf(warnings, "hawser: warning: no responding node of --admin knows a leader; this is the view of %s, which may be outdated or incomplete\n", command.Printable(node))
 		}
 	}
 	return r.Explain(ask(ctx, c))

@@ -9,7 +9,6 @@ import (
 
 	"hawser/sim/report"
 	"hawser/sim/scenario"
-	"hawser/sim/shrink"
 )
 
 // shrinkFlags are those of sim shrink.
@@ -79,7 +78,7 @@ func (f *shrinkFlags) run(name string) error {
 	if fails, err := trial(frozen); err != nil || !fails {
 		return errors.Join(err, fmt.Errorf("%s does not break again with all decided beforehand: try --det, or another seed", id))
 	}
-	small, err := shrink.Shrink(frozen, f.trials, trial)
+	small, err := scenario.Shrink(frozen, f.trials, trial)
 	if err != nil && ctx.Err() == nil {
 		return err
 	}

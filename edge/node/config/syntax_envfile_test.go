@@ -1,0 +1,27 @@
+package config
+
+import (
+	"reflect"
+	"testing"
+)
+
+// TestParseEnvFile has the rules of systemd.exec(5), EnvironmentFile=, and what
+// src/basic/env-file.c of systemd makes of the rest.
+func TestParseEnvFile(t *testing.T) {
+	for text, want := range map[string][]assignment{
+		"":                               nil,
+		"A=1\nB=2":                       {{"A", "1", 1}, {"B", "2", 2}},
+		"# A=1\n; B=2\n\n  C = 3 4 \r\n": {{"C", "3 4", 4}},
+		"no assignment\nA=":              {{"A", "", 2}},
+		`A="x y" 'z'` + "\nB='a\\b'":     {{"A", "x yz", 1}, {"B", `a\b`, 2}},
+		`A=[{pattern: "a.>"}]`:           {{"A", `[{pattern: "a.>"}]`, 1}},
+		"A=\"a\\\"b\\c\\$d\"":            {{"A", `a"b\c$d`, 1}},
+		"A=a\\\nb\\ \nB=1":               {{"A", "ab ", 1}, {"B", "1", 3}},
+		"A='two\nlines'\nB=1":            {{"A", "two\nlines", 1}, {"B", "1", 3}},
+		"A=\"open":                       {{"A", "open", 1}},
+	} {
+		if got := parseEnvFile(text); !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %v, want %v", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"slices"
+	"testing"
+)
+
+// TestLeaderBeforeTheStream: a leader that is known before there is an admin endpoint
+// is its first event.
+func TestLeaderBeforeTheStream(t *testing.T) {
+	s, got := new(formatEvent), new(leaders)
+	s.LeaderChanged("n1")
+	s.LeaderChanged("n2")
+	s.Begin(got)
+	s.LeaderChanged("")
+	if want := []string{"n2", ""}; !slices.Equal(*got, want) {
+		t.Errorf("got %q, want %q", *got, want)
+	}
+}
+
+type leaders []string
+
+func (l *leaders) LeaderChanged(leader string)           { *l = append(*l, leader) }
+func (*leaders) HealthChanged(node, what, reason string) {}

@@ -1,0 +1,87 @@
+package node
+
+import (
+	"crypto/tls"
+	"io"
+	"log"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/cluster/peer"
+	"hawser/edge/node/config"
+)
+
+// TestAdminTransport reaches an admin endpoint by a certificate of hawser
+// cert, before and after the authority was replaced on disk.
+func TestAdminTransport(t *testing.T) {
+	dir := t.TempDir()
+	caFile := filepath.Join(dir, "trusted.crt")
+	web := &http.Client{Transport: adminTransport(config.Cluster{TLSCAFile: caFile})}
+	first, second := tlsServer(t, filepath.Join(dir, "1")), tlsServer(t, filepath.Join(dir, "2"))
+	if _, err := web.Get(first.url); err == nil || !strings.Contains(err.Error(), "cluster.tls_ca_file") {
+		t.Errorf("without a file: got %v", err)
+	}
+	for _, server := range []server{first, second} {
+		if err := os.WriteFile(caFile, server.ca, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		answer, err := web.Get(server.url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		web.CloseIdleConnections()
+	}
+	if _, err := web.Get(first.url); err == nil || !strings.Contains(err.Error(), "certificate") {
+		t.Errorf("of another authority: got %v", err)
+	}
+	if err := os.WriteFile(caFile, []byte("no PEM"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := web.Get(second.url); err == nil || !strings.Contains(err.Error(), "in PEM") {
+		t.Errorf("with a damaged file: got %v", err)
+	}
+}
+
+type server struct {
+	url string
+	ca  []byte
+}
+
+// tlsServer serves with a certificate of a new authority, which the loader of
+// the listeners has read.
+func tlsServer(t *testing.T, dir string) server {
+	t.Helper()
+	ca, err := peer.NewCA("test", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := ca.Pair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	issued, err := ca.IssueNode(peer.Identity{Cluster: "hawser", Node: "n1"}, []string{"127.0.0.1"}, time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certFile, keyFile, err := issued.WriteFiles(dir, "n1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := httptest.NewUnstartedServer(http.NotFoundHandler())
+	served, err := newTLS("admin", certFile, keyFile, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Listener = tls.NewListener(s.Listener, served) // StartTLS would add a certificate of its own
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	s.Start()
+	t.Cleanup(s.Close)
+	return server{"https://" + s.Listener.Addr().String(), pair.Cert}
+}
