@@ -10,36 +10,37 @@ import (
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
+	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The interfaces between the rooms, where both sides are in sight.
 var (
 	_ appapi.Broker  = (*fabric.Fabric)(nil)
-	_ appapi.Cluster = appCluster{}
+	_ appapi.Cluster = apiCluster{}
 )
 
-// appService is where applications call by NATS: PREFIX.app.TENANT.METHOD.
+// appService is the service token in the NATS subjects of the application API, which have
+// the form PREFIX.app.TENANT.METHOD.
 const appService = "app"
 
-// serveApp answers applications by NATS, and on l, which may be nil, until stop: that
-// waits for the calls under way.
+// serveApp serves the application API over NATS and, if l is not nil, over HTTP and gRPC.
+// The returned function stops the API and waits for the calls in progress.
 func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (stop func(), err error) {
 	access, err := appAccess(cfg)
 	if err != nil {
 		return nil, err
 	}
-	// The API gets half of each queue to NATS, and clients keep the rest.
+	// The API may use half of each NATS queue. The other half is reserved for clients.
 	c := appapi.Config{MaxCalls: cfg.Applications.MaxCalls, MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
 		MaxSends: max(cfg.NATS.MaxRequests/2, 1), MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2)}
 	if cfg.Applications.TLSCertFile != "" {
 		if c.TLS, err = newTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, n.log); err != nil {
 			return nil, err
 		}
-		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC needs the first
+		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC requires h2
 	}
-	n.app = appapi.New(c, appapi.Deps{Broker: n.fabric, Cluster: appCluster{n}, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
+	n.app = appapi.New(c, appapi.Deps{Broker: n.fabric, Cluster: apiCluster{n}, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
 	silence, err := n.fabric.ServeTraced(appService, n.app.Answer)
 	if err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 	if l == nil {
 		return stop, nil
 	}
-	n.log.Info("applications may call", "node", cfg.Node.ID, "app", n.addrs.App, "keys", len(access.Keys))
+	n.log.Info("application API listening", "node", cfg.Node.ID, "app", n.addrs.App, "keys", len(access.Keys))
 	n.loops.Go(func() {
 		if err := n.app.Serve(l); err != nil {
 			n.failed <- err
@@ -60,7 +61,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 	return stop, nil
 }
 
-// appAccess is what the configuration says of applications.
+// appAccess returns the API keys and the channel rules that c configures.
 func appAccess(c config.Config) (a appapi.Access, err error) {
 	for _, r := range c.Rules() {
 		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Presence: r.Presence, Bytes: r.Data == config.BytesData})
@@ -69,7 +70,7 @@ func appAccess(c config.Config) (a appapi.Access, err error) {
 	return a, err
 }
 
-// reloadApp takes over the keys of applications, and the rules of channels.
+// reloadApp applies the API keys and the channel rules of c to the application API.
 func (n *Node) reloadApp(c config.Config) error {
 	if n.app == nil {
 		return nil
@@ -81,65 +82,58 @@ func (n *Node) reloadApp(c config.Config) error {
 	return err
 }
 
-// appCluster is what package app asks of the cluster.
-type appCluster struct{ node *Node }
+// apiCluster gives the application API access to the sessions of all nodes.
+type apiCluster struct{ node *Node }
 
-// Members implements app.Cluster.
-func (c appCluster) Members(tenant, channel string, done func([]*clientv1.Member, int, error)) {
+// Members implements appapi.Cluster.
+func (c apiCluster) Members(tenant, channel string, done func([]*clientv1.Member, int, error)) {
 	c.node.presence.Members(tenant, channel, done)
 }
 
-// mostSessions is how many sessions of a user are listed.
-const mostSessions = 1000
+// maxListed is the page size for lists of sessions and of blocked users.
+const maxListed = 1000
 
-// Sessions implements app.Cluster.
-func (c appCluster) Sessions(ctx context.Context, tenant, user, after string) (all []appapi.Session, more bool, err error) {
+// Sessions implements appapi.Cluster.
+func (c apiCluster) Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error) {
 	if after != "" {
-		after = tenant + "/" + after // as api.Sessions.Next has it
+		after = tenant + "/" + after // the format of api.Sessions.Next
 	}
-	page, err := c.node.registry.List(ctx, api.SessionQuery{Tenant: tenant, User: user, After: after, Limit: mostSessions})
+	page, err := c.node.registry.List(ctx, api.SessionQuery{Tenant: tenant, User: user, After: after, Limit: maxListed})
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	if err := c.node.registry.Heard(page.Unanswered); err != nil {
-		return nil, false, err
+		return nil, err
 	}
+	response := &appv1.SessionsResponse{More: page.Next != ""}
 	for _, s := range page.Sessions {
-		all = append(all, appapi.Session{ID: s.Session, Node: s.Node, Opened: s.Opened})
+		response.Sessions = append(response.Sessions, &appv1.SessionsResponse_Session{Session: s.Session, Node: s.Node, OpenedMs: uint64(s.Opened.UnixMilli())})
 	}
-	return all, page.Next != "", nil
+	return response, nil
 }
 
-// Forget implements app.Cluster. Without hooks or a login by rpc there is nothing to forget.
-func (c appCluster) Forget(ctx context.Context, tenant, user, session string) {
+// Forget implements appapi.Cluster. It does nothing unless the node uses hooks or
+// authentication by RPC, because there are no cached approvals otherwise.
+func (c apiCluster) Forget(ctx context.Context, tenant, user, session string) {
 	if c.node.hooks != nil || c.node.system.AuthenticatesByRPC() {
 		c.node.registry.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, Session: session})
 	}
 }
 
-// Kick implements app.Cluster.
-func (c appCluster) Kick(ctx context.Context, tenant, session string) (had bool, err error) {
+// Kick implements appapi.Cluster.
+func (c apiCluster) Kick(ctx context.Context, tenant, session string) (had bool, err error) {
 	kicked := c.node.registry.EndSession(ctx, tenant, session)
 	return kicked.Node != "", c.node.registry.Heard(kicked.Unanswered)
 }
 
-// Change implements app.Cluster.
-func (c appCluster) Change(ctx context.Context, change appapi.Change) (appapi.Changed, error) {
-	ask := &clusterv1.ChangeAsk{Tenant: change.Tenant, User: change.User, Session: change.Session, Subscribe: change.Subscribe, Unsubscribe: change.Unsubscribe}
-	if r := change.Refresh; r != nil {
-		ask.Refresh, ask.ExpiresMs, ask.Claims = true, uint64(r.Expires.Milliseconds()), r.Claims
-	}
-	all, unanswered := c.node.registry.Change(ctx, ask)
-	done := appapi.Changed{Sessions: int(all.GetSessions())}
-	for _, r := range all.GetRefusals() {
-		done.Refusals = append(done.Refusals, appapi.Refusal{Session: r.GetSession(), Channel: r.GetChannel(),
-			Err: &clientv1.Error{Code: r.GetCode(), Message: r.GetMessage(), Temporary: r.GetTemporary()}})
-	}
-	return done, c.node.registry.Heard(unanswered)
+// Change implements appapi.Cluster.
+func (c apiCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
+	response, unanswered := c.node.registry.Change(ctx, request)
+	return response, c.node.registry.Heard(unanswered)
 }
 
-// Block implements app.Cluster.
-func (c appCluster) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error) {
+// Block implements appapi.Cluster.
+func (c apiCluster) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error) {
 	sessions, unanswered, err := c.node.registry.Block(ctx, tenant, user, until)
 	if err != nil {
 		return 0, err
@@ -147,26 +141,19 @@ func (c appCluster) Block(ctx context.Context, tenant, user string, until time.T
 	return sessions, c.node.registry.Heard(unanswered)
 }
 
-// Unblock implements app.Cluster.
-func (c appCluster) Unblock(ctx context.Context, tenant, user string) (blocked bool, err error) {
+// Unblock implements appapi.Cluster.
+func (c apiCluster) Unblock(ctx context.Context, tenant, user string) (blocked bool, err error) {
 	blocked, unanswered := c.node.registry.Unblock(ctx, tenant, user)
 	return blocked, c.node.registry.Heard(unanswered)
 }
 
-// Blocked implements app.Cluster.
-func (c appCluster) Blocked(tenant, after string) (all []appapi.Blocked, more bool) {
-	blocks, more := c.node.registry.Blocked(tenant, after, mostSessions)
-	for _, b := range blocks {
-		all = append(all, appapi.Blocked{User: b.GetUser(), Until: time.UnixMilli(b.GetUntilMs())})
-	}
-	return all, more
+// Blocked implements appapi.Cluster.
+func (c apiCluster) Blocked(tenant, after string) (blocks []*clusterv1.Block, more bool) {
+	return c.node.registry.Blocked(tenant, after, maxListed)
 }
 
-// Channels implements app.Cluster.
-func (c appCluster) Channels(ctx context.Context, tenant, pattern, after string, limit int) (all []appapi.Channel, more bool, err error) {
-	answer, unanswered := c.node.registry.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: pattern, After: after, Limit: uint32(limit)})
-	for _, one := range answer.GetChannels() {
-		all = append(all, appapi.Channel{Name: one.GetChannel(), Subscribers: int(one.GetSubscribers())})
-	}
-	return all, answer.GetMore(), c.node.registry.Heard(unanswered)
+// Channels implements appapi.Cluster.
+func (c apiCluster) Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error) {
+	response, unanswered := c.node.registry.Channels(ctx, request)
+	return response, c.node.registry.Heard(unanswered)
 }

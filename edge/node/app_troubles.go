@@ -11,17 +11,18 @@ import (
 
 const appRunbook = "api-calls-fail"
 
-// appFailureKinds describes each app.Failure to the operator.
+// appFailureKinds holds the log message and the runbook section for each kind of API
+// failure.
 var appFailureKinds = [...]host.FailureKind{
-	appapi.FailureUnauthenticated: {Message: "API calls are rejected for a missing or unknown key", Runbook: appRunbook},
-	appapi.FailureForbidden:       {Message: "API calls are rejected as forbidden", Runbook: appRunbook},
-	appapi.FailureOverloaded:      {Message: "API calls are rejected at the concurrency limit", Runbook: appRunbook},
-	appapi.FailureUnavailable:     {Message: "API calls fail or time out in the cluster", Runbook: appRunbook, Transient: true},
+	appapi.FailureUnauthenticated: {Message: "API calls are rejected because the key is missing or unknown", Runbook: appRunbook},
+	appapi.FailureForbidden:       {Message: "API calls are rejected because they are not permitted", Runbook: appRunbook},
+	appapi.FailureOverloaded:      {Message: "API calls are rejected because the concurrency limit is reached", Runbook: appRunbook},
+	appapi.FailureUnavailable:     {Message: "API calls fail or time out because part of the cluster is unavailable", Runbook: appRunbook, Transient: true},
 	appapi.FailureInternal:        {Message: "API calls fail with an internal error", Runbook: appRunbook},
-	appapi.FailureEvicted:         {Message: "API connections are closed at the connection limit", Runbook: appRunbook},
+	appapi.FailureEvicted:         {Message: "API connections are closed because the connection limit is reached", Runbook: appRunbook},
 }
 
-// appFailures tracks the failures of the application API, indexed by app.Failure.
+// appFailures tracks the failures of the application API. It is indexed by appapi.Failure.
 type appFailures [len(appFailureKinds)]*host.Failures
 
 func newAppFailures(log *conditions.Log, node string) (all appFailures) {
@@ -31,12 +32,12 @@ func newAppFailures(log *conditions.Log, node string) (all appFailures) {
 	return all
 }
 
-// reportAppFailure is the Report of app.Deps.
+// reportAppFailure records a failed API call. It implements appapi.Deps.Report.
 func (n *Node) reportAppFailure(kind appapi.Failure, cause error) {
 	n.appFailures[kind].Record(time.Now(), cause)
 }
 
-// appTroubles returns a trouble for each kind of API failure that is sustained.
+// appTroubles returns a problem report for each kind of API failure that persists.
 func (n *Node) appTroubles() (all []*clusterv1.Trouble) {
 	for _, failures := range n.appFailures {
 		all = append(all, failures.Troubles(time.Now())...)

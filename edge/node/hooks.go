@@ -13,7 +13,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openHooks creates the client for the hooks of the application. decider is nil without hooks.url.
+// openHooks creates the client that sends hook requests to the backend. It returns a nil
+// decider if hooks.url is not set.
 func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.Decider, err error) {
 	h := cfg.Hooks
 	if h.URL == "" {
@@ -23,18 +24,20 @@ func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.D
 		"url", names.RedactURLs(h.URL), "outage", h.Outage)
 	n.hooks, err = hooks.New(hooks.Config{URL: h.URL, Token: h.Token.Reveal(), Timeout: h.Timeout, MaxInFlight: h.MaxInFlight,
 		AllowOutage: h.Outage == config.AllowOutage, Ask: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.lasting.Slog(),
-		// Only sessions cause requests, so the system exists by then.
+		// Only sessions trigger hook requests, so the actor system exists when this is
+		// called.
 		Claims: func(session string) []byte { return n.system.PrivateClaims(session) }}, m, func(err error) { failing.Report(err) })
 	return n.hooks, err
 }
 
-// askByNATS implements hooks.Ask.
+// askByNATS sends a hook request over NATS. It implements hooks.Ask.
 func (n *Node) askByNATS(subject, trace string, data []byte, done func([]byte, error)) {
 	n.fabric.Question(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
 }
 
-// classifyNATSError separates the errors of the node from the errors of the service. Several of
-// them have the code 503, but a full queue is no outage: clients can fill it.
+// classifyNATSError distinguishes the node's own errors from the errors that the hook
+// service returned. Several of them have code 503, but a full queue must not count as an
+// outage, because clients can fill the queue.
 func classifyNATSError(err error) error {
 	e, ok := errors.AsType[*status.Error](err)
 	if !ok || e.FromService || e.Code == status.CodeTooLarge {
@@ -62,30 +65,22 @@ func (n *Node) hookTrouble(now time.Time) error {
 	return n.hooks.Trouble(now)
 }
 
-// closeHooks ends the questions under way, while there are actors to hear of it.
+// closeHooks cancels the hook requests in progress. It must be called while the actors can
+// still receive the results.
 func (n *Node) closeHooks() {
 	if n.hooks != nil {
 		n.hooks.Close()
 	}
 }
 
-// answerer has the application answer the calls of clients that hooks.rpc names. Services
-// on NATS answer the others.
+// answerer has no methods of its own. It remains until openSystem no longer creates it.
 type answerer struct {
 	ports.Broker
 	hooks *hooks.Client
 }
 
-// Request implements actors.Broker.
-func (a answerer) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
-	if a.hooks.Answers(method) {
-		a.hooks.Request(tenant, method, user, session, path, trace, data, done)
-		return
-	}
-	a.Broker.Request(tenant, method, user, session, path, trace, data, done)
-}
-
-// forget has the application asked again about a user, or the session of an anonymous client.
+// forget discards the cached approvals for a user, or for the session of an anonymous
+// client, so that the backend has to approve the next request again.
 func (n *Node) forget(tenant, user, session string) {
 	if n.hooks != nil {
 		n.hooks.Forget(tenant, user, session)

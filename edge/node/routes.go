@@ -13,24 +13,37 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openRoutes opens the routes. It returns broker with a limit on each user's and tenant's
-// share of nats.max_requests, which routes to NATS use as well. A simulated machine has no
-// routes.
+// openRoutes creates the RPC router. The router sends a call to its route if it has one,
+// and otherwise to the rpc hook if hooks.rpc matches the method. The remaining calls go to
+// the broker. openHooks must be called first.
+//
+// openRoutes also returns broker wrapped in a limiter, which restricts each user and each
+// tenant to a share of nats.max_requests. Routes to NATS subjects use the same limiter. A
+// simulated machine has neither routes nor a limiter.
 func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Broker) (ports.Router, ports.Broker, error) {
+	var deps route.Deps
+	if n.hooks != nil {
+		deps.Fallback = n.hooks.Call
+	}
 	if !n.host.real() {
-		return nil, broker, nil
+		if n.hooks == nil {
+			return nil, broker, nil
+		}
+		table, err := route.New(nil, deps) // starts no goroutines, so it need not be closed
+		return table, broker, err
 	}
 	routes, err := cfg.RouteTable()
 	if err != nil {
 		return nil, nil, err
 	}
 	fair := fairBroker{broker, route.NewLimiter(cfg.NATS.MaxRequests, m.RouteRejected)}
-	table, err := route.New(routes, route.Deps{Recorder: m, Rejected: m.RouteRejected, Condition: n.backendCondition,
-		Request: func(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error)) {
-			if done, ok := fair.acquire(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
-				n.fabric.RequestTo(subject, tenant, user, session, path, trace, data, done)
-			}
-		}})
+	deps.Recorder, deps.Rejected, deps.Condition = m, m.RouteRejected, n.backendCondition
+	deps.Request = func(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error)) {
+		if done, ok := fair.acquire(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
+			n.fabric.RequestTo(subject, tenant, user, session, path, trace, data, done)
+		}
+	}
+	table, err := route.New(routes, deps)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -38,8 +51,9 @@ func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Br
 	return table, fair, nil
 }
 
-// backendCondition logs the faults of a backend. A schema fault is logged at once, and an
-// outage only if it lasts longer than a restart.
+// backendCondition returns a function that logs changes in the health of a gRPC backend. A
+// schema error is logged immediately. An outage is logged only if it lasts longer than a
+// normal restart.
 func (n *Node) backendCondition(backend string) func(error) {
 	c := n.lasting.New(conditions.Kind{Began: "RPC backend unhealthy", Over: "RPC backend healthy again", Grace: conditions.DefaultGrace}, "service", backend)
 	return func(err error) {
@@ -50,12 +64,12 @@ func (n *Node) backendCondition(backend string) func(error) {
 	}
 }
 
-// routeTroubles reports the backends whose calls fail.
+// routeTroubles returns a problem report for each gRPC backend that cannot serve calls.
 func (n *Node) routeTroubles() (all []*clusterv1.Trouble) {
 	if n.routes == nil {
 		return nil
 	}
-	const maxTroubles, maxBytes = 3, 500 // every heartbeat carries them
+	const maxTroubles, maxBytes = 3, 500 // small, because every heartbeat includes the reports
 	unusable := n.routes.Unusable()
 	for _, err := range unusable[:min(len(unusable), maxTroubles)] {
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -64,15 +78,17 @@ func (n *Node) routeTroubles() (all []*clusterv1.Trouble) {
 	return all
 }
 
-// closeRoutes ends the calls in progress, while the actors can still receive the result.
+// closeRoutes cancels the routed calls in progress. It must be called while the actors can
+// still receive the results.
 func (n *Node) closeRoutes() {
 	if n.routes != nil {
 		n.routes.Close()
 	}
 }
 
-// reloadAuthAndRoutes orders the two reloads so that anonymous clients are never admitted
-// without the route that is to authenticate them, even if the first reload fails.
+// reloadAuthAndRoutes reloads the token verifier and the routes. It chooses the order so
+// that anonymous clients are never admitted while the route that authenticates them is
+// missing, even if the first reload fails.
 func (n *Node) reloadAuthAndRoutes(c config.Config, verifier auth.Config) error {
 	first, second := func() error { return n.verifier.Reload(verifier) }, func() error { return n.reloadRoutes(c) }
 	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Authenticates }) {
@@ -96,21 +112,22 @@ func (n *Node) reloadRoutes(c config.Config) error {
 	return n.routes.Reload(routes)
 }
 
-// fairBroker keeps one user or tenant from filling the table of NATS requests.
+// fairBroker prevents a single user or tenant from using all of the node's NATS request
+// slots.
 type fairBroker struct {
 	ports.Broker
 	limiter *route.Limiter
 }
 
-// Request implements actors.Broker.
+// Request implements ports.Broker.
 func (b fairBroker) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
 	if done, ok := b.acquire(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
 		b.Broker.Request(tenant, method, user, session, path, trace, data, done)
 	}
 }
 
-// acquire takes a slot and returns a function that releases it and calls done. If there is
-// no slot, acquire calls done with the error.
+// acquire reserves a request slot and returns a function that releases the slot and then
+// calls done. If no slot is available, acquire calls done with the error and returns false.
 func (b fairBroker) acquire(c route.Caller, done func([]byte, error)) (finish func([]byte, error), ok bool) {
 	if err := b.limiter.Acquire(c); err != nil {
 		done(nil, err)

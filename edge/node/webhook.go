@@ -2,15 +2,28 @@ package node
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/journal"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/node/config"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
 	"hawser/proto/support/conditions"
 )
 
-// openWebhooks prepares the webhooks. Where no accounts are kept they have
-// nothing to send.
+var (
+	_ webhook.Journal = webhookJournal{}
+	_ webhook.Marks   = webhookMarks{}
+)
+
+// openWebhooks creates the webhook service. Webhook events are derived from the journal, so
+// a node without a journal has no webhook service.
 func (n *Node) openWebhooks(cfg config.Config) error {
 	j := n.journal()
 	if j == nil || !n.host.real() {
@@ -32,7 +45,8 @@ func (n *Node) openWebhooks(cfg config.Config) error {
 	return nil
 }
 
-// watchChannels has the journal record the channels that webhooks hear of.
+// watchChannels sets the patterns of the channels whose occupancy the journal records for
+// webhooks.
 func (n *Node) watchChannels(receivers []webhook.Receiver) {
 	var patterns []string
 	for _, r := range receivers {
@@ -49,7 +63,7 @@ func (n *Node) closeWebhooks() {
 	}
 }
 
-// reloadWebhooks takes over the receivers with their secrets.
+// reloadWebhooks applies the webhook receivers of c, and reads their secrets again.
 func (n *Node) reloadWebhooks(c config.Config) error {
 	if n.webhooks == nil {
 		return nil
@@ -66,10 +80,105 @@ func (n *Node) reloadWebhooks(c config.Config) error {
 	return nil
 }
 
-// webhookStates returns the receivers of events, for the console; none where none are sent.
+// webhookStates returns the delivery status of each webhook for the console. The list is
+// empty if the node has no webhook service.
 func (n *Node) webhookStates(ctx context.Context) (*api.Webhooks, error) {
 	if n.webhooks == nil {
 		return new(api.Webhooks), nil
 	}
 	return webhookAdmin{Service: n.webhooks}.Webhooks(ctx)
+}
+
+// webhookFabric is the broker that the actors use. It wraps the fabric, and records in the
+// journal when the node subscribes to or unsubscribes from a channel that a webhook
+// watches.
+type webhookFabric struct {
+	*fabric.Fabric
+	Journal  func() *journal.Journal   // does not return nil once Patterns is set
+	Patterns *atomic.Pointer[[]string] // channels that webhooks watch; holds nil if there are none
+}
+
+// Subscribe implements ports.Broker.
+func (f *webhookFabric) Subscribe(tenant, channel string, ready func(*clientv1.Position, error)) {
+	if !f.watched(channel) {
+		f.Fabric.Subscribe(tenant, channel, ready)
+		return
+	}
+	f.Fabric.Subscribe(tenant, channel, func(p *clientv1.Position, err error) {
+		if err == nil {
+			f.Journal().Hold(tenant, channel, true)
+		}
+		ready(p, err)
+	})
+}
+
+// Unsubscribe implements ports.Broker.
+func (f *webhookFabric) Unsubscribe(tenant, channel string) {
+	if f.Patterns.Load() != nil { // an earlier configuration may have watched the channel
+		f.Journal().Hold(tenant, channel, false)
+	}
+	f.Fabric.Unsubscribe(tenant, channel)
+}
+
+// watched reports whether a webhook watches the channel. If so, the node has a journal.
+func (f *webhookFabric) watched(channel string) bool {
+	patterns := f.Patterns.Load()
+	return patterns != nil && slices.ContainsFunc(*patterns, func(p string) bool { return names.Match(p, channel) })
+}
+
+// webhookAdmin exposes the webhook service to the admin API.
+type webhookAdmin struct{ Service *webhook.Service }
+
+// Webhooks implements admin.Webhooks.
+func (a webhookAdmin) Webhooks(ctx context.Context) (*api.Webhooks, error) {
+	statuses, err := a.Service.Statuses(ctx)
+	if err != nil {
+		return nil, api.Errorf(api.ReasonUnavailable, "cannot read webhook delivery progress: %v", err)
+	}
+	all := &api.Webhooks{Webhooks: []api.Webhook{}}
+	for _, s := range statuses {
+		all.Webhooks = append(all.Webhooks, api.Webhook{Name: s.Name, URL: s.URL, Node: s.Node, Saved: timeOrNil(s.Saved), Waiting: s.Waiting,
+			Oldest: timeOrNil(s.Oldest), Down: s.Down, DownSince: timeOrNil(s.DownSince), Failing: s.Failing, Backlogs: s.Backlogs, Dead: s.Dead, Replaying: s.Replaying})
+	}
+	return all, nil
+}
+
+// Replay implements admin.Webhooks.
+func (a webhookAdmin) Replay(ctx context.Context, name string) (*api.Replayed, error) {
+	events, err := a.Service.Replay(ctx, name)
+	switch {
+	case errors.Is(err, webhook.ErrUnknown):
+		return nil, api.Errorf(api.ReasonNotFound, "webhook %q is not configured on this node; run hawser webhook ls to list the webhooks", name)
+	case err != nil:
+		return nil, api.Errorf(api.ReasonUnavailable, "%v", err)
+	}
+	return &api.Replayed{Events: events}, nil
+}
+
+func timeOrNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}
+
+// webhookJournal adapts the journal to the webhook.Journal interface.
+type webhookJournal struct{ *journal.Journal }
+
+// Extent implements webhook.Journal.
+func (j webhookJournal) Extent(ctx context.Context) (webhook.Extent, error) {
+	e, err := j.Journal.Extent(ctx)
+	return webhook.Extent(e), err
+}
+
+// webhookMarks adapts the journal's progress store to the webhook.Marks interface.
+type webhookMarks struct{ *journal.Marks }
+
+// Save implements webhook.Marks.
+func (m webhookMarks) Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error) {
+	number, err := m.Marks.Save(ctx, receiver, text, number)
+	if errors.Is(err, journal.ErrOvertaken) {
+		err = webhook.ErrOvertaken
+	}
+	return number, err
 }

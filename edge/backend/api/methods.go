@@ -388,15 +388,11 @@ func (s *Server) sessions(tenant string, q *appv1.SessionsRequest) answer {
 		return failed(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		found, more, err := s.cluster.Sessions(ctx, tenant, q.GetUser(), q.GetAfter())
+		page, err := s.cluster.Sessions(ctx, tenant, q.GetUser(), q.GetAfter())
 		if err != nil {
 			return nil, err
 		}
-		all := &appv1.SessionsResponse{More: more}
-		for _, one := range found {
-			all.Sessions = append(all.Sessions, &appv1.SessionsResponse_Session{Session: one.ID, Node: one.Node, OpenedMs: uint64(one.Opened.UnixMilli())})
-		}
-		return all, nil
+		return page, nil
 	}
 }
 
@@ -416,23 +412,23 @@ func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) answer {
 			return done, err
 		}
 		for after, more := "", true; more; {
-			var found []Session
-			var err error
-			if found, more, err = s.cluster.Sessions(ctx, tenant, q.GetUser(), after); err != nil {
+			page, err := s.cluster.Sessions(ctx, tenant, q.GetUser(), after)
+			if err != nil {
 				return nil, err
 			}
-			for _, one := range found {
+			more = page.GetMore()
+			for _, session := range page.GetSessions() {
 				if ctx.Err() != nil {
 					return nil, errTimeout
 				}
-				had, err := s.cluster.Kick(ctx, tenant, one.ID)
+				had, err := s.cluster.Kick(ctx, tenant, session.GetSession())
 				if err != nil {
 					return nil, err
 				}
 				if had {
 					done.Sessions++
 				}
-				after = one.ID
+				after = session.GetSession()
 			}
 		}
 		return done, nil

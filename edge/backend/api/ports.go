@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // Broker is what the fabric does for applications. Each done is called once, on any
@@ -27,66 +29,25 @@ type Cluster interface {
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 	// Sessions lists the sessions of a user by id, at most 1000, behind the id
 	// after. It waits for all nodes; one that does not answer is an error.
-	Sessions(ctx context.Context, tenant, user, after string) (all []Session, more bool, err error)
+	Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)
 	// Forget has hooks ask the application again about a user, or that of a session.
 	Forget(ctx context.Context, tenant, user, session string)
 	// Kick ends a session. had is false when no node has it.
 	Kick(ctx context.Context, tenant, session string) (had bool, err error)
 	// Change has the sessions of a user, or one session, change on all nodes.
-	Change(ctx context.Context, c Change) (Changed, error)
+	Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error)
 	// Block keeps a user out until a time, and returns how many connections that ended.
 	// Unblock reports whether the user was blocked.
 	Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error)
 	Unblock(ctx context.Context, tenant, user string) (blocked bool, err error)
 	// Blocked lists the users of a tenant that are blocked, at most 1000, behind after.
-	Blocked(tenant, after string) (all []Blocked, more bool)
+	Blocked(tenant, after string) (blocks []*clusterv1.Block, more bool)
 	// Channels lists the channels that match a pattern and have subscribers, behind after.
-	Channels(ctx context.Context, tenant, pattern, after string, limit int) (all []Channel, more bool, err error)
+	Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error)
 }
 
-// Change is what sessions are to do: one of the three.
-type Change struct {
-	Tenant, User           string
-	Session                string   // instead of User
-	Subscribe, Unsubscribe []string // channels
-	Refresh                *Refresh
-}
-
-// Refresh is what holds instead of the token. What is zero stays as it was.
-type Refresh struct {
-	Expires time.Duration // from now
-	Claims  []byte
-}
-
-// Changed says for how many sessions it was done, and for which it was not.
-type Changed struct {
-	Sessions int
-	Refusals []Refusal
-}
-
-// Refusal is why a session does not follow a channel.
-type Refusal struct {
-	Session, Channel string
-	Err              *clientv1.Error
-}
-
-// Blocked is a user that may not connect.
-type Blocked struct {
-	User  string
-	Until time.Time
-}
-
-// Channel is a channel with its subscribers on all nodes.
-type Channel struct {
-	Name        string
-	Subscribers int
-}
-
-// Session is a session with a connection.
-type Session struct {
-	ID, Node string
-	Opened   time.Time
-}
+// Change is used only by tests of package node, which are moving to clusterv1.ChangeAsk.
+type Change = clusterv1.ChangeAsk
 
 // Recorder updates metrics. Its methods are cheap and safe for concurrent use.
 type Recorder interface {

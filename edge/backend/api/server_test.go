@@ -20,6 +20,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/tags"
 	"hawser/proto/trace"
 )
@@ -32,7 +33,6 @@ type cluster struct {
 	mu        sync.Mutex
 	published []string
 	kicked    []string
-	changes   []Change
 	calls     []string // method and code
 	events    []string // the other metrics
 	reports   []string // kind and cause
@@ -83,17 +83,17 @@ func (c *cluster) Members(_, _ string, done func([]*clientv1.Member, int, error)
 	done([]*clientv1.Member{{Session: "s1", User: "ann", Claims: []byte(`{"name":"Ann"}`)}}, 7, nil)
 }
 
-func (c *cluster) Sessions(_ context.Context, _, user, after string) ([]Session, bool, error) {
+func (c *cluster) Sessions(_ context.Context, _, user, after string) (*appv1.SessionsResponse, error) {
 	switch user {
 	case "ann":
 		if after == "" {
-			return []Session{{"s1", "node-1", time.UnixMilli(5)}}, true, nil
+			return &appv1.SessionsResponse{Sessions: []*appv1.SessionsResponse_Session{{Session: "s1", Node: "node-1", OpenedMs: 5}}, More: true}, nil
 		}
-		return []Session{{"s2", "node-2", time.UnixMilli(6)}}, false, nil
+		return &appv1.SessionsResponse{Sessions: []*appv1.SessionsResponse_Session{{Session: "s2", Node: "node-2", OpenedMs: 6}}}, nil
 	case "broken":
-		return nil, false, errors.New("a secret of the node")
+		return nil, errors.New("a secret of the node")
 	}
-	return nil, false, nil
+	return new(appv1.SessionsResponse), nil
 }
 
 func (c *cluster) Forget(_ context.Context, tenant, user, session string) {
@@ -109,14 +109,11 @@ func (c *cluster) Kick(_ context.Context, tenant, session string) (bool, error) 
 	return session != "gone", nil
 }
 
-func (c *cluster) Change(_ context.Context, change Change) (Changed, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.changes = append(c.changes, change)
-	if change.Session == "full" {
-		return Changed{0, []Refusal{{"full", "news", &clientv1.Error{Code: 429, Message: "too many"}}}}, nil
+func (c *cluster) Change(_ context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
+	if request.GetSession() == "full" {
+		return &clusterv1.ChangeAnswer{Refusals: []*clusterv1.ChangeAnswer_Refusal{{Session: "full", Channel: "news", Code: 429, Message: "too many"}}}, nil
 	}
-	return Changed{Sessions: 2}, nil
+	return &clusterv1.ChangeAnswer{Sessions: 2}, nil
 }
 
 func (c *cluster) Block(_ context.Context, _, user string, until time.Time) (int, error) {
@@ -128,12 +125,12 @@ func (c *cluster) Block(_ context.Context, _, user string, until time.Time) (int
 
 func (c *cluster) Unblock(_ context.Context, _, user string) (bool, error) { return user == "ann", nil }
 
-func (c *cluster) Blocked(tenant, after string) ([]Blocked, bool) {
-	return []Blocked{{tenant + after, time.UnixMilli(7)}}, true
+func (c *cluster) Blocked(tenant, after string) ([]*clusterv1.Block, bool) {
+	return []*clusterv1.Block{{User: tenant + after, UntilMs: 7}}, true
 }
 
-func (c *cluster) Channels(_ context.Context, _, pattern, after string, limit int) ([]Channel, bool, error) {
-	return []Channel{{pattern + after, limit}}, false, nil
+func (c *cluster) Channels(_ context.Context, q *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error) {
+	return &clusterv1.ChannelsAnswer{Channels: []*clusterv1.ChannelsAnswer_Channel{{Channel: q.GetPattern() + q.GetAfter(), Subscribers: q.GetLimit()}}}, nil
 }
 
 func (c *cluster) Called(method string, code int, _ time.Duration, _ string) {
@@ -300,9 +297,9 @@ func (o *ordered) Publish(_, _ string, p *clientv1.Publication, done func(error)
 	done(nil)
 }
 
-func (o *ordered) Change(_ context.Context, c Change) (Changed, error) {
+func (o *ordered) Change(_ context.Context, c *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
 	o.did = append(o.did, "subscribe "+strings.Join(c.Subscribe, ""))
-	return Changed{Sessions: 1}, nil
+	return &clusterv1.ChangeAnswer{Sessions: 1}, nil
 }
 
 // TestBatchOrder: who is subscribed in a batch hears what is published behind that.

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
 )
@@ -56,9 +58,9 @@ func checkAfter(after string) error {
 }
 
 // change has sessions change, and answers with reply.
-func (s *Server) change(c Change, reply func(Changed) proto.Message) answer {
+func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer) proto.Message) answer {
 	return func(ctx context.Context) (proto.Message, error) {
-		done, err := s.cluster.Change(ctx, c)
+		done, err := s.cluster.Change(ctx, request)
 		if err != nil {
 			return nil, err
 		}
@@ -83,10 +85,12 @@ func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) answer {
 	if err := s.checkFollow(q, q.GetChannels()); err != nil {
 		return failed(err)
 	}
-	return s.change(Change{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels()}, func(done Changed) proto.Message {
-		all := &appv1.SubscribeResponse{Sessions: uint32(done.Sessions)}
-		for _, r := range done.Refusals {
-			all.Refusals = append(all.Refusals, &appv1.SubscribeResponse_Refusal{Session: r.Session, Channel: r.Channel, Error: r.Err})
+	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels()}
+	return s.change(request, func(done *clusterv1.ChangeAnswer) proto.Message {
+		all := &appv1.SubscribeResponse{Sessions: done.GetSessions()}
+		for _, r := range done.GetRefusals() {
+			all.Refusals = append(all.Refusals, &appv1.SubscribeResponse_Refusal{Session: r.GetSession(), Channel: r.GetChannel(),
+				Error: &clientv1.Error{Code: r.GetCode(), Message: r.GetMessage(), Temporary: r.GetTemporary()}})
 		}
 		return all
 	})
@@ -96,8 +100,9 @@ func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) answer 
 	if err := s.checkFollow(q, q.GetChannels()); err != nil {
 		return failed(err)
 	}
-	return s.change(Change{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Unsubscribe: q.GetChannels()}, func(done Changed) proto.Message {
-		return &appv1.UnsubscribeResponse{Sessions: uint32(done.Sessions)}
+	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Unsubscribe: q.GetChannels()}
+	return s.change(request, func(done *clusterv1.ChangeAnswer) proto.Message {
+		return &appv1.UnsubscribeResponse{Sessions: done.GetSessions()}
 	})
 }
 
@@ -111,9 +116,10 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) answer {
 	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
 		return failed(refusal(400, "expires_ms and claims: want at least one of them"))
 	}
-	fresh := &Refresh{Expires: time.Duration(min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond, Claims: q.GetClaims()}
-	return s.change(Change{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: fresh}, func(done Changed) proto.Message {
-		return &appv1.RefreshResponse{Sessions: uint32(done.Sessions)}
+	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
+	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
+	return s.change(request, func(done *clusterv1.ChangeAnswer) proto.Message {
+		return &appv1.RefreshResponse{Sessions: done.GetSessions()}
 	})
 }
 
@@ -148,7 +154,7 @@ func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) answer {
 		found, more := s.cluster.Blocked(tenant, q.GetAfter())
 		all := &appv1.BlockedResponse{More: more}
 		for _, b := range found {
-			all.Users = append(all.Users, &appv1.BlockedResponse_User{User: b.User, UntilMs: uint64(b.Until.UnixMilli())})
+			all.Users = append(all.Users, &appv1.BlockedResponse_User{User: b.GetUser(), UntilMs: uint64(b.GetUntilMs())})
 		}
 		return all, nil
 	}
@@ -168,13 +174,13 @@ func (s *Server) channels(tenant string, q *appv1.ChannelsRequest) answer {
 		return failed(refusal(400, fmt.Sprintf("limit %d: want at most %d", limit, maxPage)))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		found, more, err := s.cluster.Channels(ctx, tenant, q.GetPattern(), q.GetAfter(), int(limit))
+		page, err := s.cluster.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: q.GetPattern(), After: q.GetAfter(), Limit: limit})
 		if err != nil {
 			return nil, err
 		}
-		all := &appv1.ChannelsResponse{More: more}
-		for _, c := range found {
-			all.Channels = append(all.Channels, &appv1.ChannelsResponse_Channel{Channel: c.Name, Subscribers: uint32(c.Subscribers)})
+		all := &appv1.ChannelsResponse{More: page.GetMore()}
+		for _, c := range page.GetChannels() {
+			all.Channels = append(all.Channels, &appv1.ChannelsResponse_Channel{Channel: c.GetChannel(), Subscribers: c.GetSubscribers()})
 		}
 		return all, nil
 	}

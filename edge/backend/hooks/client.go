@@ -137,18 +137,23 @@ func (c *Client) Decide(q ports.Question, done func(data []byte, err error)) {
 	c.submit(r)
 }
 
-// Answers reports whether the rpc hook, instead of a service on NATS, responds to a method.
-func (c *Client) Answers(method string) bool {
-	return slices.ContainsFunc(c.cfg.Methods, func(pattern string) bool { return names.Match(pattern, method) })
+// Call sends a client's RPC to the rpc hook if the method matches Config.Methods, and reports
+// whether it did. It does not block, and calls call.Answer exactly once if it returns true.
+func (c *Client) Call(call ports.Call) bool {
+	if !slices.ContainsFunc(c.cfg.Methods, func(pattern string) bool { return names.Match(pattern, call.Method) }) {
+		return false
+	}
+	c.sendRPC(call)
+	return true
 }
 
-// Request sends the rpc call of a client to the application. It calls done once.
-func (c *Client) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
-	c.submit(&request{hook: "rpc", trace: trace, tenant: tenant, requester: requester{tenant: tenant, user: user}, session: session,
-		message: &appv1.RpcHook{Tenant: tenant, User: user, Session: session, Method: method, Data: data, Path: path, AppClaims: c.privateClaims(session)},
+func (c *Client) sendRPC(call ports.Call) {
+	c.submit(&request{hook: "rpc", trace: call.Trace, tenant: call.Tenant, requester: requester{tenant: call.Tenant, user: call.User}, session: call.Session,
+		message: &appv1.RpcHook{Tenant: call.Tenant, User: call.User, Session: call.Session, Method: call.Method, Data: call.Data, Path: call.Path,
+			AppClaims: c.privateClaims(call.Session)},
 		done: func(d decision, err error) {
 			answer, _ := d.(*appv1.RpcAnswer)
-			done(answer.GetData(), err)
+			call.Answer(ports.Answer{Data: answer.GetData(), Err: err})
 		}})
 }
 

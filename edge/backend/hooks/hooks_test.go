@@ -313,13 +313,16 @@ func TestNATS(t *testing.T) {
 	}
 	for method, want := range map[string]string{"cart.add": `{"items":1}`, "cart.drop": "<nil>"} {
 		got := make(chan string, 1)
-		c.Request("demo", method, "ann", "s", "", "", []byte(`{"n":1}`), func(data []byte, err error) {
-			if err != nil {
-				data = []byte("<nil>")
+		handled := c.Call(ports.Call{Tenant: "demo", Method: method, User: "ann", Session: "s", Data: []byte(`{"n":1}`), Answer: func(a ports.Answer) {
+			if a.Err != nil {
+				a.Data = []byte("<nil>")
 			}
-			got <- string(data)
-		})
-		if text := <-got; text != want || !c.Answers(method) || c.Answers("clock.now") {
+			got <- string(a.Data)
+		}})
+		if !handled || c.Call(ports.Call{Method: "clock.now"}) {
+			t.Fatalf("the rpc hook must handle %s and must not handle clock.now", method)
+		}
+		if text := <-got; text != want {
 			t.Errorf("%s: got %s, want %s", method, text, want)
 		}
 	}
@@ -360,7 +363,7 @@ func TestAppClaims(t *testing.T) {
 		t.Error(err)
 	}
 	answered := make(chan error, 1)
-	c.Request("demo", "cart.add", "ann", "s", "", "", nil, func(_ []byte, err error) { answered <- err })
+	c.sendRPC(ports.Call{Tenant: "demo", Method: "cart.add", User: "ann", Session: "s", Answer: func(a ports.Answer) { answered <- a.Err }})
 	if err := <-answered; err != nil {
 		t.Error(err)
 	}

@@ -99,7 +99,7 @@ func TestOutageApprovesOnlyWhatItMay(t *testing.T) {
 		t.Errorf("a publication for the hook alone: got %v, want code 503", err)
 	}
 	errs := make(chan error, 1)
-	c.Request("demo", "cart.add", "ann", "s", "", "", nil, func(_ []byte, err error) { errs <- err })
+	c.sendRPC(ports.Call{Tenant: "demo", Method: "cart.add", User: "ann", Session: "s", Answer: func(a ports.Answer) { errs <- a.Err }})
 	if err := <-errs; codeOf(err) != 503 {
 		t.Errorf("rpc: got %v, want code 503", err)
 	}

@@ -21,7 +21,7 @@ func TestNobodyTakesAllRequests(t *testing.T) {
 			c.Decide(ports.Question{Tenant: "evil", User: "eve", Session: "s"}, func([]byte, error) {})
 		}, maxPerSession},
 		"one user with rpc": {func(c *Client, i int) {
-			c.Request("evil", "a.b", "eve", fmt.Sprint(i), "", "", nil, func([]byte, error) {})
+			c.sendRPC(ports.Call{Tenant: "evil", Method: "a.b", User: "eve", Session: fmt.Sprint(i), Answer: func(ports.Answer) {}})
 		}, 31},
 		"anonymous sessions": {func(c *Client, i int) {
 			c.Decide(ports.Question{Tenant: "evil", Session: fmt.Sprint(i)}, func([]byte, error) {})

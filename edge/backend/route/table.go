@@ -34,6 +34,9 @@ type Deps struct {
 	Condition func(backend string) (report func(error))
 	// Request sends a request to a NATS subject. It calls done once, and does not block.
 	Request func(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error))
+	// Fallback is offered each permitted call whose method has no route, and reports whether
+	// it handles the call. It must not block. It may be nil.
+	Fallback func(ports.Call) bool
 }
 
 // Table routes rpc to services. It is safe for concurrent use.
@@ -111,7 +114,7 @@ func (t *Table) Call(c ports.Call) bool {
 		c.Answer(ports.Answer{Err: err})
 		return true
 	case running == nil:
-		return false
+		return t.deps.Fallback != nil && t.deps.Fallback(c)
 	}
 	if err := running.route.limiter.Acquire(running.caller()); err != nil {
 		t.end(running, ports.Answer{Err: err})
