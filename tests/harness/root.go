@@ -45,3 +45,6 @@ func MustRead(t *testing.T, path string) string {
 	}
 	return string(text)
 }
+
+// Module is the module path in go.mod.
+const Module = "hawser"

@@ -7,15 +7,15 @@ import (
 	"testing/synctest"
 )
 
-// Bubble runs f in virtual time, as synctest.Test does. With the race detector, the
-// process has one processor until its last bubble has ended.
+// Bubble runs f in virtual time, like synctest.Test. If the race detector is enabled,
+// Bubble sets GOMAXPROCS to 1 until the last bubble has finished.
 //
-// The runtime fires all timers of a bubble in one context of the race detector, and a
-// goroutine fires a timer that is already due on its own thread (runtime/time.go,
-// maybeRunChan). Two threads that do so at once corrupt that context, and the process
-// ends with "ThreadSanitizer: CHECK failed" or SIGSEGV (golang.org/issue/78156). Races
-// are still found on one processor: the detector reports accesses that nothing orders,
-// whether or not they overlap.
+// This works around golang.org/issue/78156. The runtime fires all timers of a bubble in a
+// single race detector context, but a goroutine fires a timer that is already due on its
+// own thread (see maybeRunChan in runtime/time.go). If two threads do this at the same
+// time, they corrupt the context, and the process crashes with "ThreadSanitizer: CHECK
+// failed" or SIGSEGV. The detector still finds races on one processor, because it reports
+// unordered accesses even if they do not overlap in time.
 func Bubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if RaceEnabled {
@@ -27,11 +27,12 @@ func Bubble(t *testing.T, f func(*testing.T)) {
 
 var bubbles oneProcessor
 
-// oneProcessor keeps GOMAXPROCS at 1 from the first enter to the last leave.
+// oneProcessor keeps GOMAXPROCS at 1 from the first call of enter until the last call of
+// leave.
 type oneProcessor struct {
 	mu      sync.Mutex
 	entered int
-	before  int // GOMAXPROCS at the first enter
+	before  int // GOMAXPROCS before the first call of enter
 }
 
 func (p *oneProcessor) enter() {

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// Host returns an address of this machine for the servers of this test and its subtests
-// alone. What they listen on is free again after a restart: connections go out from
-// 127.0.0.1, and other tests listen elsewhere.
+// Host returns a loopback address that is reserved for the servers of this test and its
+// subtests. A server can bind its port again after a restart, because outgoing connections
+// use 127.0.0.1 and other tests listen on other addresses.
 func Host(t testing.TB) string {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	h := fnv.New32a()

@@ -2,5 +2,5 @@
 
 package testkit
 
-// RaceEnabled reports whether this program has the race detector.
+// RaceEnabled reports whether the program was built with the race detector.
 const RaceEnabled = true

@@ -1,7 +1,6 @@
-// Package testkit holds what the tests of every room need: waits for a condition,
-// virtual time, repeatable randomness, an address that refuses connections, and a check
-// that a package leaves no goroutine behind. It imports none of our packages, so that
-// each of them can use it.
+// Package testkit provides helpers for tests in all packages: waiting for a condition,
+// virtual time, repeatable randomness, skipping slow tests, and a check for leaked
+// goroutines. It imports no other hawser package, so every package can use it.
 package testkit
 
 import (
@@ -18,20 +17,20 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Patience bounds every wait of a test. Waits end when their condition holds; this
-// only ends a test that hangs.
+// Patience is the default timeout for waits in tests. A wait normally ends as soon as its
+// condition holds, so this timeout only stops a test that hangs.
 const Patience = 30 * time.Second
 
-// Run runs the tests of a package for its TestMain, and returns the exit code. It
-// fails the package when goroutines are left after the last test, but for those in
-// endless functions: of other modules, which no test can end.
+// Run runs the tests of a package and returns the exit code. Call it from TestMain. The
+// package fails if goroutines remain after the last test. The endless argument names
+// third-party functions whose goroutines cannot be stopped and are therefore ignored.
 func Run(m *testing.M, endless ...string) int {
 	ignored := []goleak.Option{goleak.IgnoreCurrent()}
 	for _, function := range endless {
 		ignored = append(ignored, goleak.IgnoreAnyFunction(function))
 	}
 	code := m.Run()
-	if code != 0 || flag.Lookup("test.fuzz").Value.String() != "" { // the fuzzing engine has goroutines of its own
+	if code != 0 || flag.Lookup("test.fuzz").Value.String() != "" { // the fuzzing engine keeps its own goroutines
 		return code
 	}
 	http.DefaultClient.CloseIdleConnections()
@@ -43,21 +42,21 @@ func Run(m *testing.M, endless ...string) int {
 	return 0
 }
 
-// Poll asks condition until it holds or Patience has passed, and reports whether it
-// holds.
+// Poll calls condition until it returns true or Patience has elapsed, and returns the last
+// result.
 func Poll(condition func() bool) bool { return PollFor(Patience, condition) }
 
-// PollFor is Poll with a limit of its own, for what is long by design. The longer it
-// has waited, and the longer an answer takes, the less often it asks, as many tests
-// share the processor.
+// PollFor is like Poll, but with a custom timeout. The polling interval grows with the time
+// already spent and with the cost of the condition, because many tests share the CPU.
 func PollFor(limit time.Duration, condition func() bool) bool {
 	return poll(limit, condition, func(waited, took time.Duration) time.Duration {
 		return min(max(waited/20, 4*took, time.Millisecond), 250*time.Millisecond)
 	})
 }
 
-// poll asks condition until it holds or limit has passed. pause is how long it waits then,
-// by the time since the beginning and that of the last answer.
+// poll calls condition until it returns true or limit has elapsed. The pause function
+// computes the delay between calls from the total time waited and the duration of the last
+// call.
 func poll(limit time.Duration, condition func() bool, pause func(waited, took time.Duration) time.Duration) bool {
 	began := time.Now()
 	end := time.NewTimer(limit)
@@ -75,35 +74,34 @@ func poll(limit time.Duration, condition func() bool, pause func(waited, took ti
 	}
 }
 
-// Eventually fails the test when condition does not come true within Patience.
+// Eventually fails the test if condition does not become true within Patience.
 func Eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	Within(t, Patience, what, condition)
 }
 
-// Within is Eventually with a limit of its own, for what takes its time, such as a
-// drain at a rate.
+// Within is like Eventually, but with a custom timeout. Use it for slow operations, such as
+// a rate-limited drain.
 func Within(t testing.TB, limit time.Duration, what string, condition func() bool) {
 	t.Helper()
 	if !PollFor(limit, condition) {
-		t.Fatalf("after %v still not: %s", limit, what)
+		t.Fatalf("timed out after %v waiting for: %s", limit, what)
 	}
 }
 
-// Stays watches that condition holds for some time, and fails the test when it ceases
-// to. It asks often, so that a short lapse is seen too, and is busy for a fifth of the
-// time at most.
+// Stays fails the test if condition becomes false during the given period. It polls often
+// enough to detect a brief lapse, but spends at most a fifth of the time in condition.
 func Stays(t testing.TB, during time.Duration, what string, condition func() bool) {
 	t.Helper()
 	often := func(_, took time.Duration) time.Duration {
 		return min(max(4*took, 5*time.Millisecond), 50*time.Millisecond)
 	}
 	if poll(during, func() bool { return !condition() }, often) {
-		t.Errorf("no more: %s", what)
+		t.Errorf("condition no longer holds: %s", what)
 	}
 }
 
-// Context returns the test's context with Patience as its limit.
+// Context returns the test's context with a timeout of Patience.
 func Context(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
@@ -111,10 +109,10 @@ func Context(t testing.TB) context.Context {
 	return ctx
 }
 
-var seed = flag.Uint64("seed", 0, "seed of the tests' randomness; 0 draws one for each test")
+var seed = flag.Uint64("seed", 0, "random seed for tests; 0 picks a new seed for each test")
 
-// Seed returns the seed of a test's randomness, which a failed test prints. The flag
-// -seed repeats one.
+// Seed returns the test's random seed. A failed test prints the seed, and the -seed flag
+// reuses it.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	n := *seed
@@ -129,14 +127,15 @@ func Seed(t testing.TB) uint64 {
 	return n
 }
 
-// Random returns a source of randomness with the seed of the test.
+// Random returns a random number generator that is initialized with the test's seed.
 func Random(t testing.TB) *rand.Rand {
 	t.Helper()
 	return rand.New(rand.NewPCG(Seed(t), 0))
 }
 
-// RefusingAddress returns a host:port on loopback that refuses connections until the
-// test ends. It is the near end of a connection, so no other program can listen there.
+// RefusingAddress returns a loopback host:port that refuses connections until the test
+// ends. The address is the local end of an open connection, so no other program can listen
+// on it.
 func RefusingAddress(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

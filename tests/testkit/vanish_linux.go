@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Vanish has the kernel drop all that comes for a TCP connection, which so
-// acknowledges nothing, as when its machine or the network is gone. Where that needs a
-// capability that the test has not, it is skipped.
+// Vanish makes the kernel drop all incoming packets of a TCP connection. The connection
+// then acknowledges nothing, as if its host or network had failed. The test is skipped if
+// the process lacks the required capability.
 func Vanish(t testing.TB, c net.Conn) {
 	t.Helper()
 	raw, err := c.(*net.TCPConn).SyscallConn()
@@ -27,25 +27,26 @@ func Vanish(t testing.TB, c net.Conn) {
 	switch failed {
 	case nil:
 	case unix.EPERM:
-		t.Skip("a filter on a socket needs a capability here")
+		t.Skip("attaching a socket filter requires a capability that this process does not have")
 	default:
-		t.Fatalf("a filter on a socket: %v", failed)
+		t.Fatalf("attach socket filter: %v", failed)
 	}
 }
 
-// AwaitTimeoutEvent waits until seen reports that eBPF has had any event of a connection
-// that times out. Without one after 10 s, it calls another to have a new connection
-// time out, twice at most. The caller judges the event, or its absence.
+// AwaitTimeoutEvent waits until seen reports an eBPF event for a connection that timed out.
+// If there is no event after 10 seconds, it calls another, which must make a new connection
+// time out. It retries at most twice. The caller checks the event.
 //
-// With Linux 7.3 in a busy virtual machine, 56 of 9,000 sockets that had timed out had no
-// event. They came in groups that timed out together, and no counter of losses moved.
+// The retries are needed because the kernel occasionally emits no event. On Linux 7.3 in a
+// busy virtual machine, 56 of 9,000 timed-out sockets had none. Those sockets timed out in
+// groups, and no loss counter increased.
 func AwaitTimeoutEvent(t testing.TB, seen func() bool, another func()) {
 	t.Helper()
 	for range 2 {
 		if PollFor(10*time.Second, seen) {
 			return
 		}
-		t.Log("the kernel has reported nothing of a timeout: another connection times out")
+		t.Log("the kernel reported no timeout; retrying with another connection")
 		another()
 	}
 }

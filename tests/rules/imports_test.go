@@ -1,0 +1,130 @@
+package rules
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// sealedGroups are the directories of edge that must not import the cluster or each other.
+var sealedGroups = []string{"edge/transport", "edge/auth", "edge/backend", "edge/balancer"}
+
+// brokenRule returns the import rule that forbids package from to import package to, or
+// "" if the import is allowed. deploy/manual/develop/architecture.md explains the rules.
+func brokenRule(from, to string) string {
+	top, _, _ := strings.Cut(from, "/")
+	switch {
+	case top == "proto" || top == "actors" || top == "cluster":
+		if !within(to, "proto", top) {
+			return "rule 1: proto imports only proto; actors and cluster import proto, but not each other"
+		}
+	case within(from, sealedGroups...):
+		group := sealedGroups[slices.IndexFunc(sealedGroups, func(g string) bool { return within(from, g) })]
+		if !within(to, "proto", "actors", "edge/frame", group) {
+			return "rule 2: transport, auth, backend and balancer import only actors, frame and proto"
+		}
+	case within(from, "edge/client", "edge/frame"):
+		if !within(to, "proto", "edge/frame", "edge/client") || within(to, "proto/support") {
+			return "rule 3: the client imports only frame and proto, without proto/support"
+		}
+	case top == "edge" && !within(from, "edge/cmd"):
+		if within(to, "actors", "cluster") && !within(from, "edge/sessions", "edge/observe", "edge/node") {
+			return "rule 4: only sessions, observe and node may import both actors and cluster"
+		}
+		if within(to, "sim", "edge/cmd") || within(to, "edge/node") && !within(from, "edge/node") {
+			return "rule 5: in edge, only cmd imports node or sim"
+		}
+	case top == "edge":
+		if within(to, "actors") {
+			return "rule 4: only sessions, observe and node may import both actors and cluster"
+		}
+	}
+	return ""
+}
+
+// TestImportRules checks direct imports. Each rule is closed under the packages that it
+// allows, so indirect imports need no check.
+func TestImportRules(t *testing.T) {
+	for _, f := range sourceFiles(t) {
+		if f.test {
+			continue
+		}
+		for _, target := range f.imports {
+			to, ours := strings.CutPrefix(target, module+"/")
+			switch {
+			case !ours:
+			case within(to, "tests"):
+				// Test support packages, such as natstest, may use testkit.
+				if !within(f.dir, "tests", "sim") && !strings.HasSuffix(f.dir, "test") {
+					t.Errorf("%s imports %s, which is only for tests", f.path, target)
+				}
+			case brokenRule(f.dir, to) != "":
+				t.Errorf("%s imports %s, which breaks %s", f.path, target, brokenRule(f.dir, to))
+			}
+		}
+	}
+}
+
+func TestBrokenRule(t *testing.T) {
+	for _, c := range []struct{ from, to, want string }{
+		{"proto/codec", "actors", "rule 1"},
+		{"actors/session", "cluster/ring", "rule 1"},
+		{"cluster/fabric", "edge/frame", "rule 1"},
+		{"cluster/fabric", "proto/support/ticks", ""},
+		{"edge/backend/hooks", "cluster/fabric", "rule 2"},
+		{"edge/backend/hooks", "edge/auth", "rule 2"},
+		{"edge/backend/hooks", "edge/backend/outbound", ""},
+		{"edge/client", "proto/support/ticks", "rule 3"},
+		{"edge/client", "actors", "rule 3"},
+		{"edge/demo", "cluster/ring", "rule 4"},
+		{"edge/cmd/hawser", "actors", "rule 4"},
+		{"edge/sessions/place", "cluster/home", ""},
+		{"edge/observe/host", "edge/node/config", "rule 5"},
+		{"edge/node", "sim/model", "rule 5"},
+		{"edge/cmd/hawser", "sim/model", ""},
+	} {
+		if got, _, _ := strings.Cut(brokenRule(c.from, c.to), ":"); got != c.want {
+			t.Errorf("%s imports %s: got %q, want %q", c.from, c.to, got, c.want)
+		}
+	}
+}
+
+// libraries lists third-party libraries with the only packages that may import them. An
+// upgrade or a replacement of a library then affects only those packages.
+var libraries = []struct {
+	roots    []string // import paths, including the packages below them
+	packages []string // exactly these packages
+}{
+	{[]string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal"}, []string{"cluster/placement"}},
+	{[]string{"github.com/nats-io"}, []string{"cluster/fabric", "cluster/fabric/internal/bus", "cluster/fabric/embedded", "cluster/fabric/history",
+		"cluster/fabric/journal", "cluster/fabric/natstest", "cluster/fabric/status", "cluster/fabric/streams"}},
+	{[]string{"github.com/asynkron"}, []string{"actors"}},
+	// gws trusts its input, so each importer must put a frame.Guard in front of it.
+	{[]string{"github.com/lxzan/gws"}, []string{"edge/transport/message", "edge/client"}},
+	{[]string{"github.com/prometheus"}, []string{"edge/observe/metrics", "edge/observe/host", "edge/observe/otlp", "edge/node"}},
+	{[]string{"github.com/spf13/cobra", "github.com/spf13/pflag"}, []string{"edge/cmd/hawser/internal/cli", "edge/cmd/hawser/internal/command",
+		"edge/cmd/hawser/internal/keys", "edge/cmd/hawser/internal/operate", "edge/cmd/hawser/internal/remote", "edge/cmd/hawser/internal/serve",
+		"edge/cmd/hawser/internal/simulate"}},
+	{[]string{"go.yaml.in/yaml"}, []string{"edge/node/config", "edge/cmd/hawser/internal/command", "edge/cmd/hawser/internal/front"}},
+	{[]string{"github.com/golang-jwt", "github.com/MicahParks"}, []string{"edge/auth"}},
+	{[]string{"github.com/cilium/ebpf"}, []string{"edge/transport/ebpf"}},
+	{[]string{"github.com/quic-go"}, []string{"edge/transport/internal/h3"}},
+	{[]string{"connectrpc.com"}, []string{"edge/backend/api", "edge/backend/hooks", "edge/backend/route", "edge/balancer", "edge/balancer/xds", "edge/observe/otlp"}},
+}
+
+// TestLibraryImports exempts tests, the simulator and the examples, because they use the
+// libraries from outside the product.
+func TestLibraryImports(t *testing.T) {
+	for _, f := range sourceFiles(t) {
+		if f.test || within(f.dir, "tests", "sim", "deploy/manual/examples") {
+			continue
+		}
+		for _, target := range f.imports {
+			for _, l := range libraries {
+				if within(target, l.roots...) && !slices.Contains(l.packages, f.dir) {
+					t.Errorf("%s imports %s, which only these packages may import: %s", f.path, target, strings.Join(l.packages, ", "))
+				}
+			}
+		}
+	}
+}

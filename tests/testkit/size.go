@@ -1,0 +1,20 @@
+package testkit
+
+import (
+	"os"
+	"testing"
+)
+
+// SkipIfShort skips the test under -short. Call it in each test that starts a process or
+// takes more than about a second, so that go test -short ./... stays quick.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipped by -short: the test is slow or starts a process")
+	}
+}
+
+// Sampled reports whether a test with many similar cases should run only some of them.
+// It is true under -short and if HAWSER_TEST_SAMPLE is set. CI sets that variable when it
+// runs the race detector, because an earlier step has already run all cases.
+func Sampled() bool { return testing.Short() || os.Getenv("HAWSER_TEST_SAMPLE") != "" }
