@@ -31,13 +31,13 @@ func loadNATS(t *testing.T, text string) *server.Options {
 	return options
 }
 
-// TestNATSPermissions compares the users with those of PROTOCOL.md, whose
-// every subject is used by a test of package tests.
+// TestNATSPermissions compares the users in nats.conf with the example in apps/nats.md.
+// TestProtocolPermissions in package tests uses every subject of that example.
 func TestNATSPermissions(t *testing.T) {
-	protocol := read(t, filepath.Join("..", "proto", "PROTOCOL.md"))
-	example := regexp.MustCompile("(?s)```conf\n(authorization .*?)```").FindStringSubmatch(protocol)
+	page := read(t, "manual/apps/nats.md")
+	example := regexp.MustCompile("(?s)```conf\n(authorization .*?)```").FindStringSubmatch(page)
 	if example == nil {
-		t.Fatal("PROTOCOL.md has no example of permissions")
+		t.Fatal("apps/nats.md has no example of permissions")
 	}
 	want := loadNATS(t, example[1]).Users
 	got := loadNATS(t, read(t, "nats/nats.conf"))

@@ -20,11 +20,11 @@ import (
 )
 
 // TestProtocolPermissions runs a node and an application on a NATS server that
-// has the permissions of PROTOCOL.md, and uses every subject of its table.
+// has the permissions shown in apps/nats.md, and uses every subject on that page.
 func TestProtocolPermissions(t *testing.T) {
 	t.Setenv("DEMO_APP", "app-secret")
 	t.Setenv("HAWSER", "node-secret")
-	broker := startPermitted(t, strings.Join(examples(t, readProtocol(t), "conf"), "\n"))
+	broker := startPermitted(t, strings.Join(examples(t, harness.MustRead(t, harness.FromRoot("deploy/manual/apps/nats.md")), "conf"), "\n"))
 	url := broker.ClientURL()
 	running := startPermittedNode(t, url)
 	nc, err := nats.Connect(url, nats.UserInfo("demo-app", "app-secret"), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), nats.Timeout(testkit.Patience))

@@ -58,7 +58,7 @@ func TestProtocolTables(t *testing.T) {
 
 func refusalTable() string {
 	var b strings.Builder
-	b.WriteString("| HTTP | reason | Retry-After | to a page | what |\n|---|---|---|---|---|\n")
+	b.WriteString("| HTTP status | Reason | Retry-After | Close code for browsers | Message |\n|---|---|---|---|---|\n")
 	for _, r := range admission.Refusals {
 		after, code := "", ""
 		if r.RetryAfter > 0 {
@@ -74,11 +74,11 @@ func refusalTable() string {
 
 func causeTable() string {
 	var b strings.Builder
-	b.WriteString("| code | name | who | advice | what |\n|---|---|---|---|---|\n")
+	b.WriteString("| Code | Name | Initiator | Advice | Description |\n|---|---|---|---|---|\n")
 	for _, row := range cause.All() {
 		sentence := row.Sentence
 		if !row.OnWire {
-			sentence += " Never on the wire."
+			sentence += " This code is never sent on the wire."
 		}
 		fmt.Fprintf(&b, "| %d | `%s` | %s | %s | %s |\n", row.Code, row.Name, row.Who, row.Advice, sentence)
 	}
@@ -87,7 +87,7 @@ func causeTable() string {
 
 func endTable() string {
 	var b strings.Builder
-	b.WriteString("| ended_by | what |\n|---|---|\n")
+	b.WriteString("| `ended_by` | Description |\n|---|---|\n")
 	for _, row := range cause.Ends {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", row.Name, row.Sentence)
 	}
@@ -96,7 +96,7 @@ func endTable() string {
 
 func breakTable() string {
 	var b strings.Builder
-	b.WriteString("| tcp | what |\n|---|---|\n")
+	b.WriteString("| `tcp` | Description |\n|---|---|\n")
 	for _, row := range cause.Breaks[1:] { // the first is none
 		fmt.Fprintf(&b, "| `%s` | %s |\n", row.Name, row.Sentence)
 	}
@@ -117,7 +117,7 @@ func typeTable() string {
 		rows[codec.AppendServer(nil, codec.Proto, m)[0]] = fmt.Sprintf("server | `%s`", f.Name())
 	}
 	var b strings.Builder
-	b.WriteString("| type | of | body |\n|---|---|---|\n")
+	b.WriteString("| Type | Sent by | Body |\n|---|---|---|\n")
 	for _, kind := range slices.Sorted(maps.Keys(rows)) {
 		fmt.Fprintf(&b, "| 0x%02x | %s |\n", kind, rows[kind])
 	}
@@ -132,23 +132,23 @@ func limitTable() string {
 		value    any
 		overflow string
 	}{
-		{"edge.connect_timeout", c.Edge.ConnectTimeout, "from the handshake to a verified `connect`; then 4440"},
-		{"edge.max_message_bytes", c.Edge.MaxMessageBytes, "one message of a client, all fragments together; then 1009"},
-		{"edge.rate_messages", c.Edge.RateMessages, "messages, ping and pong frames per second; then error 429, and 4429 for a client that goes on"},
-		{"edge.rate_burst", c.Edge.RateBurst, "messages at once, before the rate counts"},
-		{"edge.rate_bytes", c.Edge.RateBytes, "bytes of messages per second, two seconds' worth at once; then as for the rate"},
-		{"edge.max_channels", c.Edge.MaxChannels, "subscriptions per connection; then error 429"},
-		{"edge.max_rpc_in_flight", c.Edge.MaxRPCInFlight, "unanswered rpc and history per connection, together; then error 429"},
-		{"edge.outbox_bytes", c.Edge.OutboxBytes, "what may wait for a client that reads slowly; then the channel's `slow` rule, by default 4413"},
-		{"edge.outbox_total_bytes", c.Edge.OutboxTotalBytes, "what may wait for all slow clients of a node; then those with the most give way in the same manner"},
-		{"edge.recovery_bytes", c.Edge.RecoveryBytes, "what a client missed of channels with history, on its way to it; then `recovered` is false"},
-		{"edge.ping_interval", c.Edge.PingInterval, "`ping_ms`"},
-		{"edge.pong_timeout", c.Edge.PongTimeout, "`pong_ms`; then 4408"},
-		{"auth.resume_window", c.Auth.ResumeWindow, "`resume_ms`"},
-		{"nats.rpc_timeout", c.NATS.RPCTimeout, "one rpc; then error 504"},
+		{"edge.connect_timeout", c.Edge.ConnectTimeout, "Time from the handshake to a verified `connect`. On timeout, the connection closes with 4440."},
+		{"edge.max_message_bytes", c.Edge.MaxMessageBytes, "Size of a client message, including all fragments. A larger message closes the connection with 1009."},
+		{"edge.rate_messages", c.Edge.RateMessages, "Messages, pings and pongs per second. Excess commands fail with error 429. If the client continues, the connection closes with 4429."},
+		{"edge.rate_burst", c.Edge.RateBurst, "Messages that a client may send in a burst before the rate limit applies."},
+		{"edge.rate_bytes", c.Edge.RateBytes, "Message bytes per second, with a burst of twice that amount. It is enforced like the message rate."},
+		{"edge.max_channels", c.Edge.MaxChannels, "Subscriptions per connection. Additional subscriptions fail with error 429."},
+		{"edge.max_rpc_in_flight", c.Edge.MaxRPCInFlight, "Pending RPC and history requests per connection, combined. Additional requests fail with error 429."},
+		{"edge.outbox_bytes", c.Edge.OutboxBytes, "Data queued for one slow client. At the limit, the channel's `slow` policy applies. By default, the connection closes with 4413."},
+		{"edge.outbox_total_bytes", c.Edge.OutboxTotalBytes, "Data queued for all slow clients of a node. At the limit, the `slow` policy applies to the clients with the largest queues."},
+		{"edge.recovery_bytes", c.Edge.RecoveryBytes, "Missed publications queued for one connection during recovery. Beyond the limit, `recovered` is false."},
+		{"edge.ping_interval", c.Edge.PingInterval, "Heartbeat interval, reported as `ping_ms`."},
+		{"edge.pong_timeout", c.Edge.PongTimeout, "Heartbeat timeout, reported as `pong_ms`. On timeout, the connection closes with 4408."},
+		{"auth.resume_window", c.Auth.ResumeWindow, "Time in which a disconnected session can be resumed, reported as `resume_ms`."},
+		{"nats.rpc_timeout", c.NATS.RPCTimeout, "Time for a service to respond to an RPC. On timeout, the call fails with error 504."},
 	}
 	var b strings.Builder
-	b.WriteString("| key | default | what, and what happens beyond |\n|---|---|---|\n")
+	b.WriteString("| Key | Default | Description |\n|---|---|---|\n")
 	for _, r := range rows {
 		fmt.Fprintf(&b, "| `%s` | %v | %s |\n", r.key, r.value, r.overflow)
 	}
@@ -252,7 +252,7 @@ func examples(t *testing.T, text, kind string) (lines []string) {
 		lines = append(lines, strings.Split(strings.TrimSpace(m[1]), "\n")...)
 	}
 	if len(lines) == 0 {
-		t.Fatalf("%s has no block %q", protocolFile, kind)
+		t.Fatalf("the page has no code block of kind %q", kind)
 	}
 	return lines
 }

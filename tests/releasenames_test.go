@@ -104,6 +104,16 @@ func read(t *testing.T, v version, name string) string {
 	return harness.MustRead(t, filepath.Join(v.tree, filepath.FromSlash(name)))
 }
 
+// readMoved reads a page that has moved. It uses the former path only for a release that
+// predates the move.
+func readMoved(t *testing.T, v version, current, former string) string {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(v.tree, filepath.FromSlash(current))); err != nil && v.release != "" {
+		return read(t, v, former)
+	}
+	return read(t, v, current)
+}
+
 // submatches are those of a pattern in a text: the first is a name, the others
 // what it is.
 func submatches(text, pattern string) names {
@@ -175,12 +185,12 @@ func configNames(t *testing.T, v version) names {
 
 // metricNames has each metric with its kind and labels.
 func metricNames(t *testing.T, v version) names {
-	return submatches(read(t, v, "deploy/manual/reference/metrics.md"), "(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
+	return submatches(readMoved(t, v, "deploy/manual/reference/metrics.md", "edge/metrics/METRICS.md"), "(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
 }
 
-// subjectNames has the subjects of applications, as PROTOCOL.md spells them.
+// subjectNames returns the documented NATS subjects for backends.
 func subjectNames(t *testing.T, v version) names {
-	return submatches(read(t, v, "proto/PROTOCOL.md"), "`(hw\\.[^` ]+)`")
+	return submatches(readMoved(t, v, "deploy/manual/apps/nats.md", "proto/PROTOCOL.md"), "`(hw\\.[^` ]+)`")
 }
 
 // causeNames has each close code with its name and what clients do then.

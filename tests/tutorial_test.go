@@ -160,7 +160,7 @@ func TestTutorialCode(t *testing.T) {
 	read := func(name string) string {
 		return harness.MustRead(t, harness.FromRoot("deploy/manual/examples/chat/"+name))
 	}
-	page, _, found := strings.Cut(read("README.md"), "## From other languages")
+	page, _, found := strings.Cut(read("../../start/tutorial-go.md"), "## From other languages")
 	source := read("main.go") + read("page/chat.js")
 	blocks := fenced.FindAllStringSubmatch(page, -1)
 	if !found || len(blocks) < 5 {
