@@ -1,5 +1,4 @@
-# Shortcuts for people who have task (taskfile.dev). Nothing needs it: each
-# line below is a command that works by itself, and CI is .ci/run.
+# Optional shortcuts for Task (taskfile.dev). Each command also works on its own.
 version: "3"
 
 silent: true
@@ -10,15 +9,19 @@ tasks:
     cmds: [task --list]
 
   dev:
-    desc: Run one node with embedded NATS and the demo page on http://127.0.0.1:8080
+    desc: Run a local three-node cluster with the demo page at http://127.0.0.1:8080
     cmds: ["go run ./edge/cmd/hawser dev {{.CLI_ARGS}}"]
 
   check:
-    desc: Everything that CI checks, in the same order
+    desc: Run all CI checks
     cmds: [bash .ci/run]
 
+  quick:
+    desc: Check formatting, run go vet and run the short tests
+    cmds: [bash .ci/run quick]
+
   test:
-    desc: Run the Go tests
+    desc: Run all Go tests
     cmds: ["go test ./... {{.CLI_ARGS}}"]
 
   race:
@@ -30,41 +33,41 @@ tasks:
     cmds: [bash .ci/run fuzz]
 
   bench:
-    desc: Run the Go benchmarks; PKG=./actors for one package
+    desc: Run the Go benchmarks; set PKG=./actors to select one package
     cmds: ["go test -run '^$' -bench . -benchmem {{.PKG | default \"./...\"}} {{.CLI_ARGS}}"]
 
   sim:
-    desc: The simulator as CI has it, and a minute of real processes
+    desc: Run CI's simulations and a one-minute chaos test with real processes
     cmds: [bash .ci/run chaos sim]
 
   soak:
-    desc: Play all scenarios with thousands of seeds, for a night
+    desc: Run all scenarios with thousands of seeds for up to eight hours
     cmds: ["go run ./edge/cmd/hawser sim soak sim/testdata --seeds 10000 --for 8h {{.CLI_ARGS}}"]
 
   release:
-    desc: Make the archives, container images and checksums of a release in dist
+    desc: Build the release archives, container images and checksums in dist
     cmds: ["go run ./deploy/release {{.CLI_ARGS}}"]
 
   install:check:
-    desc: Install hawser in each way that the README has, and run it
+    desc: Test each documented installation method
     cmds: [bash .ci/run install]
 
   mutants:
-    desc: Take the promises away one by one, and have the simulator notice; takes minutes
+    desc: Check that the simulator detects deliberately introduced bugs (takes several minutes)
     cmds: ["go test ./sim/mutant -run TestHunt -mutants {{.CLI_ARGS | default \"all\"}} -v -timeout 0"]
 
   lint:
-    desc: Check format, vet, staticcheck and go.mod
+    desc: Run gofmt, go vet and staticcheck, and check go.mod
     cmds: [bash .ci/run format vet lint modules]
 
   proto:
-    desc: Generate the Go code of the schema and the close table of the JavaScript SDK
+    desc: Generate the protobuf code and the JavaScript SDK's table of close causes
     cmds:
       - go run ./proto/internal/gen
       - go run ./edge/client/js/internal/gen
 
   proto:check:
-    desc: Fail when generated code is stale
+    desc: Check that generated code is up to date
     cmds: [bash .ci/run generated]
 
   js:
@@ -76,5 +79,5 @@ tasks:
       - npm run build
 
   browser:
-    desc: Drive the demo page in a headless Chromium
+    desc: Run the browser tests in headless Chromium
     cmds: [bash .ci/run browser]
