@@ -13,22 +13,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// adminServer serves health and metrics.
+// adminServer returns the HTTP server for admin.listen. It serves these paths:
 //
-//	GET /livez    200 while the process can answer at all
-//	GET /readyz   200 while the node delivers and does not drain, else 503
-//	GET /readyz/history  for other nodes: 200 if the node is ready and a given stream works
-//	GET /drainz   503 while the node drains: for balancers that ask only that
-//	GET /metrics  Prometheus
-//	    /v1/      the cluster's management, see package admin, and GET /v1/hello
-//	    /console/ its web console
+//	GET /livez           200 as long as the process responds
+//	GET /readyz          200 if the node can deliver messages and is not draining, otherwise 503
+//	GET /readyz/history  for other nodes: 200 if the node is ready and a given JetStream stream works
+//	GET /drainz          503 while the node is draining, for load balancers that check only that
+//	GET /metrics         Prometheus metrics
+//	    /v1/             the admin API (see package admin) and GET /v1/hello
+//	    /console/        the web console
 func (n *Node) adminServer(cfg config.Config, registry *prometheus.Registry) *http.Server {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { answer(w, nil) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Ready()) })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, nil) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, n.Ready()) })
 	mux.HandleFunc("GET "+pathHistoryReady, n.serveHistoryReady)
-	mux.HandleFunc("GET /drainz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.drains()) })
-	// OpenMetrics is the format that has exemplars.
+	mux.HandleFunc("GET /drainz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, n.drainErr()) })
+	// Exemplars require the OpenMetrics format.
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{EnableOpenMetrics: cfg.Telemetry.On() && cfg.Telemetry.Exemplars}))
 	mux.HandleFunc("GET /v1/hello", n.member.ServeHello)
 	if n.admin != nil {
@@ -46,8 +46,9 @@ func (n *Node) adminServer(cfg config.Config, registry *prometheus.Registry) *ht
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)}
 }
 
-// answer is a health answer: {"status":"ok"}, or 503 with the reason.
-func answer(w http.ResponseWriter, err error) {
+// writeHealth writes the response to a health check: {"status":"ok"} if err is nil, and
+// otherwise status 503 with the reason.
+func writeHealth(w http.ResponseWriter, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	body := map[string]string{"status": "ok"}
@@ -58,8 +59,8 @@ func answer(w http.ResponseWriter, err error) {
 	json.NewEncoder(w).Encode(body)
 }
 
-// serveAdmin serves until the listener is closed, with TLS where there is a
-// certificate.
+// serveAdmin serves the admin endpoint until the listener is closed. It uses TLS if a
+// certificate is configured.
 func serveAdmin(server *http.Server, l net.Listener, cfg config.Config, log *slog.Logger) error {
 	if cfg.Admin.TLSCertFile == "" {
 		return server.Serve(l)
@@ -68,5 +69,5 @@ func serveAdmin(server *http.Server, l net.Listener, cfg config.Config, log *slo
 	if server.TLSConfig, err = adminTLS(cfg, log); err != nil {
 		return err
 	}
-	return server.ServeTLS(l, "", "") // the configuration has a certificate
+	return server.ServeTLS(l, "", "") // TLSConfig provides the certificate
 }

@@ -47,7 +47,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 	}
 	stop = func() {
 		silence()
-		n.closing("app", n.app.Close)
+		n.closePart("app", n.app.Close)
 	}
 	if l == nil {
 		return stop, nil
@@ -102,7 +102,7 @@ func (c apiCluster) Sessions(ctx context.Context, tenant, user, after string) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := c.node.registry.Heard(page.Unanswered); err != nil {
+	if err := c.node.registry.CheckResponses(page.Unanswered); err != nil {
 		return nil, err
 	}
 	response := &appv1.SessionsResponse{More: page.Next != ""}
@@ -123,13 +123,13 @@ func (c apiCluster) Forget(ctx context.Context, tenant, user, session string) {
 // Kick implements appapi.Cluster.
 func (c apiCluster) Kick(ctx context.Context, tenant, session string) (had bool, err error) {
 	kicked := c.node.registry.EndSession(ctx, tenant, session)
-	return kicked.Node != "", c.node.registry.Heard(kicked.Unanswered)
+	return kicked.Node != "", c.node.registry.CheckResponses(kicked.Unanswered)
 }
 
 // Change implements appapi.Cluster.
 func (c apiCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
 	response, unanswered := c.node.registry.Change(ctx, request)
-	return response, c.node.registry.Heard(unanswered)
+	return response, c.node.registry.CheckResponses(unanswered)
 }
 
 // Block implements appapi.Cluster.
@@ -138,13 +138,13 @@ func (c apiCluster) Block(ctx context.Context, tenant, user string, until time.T
 	if err != nil {
 		return 0, err
 	}
-	return sessions, c.node.registry.Heard(unanswered)
+	return sessions, c.node.registry.CheckResponses(unanswered)
 }
 
 // Unblock implements appapi.Cluster.
 func (c apiCluster) Unblock(ctx context.Context, tenant, user string) (blocked bool, err error) {
 	blocked, unanswered := c.node.registry.Unblock(ctx, tenant, user)
-	return blocked, c.node.registry.Heard(unanswered)
+	return blocked, c.node.registry.CheckResponses(unanswered)
 }
 
 // Blocked implements appapi.Cluster.
@@ -155,5 +155,5 @@ func (c apiCluster) Blocked(tenant, after string) (blocks []*clusterv1.Block, mo
 // Channels implements appapi.Cluster.
 func (c apiCluster) Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error) {
 	response, unanswered := c.node.registry.Channels(ctx, request)
-	return response, c.node.registry.Heard(unanswered)
+	return response, c.node.registry.CheckResponses(unanswered)
 }

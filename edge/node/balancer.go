@@ -15,25 +15,25 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// balancerStatus is this node's status for balancers.
+// balancerStatus returns the status that this node reports to load balancers.
 func (n *Node) balancerStatus() balancer.Status {
 	view := n.member.View()
 	return balancer.Status{
-		Unready:        cmp.Or(n.delivers(), n.clientPortErr()),
-		Drains:         n.drains() != nil,
+		Unready:        cmp.Or(n.deliveryErr(), n.clientPortErr()),
+		Drains:         n.drainErr() != nil,
 		Saturated:      n.divertsClients(),
 		Undrain:        n.balancing.undrains.Load(),
 		Percent:        view.Ring.Percent(n.member.Self),
 		Connections:    n.edge.Sockets(),
-		MaxConnections: n.current().Edge.MaxConnections,
+		MaxConnections: n.currentConfig().Edge.MaxConnections,
 		Ring:           view.State.GetVersion(),
 	}
 }
 
-var errNoLeader = errors.New("node: no voter leads: the ring stays as it is")
+var errNoLeader = errors.New("node: the cluster has no leader, so the placement ring cannot change")
 
-// balancerPart is the status of a part for balancers: nats, raft, disk, or a shard
-// of the connections, such as shard/0.
+// balancerPart returns the health of one component for a load balancer's check. The name is
+// nats, raft, disk, or a connection shard such as shard/0.
 func (n *Node) balancerPart(name string) (known bool, err error) {
 	switch name {
 	case "nats":
@@ -53,43 +53,43 @@ func (n *Node) balancerPart(name string) (known bool, err error) {
 	}
 	waiting, most := n.system.ShardBacklog(number)
 	if most > 0 && waiting == most {
-		err = fmt.Errorf("node: shard %d is %d publications behind", number, waiting)
+		err = fmt.Errorf("node: shard %d has a backlog of %d publications", number, waiting)
 	}
 	return most > 0, err
 }
 
-// tellRing has the xDS clients of asked follow the ring until ctx ends.
-func (n *Node) tellRing(ctx context.Context, cfg config.Config, clients, applications net.Listener, asked *balancer.Server) {
-	t := &place.Teller{Ports: place.Listeners{Clients: portOf(clients)}, Beside: n.beside, Proxy: len(cfg.Edge.ProxyProtocolFrom) > 0, View: n.member.View, Changed: n.member.Changed,
-		Unknown: n.lasting.New(conditions.Kind{Began: "xDS clients do not learn of a node, as its name has no address", Over: "xDS clients learn of all nodes again"}, "node", n.member.Self)}
+// publishRing sends the placement ring and its updates to the server's xDS clients until
+// ctx is done.
+func (n *Node) publishRing(ctx context.Context, cfg config.Config, clients, applications net.Listener, asked *balancer.Server) {
+	t := &place.RingPublisher{Ports: place.Listeners{Clients: portOf(clients)}, LocalNodes: n.localNodes, Proxy: len(cfg.Edge.ProxyProtocolFrom) > 0, View: n.member.View, Changed: n.member.Changed,
+		Unresolved: n.conditions.New(conditions.Kind{Began: "cannot resolve a node's host name; xDS clients may not receive its address", Over: "the host names of all nodes resolve again"}, "node", n.member.Self)}
 	if applications != nil && (!config.IsLocal(cfg.Applications.Listen) || config.IsLocal(n.addrs.Peer)) {
 		t.Ports.Applications = portOf(applications)
 	}
-	if t.Beside == nil && config.IsLocal(n.addrs.Peer) { // no address is translated on loopback
-		t.Beside = map[string]place.Listeners{n.member.Self: {Clients: n.addrs.Edge, Applications: n.addrs.App}}
+	if t.LocalNodes == nil && config.IsLocal(n.addrs.Peer) { // there is no NAT on loopback
+		t.LocalNodes = map[string]place.Listeners{n.member.Self: {Clients: n.addrs.Edge, Applications: n.addrs.App}}
 	}
 	t.Run(ctx, asked.SetRing)
 }
 
-// Beside names all nodes of this process, and where they listen for clients and for
-// applications: balancers are told else that they have the ports of this one. It is called
-// before Run.
+// Beside sets the addresses of all nodes that run in this process. Without it, xDS clients
+// are sent this node's client and API ports for every node. It must be called before Run.
 func (n *Node) Beside(all map[string]Addrs) {
-	n.beside = make(map[string]place.Listeners, len(all))
+	n.localNodes = make(map[string]place.Listeners, len(all))
 	for id, at := range all {
-		n.beside[id] = place.Listeners{Clients: at.Edge, Applications: at.App}
+		n.localNodes[id] = place.Listeners{Clients: at.Edge, Applications: at.App}
 	}
 }
 
-// portOf returns the address of l without its host, such as ":8080".
+// portOf returns the address of l without the host, such as ":8080".
 func portOf(l net.Listener) string {
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	return ":" + port
 }
 
-// ringRefused returns the function that reports what xDS clients refuse of the
-// ring.
-func (n *Node) ringRefused() func(error) {
-	c := n.lasting.New(conditions.Kind{Began: "an xDS client refuses news of the ring, and goes by what it had", Over: "xDS clients take news of the ring again"})
+// newXDSRejectionReporter returns a function that logs when an xDS client rejects an update
+// of the placement ring.
+func (n *Node) newXDSRejectionReporter() func(error) {
+	c := n.conditions.New(conditions.Kind{Began: "an xDS client rejected a ring update and is using its previous configuration", Over: "xDS clients accept ring updates again"})
 	return func(err error) { c.Report(err) }
 }

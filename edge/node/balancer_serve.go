@@ -18,45 +18,46 @@ import (
 
 const balancerRunbook = "put-a-balancer-in-front"
 
-// balancing is the state behind the node's responses to load balancers.
+// balancing holds the state that the node needs to respond to load balancers.
 type balancing struct {
 	// Set by prepareBalancing.
 	drops    map[balancer.Limit]*host.Failures
 	dropped  *prometheus.CounterVec
-	probe    *balancer.Probe // nil without edge.balancer_listen, and on a simulated machine
+	probe    *balancer.Probe // nil if edge.balancer_listen is not set or the machine is simulated
 	undrains atomic.Bool     // see balancer.MayHaveDrained
 
 	capacities capacities
 }
 
-// prepareBalancing must be called before heartbeats begin. previous is the node's record in the
-// last ring that it stored, or nil.
+// prepareBalancing initializes n.balancing and must be called before heartbeats start.
+// previous is this node's record in the last stored placement ring, or nil.
 func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
 	b := &n.balancing
 	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_edge_balancer_dropped_total",
-		Help: "Connections closed and xDS streams rejected at a limit of edge.balancer_listen."}, []string{"reason"})
+		Help: "Connections closed and xDS streams rejected because a limit of edge.balancer_listen was reached, by reason."}, []string{"reason"})
 	registry.MustRegister(b.dropped)
 	b.drops = make(map[balancer.Limit]*host.Failures)
 	for limit, message := range map[balancer.Limit]string{
-		balancer.LimitConnections: "health check connections are closed at the connection limit of edge.balancer_listen",
-		balancer.LimitXDS:         "xDS clients are rejected at a limit of edge.balancer_listen",
+		balancer.LimitConnections: "closing health check connections: edge.balancer_listen has reached its connection limit",
+		balancer.LimitXDS:         "rejecting xDS clients: edge.balancer_listen has reached a limit",
 	} {
-		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook}, n.lasting, "node", cfg.Node.ID)
+		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook}, n.conditions, "node", cfg.Node.ID)
 		b.dropped.WithLabelValues(string(limit))
 	}
-	if at, ok := l.edge.Addr().(*net.TCPAddr); ok && l.balancer != nil && n.host.real() {
+	if at, ok := l.edge.Addr().(*net.TCPAddr); ok && l.balancer != nil && n.host.isReal() {
 		b.probe = &balancer.Probe{Addr: at.AddrPort(), TLS: cfg.Edge.TLSCertFile != "", ProxyFrom: networks(cfg.Edge.ProxyProtocolFrom),
 			Responses: func() uint64 { return n.edge.Responses() }}
 		b.undrains.Store(balancer.MayHaveDrained(cfg.Node.DataDir, previous.GetProgram()))
 	}
 }
 
-// serveBalancers serves edge.balancer_listen until the returned server is closed and ctx ends.
+// serveBalancers starts serving edge.balancer_listen. To stop it, close the returned server
+// and cancel ctx.
 func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listeners) *balancer.Server {
 	b := &n.balancing
-	server := balancer.New(balancer.Node{Status: n.balancerStatus, Part: n.balancerPart, Refused: n.ringRefused(), Dropped: b.recordDrop}, n.log)
+	server := balancer.New(balancer.Node{Status: n.balancerStatus, Part: n.balancerPart, Refused: n.newXDSRejectionReporter(), Dropped: b.recordDrop}, n.log)
 	n.loops.Go(func() { n.failed <- server.Serve(l.balancer) })
-	n.loops.Go(func() { n.tellRing(ctx, cfg, l.edge, l.app, server) })
+	n.loops.Go(func() { n.publishRing(ctx, cfg, l.edge, l.app, server) })
 	n.loops.Go(func() {
 		for now := range ticks.Each(ctx, time.Second) {
 			server.SetSaturated(b.capacities.saturated(now))
@@ -69,7 +70,9 @@ func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listener
 	return server
 }
 
-// endUndrain stops cancelling HAProxy's drain state once all balancers have had time to see that.
+// endUndrain waits until every load balancer has had time to clear its HAProxy drain state
+// for this node. It then stops sending the undrain signal and records that in the data
+// directory.
 func (n *Node) endUndrain(ctx context.Context, dataDir string) {
 	if n.balancing.undrains.Load() {
 		select {
@@ -92,7 +95,8 @@ func (b *balancing) recordDrop(limit balancer.Limit, cause error) {
 	b.drops[limit].Record(time.Now(), cause)
 }
 
-// clientPortErr returns why the client port does not respond. A stopping node has closed it.
+// clientPortErr returns an error if the client port is not responding. It returns nil
+// during shutdown, because the node has closed the port on purpose.
 func (n *Node) clientPortErr() error {
 	if n.balancing.probe == nil || n.draining.Load() {
 		return nil
@@ -100,12 +104,12 @@ func (n *Node) clientPortErr() error {
 	return n.balancing.probe.Err()
 }
 
-// balancerTroubles returns the problems of health checks and xDS clients.
+// balancerTroubles returns the current problems with health checks and xDS clients.
 func (n *Node) balancerTroubles(now time.Time) []*clusterv1.Trouble {
 	drops := n.balancing.drops
 	all := slices.Concat(drops[balancer.LimitConnections].Troubles(now), drops[balancer.LimitXDS].Troubles(now))
 	if err := n.clientPortErr(); err != nil {
-		all = append(all, &clusterv1.Trouble{What: "health checks fail: " + err.Error(), Runbook: balancerRunbook})
+		all = append(all, &clusterv1.Trouble{What: "health checks are failing: " + err.Error(), Runbook: balancerRunbook})
 	}
 	return all
 }

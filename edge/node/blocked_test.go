@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"hawser/edge/auth"
-	appapi "hawser/edge/backend/api"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )
 
@@ -42,7 +42,7 @@ func TestBlockHolds(t *testing.T) {
 	if keepsOut(first) {
 		t.Fatal("ann may not connect at first")
 	}
-	if _, err := (appCluster{first}).Block(t.Context(), "demo", "ann", time.Now().Add(time.Hour)); err != nil || !keepsOut(first) {
+	if _, err := (apiCluster{first}).Block(t.Context(), "demo", "ann", time.Now().Add(time.Hour)); err != nil || !keepsOut(first) {
 		t.Errorf("after the block ann may connect, or %v", err)
 	}
 	stop()
@@ -57,13 +57,13 @@ func TestBlockHolds(t *testing.T) {
 	second, leave := start(t, cfg)
 	defer leave()
 	testkit.Eventually(t, "the second node knows of the block", func() bool {
-		users, _ := appCluster{second}.Blocked("demo", "")
+		users, _ := apiCluster{second}.Blocked("demo", "")
 		return len(users) == 1 && users[0].User == "ann"
 	})
 	if !keepsOut(second) {
 		t.Error("ann may connect to the second node")
 	}
-	if blocked, err := (appCluster{second}).Unblock(t.Context(), "demo", "ann"); !blocked || err != nil || keepsOut(first) || keepsOut(second) {
+	if blocked, err := (apiCluster{second}).Unblock(t.Context(), "demo", "ann"); !blocked || err != nil || keepsOut(first) || keepsOut(second) {
 		t.Errorf("after unblock: got %v, %v, want ann to be let in", blocked, err)
 	}
 }
@@ -108,7 +108,7 @@ func TestEndedWhileAway(t *testing.T) {
 	if err := c.Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := (appCluster{n}).Change(t.Context(), appapi.Change{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
+	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe: got %+v, %v", done, err)
 	}
 	subscriptions := map[string]*client.Subscription{}
@@ -124,7 +124,7 @@ func TestEndedWhileAway(t *testing.T) {
 		testkit.Eventually(t, "the client is away", func() bool { return !n.system.HasSession("demo", session) })
 	}
 	leave()
-	if done, err := (appCluster{n}).Change(t.Context(), appapi.Change{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
+	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
 		t.Errorf("unsubscribe: got %+v, %v", done, err)
 	}
 	stop()
@@ -137,22 +137,22 @@ func TestEndedWhileAway(t *testing.T) {
 		t.Errorf("got %v, want code 403", err)
 	}
 	testkit.Eventually(t, "the other subscription is there again", func() bool {
-		all, _, err := appCluster{n}.Channels(t.Context(), "demo", "", "", 10)
-		return err == nil && len(all) == 1 && all[0].Name == "kept"
+		page, err := apiCluster{n}.Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
+		return err == nil && len(page.GetChannels()) == 1 && page.GetChannels()[0].GetChannel() == "kept"
 	})
 	if now := c.Session(); !now.Resumed || now.ID != session {
 		t.Errorf("got session %+v, want %s to go on", now, session)
 	}
 
 	// The application may begin it anew, and that holds.
-	if done, err := (appCluster{n}).Change(t.Context(), appapi.Change{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
+	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe again: got %+v, %v", done, err)
 	}
 	<-given
 	leave()
 	at.Store(n.Addrs().Edge)
 	testkit.Eventually(t, "both are there", func() bool {
-		all, _, err := appCluster{n}.Channels(t.Context(), "demo", "", "", 10)
-		return err == nil && len(all) == 2
+		page, err := apiCluster{n}.Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
+		return err == nil && len(page.GetChannels()) == 2
 	})
 }

@@ -12,25 +12,26 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// degradeEvery is the time between two looks. With fabric's CanaryTimeout of
-// 3 s and its interval of 1 s, clients are told within 5 s of a fault.
-const degradeEvery = 200 * time.Millisecond
+// degradeInterval is how often the node checks whether it is degraded. The fabric sends a
+// canary message every second and allows 3 s for it (CanaryTimeout), so clients are
+// notified within 5 s of a failure.
+const degradeInterval = 200 * time.Millisecond
 
-// degradeLoop tells clients when this node cannot deliver, and when it can
-// again. Readiness has the details for operators.
+// degradeLoop notifies clients when this node becomes unable to deliver messages and when
+// it recovers. Operators find the details in the readiness check.
 func (n *Node) degradeLoop(ctx context.Context) {
-	told := n.lasting.New(conditions.Kind{Began: "degraded: connections stay, clients are told", Over: "no longer degraded; clients are told",
-		Brief: "degraded for a moment; clients were told", Grace: conditions.DefaultGrace}, "node", n.member.Self)
-	headless := n.lasting.New(conditions.Kind{Began: "the cluster has no leader: the ring stays as it is, and nobody can change it",
+	told := n.conditions.New(conditions.Kind{Began: "node is degraded; clients stay connected and have been notified", Over: "node is no longer degraded; clients have been notified",
+		Brief: "node was degraded briefly; clients were notified", Grace: conditions.DefaultGrace}, "node", n.member.Self)
+	headless := n.conditions.New(conditions.Kind{Began: "the cluster has no leader; the placement ring cannot change",
 		Over: "the cluster has a leader again", Grace: conditions.DefaultGrace}, "node", n.member.Self)
 	var now home.Condition
-	for at := range ticks.Each(ctx, degradeEvery) {
-		why := n.works()
+	for at := range ticks.Each(ctx, degradeInterval) {
+		why := n.brokerErr()
 		now = now.Look(at, why == nil, n.member.IsEvicted())
-		if _, led := n.leader.ID(); led || why != nil && n.member.Group == nil { // without NATS a node that is no voter hears of none
+		if _, led := n.leader.ID(); led || why != nil && n.member.Group == nil { // a non-voter can only detect a leader through NATS
 			headless.Report(nil)
 		} else {
-			headless.Report(errHeadless)
+			headless.Report(errLeaderless)
 		}
 		reason := now.Reason
 		if outage := n.historyOutage(); reason == "" && outage != nil {
@@ -38,15 +39,16 @@ func (n *Node) degradeLoop(ctx context.Context) {
 		}
 		if reason != n.system.Degraded() {
 			n.system.SetDegraded(reason != "", reason)
-			told.Report(whyDegraded(reason, why), "reason", reason, "connections", n.system.Conns())
+			told.Report(degradedError(reason, why), "reason", reason, "connections", n.system.Conns())
 		}
 	}
 }
 
-var errHeadless = errors.New("are more than half of the voters up, and do they reach each other? See hawser raft servers")
+var errLeaderless = errors.New("check that a majority of the voters are running and can reach each other: run hawser raft servers")
 
-// whyDegraded is nil while the node is not degraded for its clients.
-func whyDegraded(reason string, fabric error) error {
+// degradedError returns the error that explains a degraded state, or nil if the node is not
+// degraded.
+func degradedError(reason string, fabric error) error {
 	switch {
 	case reason == "":
 		return nil

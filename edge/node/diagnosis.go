@@ -18,29 +18,31 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// silentAfter is the time without a heartbeat after which requests stop waiting for a node.
+// silentAfter is how long a node can go without a heartbeat before requests stop waiting
+// for it.
 const silentAfter = 2500 * time.Millisecond
 
-// diagnosis finds out why clients or applications cannot use this node. On a simulated machine it
-// does not run.
+// diagnosis detects why clients or backends cannot use this node. It does not run on a
+// simulated machine.
 type diagnosis struct {
 	rejections host.Rejections
 	ports      host.Ports
 }
 
-// openDiagnosis registers the metrics of the diagnosis and prepares it. It replaces l.app with a listener that counts its callers.
+// openDiagnosis sets up n.diagnosis and registers its metrics. It wraps l.app in a listener
+// that counts incoming connections.
 func (n *Node) openDiagnosis(l *listeners, registry prometheus.Registerer, m *metrics.Metrics) {
 	counter := func(name, help string, value func() uint64) {
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value()) }))
 	}
-	counter("hawser_edge_accept_overflows_total", "Connection attempts that the kernel dropped because the accept queue of the client listener was full; Linux only.", n.edge.AcceptOverflows())
-	counter("hawser_fabric_history_channels_refused_total", "Publications of clients to new channels that were rejected at history_channels.", func() uint64 { return n.fabric.Stats().HistoryChannelsRefused })
-	if !n.host.real() {
+	counter("hawser_edge_accept_overflows_total", "Connection attempts that the kernel dropped because the accept queue of the client listener was full. Linux only.", n.edge.AcceptOverflows())
+	counter("hawser_fabric_history_channels_refused_total", "Client publications to new channels that were rejected because the history_channels limit was reached.", func() uint64 { return n.fabric.Stats().HistoryChannelsRefused })
+	if !n.host.isReal() {
 		return
 	}
 	n.watchRejections(&n.diagnosis.rejections, m)
 	p := &n.diagnosis.ports
-	p.Self, p.Ask, p.Log = n.member.Self, n.fabric.Ask, n.lasting
+	p.Self, p.Request, p.Log = n.member.Self, n.fabric.Ask, n.conditions
 	p.Nodes = func() []*clusterv1.Node { return n.member.View().State.GetNodes() }
 	p.Ports = []*host.Port{{Key: "edge.listen", Name: "client port", Address: l.edge.Addr().(*net.TCPAddr).AddrPort(), Arrivals: m.HandshakeCount}}
 	if l.app != nil {
@@ -50,25 +52,28 @@ func (n *Node) openDiagnosis(l *listeners, registry prometheus.Registerer, m *me
 	}
 }
 
-// listenToProbes takes the requests of other nodes to probe their ports, until stop.
-func (n *Node) listenToProbes() (stop func(), err error) {
-	if !n.host.real() {
+// subscribeToProbes accepts requests from other nodes to probe their ports, until stop is
+// called.
+func (n *Node) subscribeToProbes() (stop func(), err error) {
+	if !n.host.isReal() {
 		return func() {}, nil
 	}
 	return n.fabric.Listen(host.ProbeSubject(n.member.Self), "", n.diagnosis.ports.Serve)
 }
 
-// clientTroubles returns the reasons for which clients cannot use this node.
+// clientTroubles returns the problems that prevent clients from using this node.
 func (n *Node) clientTroubles() []*clusterv1.Trouble {
 	var full []*clusterv1.Trouble
-	// A balancer sends no clients to a full node, so the node may have no rejections to count.
-	if limit := n.current().Edge.MaxConnections; limit > 0 && n.edge.Sockets() >= limit {
-		full = append(full, &clusterv1.Trouble{What: fmt.Sprintf("it accepts no more clients, because it has reached edge.max_connections (%d)", limit), Runbook: rejectedRunbook})
+	// Load balancers send no clients to a full node, so the node may have no rejections to
+	// count.
+	if limit := n.currentConfig().Edge.MaxConnections; limit > 0 && n.edge.Sockets() >= limit {
+		full = append(full, &clusterv1.Trouble{What: fmt.Sprintf("the node is not accepting new clients because it has reached edge.max_connections (%d)", limit), Runbook: rejectedRunbook})
 	}
 	return slices.Concat(full, n.diagnosis.ports.Troubles(), n.diagnosis.rejections.Troubles())
 }
 
-// isSilent reports whether the heartbeats of a node have stopped. Only voters receive heartbeats.
+// isSilent reports whether a node has stopped sending heartbeats. Only voters receive
+// heartbeats, so it always returns false on other nodes.
 func (n *Node) isSilent(node string) bool {
 	select {
 	case <-n.started:
@@ -78,13 +83,14 @@ func (n *Node) isSilent(node string) bool {
 	return slices.ContainsFunc(n.control.Fleet(), func(s health.Status) bool { return s.Node == node && s.Heartbeat != nil && s.Silence > silentAfter })
 }
 
-// countFileShortages returns a counter that increases at each reading at which the process cannot open a file.
+// countFileShortages returns a counter function. Each call tries to open a file and
+// increments the counter if no file descriptor is available.
 func countFileShortages() func() uint64 {
 	var shortages uint64
 	return func() uint64 {
 		file, err := os.Open(os.DevNull)
 		if err == nil {
-			_ = file.Close() // it was only read
+			_ = file.Close() // nothing was written
 		} else if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 			shortages++
 		}
@@ -92,7 +98,7 @@ func countFileShortages() func() uint64 {
 	}
 }
 
-// countingListener counts the connections from other machines.
+// countingListener counts the connections that come from other machines.
 type countingListener struct {
 	net.Listener
 	remote atomic.Uint64

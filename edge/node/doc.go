@@ -1,35 +1,36 @@
-// Package node wires one process of hawser: configuration, NATS, actors, edge, metrics and
-// the admin endpoint. It is the one package that may import all others, and the rules are in
-// those.
+// Package node assembles a hawser node from its components: NATS, cluster membership, the
+// actor system, the client transports, the backend integrations, metrics and the admin
+// endpoint. It contains the wiring and the process lifecycle. The rules are in the packages
+// that it imports.
 //
-// Below it are config (keys and their sources), place (where sessions live), registry
-// (questions about sessions and channels), watch (certificates, clock, disks, lost clients),
-// memory (what a burst leaves behind), budget (goroutines that pile up), gauges (metrics that
-// are read), trust (TLS), webhooks and streams (how these reach the rest of the cluster), follow
-// (what operators follow live) and offline (files of a node that does not run).
+// Subpackage config defines and loads the configuration. Subpackage offline works on the
+// files of a stopped node.
 //
-// # Vocabulary
+// # Lifecycle
 //
-//   - Config: everything an operator can set, see edge/node/config. sections.go makes the
-//     configurations of the other packages of it. Live keys change without a restart.
-//   - Run: starts the parts in order, serves, drains, and closes them in the reverse order,
-//     each by a defer.
-//   - Membership: the node's part in its cluster, see cluster/membership.
-//   - Drain: the node refuses new clients, /readyz turns red, and its sessions move to other
-//     nodes. Without another node, connections are closed at a pace, each with the time when
-//     to come back.
-//   - Degraded: NATS does not carry messages, or the cluster goes on without this node.
-//     Clients are told.
-//   - Alive: the process does not hang, for a watchdog. Ready: it delivers, for a balancer.
+// [New] validates the configuration. [Node.Run] opens the listeners and the components,
+// serves clients, drains the node and closes the components. The file lifecycle.go lists
+// the components in order. [Node.Reload] applies the configuration keys that can change
+// without a restart.
+//
+// # Node states
+//
+//   - Alive: the process is not hung. A watchdog checks this with [Node.Alive].
+//   - Ready: the node can deliver messages and is not draining. Load balancers check this
+//     with /readyz.
+//   - Degraded: NATS is not carrying messages, history is unavailable, or the cluster has
+//     evicted the node. Clients stay connected and are notified.
+//   - Draining: the node rejects new clients, /readyz fails, and sessions move to other
+//     nodes. If there is no other node, connections are closed at a limited rate, and each
+//     client receives a reconnect delay.
 //
 // # Goroutines
 //
-// Run starts them and joins them before it returns: one each for the actors' clock, memory,
-// goroutines, the ring, moving sessions, relays, degraded clients, certificates, the disk, questions of
-// operators, kicked sessions, the journal, lost clients, telemetry and removed nodes; and one for each
-// listener. The Close of each part joins the part's own.
+// Run starts one goroutine for each background loop (see startLoops) and one for each
+// listener, and waits for all of them before it returns. A component that starts its own
+// goroutines waits for them in its Close method.
 //
-// # Queues and their overflows
+// # Queues
 //
-//	failed   room for every sender   the first failure ends the node
+// Node.failed has a buffer slot for every sender. The first error stops the node.
 package node

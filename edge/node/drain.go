@@ -12,26 +12,27 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// ErrAllStop is the cause with which Run's ctx ends when all nodes of the
-// cluster stop together, as hawser dev does: no session is moved to a node that
-// is about to go too, and none learns that this node has left.
-var ErrAllStop = errors.New("node: all nodes of the cluster stop")
+// ErrAllStop is the cancellation cause for Run's context when all nodes of a cluster stop
+// together, as in hawser dev. The node then does not move sessions to other nodes or
+// announce its departure, because those nodes are stopping too.
+var ErrAllStop = errors.New("node: all nodes in the cluster are stopping")
 
-// drain empties the node. In a cluster its sessions move to other nodes, which
-// users do not notice where their clients have an SDK; where no other takes them,
-// every connection is closed at the configured pace with cause.Shutdown and
-// its own delay to come back after. /readyz is red from the first moment, so
-// that balancers look elsewhere. why is what Run's ctx ended with.
+// drain removes all connections from the node. why is the reason that the node is stopping.
+// /readyz fails from the start, so that load balancers stop sending clients.
+//
+// In a cluster, the sessions move to other nodes, which is invisible to users of an SDK. If
+// no other node can take them, drain closes the connections at the configured rate with
+// cause.Shutdown. Each client receives its own reconnect delay.
 func (n *Node) drain(why error) {
-	cfg := n.current().Node
+	cfg := n.currentConfig().Node
 	n.draining.Store(true)
 	n.edge.Stop()
-	ctx, cancel := context.WithTimeoutCause(n.killed, cfg.DrainTimeout, errors.New("drain_timeout is over"))
+	ctx, cancel := context.WithTimeoutCause(n.killed, cfg.DrainTimeout, errors.New("node.drain_timeout expired"))
 	defer cancel()
 	level := slog.LevelInfo
 	if errors.Is(why, ErrAllStop) {
 		n.member.Abandon()
-		n.lasting.Close() // that the others go is no news
+		n.conditions.Close() // do not warn about the other nodes stopping
 		if n.system.Conns() == 0 {
 			level = slog.LevelDebug
 		}
@@ -46,15 +47,15 @@ func (n *Node) drain(why error) {
 	} else {
 		conns := n.system.Snapshot()
 		if len(conns) > 0 {
-			n.log.Info("no other node takes the sessions; clients are told to come back", "node", cfg.ID, "reason", err)
+			n.log.Info("cannot move sessions to another node; closing connections with a reconnect delay", "node", cfg.ID, "reason", err)
 		}
 		deadline, _ := ctx.Deadline()
-		cfg.DrainTimeout = time.Until(deadline) // what the wait for a leader has left
+		cfg.DrainTimeout = time.Until(deadline) // the time left after waiting for a leader
 		kickPaced(ctx, conns, drainRate(len(conns), cfg))
 		err = n.awaitEmpty(ctx)
 	}
 	if err != nil {
-		n.log.Warn("drain cut short", "node", cfg.ID, "connections", n.system.Conns(), "err", err)
+		n.log.Warn("drain did not complete", "node", cfg.ID, "connections", n.system.Conns(), "err", err)
 	} else {
 		n.log.Log(ctx, level, "drained", "node", cfg.ID)
 	}
@@ -64,54 +65,55 @@ func (n *Node) drain(why error) {
 	}
 }
 
-// leaveRing has the cluster take this node out of the ring; the mover then
-// does the rest. An error is that there is no other node, or no leader.
+// leaveRing requests the removal of this node from the placement ring, after which the
+// mover moves the sessions. It returns an error if there is no other node or no leader.
 func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 	if n.placer.Alone() {
-		return errors.New("this node is the only one")
+		return errors.New("there is no other node")
 	}
-	var wait time.Duration // without clients, nothing is gained by waiting
+	var wait time.Duration // a node without clients does not wait for a leader
 	if n.system.Conns()+n.edge.Tunnels() > 0 {
-		wait = electionWait(n.current().Cluster.LeaderTimeout, cfg.DrainTimeout)
+		wait = electionWait(n.currentConfig().Cluster.LeaderTimeout, cfg.DrainTimeout)
 	}
 	return n.member.StartDrain(ctx, cfg.DrainRate, wait)
 }
 
-// electionWait is how long a node that stops waits for a leader before it closes its
-// connections. Voters take up to two leader timeouts to miss their leader, and as long
-// for each round of votes: this allows for two rounds. Half of the drain's time is left.
+// electionWait returns how long a stopping node waits for a leader before it closes its
+// connections. Voters need up to two leader timeouts to detect that the leader is gone, and
+// up to two more for each election round. The result allows for two rounds, but uses at
+// most half of the drain timeout.
 func electionWait(leaderTimeout, drainTimeout time.Duration) time.Duration {
 	return min(max(6*leaderTimeout, 3*time.Second), drainTimeout/2)
 }
 
-// awaitMoved waits until the mover has emptied the node, and the homes of
-// clients that it relays have had them come directly. What is left at the end
-// is closed.
+// awaitMoved waits until all sessions have moved and all clients that this node relays have
+// reconnected directly to their home nodes. If ctx is done first, it closes the remaining
+// connections.
 func (n *Node) awaitMoved(ctx context.Context) error {
-	err := ticks.Await(ctx, drainLook, func() bool { return n.system.Conns()+n.edge.Tunnels() == 0 })
+	err := ticks.Await(ctx, drainPollInterval, func() bool { return n.system.Conns()+n.edge.Tunnels() == 0 })
 	if err != nil {
 		n.kickAll()
 	}
 	return err
 }
 
-// drainLook is how often a node that drains looks whether it is empty.
-const drainLook = 10 * time.Millisecond
+// drainPollInterval is how often a draining node checks for remaining connections.
+const drainPollInterval = 10 * time.Millisecond
 
-// kickAll closes every connection that is up. A second one does nothing.
+// kickAll closes every open connection. It is safe to call repeatedly.
 func (n *Node) kickAll() {
 	for _, c := range n.system.Snapshot() {
 		c.Kick(cause.Shutdown, actors.DefaultRetryAfter)
 	}
 }
 
-// minDrainRate is the least closes per second: a node with few clients stops
-// at once, whatever its drain_timeout.
+// minDrainRate is the default minimum number of connections to close per second. It lets a
+// node with few clients stop quickly, regardless of node.drain_timeout.
 const minDrainRate = 200
 
-// drainRate is how many connections to close per second: as configured, but
-// enough to be done in four fifths of the time, so that the last close frames
-// can still be answered.
+// drainRate returns the number of connections to close per second. It raises the configured
+// rate if necessary to finish within 80% of the drain timeout, which leaves time for the
+// last close handshakes.
 func drainRate(conns int, cfg config.Node) float64 {
 	needed := float64(conns) / max(cfg.DrainTimeout.Seconds()*0.8, 0.001)
 	rate := float64(cfg.DrainRate)
@@ -121,12 +123,14 @@ func drainRate(conns int, cfg config.Node) float64 {
 	return max(rate, needed)
 }
 
-// kickPaced kicks conns at rate per second, until ctx ends.
+// kickPaced closes rate connections per second until all of conns are closed or ctx is
+// done.
 func kickPaced(ctx context.Context, conns []*actors.Conn, rate float64) {
 	forEachPaced(ctx, conns, rate, func(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) })
 }
 
-// forEachPaced calls do for conns at rate per second, until ctx ends.
+// forEachPaced calls do for each connection, rate times per second. It returns early if ctx
+// is done.
 func forEachPaced(ctx context.Context, conns []*actors.Conn, rate float64, do func(*actors.Conn)) {
 	const step = 10 * time.Millisecond
 	ticker := time.NewTicker(step)
@@ -144,10 +148,10 @@ func forEachPaced(ctx context.Context, conns []*actors.Conn, rate float64, do fu
 	}
 }
 
-// awaitEmpty closes what is left, and connections that came in while the
-// listener closed.
+// awaitEmpty closes the remaining connections, including any that were accepted while the
+// listener was closing, and waits until they are gone.
 func (n *Node) awaitEmpty(ctx context.Context) error {
-	return ticks.Await(ctx, drainLook, func() bool {
+	return ticks.Await(ctx, drainPollInterval, func() bool {
 		n.kickAll()
 		return n.system.Conns() == 0
 	})

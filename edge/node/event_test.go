@@ -34,7 +34,7 @@ func TestEventOfAnotherNode(t *testing.T) {
 		again := time.NewTicker(50 * time.Millisecond) // until second has joined and listens
 		defer again.Stop()
 		for ctx.Err() == nil {
-			first.member.BroadcastEvent(detector.Event{Kind: detector.Suspect, Node: "third", Reason: "3 heartbeats missed"}, first.shown.Event)
+			first.member.BroadcastEvent(detector.Event{Kind: detector.Suspect, Node: "third", Reason: "3 heartbeats missed"}, first.events.Event)
 			select {
 			case <-again.C:
 			case <-ctx.Done():

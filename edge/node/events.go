@@ -6,25 +6,24 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// This file shows operators what happens in the cluster: on the streams of a node's admin
-// endpoint, which is opened after the parts that see it happen. It has no goroutines.
-
-// formatEvent passes events to the admin endpoint, once there is one. The zero value is ready, and
-// any goroutine may call its methods.
-type formatEvent struct {
-	mu     sync.Mutex // held while an event is added, so that the last leader is the present one
-	admin  changes    // nil before Begin
+// eventRelay forwards cluster events to the admin server, which streams them to operators.
+// It is needed because the admin server is opened after the components that produce the
+// events. The zero value is ready to use, and the methods are safe for concurrent use.
+type eventRelay struct {
+	mu     sync.Mutex // held while forwarding, so that leader changes stay in order
+	admin  eventSink  // nil until Attach is called
 	leader string
 }
 
-// changes is what a formatEvent uses of admin.Server. Its methods do not block.
-type changes interface {
+// eventSink is the part of admin.Server that an eventRelay uses. Its methods must not
+// block.
+type eventSink interface {
 	LeaderChanged(leader string)
 	HealthChanged(node, what, reason string)
 }
 
-// Begin shows events on a from now on, and first which node leads already.
-func (s *formatEvent) Begin(a changes) {
+// Attach starts forwarding events to a. If a leader is already known, it is reported first.
+func (s *eventRelay) Attach(a eventSink) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.admin = a
@@ -33,8 +32,9 @@ func (s *formatEvent) Begin(a changes) {
 	}
 }
 
-// LeaderChanged shows a change of leadership; "" is no leader.
-func (s *formatEvent) LeaderChanged(leader string) {
+// LeaderChanged forwards a leadership change. An empty string means that there is no
+// leader.
+func (s *eventRelay) LeaderChanged(leader string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader = leader
@@ -43,8 +43,8 @@ func (s *formatEvent) LeaderChanged(leader string) {
 	}
 }
 
-// Event shows what the failure detector of any node saw.
-func (s *formatEvent) Event(e *clusterv1.ClusterEvent) {
+// Event forwards an event from the failure detector of any node.
+func (s *eventRelay) Event(e *clusterv1.ClusterEvent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.admin != nil {

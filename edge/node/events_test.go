@@ -8,10 +8,10 @@ import (
 // TestLeaderBeforeTheStream: a leader that is known before there is an admin endpoint
 // is its first event.
 func TestLeaderBeforeTheStream(t *testing.T) {
-	s, got := new(formatEvent), new(leaders)
+	s, got := new(eventRelay), new(leaders)
 	s.LeaderChanged("n1")
 	s.LeaderChanged("n2")
-	s.Begin(got)
+	s.Attach(got)
 	s.LeaderChanged("")
 	if want := []string{"n2", ""}; !slices.Equal(*got, want) {
 		t.Errorf("got %q, want %q", *got, want)

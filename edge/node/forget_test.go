@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	appapi "hawser/edge/backend/api"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )
 
@@ -49,9 +49,9 @@ func TestCacheClearedForAbsentSession(t *testing.T) {
 	}
 	visit("bob")
 	for name, request := range map[string]func(session string){
-		"disconnect": func(s string) { appCluster{n}.Forget(t.Context(), "demo", "", s) },
+		"disconnect": func(s string) { apiCluster{n}.Forget(t.Context(), "demo", "", s) },
 		"unsubscribe": func(s string) {
-			_, _ = appCluster{n}.Change(t.Context(), appapi.Change{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
+			_, _ = apiCluster{n}.Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
 		},
 		"session kick": func(s string) { _, _ = n.registry.Kick(t.Context(), "demo", s) },
 	} {

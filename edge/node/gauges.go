@@ -11,15 +11,15 @@ import (
 	"hawser/edge/observe/metrics"
 )
 
-// registerGauges registers what is read from the parts at each scrape.
+// registerGauges registers the metrics that are read from the components at each scrape.
 func (n *Node) registerGauges(r prometheus.Registerer, cfg config.Config) {
 	metrics.RegisterGauges(r, metrics.GaugeSources{Actors: n.system.Stats, Fabric: n.fabric.Stats, Sockets: n.edge.Sockets, Relayed: n.edge.GuestsFrom, Cluster: n.readCluster,
 		Journal: n.readJournal, Webhooks: n.readWebhooks, NATS: n.natsGroup.State, Presence: n.presence.Stats, Pending: n.mover.Pending.Load, Moved: n.mover.Done.Load,
-		Lists:      func() metrics.Lists { return metrics.Lists(n.registry.Stats()) },
+		Lists:      func() metrics.Lists { return metrics.Lists(n.access.Stats()) },
 		Evacuation: func() metrics.Evacuation { return metrics.Evacuation(n.evacuator.Stats()) },
-		Alike:      n.alike.Load, Backend: n.endBackend(), BreaksLost: n.breaksLost,
-		Trips: n.pulse.Groups, Release: cmp.Or(cfg.Node.Release, n.version),
-		Ready: n.Ready, Drains: n.drains, Degraded: n.system.Degraded, Clock: n.clock.Seconds,
+		Alike:      n.largestLossGroup.Load, Backend: n.endBackendName(), BreaksLost: n.lostProbeEvents,
+		Trips: n.roundTrips.Groups, Release: cmp.Or(cfg.Node.Release, n.version),
+		Ready: n.Ready, Drains: n.drainErr, Degraded: n.system.Degraded, Clock: n.clock.Seconds,
 		Node: cfg.Node.ID, Version: n.version, Engine: n.edge.Engine()})
 }
 
@@ -43,7 +43,7 @@ func (n *Node) readCluster() metrics.Cluster {
 	return c
 }
 
-// readWebhooks is all zero where there are none.
+// readWebhooks returns the webhook statistics, or zero values if webhooks are disabled.
 func (n *Node) readWebhooks() webhook.Stats {
 	if n.webhooks != nil {
 		return n.webhooks.Stats()
@@ -51,7 +51,7 @@ func (n *Node) readWebhooks() webhook.Stats {
 	return webhook.Stats{}
 }
 
-// readJournal is all zero where no journal is kept.
+// readJournal returns the journal statistics, or zero values if the journal is disabled.
 func (n *Node) readJournal() journal.Stats {
 	if j := n.journal(); j != nil {
 		return j.Stats()

@@ -13,16 +13,18 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// pathHistoryReady is the admin path at which nodes ask each other whether history works.
+// pathHistoryReady is the admin path that nodes use to check whether history works on
+// another node.
 const pathHistoryReady = "/readyz/history"
 
-func (n *Node) newHistoryWatch() *host.History {
+func (n *Node) newHistoryMonitor() *host.History {
 	return &host.History{Faults: n.fabric.HistoryFaults, Connected: func() bool { return n.fabric.Ready() == nil },
-		Others: n.otherActiveNodes, Serves: n.askServesHistory}
+		Others: n.otherActiveNodes, Serves: n.peerServesHistory}
 }
 
-// historyOutage returns why some channels with history are unavailable, or nil. The node stays
-// ready in that case, unless another node can serve them: see works.
+// historyOutage returns an error if some channels with history are unavailable. The node
+// stays ready during such an outage unless another node can serve those channels (see
+// brokerErr).
 func (n *Node) historyOutage() error { return n.history.Outage() }
 
 func (n *Node) otherActiveNodes() (ids []string) {
@@ -34,27 +36,28 @@ func (n *Node) otherActiveNodes() (ids []string) {
 	return ids
 }
 
-// serveHistoryReady responds with 200 if this node is ready and can use one of the streams in
-// the query.
+// serveHistoryReady responds with 200 if this node is ready and can use at least one of the
+// JetStream streams named in the query.
 func (n *Node) serveHistoryReady(w http.ResponseWriter, r *http.Request) {
 	err := n.Ready()
 	if err == nil && !slices.ContainsFunc(r.URL.Query()["stream"], n.fabric.ServesHistory) {
-		err = errors.New("node: none of the requested streams is known to work")
+		err = errors.New("node: none of the requested JetStream streams is known to be available")
 	}
-	answer(w, err)
+	writeHealth(w, err)
 }
 
-// askServesHistory implements watch.History.Serves.
-func (n *Node) askServesHistory(ctx context.Context, node string, keys []string) bool {
+// peerServesHistory implements host.History.Serves.
+func (n *Node) peerServesHistory(ctx context.Context, node string, keys []string) bool {
 	base := strings.TrimSuffix(n.member.View().Node(node).GetAdminUrl(), "/")
 	status := n.getStatus(ctx, base+pathHistoryReady+"?"+url.Values{"stream": keys}.Encode())
-	if status == http.StatusNotFound { // an older version, which becomes unready if it lacks history
+	if status == http.StatusNotFound { // older releases lack this path, but become unready without history
 		status = n.getStatus(ctx, base+"/readyz")
 	}
 	return status == http.StatusOK
 }
 
-// getStatus returns the status of a GET request to another node, or 0 if the request fails.
+// getStatus returns the HTTP status of a GET request to another node, or 0 if the request
+// fails.
 func (n *Node) getStatus(ctx context.Context, address string) int {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -65,6 +68,6 @@ func (n *Node) getStatus(ctx context.Context, address string) int {
 		return 0
 	}
 	defer response.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 4096)) // allows reuse of the connection
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 4096)) // allows the connection to be reused
 	return response.StatusCode
 }

@@ -20,10 +20,10 @@ func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.D
 	if h.URL == "" {
 		return nil, nil
 	}
-	failing := n.lasting.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
+	failing := n.conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
 		"url", names.RedactURLs(h.URL), "outage", h.Outage)
 	n.hooks, err = hooks.New(hooks.Config{URL: h.URL, Token: h.Token.Reveal(), Timeout: h.Timeout, MaxInFlight: h.MaxInFlight,
-		AllowOutage: h.Outage == config.AllowOutage, Ask: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.lasting.Slog(),
+		AllowOutage: h.Outage == config.AllowOutage, Ask: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.conditions.Slog(),
 		// Only sessions trigger hook requests, so the actor system exists when this is
 		// called.
 		Claims: func(session string) []byte { return n.system.PrivateClaims(session) }}, m, func(err error) { failing.Report(err) })
@@ -71,12 +71,6 @@ func (n *Node) closeHooks() {
 	if n.hooks != nil {
 		n.hooks.Close()
 	}
-}
-
-// answerer has no methods of its own. It remains until openSystem no longer creates it.
-type answerer struct {
-	ports.Broker
-	hooks *hooks.Client
 }
 
 // forget discards the cached approvals for a user, or for the session of an anonymous

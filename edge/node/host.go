@@ -15,34 +15,34 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// Host is the machine as a node sees it. The zero value is the real one; the
-// simulator brings its own. Name resolution is the dialer's, and TLS runs on
-// top of either.
+// Host provides a node's access to the network. The zero value uses the real machine, and
+// the simulator supplies its own functions. Dial is responsible for name resolution. TLS is
+// layered on top in both cases.
 type Host struct {
-	// Listen opens a TCP listener. Nil: the system's.
+	// Listen opens a TCP listener. If it is nil, the operating system's network is used.
 	Listen func(network, address string) (net.Listener, error)
-	// Dial opens a TCP connection. Nil: net.Dialer.
+	// Dial opens a TCP connection. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// real reports whether the process has this machine to itself.
-func (h Host) real() bool { return h.Listen == nil && h.Dial == nil }
+// isReal reports whether h is the real machine rather than a simulated one.
+func (h Host) isReal() bool { return h.Listen == nil && h.Dial == nil }
 
-// withinFiles lowers edge.max_connections to what the limit of open files leaves
-// room for. Placement goes by it as well: a node that promises more gets sessions
-// that it has to refuse.
-func (h Host) withinFiles(c config.Config, log *slog.Logger) config.Config {
+// applyFileLimit lowers edge.max_connections to fit the open file limit. Session placement
+// uses the lowered value too. Otherwise, the node would be assigned sessions that it has to
+// reject.
+func (h Host) applyFileLimit(c config.Config, log *slog.Logger) config.Config {
 	files := admission.FileLimit()
-	if files == 0 || !h.real() {
+	if files == 0 || !h.isReal() {
 		return c
 	}
 	most := admission.ConnsWithin(files)
 	if c.Edge.MaxConnections > most {
 		level := slog.LevelWarn
 		if c.Edge.MaxConnections == config.Default().Edge.MaxConnections {
-			level = slog.LevelInfo // this is the default, which no operator chose
+			level = slog.LevelInfo // the operator did not choose this value
 		}
-		log.Log(context.Background(), level, "edge.max_connections is more than the limit of open files allows: raise that (ulimit -n, LimitNOFILE), or lower the setting",
+		log.Log(context.Background(), level, "edge.max_connections exceeds what the open file limit allows; raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
 			"max_connections", c.Edge.MaxConnections, "open_files", files, "connections", most)
 	}
 	if c.Edge.MaxConnections == 0 || c.Edge.MaxConnections > most {
@@ -51,15 +51,15 @@ func (h Host) withinFiles(c config.Config, log *slog.Logger) config.Config {
 	return c
 }
 
-// listeners are the open ports of a node, but for those of NATS and of other
-// nodes, which their packages open.
+// listeners holds a node's open ports. The NATS ports and the peer port are not included,
+// because their own packages open them.
 type listeners struct {
 	edge, admin   net.Listener
-	balancer, app net.Listener // nil: not configured
+	balancer, app net.Listener // nil if not configured
 	http3         net.PacketConn
 }
 
-// listenAll opens the ports that cfg names, or none of them.
+// listenAll opens all ports in cfg. If any of them fails, it closes the others.
 func (h Host) listenAll(cfg config.Config) (l listeners, err error) {
 	defer func() {
 		if err != nil {
@@ -69,7 +69,7 @@ func (h Host) listenAll(cfg config.Config) (l listeners, err error) {
 	if l.edge, err = h.listen(cfg, "edge.listen", cfg.Edge.Listen, true); err != nil {
 		return l, err
 	}
-	if cfg.Edge.HTTP3 == "on" && h.real() {
+	if cfg.Edge.HTTP3 == "on" && h.isReal() {
 		if l.http3, err = net.ListenPacket("udp", l.edge.Addr().String()); err != nil {
 			return l, fmt.Errorf("edge.http3: %w", err)
 		}
@@ -84,7 +84,7 @@ func (h Host) listenAll(cfg config.Config) (l listeners, err error) {
 	return l, err
 }
 
-// close closes those that are open. A second one does nothing.
+// close closes the open listeners. It is safe to call more than once.
 func (l listeners) close() {
 	for _, one := range []net.Listener{l.edge, l.admin, l.balancer, l.app} {
 		if one != nil {
@@ -96,8 +96,8 @@ func (l listeners) close() {
 	}
 }
 
-// listen opens the listener of a key; clients is for sockets of clients, whose
-// options are the edge's.
+// listen opens the listener for a configuration key. If clients is true, it applies the
+// socket options for client connections.
 func (h Host) listen(cfg config.Config, key, address string, clients bool) (net.Listener, error) {
 	if h.Listen != nil {
 		return h.Listen("tcp", address)
@@ -109,7 +109,7 @@ func (h Host) listen(cfg config.Config, key, address string, clients bool) (net.
 	return listen(lc, key, address)
 }
 
-// listenIfSet is listen for a key that may be empty; the listener is then nil.
+// listenIfSet is like listen, but returns a nil listener if address is empty.
 func (h Host) listenIfSet(cfg config.Config, key, address string) (net.Listener, error) {
 	if address == "" {
 		return nil, nil
@@ -117,10 +117,10 @@ func (h Host) listenIfSet(cfg config.Config, key, address string) (net.Listener,
 	return h.listen(cfg, key, address, false)
 }
 
-// dialer is what package fabric wants to have instead of a function.
+// dialer adapts a dial function to the interface that package fabric expects.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// natsDialTimeout is that of package fabric for the system's dialer.
+// natsDialTimeout matches the timeout that package fabric uses for its default dialer.
 const natsDialTimeout = 2 * time.Second
 
 // Dial implements fabric.Config.Dialer.
@@ -130,7 +130,7 @@ func (d dialer) Dial(network, address string) (net.Conn, error) {
 	return d(ctx, network, address)
 }
 
-// transport is trust.AdminTransport over this machine's network.
+// transport returns an adminTransport that connects through h.
 func (h Host) transport(c config.Cluster) *http.Transport {
 	transport := adminTransport(c)
 	if h.Dial != nil {
@@ -139,12 +139,12 @@ func (h Host) transport(c config.Cluster) *http.Transport {
 	return transport
 }
 
-// listen opens a TCP listener for a key. The error names the key, the address
-// and what to do.
+// listen opens a TCP listener for a configuration key. Its errors include the key and the
+// address.
 func listen(lc *net.ListenConfig, key, address string) (net.Listener, error) {
 	l, err := lc.Listen(context.Background(), "tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("%s %s: another process has this port: stop it, or start with --%s and another one", key, address, key)
+		return nil, fmt.Errorf("%s %s: address already in use: stop the other process, or choose another port with --%s", key, address, key)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", key, address, err)

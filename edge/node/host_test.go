@@ -31,10 +31,10 @@ func TestConnectionsWithinFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := n.current().Edge.MaxConnections; got != tt.want || strings.Contains(text.String(), "open_files=") != tt.warned {
+		if got := n.currentConfig().Edge.MaxConnections; got != tt.want || strings.Contains(text.String(), "open_files=") != tt.warned {
 			t.Errorf("max_connections %d of %d files: got %d and %q, want %d", tt.set, files, got, text.String(), tt.want)
 		}
-		if got := (Host{Listen: net.Listen}).withinFiles(c, log).Edge.MaxConnections; got != tt.set {
+		if got := (Host{Listen: net.Listen}).applyFileLimit(c, log).Edge.MaxConnections; got != tt.set {
 			t.Errorf("on another machine: got %d, want %d", got, tt.set)
 		}
 	}

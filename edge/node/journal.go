@@ -20,17 +20,17 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// accounts is actors.Journal over the fabric's, which is opened after the
-// actors and before the first client.
-type accounts struct {
+// sessionJournal implements ports.Journal on top of the fabric's journal. The fabric's
+// journal is opened after the actor system, but before the first client connects.
+type sessionJournal struct {
 	journal atomic.Pointer[journal.Journal]
-	probe   *ebpf.Probe // set before the first client; nil: none
+	probe   *ebpf.Probe // set before the first client connects; nil without eBPF
 }
 
-var _ ports.Journal = (*accounts)(nil)
+var _ ports.Journal = (*sessionJournal)(nil)
 
-// Open implements actors.Journal.
-func (a *accounts) Open(o ports.Opening, done func(error)) ports.Account {
+// Open implements ports.Journal.
+func (a *sessionJournal) Open(o ports.Opening, done func(error)) ports.Account {
 	record := &clusterv1.JournalRecord{
 		Tenant: o.Tenant, Session: o.Session, User: o.User, Generation: o.Generation, TimeMs: time.Now().UnixMilli(),
 		Remote: o.Remote, ClientName: o.ClientName, ClientVersion: o.ClientVersion, Resumed: o.Resumed, From: o.From, AppClaims: o.Claims}
@@ -41,13 +41,13 @@ func (a *accounts) Open(o ports.Opening, done func(error)) ports.Account {
 	}
 	ticket := a.journal.Load().Open(record, done)
 	if ticket == nil {
-		return nil // not a nil ticket in an interface
+		return nil // avoid a typed nil in the interface
 	}
 	return ticket
 }
 
-// Closed implements actors.Journal.
-func (a *accounts) Closed(account ports.Account, c ports.Closing) (trace string) {
+// Closed implements ports.Journal.
+func (a *sessionJournal) Closed(account ports.Account, c ports.Closing) (trace string) {
 	a.journal.Load().Shut(account.(*journal.Ticket), &clusterv1.JournalRecord{
 		Tenant: c.Tenant, Session: c.Session, User: c.User, Generation: c.Generation, TimeMs: time.Now().UnixMilli(),
 		Cause: uint32(cause.Of(c.Code).Code), End: uint32(c.End), LivedMs: c.Lived.Milliseconds(), AppClaims: c.Claims})
@@ -57,12 +57,12 @@ func (a *accounts) Closed(account ports.Account, c ports.Closing) (trace string)
 	return ""
 }
 
-// keepsJournal reports whether a node of this configuration keeps accounts.
-func keepsJournal(c config.Config) bool {
+// journalEnabled reports whether c enables the session journal.
+func journalEnabled(c config.Config) bool {
 	return c.Journal.Mode != config.JournalOff && (c.NATS.URL != "" || c.NATS.JetStream)
 }
 
-// journalConfig is the configuration as package fabric has it.
+// journalConfig converts c to the configuration of package journal.
 func journalConfig(c config.Config) journal.Config {
 	j := journal.DefaultConfig()
 	j.Require, j.Wait, j.MaxAge, j.MaxBytes = c.Journal.Mode == config.JournalRequire, c.Journal.Wait, c.Journal.Age, int64(c.Journal.Bytes)
@@ -70,61 +70,62 @@ func journalConfig(c config.Config) journal.Config {
 	return j
 }
 
-// keeper is what the actors get; nil where no accounts are kept.
-func (n *Node) keeper(cfg config.Config) ports.Journal {
-	if !keepsJournal(cfg) {
+// newSessionJournal returns the journal for the actor system, or nil if the journal is
+// disabled.
+func (n *Node) newSessionJournal(cfg config.Config) ports.Journal {
+	if !journalEnabled(cfg) {
 		return nil
 	}
-	n.accounts = new(accounts)
-	return n.accounts
+	n.sessionJournal = new(sessionJournal)
+	return n.sessionJournal
 }
 
-// openJournal begins the account of this start.
+// openJournal opens the session journal and starts the chapter for this incarnation.
 func (n *Node) openJournal(cfg config.Config) error {
-	if n.accounts == nil {
+	if n.sessionJournal == nil {
 		return nil
 	}
 	c := journalConfig(cfg)
 	c.OnFenced = func(incarnation uint64) {
 		select {
 		case n.fencedAt <- incarnation:
-		default: // rebornLoop has one to look at
+		default: // reregisterLoop already has a pending notification
 		}
 	}
 	j, err := n.fabric.OpenJournal(c)
 	if err != nil {
 		return err
 	}
-	n.accounts.journal.Store(j)
+	n.sessionJournal.journal.Store(j)
 	j.Begin(n.member.Incarnation())
 	return nil
 }
 
 func (n *Node) closeJournal() {
 	if j := n.journal(); j != nil {
-		n.closing("journal", j.Close)
+		n.closePart("journal", j.Close)
 	}
 }
 
-// openProbe has the kernel say what breaks the clients' connections, where this process
-// may ask for it. The node does without as well.
+// openProbe loads the eBPF probe that reports why client TCP connections break. If the
+// process is not allowed to load it, the node runs without it.
 func (n *Node) openProbe(cfg config.Config, clients net.Listener, m *metrics.Metrics) {
-	if cfg.Edge.EBPF == "off" || !n.host.real() {
+	if cfg.Edge.EBPF == "off" || !n.host.isReal() {
 		return
 	}
 	p, err := ebpf.Open(ebpf.Config{Port: uint16(clients.Addr().(*net.TCPAddr).Port), Count: m.Broke, Tell: func(account any, how cause.Break) {
 		n.journal().Explain(account.(*journal.Ticket), how)
 	}})
-	const message = "how connections end is known"
+	const message = "connection close diagnostics enabled"
 	if err != nil {
-		n.log.Info(message, "backend", n.endBackend(), "lacks", "what breaks a connection once the node has closed it", "why", err.Error())
+		n.log.Info(message, "backend", n.endBackendName(), "lacks", "TCP errors that occur after the node closes a connection", "why", err.Error())
 		return
 	}
 	n.probe = p
-	if n.accounts != nil {
-		n.accounts.probe = p
+	if n.sessionJournal != nil {
+		n.sessionJournal.probe = p
 	}
-	n.log.Info(message, "backend", n.endBackend(), "lacks", cmp.Or(p.Lacks(), "nothing"))
+	n.log.Info(message, "backend", n.endBackendName(), "lacks", cmp.Or(p.Lacks(), "nothing"))
 }
 
 func (n *Node) closeProbe() {
@@ -133,65 +134,68 @@ func (n *Node) closeProbe() {
 	}
 }
 
-// endBackend names what tells how connections end.
-func (n *Node) endBackend() string {
+// endBackendName returns the name of the mechanism that detects how connections end.
+func (n *Node) endBackendName() string {
 	if n.probe == nil {
 		return "tcp_info"
 	}
 	return "ebpf"
 }
 
-// breaksLost is 0 without a probe.
-func (n *Node) breaksLost() uint64 {
+// lostProbeEvents returns the number of events that the eBPF probe dropped, or 0 if there
+// is no probe.
+func (n *Node) lostProbeEvents() uint64 {
 	if n.probe == nil {
 		return 0
 	}
 	return n.probe.Lost()
 }
 
-// journal is nil where no accounts are kept.
+// journal returns the session journal, or nil if it is disabled or not open yet.
 func (n *Node) journal() *journal.Journal {
-	if n.accounts == nil {
+	if n.sessionJournal == nil {
 		return nil
 	}
-	return n.accounts.journal.Load()
+	return n.sessionJournal.journal.Load()
 }
 
-// rebornLoop gives this process a new incarnation when others have closed the
-// accounts of the one before, until ctx ends.
-func (n *Node) rebornLoop(ctx context.Context) {
+// reregisterLoop starts a new incarnation whenever another node seals the journal chapter
+// of the current one. It runs until ctx is done.
+func (n *Node) reregisterLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case incarnation := <-n.fencedAt:
 			if !n.skipTakenChapters(ctx, incarnation) {
-				n.reborn(ctx, incarnation)
+				n.reregister(ctx, incarnation)
 			}
 		}
 	}
 }
 
-// reborn begins anew after others closed this incarnation's accounts, unless
-// the failure detector has told this node already that it was evicted. Where the
-// ring has a later start, that is another process with this node's id: the next
-// incarnation is taken, and this process is about to be replaced.
-func (n *Node) reborn(ctx context.Context, incarnation uint64) {
+// reregister starts a new incarnation after another node has sealed this incarnation's
+// journal chapter. It does nothing if the failure detector has already handled the
+// eviction. It also does nothing if the placement ring has a later incarnation. That
+// incarnation belongs to another process with the same node ID, which is about to replace
+// this process.
+func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 	const grace = 3 * time.Second // three heartbeats
 	if !ticks.Sleep(ctx, grace) || n.member.Incarnation() != incarnation || n.member.HasLeft() ||
 		n.member.View().Node(n.member.Self).GetIncarnation() > incarnation {
 		return
 	}
-	n.evicted("its accounts were closed")
+	n.onEvicted("another node sealed this node's journal chapter")
 	if err := n.member.Begin(ctx); err != nil {
-		n.log.Error("the new incarnation is not registered yet; retrying", "node", n.member.Self, "err", err)
+		n.log.Error("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
 	}
 }
 
-// watchLosses tells the cluster of clients that are lost in the same way, until ctx ends.
+// watchLosses broadcasts a cluster event when many connections are lost with the same
+// cause. It runs until ctx is done.
 func (n *Node) watchLosses(ctx context.Context, j *journal.Journal) {
-	w := &host.Losses{Read: j.Losses, Leads: n.leader.IsHere, Log: n.lasting, Most: &n.alike, Tell: func(g losses.Group) {
-		n.member.BroadcastEvent(detector.Event{Kind: detector.Losses, Node: g.Node(), Reason: g.String()}, n.shown.Event)
+	w := &host.Losses{Read: j.Losses, IsLeader: n.leader.IsHere, Log: n.conditions, Largest: &n.largestLossGroup, Announce: func(g losses.Group) {
+		n.member.BroadcastEvent(detector.Event{Kind: detector.Losses, Node: g.Node(), Reason: g.String()}, n.events.Event)
 	}}
 	w.Run(ctx)
 }

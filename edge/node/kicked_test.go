@@ -77,7 +77,7 @@ func TestKickHolds(t *testing.T) {
 	cfg.NATS.URL = first.Addrs().NATS
 	second, leave := start(t, cfg)
 	defer leave()
-	testkit.Eventually(t, "the second node has the kick", func() bool { return second.registry.Stats().Kicks == 1 })
+	testkit.Eventually(t, "the second node has the kick", func() bool { return second.access.Stats().Kicks == 1 })
 	if again := connected(t, second, kicked.ResumeToken); again.Resumed {
 		t.Errorf("on the second node: got %+v, want a new session", again)
 	}

@@ -9,7 +9,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// The interfaces between the rooms, where both sides are in sight.
+// Compile-time checks for interfaces whose packages do not import each other.
 var (
 	_ ports.Presence    = (*presence.Service)(nil)
 	_ presence.Sink     = (*receiver)(nil)
@@ -30,11 +30,10 @@ func (r *receiver) Evict(tenant, session string) {
 	}
 }
 
-// openPresence starts this node's part in the cluster's presence. It comes
-// before the actors, and is closed when they are silent.
+// openPresence starts this node's presence service, which the actor system depends on.
 func (n *Node) openPresence(cfg config.Config, inbox *receiver) (err error) {
 	n.presence, err = presence.Open(presenceConfig(cfg), presence.Deps{
-		Gossip: n.fabric, View: n.member.View, Sink: inbox, Now: wallClock{}.Now, Logger: n.lasting.Slog(),
+		Gossip: n.fabric, View: n.member.View, Sink: inbox, Now: wallClock{}.Now, Logger: n.conditions.Slog(),
 		Self: func() (string, uint64) { return n.member.ClusterID(), n.member.Incarnation() },
 	})
 	if err != nil {
@@ -43,7 +42,7 @@ func (n *Node) openPresence(cfg config.Config, inbox *receiver) (err error) {
 	return nil
 }
 
-// presenceConfig is the configuration as package presence has it.
+// presenceConfig converts c to the configuration of package presence.
 func presenceConfig(c config.Config) presence.Config {
 	p := presence.DefaultConfig()
 	p.NodeID, p.Grace, p.MaxSessionsPerUser = c.Node.ID, c.Edge.PresenceGrace, c.Auth.MaxSessionsPerUser

@@ -6,22 +6,22 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// ErrRestart is what Run returns when an operator wants the node started again.
-var ErrRestart = errors.New("this node is to be started again, as an operator said")
+// ErrRestart is returned by Run when an operator has requested a restart.
+var ErrRestart = errors.New("an operator requested a restart of this node")
 
-// Supervised says that the process is started again whenever it ends. Without it a
-// node refuses to restart. Call it before Run.
+// Supervised declares that a supervisor restarts the process whenever it exits. A node that
+// is not supervised rejects restart requests. It must be called before Run.
 func (n *Node) Supervised() { n.supervised = true }
 
-// restart is admin.Deps.Restart.
+// restart implements admin.Deps.Restart.
 func (n *Node) restart(dry bool) error {
 	if !n.supervised {
-		return api.Errorf(api.ReasonRefused, "%s would not be started again: it does not run under systemd, and node.supervised is off; restart it by hand", n.member.Self)
+		return api.Errorf(api.ReasonRefused, "cannot restart %s: it is not running under systemd and node.supervised is off, so nothing would start it again; restart it manually", n.member.Self)
 	}
 	if !dry {
 		select {
 		case n.restarts <- struct{}{}:
-		default: // it ends already
+		default: // a restart is already pending
 		}
 	}
 	return nil

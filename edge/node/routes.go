@@ -25,7 +25,7 @@ func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Br
 	if n.hooks != nil {
 		deps.Fallback = n.hooks.Call
 	}
-	if !n.host.real() {
+	if !n.host.isReal() {
 		if n.hooks == nil {
 			return nil, broker, nil
 		}
@@ -55,7 +55,7 @@ func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Br
 // schema error is logged immediately. An outage is logged only if it lasts longer than a
 // normal restart.
 func (n *Node) backendCondition(backend string) func(error) {
-	c := n.lasting.New(conditions.Kind{Began: "RPC backend unhealthy", Over: "RPC backend healthy again", Grace: conditions.DefaultGrace}, "service", backend)
+	c := n.conditions.New(conditions.Kind{Began: "RPC backend unhealthy", Over: "RPC backend healthy again", Grace: conditions.DefaultGrace}, "service", backend)
 	return func(err error) {
 		if route.IsPermanent(err) {
 			err = conditions.Permanent(err)

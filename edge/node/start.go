@@ -10,42 +10,44 @@ import (
 )
 
 const (
-	// startHold is how long a start may take before what is not there yet is worth
-	// a warning. A cluster that forms takes some 5 s, on a busy machine 30.
+	// startHold is how long warnings about unavailable components are suppressed during
+	// startup. A new cluster usually forms in about 5 s, but can take 30 s on a busy
+	// machine.
 	startHold = time.Minute
-	// readyHold is the same for what may follow once the node delivers, such as
-	// the streams of its channels.
+	// readyHold is how long warnings are suppressed after the node becomes ready. Some
+	// resources, such as the JetStream streams for history, may still be starting.
 	readyHold = 30 * time.Second
-	// startSlow is after how long the log says what a start waits for, and again
-	// each time that it waits for something else.
-	startSlow = 10 * time.Second
-	startLook = 100 * time.Millisecond
+	// slowStartThreshold is how long startup can take before the node logs what it is
+	// waiting for. It is also the minimum interval between those log lines.
+	slowStartThreshold = 10 * time.Second
+	startPollInterval  = 100 * time.Millisecond
 )
 
-// StillStarting is the message of the line that says what a slow start waits for.
+// StillStarting is the log message that reports what a slow startup is waiting for.
 const StillStarting = "still starting"
 
-// startLoop says when the node delivers for the first time, or what it waits
-// for, until then or until ctx ends.
+// startLoop logs a message when the node first becomes ready. If that takes a long time, it
+// logs what the node is waiting for. It returns when the node is ready or ctx is done.
 func (n *Node) startLoop(ctx context.Context) {
 	began := time.Now()
-	next, said := began.Add(startSlow), ""
-	_ = ticks.Await(ctx, startLook, func() bool {
+	next, said := began.Add(slowStartThreshold), ""
+	_ = ticks.Await(ctx, startPollInterval, func() bool {
 		err := n.Waits()
 		if err == nil {
-			n.lasting.Hold(readyHold)
+			n.conditions.Hold(readyHold)
 			n.log.Info("ready", "node", n.member.Self, "took", time.Since(began).Round(100*time.Millisecond).String())
 			return true
 		}
-		if why := conditions.Cause(err); why != said && time.Now().After(next) && !membership.IsFinal(err) { // of which there is a warning
-			next, said = time.Now().Add(startSlow), why
+		if why := conditions.Cause(err); why != said && time.Now().After(next) && !membership.IsFinal(err) { // permanent errors have their own warning
+			next, said = time.Now().Add(slowStartThreshold), why
 			n.log.Info(StillStarting, "node", n.member.Self, "waits_for", err.Error())
 		}
 		return false
 	})
 }
 
-// Waits is Ready with more about the way into the cluster, for people.
+// Waits is like Ready, but returns a more detailed error if the node is still trying to
+// join the cluster. The error is meant to be shown to people.
 func (n *Node) Waits() error {
 	err := n.Ready()
 	if why := n.member.Outside(); err != nil && why != nil {
@@ -54,9 +56,9 @@ func (n *Node) Waits() error {
 	return err
 }
 
-// Delivers is Ready and, once that is nil, whether the channels with history
-// have their streams: then everything works. The banner of
-// hawser dev waits for it; a balancer need not.
+// Delivers returns nil if the node is ready and the JetStream streams for all channels with
+// history are available. hawser dev waits for this before it prints its banner. Load
+// balancers only need Ready.
 func (n *Node) Delivers() error {
 	if err := n.Waits(); err != nil {
 		return err

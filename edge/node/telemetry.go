@@ -11,7 +11,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openTelemetry makes what sends metrics and traces to a collector, where there is one.
+// openTelemetry creates the OpenTelemetry exporter for metrics and traces if a collector is
+// configured.
 func (n *Node) openTelemetry(cfg config.Config, registry *prometheus.Registry, m *metrics.Metrics) {
 	if !cfg.Telemetry.On() {
 		return
@@ -21,7 +22,7 @@ func (n *Node) openTelemetry(cfg config.Config, registry *prometheus.Registry, m
 	}
 	away := map[otlp.Signal]*conditions.Condition{}
 	for signal, to := range map[otlp.Signal]otlp.Exporter{otlp.Metrics: cfg.Telemetry.Metrics, otlp.Traces: cfg.Telemetry.Traces} {
-		away[signal] = n.lasting.New(conditions.Kind{Began: "the OpenTelemetry collector takes no " + string(signal), Over: "the OpenTelemetry collector takes " + string(signal) + " again",
+		away[signal] = n.conditions.New(conditions.Kind{Began: "OpenTelemetry collector is not accepting " + string(signal), Over: "OpenTelemetry collector is accepting " + string(signal) + " again",
 			Grace: conditions.DefaultGrace}, "url", names.RedactURLs(to.URL))
 	}
 	n.telemetry = otlp.New(cfg.Telemetry, otlp.Deps{Node: cfg.Node.ID, Version: n.version, Gatherer: registry, Recorder: m, Lost: losses.Counts,

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// modulePath is that of go.mod.
+// modulePath is the module path in go.mod.
 const modulePath = "hawser"
 
-// Version is hawser's version in this binary: the module's, or the commit it
-// was built from, or "devel".
+// Version returns the version of hawser in this binary. It is the module version if there
+// is one, otherwise the commit that the binary was built from, and otherwise "devel".
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -19,9 +19,9 @@ func Version() string {
 	return versionIn(info)
 }
 
-// versionIn finds the version in a build of this module, or of a program that
-// requires it. Such a program names the repository in a replace directive, as
-// the module path has no host, and so the version is that of the replacement.
+// versionIn returns hawser's version from the build information of this module or of a
+// program that depends on it. Because the module path has no host, such a program needs a
+// replace directive, and the version comes from the replacement.
 func versionIn(info *debug.BuildInfo) string {
 	module := &info.Main
 	for _, dep := range info.Deps {
@@ -30,7 +30,7 @@ func versionIn(info *debug.BuildInfo) string {
 		}
 	}
 	if module.Replace != nil {
-		return cmp.Or(module.Replace.Version, "devel") // a directory has none
+		return cmp.Or(module.Replace.Version, "devel") // a local directory has no version
 	}
 	if module.Path == modulePath && strings.HasPrefix(module.Version, "v") {
 		return module.Version

@@ -26,7 +26,7 @@ var (
 // a node without a journal has no webhook service.
 func (n *Node) openWebhooks(cfg config.Config) error {
 	j := n.journal()
-	if j == nil || !n.host.real() {
+	if j == nil || !n.host.isReal() {
 		return nil
 	}
 	receivers, err := cfg.Receivers()
@@ -40,8 +40,8 @@ func (n *Node) openWebhooks(cfg config.Config) error {
 	}
 	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, Leads: n.leader.IsHere, Journal: webhookJournal{Journal: j}, Marks: webhookMarks{Marks: n.marks},
 		Condition: func(began, receiver string) webhook.Condition {
-			return n.lasting.New(conditions.Kind{Began: began, Grace: conditions.DefaultGrace}, "webhook", receiver)
-		}, Logger: n.lasting.Slog()}, receivers)
+			return n.conditions.New(conditions.Kind{Began: began, Grace: conditions.DefaultGrace}, "webhook", receiver)
+		}, Logger: n.conditions.Slog()}, receivers)
 	return nil
 }
 

@@ -6,16 +6,19 @@ import (
 	"hawser/cluster/zones"
 )
 
-// subjectReplicasMoved tells all nodes that the replicas of a stream have changed.
+// subjectReplicasMoved is the subject that notifies all nodes when the replicas of a
+// JetStream stream have moved.
 const subjectReplicasMoved = "replicas.moved"
 
 func (n *Node) newSpreader() *zones.Spreader {
 	return &zones.Spreader{Replicas: n.fabric, Leads: n.leader.IsHere, View: n.member.View, NATS: n.natsGroup.State, Log: n.log,
-		// A node that misses the message reads its streams within 30 seconds anyway.
+		// A node that misses the notification refreshes its stream state within 30 seconds
+		// anyway.
 		OnChange: func() { _ = n.fabric.Tell(subjectReplicasMoved, nil) }}
 }
 
-// spreadReplicas moves replicas while this node leads, and follows the moves of other leaders.
+// spreadReplicas spreads stream replicas across zones while this node is the leader. On
+// every node, it refreshes the stream state after replicas have moved.
 func (n *Node) spreadReplicas(ctx context.Context) {
 	stop, err := n.fabric.Listen(subjectReplicasMoved, "", func(string, []byte, func([]byte)) { n.refreshStreams() })
 	if err != nil {

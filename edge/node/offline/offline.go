@@ -1,5 +1,6 @@
-// Package offline does what the command does with the files of a node while none
-// runs: certificates, and the log of a voter. It has no goroutines.
+// Package offline implements the commands that work on files instead of a running node. It
+// issues certificates, and it inspects and recovers the Raft log of a stopped voter. It
+// starts no goroutines.
 package offline
 
 import (
@@ -16,10 +17,11 @@ import (
 	"hawser/cluster/placement"
 )
 
-// RaftReport is what a voter's log holds.
+// RaftReport describes the contents of a voter's Raft log.
 type RaftReport = placement.Report
 
-// raftDir is the directory of the log: dir itself, or that of a node.data_dir.
+// raftDir returns the directory of the Raft log. dir is either that directory or the
+// node.data_dir that contains it.
 func raftDir(dir string) string {
 	inner := filepath.Join(dir, membership.RaftDir)
 	if info, err := os.Stat(inner); err == nil && info.IsDir() {
@@ -28,14 +30,16 @@ func raftDir(dir string) string {
 	return dir
 }
 
-// InspectRaft reads the log of a voter that does not run and changes nothing.
-// dir is its node.data_dir, or the directory raft in it.
+// InspectRaft reads the Raft log of a stopped voter without modifying it. dir is the
+// voter's node.data_dir or its raft subdirectory.
 func InspectRaft(dir string) (*RaftReport, error) { return placement.Inspect(raftDir(dir)) }
 
-// RecoverRaft gives the log of a voter that does not run new members, for when
-// a majority is lost for good; see placement.Recover for what else to do. dir
-// is as for InspectRaft. id is the voter's; empty takes it from node.data_dir.
-// peers are the ids of the new voters; none: it alone.
+// RecoverRaft replaces the set of voters in the Raft log of a stopped voter. Use it when a
+// majority of the voters is permanently lost. See placement.Recover for the other steps.
+//
+// dir is the same as for InspectRaft. id is the voter's node ID. If it is empty, it is read
+// from the data directory. peers lists the IDs of the new voters. If it is empty, this node
+// becomes the only voter.
 func RecoverRaft(dir, id string, peers []string, log *slog.Logger) error {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	if id == "" {
@@ -54,11 +58,11 @@ func RecoverRaft(dir, id string, peers []string, log *slog.Logger) error {
 	return placement.Recover(raftDir(dir), id, voters, log)
 }
 
-// The names of the CA's files in its directory.
+// caName is the base name of the CA's certificate and key files.
 const caName = "ca"
 
-// NewCA makes an authority for the certificates of a cluster's nodes and
-// writes ca.crt and ca.key to dir. It replaces no file. name is for people.
+// NewCA creates a certificate authority for a cluster and writes ca.crt and ca.key to dir.
+// It never overwrites a file. name is the CA's display name.
 func NewCA(dir, name string, now time.Time, valid time.Duration) (files []string, err error) {
 	ca, err := peer.NewCA(name, now, valid)
 	if err != nil {
@@ -71,24 +75,24 @@ func NewCA(dir, name string, now time.Time, valid time.Duration) (files []string
 	return writePair(pair, dir, caName)
 }
 
-// IssueNode makes the certificate of a node with the authority in dir, and
-// writes ID.crt and ID.key there. It replaces no file. hosts are names and
-// addresses under which others than nodes reach it.
+// IssueNode signs a node certificate with the CA in dir and writes ID.crt and ID.key to the
+// same directory. It never overwrites a file. hosts lists the host names and IP addresses
+// that callers other than nodes use to reach the node.
 func IssueNode(dir, cluster, id string, hosts []string, now time.Time, valid time.Duration) (files []string, err error) {
 	return issue(dir, id, func(ca *peer.CA) (peer.Pair, error) {
 		return ca.IssueNode(peer.Identity{Cluster: cluster, Node: id}, slices.Clone(hosts), now, valid)
 	})
 }
 
-// IssueClient makes a certificate for managing the cluster, CN:name in
-// admin.certificates, as IssueNode makes those of nodes.
+// IssueClient is like IssueNode, but issues a client certificate for the admin API. To
+// grant it access, list it as CN:name in admin.certificates.
 func IssueClient(dir, name string, now time.Time, valid time.Duration) (files []string, err error) {
 	return issue(dir, name, func(ca *peer.CA) (peer.Pair, error) { return ca.IssueClient(name, now, valid) })
 }
 
 func issue(dir, name string, sign func(*peer.CA) (peer.Pair, error)) ([]string, error) {
 	if name == caName {
-		return nil, fmt.Errorf("offline: name %q: want another one, as %s.crt is the authority's", name, caName)
+		return nil, fmt.Errorf("offline: the name %q is reserved for the certificate authority (%s.crt); choose another name", name, caName)
 	}
 	ca, err := peer.LoadCA(filepath.Join(dir, caName+".crt"), filepath.Join(dir, caName+".key"))
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
@@ -18,105 +17,105 @@ import (
 )
 
 const (
-	// certificatesEvery is how often the files are read: new ones count a second
-	// after they are there, and the metric soon after.
-	certificatesEvery = 10 * time.Second
-	// renewBefore is how long before its end a certificate is warned of. One that
-	// is made for less than four months is so in the last quarter of its life, as
-	// programs that renew them by themselves do so at a third.
+	// certificateCheckInterval is how often the certificate files are read. Listeners pick
+	// up a new certificate within a second, and the metric follows within this interval.
+	certificateCheckInterval = 10 * time.Second
+	// renewBefore is how long before expiry the warnings start. For a certificate that is
+	// valid for less than four months, they start in the last quarter of its lifetime,
+	// because automatic renewal usually happens when a third is left.
 	renewBefore = 30 * 24 * time.Hour
-	// remindEvery is the time between two warnings.
-	remindEvery = 24 * time.Hour
+	// reminderInterval is the time between repeated warnings.
+	reminderInterval = 24 * time.Hour
 )
 
-// Certificates are the files of certificates that the configuration names, with
-// their ends. Run owns the files.
+// Certificates monitors the expiry dates of the configured certificate files. After
+// construction, only Run reads the files.
 type Certificates struct {
-	files []*certificateFile
-	// now is what troubles and the metric read: they come from other goroutines
-	// than look.
-	now atomic.Pointer[[]validity]
+	files []*certificateState
+	// latest holds the result of the last check. Troubles and Collect read it from other
+	// goroutines.
+	latest atomic.Pointer[[]validity]
 }
 
-// certificateFile is one of them. Its fields below are owned by look.
-type certificateFile struct {
-	setting, path string
-	trusted       bool // a list of authorities, of which others may take over from one that ends
-
-	good   validity
-	told   time.Time // the last warning
-	ending *conditions.Condition
+// CertificateFile identifies a PEM file to monitor.
+type CertificateFile struct {
+	Setting string // configuration key, such as edge.tls_cert_file
+	Path    string
+	IsCA    bool // a CA bundle, which stays usable until its last certificate expires
 }
 
-// validity is until when a file is of use.
+// certificateState is the state of one monitored file. Only check modifies it.
+type certificateState struct {
+	CertificateFile
+
+	validity validity
+	warnedAt time.Time // time of the last warning
+	expiring *conditions.Condition
+}
+
+// validity is the period in which a certificate file is valid.
 type validity struct {
 	setting   string
 	from, end time.Time
 }
 
-// NewCertificates names each file once, by the first setting that has it, and reads
-// them.
-func NewCertificates(c config.Config, log *conditions.Log) *Certificates {
+// NewCertificates reads the given files and returns a monitor for them. Entries with an
+// empty path are ignored. If several settings use the same file, it is reported under the
+// first one.
+func NewCertificates(node string, files []CertificateFile, log *conditions.Log) *Certificates {
 	all, seen := new(Certificates), map[string]bool{"": true}
-	for _, f := range []certificateFile{
-		{setting: "cluster.tls_cert_file", path: c.Cluster.TLSCertFile},
-		{setting: "cluster.tls_ca_file", path: c.Cluster.TLSCAFile, trusted: true},
-		{setting: "admin.tls_cert_file", path: c.Admin.TLSCertFile},
-		{setting: "admin.tls_client_ca_file", path: c.Admin.TLSClientCAFile, trusted: true},
-		{setting: "edge.tls_cert_file", path: c.Edge.TLSCertFile},
-		{setting: "nats.tls_cert_file", path: c.NATS.TLSCertFile},
-		{setting: "applications.tls_cert_file", path: c.Applications.TLSCertFile},
-		{setting: "nats.tls_ca_file", path: c.NATS.TLSCAFile, trusted: true},
-	} {
-		if seen[f.path] {
+	for _, file := range files {
+		f := certificateState{CertificateFile: file}
+		if seen[f.Path] {
 			continue
 		}
-		seen[f.path] = true
-		f.ending = log.New(conditions.Kind{Began: "a certificate has to be replaced: put new files in its place, no restart is needed",
-			Over: "the certificate was replaced"}, "node", c.Node.ID, "setting", f.setting, "file", f.path)
+		seen[f.Path] = true
+		f.expiring = log.New(conditions.Kind{Began: "a certificate is expiring or has expired: replace its files; no restart is needed",
+			Over: "the certificate was replaced"}, "node", node, "setting", f.Setting, "file", f.Path)
 		all.files = append(all.files, &f)
 	}
-	all.look(time.Now())
+	all.check(time.Now())
 	return all
 }
 
-// Run looks at the files until ctx ends.
+// Run checks the files periodically until ctx is done.
 func (c *Certificates) Run(ctx context.Context) {
 	if len(c.files) == 0 {
 		return
 	}
-	for now := range ticks.Each(ctx, certificatesEvery) {
-		c.look(now)
+	for now := range ticks.Each(ctx, certificateCheckInterval) {
+		c.check(now)
 	}
 }
 
-// look reads the files, and warns of those that end, once a day.
-func (c *Certificates) look(now time.Time) {
+// check reads the files and logs a warning once a day for each certificate that is about to
+// expire.
+func (c *Certificates) check(now time.Time) {
 	all := make([]validity, 0, len(c.files))
 	for _, f := range c.files {
 		if good, err := f.read(); err == nil {
-			f.good = good // else the old one stays in use, and its reader says so
+			f.validity = good // after an error, the old certificate stays in use and its loader logs the error
 		}
-		if f.good.end.IsZero() {
+		if f.validity.end.IsZero() {
 			continue
 		}
-		all = append(all, f.good)
-		if !f.good.endsSoon(now) {
-			f.told = time.Time{}
-			f.ending.Report(nil)
-		} else if now.Sub(f.told) >= remindEvery {
-			f.told = now
-			f.ending.Report(fmt.Errorf("it %s", f.good.text(now)))
+		all = append(all, f.validity)
+		if !f.validity.expiresSoon(now) {
+			f.warnedAt = time.Time{}
+			f.expiring.Report(nil)
+		} else if now.Sub(f.warnedAt) >= reminderInterval {
+			f.warnedAt = now
+			f.expiring.Report(fmt.Errorf("the certificate %s", f.validity.describe(now)))
 		}
 	}
-	c.now.Store(&all)
+	c.latest.Store(&all)
 }
 
-// read is until when the file is of use: a chain until its first certificate
-// ends, a list of authorities until the last one does.
-func (f *certificateFile) read() (validity, error) {
-	v := validity{setting: f.setting}
-	text, err := textfile.Read(f.path)
+// read returns the validity period of the file. A chain expires with its earliest
+// certificate, and a CA bundle expires with its latest.
+func (f *certificateState) read() (validity, error) {
+	v := validity{setting: f.Setting}
+	text, err := textfile.Read(f.Path)
 	if err != nil {
 		return v, err
 	}
@@ -128,54 +127,55 @@ func (f *certificateFile) read() (validity, error) {
 		if err != nil {
 			return v, err
 		}
-		if v.end.IsZero() || one.NotAfter.After(v.end) == f.trusted {
+		if v.end.IsZero() || one.NotAfter.After(v.end) == f.IsCA {
 			v.from, v.end = one.NotBefore, one.NotAfter
 		}
 	}
 	if v.end.IsZero() {
-		return v, fmt.Errorf("%s has no certificate", f.path)
+		return v, fmt.Errorf("%s contains no certificate", f.Path)
 	}
 	return v, nil
 }
 
-func (v validity) endsSoon(now time.Time) bool {
+func (v validity) expiresSoon(now time.Time) bool {
 	return v.end.Sub(now) < min(renewBefore, v.end.Sub(v.from)/4)
 }
 
-// text is "ends in 12 days, on 2027-01-01", or "ended on 2027-01-01".
-func (v validity) text(now time.Time) string {
+// describe returns a phrase such as "expires in 12 days, on 2027-01-01 00:00 UTC" or
+// "expired on 2027-01-01 00:00 UTC".
+func (v validity) describe(now time.Time) string {
 	on := v.end.UTC().Format("2006-01-02 15:04 MST")
 	switch left := v.end.Sub(now); {
 	case left <= 0:
-		return "ended on " + on
+		return "expired on " + on
 	case left < 48*time.Hour:
-		return fmt.Sprintf("ends in %v, on %s", textfile.Duration(left.Round(time.Minute)), on)
+		return fmt.Sprintf("expires in %v, on %s", textfile.Duration(left.Round(time.Minute)), on)
 	default:
-		return fmt.Sprintf("ends in %d days, on %s", left/(24*time.Hour), on)
+		return fmt.Sprintf("expires in %d days, on %s", left/(24*time.Hour), on)
 	}
 }
 
-// Troubles returns the certificates that have to be replaced.
+// Troubles returns the certificates that have expired or are about to expire.
 func (c *Certificates) Troubles(now time.Time) (all []*clusterv1.Trouble) {
-	for _, v := range *c.now.Load() {
-		if v.endsSoon(now) {
-			all = append(all, &clusterv1.Trouble{What: fmt.Sprintf("the certificate of %s %s", v.setting, v.text(now)), Runbook: "certificates"})
+	for _, v := range *c.latest.Load() {
+		if v.expiresSoon(now) {
+			all = append(all, &clusterv1.Trouble{What: fmt.Sprintf("the certificate in %s %s", v.setting, v.describe(now)), Runbook: "certificates"})
 		}
 	}
 	return all
 }
 
-var certificateEnd = prometheus.NewDesc("hawser_node_certificate_expiry_timestamp_seconds",
-	"When a certificate of this node ends, in seconds since 1970, by the setting that names its file.", []string{"setting"}, nil)
+var certificateExpiry = prometheus.NewDesc("hawser_node_certificate_expiry_timestamp_seconds",
+	"Expiry time of each certificate file on this node as a Unix timestamp, by configuration key.", []string{"setting"}, nil)
 
 var _ prometheus.Collector = (*Certificates)(nil)
 
 // Describe implements prometheus.Collector.
-func (c *Certificates) Describe(ch chan<- *prometheus.Desc) { ch <- certificateEnd }
+func (c *Certificates) Describe(ch chan<- *prometheus.Desc) { ch <- certificateExpiry }
 
 // Collect implements prometheus.Collector.
 func (c *Certificates) Collect(ch chan<- prometheus.Metric) {
-	for _, v := range *c.now.Load() {
-		ch <- prometheus.MustNewConstMetric(certificateEnd, prometheus.GaugeValue, float64(v.end.Unix()), v.setting)
+	for _, v := range *c.latest.Load() {
+		ch <- prometheus.MustNewConstMetric(certificateExpiry, prometheus.GaugeValue, float64(v.end.Unix()), v.setting)
 	}
 }

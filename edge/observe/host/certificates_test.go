@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"hawser/cluster/peer"
-	"hawser/edge/node/config"
 	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
@@ -37,21 +36,21 @@ func testCertificateEnds(t *testing.T) {
 	}
 	issue()
 	var out bytes.Buffer
-	c := NewCertificates(config.Config{Cluster: config.Cluster{TLSCertFile: file}, Admin: config.Admin{TLSCertFile: file}},
+	c := NewCertificates("", []CertificateFile{{Setting: "cluster.tls_cert_file", Path: file}, {Setting: "admin.tls_cert_file", Path: file}},
 		conditions.NewLog(slog.New(slog.NewTextHandler(&out, nil))))
 	pass := func(days, want int, text string) {
 		t.Helper()
 		out.Reset()
 		for end := time.Now().Add(time.Duration(days) * day); time.Now().Before(end); <-time.After(time.Hour) {
-			c.look(time.Now())
+			c.check(time.Now())
 		}
 		if n := strings.Count(out.String(), "\n"); n != want || !strings.Contains(out.String(), text) {
 			t.Errorf("got %q, want %d lines with %q", out.String(), want, text)
 		}
 	}
 	pass(335, 0, "")
-	pass(3, 3, "it ends in 28 days")
-	if got := c.Troubles(time.Now()); len(got) != 1 || !strings.Contains(got[0].GetWhat(), "cluster.tls_cert_file ends in 27 days") {
+	pass(3, 3, "the certificate expires in 28 days")
+	if got := c.Troubles(time.Now()); len(got) != 1 || !strings.Contains(got[0].GetWhat(), "cluster.tls_cert_file expires in 27 days") {
 		t.Errorf("got %v, want one trouble, as there is one file", got)
 	}
 	issue()
@@ -63,7 +62,7 @@ func testCertificateEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	pass(330, 0, "") // the one that was read stays in use
-	pass(35, 31, "it ended on 2001-12-04")
+	pass(35, 31, "the certificate expired on 2001-12-04")
 }
 
 // TestAuthorities: a list of authorities is good while one of them is, a chain only
@@ -87,7 +86,7 @@ func TestAuthorities(t *testing.T) {
 		t.Fatal(err)
 	}
 	for trusted, want := range map[bool]time.Duration{false: time.Hour, true: 3 * time.Hour} {
-		f := certificateFile{path: file, trusted: trusted}
+		f := certificateState{CertificateFile: CertificateFile{Path: file, IsCA: trusted}}
 		if got, err := f.read(); err != nil || got.end.Sub(now).Round(time.Minute) != want {
 			t.Errorf("trusted %v: got %v, %v, want %v", trusted, got.end.Sub(now), err, want)
 		}

@@ -10,37 +10,40 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// clockMost is how far this node's clock may be from the others'. What heartbeats
-// say is good to half a second; tokens forgive auth.leeway, 30 s by default.
-const clockMost = 5 * time.Second
+// maxClockOffset is the largest tolerated offset from the other nodes' clocks. Heartbeats
+// measure the offset to within half a second. Token validation tolerates auth.leeway, which
+// is 30 s by default.
+const maxClockOffset = 5 * time.Second
 
-// Clock is how far the clock of this machine is from those of the other nodes.
+// Clock tracks the offset between this machine's clock and the clocks of the other nodes.
 type Clock struct {
-	ahead atomic.Pointer[time.Duration] // nil: not known
-	wrong *conditions.Condition
+	ahead     atomic.Pointer[time.Duration] // nil if unknown
+	outOfSync *conditions.Condition
 }
 
-// NewClock returns a clock of which nothing is known yet.
+// NewClock returns a Clock whose offset is not known yet.
 func NewClock(node string, log *conditions.Log) *Clock {
-	return &Clock{wrong: log.New(conditions.Kind{Began: "the clock of this machine differs from the others': see chronyc tracking", Over: "the clock is right again",
+	return &Clock{outOfSync: log.New(conditions.Kind{Began: "this machine's clock is out of sync with the other nodes: check chronyc tracking", Over: "this machine's clock is in sync again",
 		Grace: conditions.DefaultGrace}, "node", node)}
 }
 
-// Take has the offset that the answer to each heartbeat brings.
-func (c *Clock) Take(ahead time.Duration) {
+// SetOffset records the offset from a heartbeat response. A positive value means that this
+// clock is ahead.
+func (c *Clock) SetOffset(ahead time.Duration) {
 	c.ahead.Store(&ahead)
-	if text := c.text(); text != "" {
-		c.wrong.Report(fmt.Errorf("it is %s", text))
+	if text := c.describe(); text != "" {
+		c.outOfSync.Report(fmt.Errorf("the clock is %s", text))
 	} else {
-		c.wrong.Report(nil)
+		c.outOfSync.Report(nil)
 	}
 }
 
-// text is "20s ahead", or empty while the clock is right or nothing is known.
-func (c *Clock) text() string {
+// describe returns a phrase such as "20s ahead". It returns "" if the offset is unknown or
+// within maxClockOffset.
+func (c *Clock) describe() string {
 	ahead := c.ahead.Load()
 	switch {
-	case ahead == nil || ahead.Abs() <= clockMost:
+	case ahead == nil || ahead.Abs() <= maxClockOffset:
 		return ""
 	case *ahead > 0:
 		return ahead.Round(time.Second).String() + " ahead"
@@ -48,7 +51,7 @@ func (c *Clock) text() string {
 	return ahead.Abs().Round(time.Second).String() + " behind"
 }
 
-// Seconds is the offset for the metric, NaN while it is not known.
+// Seconds returns the offset in seconds, or NaN if it is unknown.
 func (c *Clock) Seconds() float64 {
 	if ahead := c.ahead.Load(); ahead != nil {
 		return ahead.Seconds()
@@ -56,10 +59,10 @@ func (c *Clock) Seconds() float64 {
 	return math.NaN()
 }
 
-// Troubles returns that the clock is wrong, or nothing.
+// Troubles returns a problem if the clock is out of sync.
 func (c *Clock) Troubles() []*clusterv1.Trouble {
-	if text := c.text(); text != "" {
-		return []*clusterv1.Trouble{{What: "its clock is " + text + " of the others'", Runbook: "a-clock-is-wrong"}}
+	if text := c.describe(); text != "" {
+		return []*clusterv1.Trouble{{What: "the node's clock is " + text + " compared with the other nodes", Runbook: "a-clock-is-wrong"}}
 	}
 	return nil
 }

@@ -18,26 +18,27 @@ import (
 )
 
 const (
-	diskEvery = time.Second
-	// lowPart is the part of a disk that is left when it is worth a warning, as in
-	// the alarm HawserDiskLow.
-	lowPart = 10
+	diskCheckInterval = time.Second
+	// A disk is low on space if less than 1/lowSpaceDivisor of it is free. The
+	// HawserDiskLow alert uses the same threshold.
+	lowSpaceDivisor = 10
 )
 
-// Disks are the file systems that a node writes to. The zero value has none.
+// Disks monitors the file systems that a node writes to. The zero value monitors nothing.
 type Disks []*disk
 
-// disk is one of them. Only look asks the file system, which may hang: heartbeats and
-// metrics have what it found.
+// disk is one monitored file system. Only check accesses the file system, because that call
+// can hang. Heartbeats and metrics use the cached result.
 type disk struct {
-	setting, path string                         // path is a directory
-	space         atomic.Pointer[embedded.Space] // nil: not known
-	full          atomic.Bool
-	low, over     *conditions.Condition
+	setting, path     string                         // path is a directory
+	space             atomic.Pointer[embedded.Space] // nil if unknown
+	full              atomic.Bool
+	lowSpace, noSpace *conditions.Condition
 }
 
-// NewDisks finds the disks of the data directory, which comes first and has the
-// streams of NATS inside, and of the audit file, if that is another.
+// NewDisks returns a monitor for the disk that holds the data directory, including the
+// embedded NATS server's streams. That disk is always the first element. If the audit file
+// is on a different disk, it is monitored too.
 func NewDisks(dataDir, auditFile string, log *conditions.Log) Disks {
 	all := Disks{newDisk("node.data_dir", dataDir, log)}
 	audit := filepath.Dir(auditFile)
@@ -51,17 +52,17 @@ func NewDisks(dataDir, auditFile string, log *conditions.Log) Disks {
 
 func newDisk(setting, path string, log *conditions.Log) *disk {
 	return &disk{setting: setting, path: path,
-		low:  log.New(conditions.Kind{Began: "a disk is getting full", Over: "a disk that was getting full has space again"}, "path", path),
-		over: log.New(conditions.Kind{Began: "a disk is full: see \"Disk full\" in the RUNBOOK", Over: "a disk that was full has space again"}, "path", path)}
+		lowSpace: log.New(conditions.Kind{Began: "disk space is low", Over: "disk space is no longer low"}, "path", path),
+		noSpace:  log.New(conditions.Kind{Began: "disk is full: see RUNBOOK.md#disk-full", Over: "disk is no longer full"}, "path", path)}
 }
 
-// Run looks at the disks until ctx ends.
+// Run checks the disks periodically until ctx is done.
 func (d Disks) Run(ctx context.Context) {
-	ticker := ticks.New(diskEvery)
+	ticker := ticks.New(diskCheckInterval)
 	defer ticker.Stop()
 	for {
 		for _, one := range d {
-			one.look()
+			one.check()
 		}
 		select {
 		case <-ctx.Done():
@@ -71,7 +72,7 @@ func (d Disks) Run(ctx context.Context) {
 	}
 }
 
-func (d *disk) look() {
+func (d *disk) check() {
 	space, err := embedded.SpaceOf(d.path)
 	if err != nil {
 		d.space.Store(nil)
@@ -82,22 +83,22 @@ func (d *disk) look() {
 	left := fmt.Errorf("%d of %d MiB are free", space.Free>>20, space.Total>>20)
 	switch {
 	case d.full.Load():
-		d.over.Report(left)
+		d.noSpace.Report(left)
 	case isLow(space):
-		d.over.Report(nil)
-		d.low.Report(left)
+		d.noSpace.Report(nil)
+		d.lowSpace.Report(left)
 	default:
-		d.over.Report(nil)
-		d.low.Report(nil)
+		d.noSpace.Report(nil)
+		d.lowSpace.Report(nil)
 	}
 }
 
-func isLow(s embedded.Space) bool { return s.Free < s.Total/lowPart }
+func isLow(s embedded.Space) bool { return s.Free < s.Total/lowSpaceDivisor }
 
-// ErrFull is why a node does not deliver while the disk of its data is full.
-var ErrFull = errors.New("the disk of node.data_dir is full: free some space, and the node goes on by itself")
+// ErrFull is the readiness error while the disk that holds the data directory is full.
+var ErrFull = errors.New("the disk that holds node.data_dir is full: free some space and the node will recover automatically")
 
-// Ready is nil unless the data directory takes no more.
+// Ready returns ErrFull if the disk that holds the data directory is full.
 func (d Disks) Ready() error {
 	if len(d) > 0 && d[0].full.Load() {
 		return ErrFull
@@ -105,19 +106,19 @@ func (d Disks) Ready() error {
 	return nil
 }
 
-// Troubles returns the disks that are full, or nearly.
+// Troubles returns the disks that are full or low on space.
 func (d Disks) Troubles() (all []*clusterv1.Trouble) {
 	for _, one := range d {
 		if space := one.space.Load(); space != nil && (one.full.Load() || isLow(*space)) {
-			all = append(all, &clusterv1.Trouble{What: fmt.Sprintf("the disk of %s has %d of %d MiB free", one.setting, space.Free>>20, space.Total>>20), Runbook: "disk-full"})
+			all = append(all, &clusterv1.Trouble{What: fmt.Sprintf("the disk that holds %s has only %d of %d MiB free", one.setting, space.Free>>20, space.Total>>20), Runbook: "disk-full"})
 		}
 	}
 	return all
 }
 
 var (
-	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space of the disks that the node writes to, by the setting that says where; admin.audit_file only where that is on another disk.", []string{"setting"}, nil)
-	diskSize = prometheus.NewDesc("hawser_node_disk_size_bytes", "Size of these disks.", []string{"setting"}, nil)
+	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes, by configuration key. admin.audit_file is reported only if it is on a separate disk.", []string{"setting"}, nil)
+	diskSize = prometheus.NewDesc("hawser_node_disk_size_bytes", "Total size of each disk that the node writes to, in bytes, by configuration key.", []string{"setting"}, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -1,11 +1,22 @@
-// Package host looks at what an operator has to maintain on the machine of a node:
-// certificates, clock and disks. Each part has a log line when something is wrong and
-// when it is over, a metric, and Troubles, which heartbeats take to all voters for
-// `hawser doctor`. Losses watches the journal for clients that are lost in the same way.
-// Failures reports requests that keep failing, such as API calls with a wrong key. Rejections
-// reports clients that are rejected, closed or lost, and Ports has other nodes probe the listeners.
-// History reports whether streams are unavailable on all nodes or only on this one.
+// Package host monitors a node's process and machine for problems that an operator must
+// fix.
 //
-// The Run of a part owns all of its goroutines. The other methods return what it found, so
-// that a file system that hangs keeps neither heartbeats nor metrics waiting.
+//   - [Certificates] warns about certificates that are about to expire.
+//   - [Clock] tracks the clock offset from the other nodes.
+//   - [Disks] tracks free disk space.
+//   - [GoroutineBudget] detects goroutine leaks.
+//   - [Failures] reports requests that keep failing, such as API calls with a wrong key.
+//   - [Rejections] reports clients that are rejected, disconnected or lost.
+//   - [Ports] uses other nodes to check that this node's listeners are reachable.
+//   - [History] determines whether a JetStream stream is unavailable on all nodes or only
+//     on this one.
+//   - [Losses] scans the session journal for many connections lost with the same cause.
+//   - [TrimMemory] returns unused memory to the operating system after a burst of activity.
+//
+// Most monitors log a message when a problem starts and when it ends, and some export
+// metrics. Their Troubles methods return the current problems, which heartbeats carry to
+// all voters for hawser doctor.
+//
+// Each monitor's Run method owns all of its goroutines. The other methods return cached
+// results, so a hung file system does not block heartbeats or metrics.
 package host

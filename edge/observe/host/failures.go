@@ -9,33 +9,36 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Failures are sustained once there were sustainedCount of them over at least sustainedFor, with no
-// pause of failuresQuiet. After such a pause they are over.
+// Failures are considered sustained after sustainedCount failures that span at least
+// sustainedFor. A period of failuresQuiet without a failure resets the count.
 const (
 	sustainedCount = 3
 	sustainedFor   = 5 * time.Second
 	failuresQuiet  = 30 * time.Second
 
-	// failureLogInterval limits how often the shared log is locked for one kind of failure.
+	// failureLogInterval limits how often one kind of failure takes the shared log's lock.
 	failureLogInterval = time.Second
-	// maxCauseBytes limits the cause in a trouble, which is sent with every heartbeat.
+	// maxCauseBytes limits the length of the cause in a problem report, because every
+	// heartbeat carries it.
 	maxCauseBytes = 300
 )
 
 // FailureKind describes one kind of failure to the operator.
 type FailureKind struct {
-	// Message is the log message and the beginning of the trouble.
+	// Message is the log message. It is also the start of the problem that hawser doctor
+	// shows.
 	Message string
 	// Runbook is the anchor of the section in RUNBOOK.md.
 	Runbook string
-	// Transient failures, which also occur while another node restarts, are logged only if they
-	// are sustained. Other failures are logged at once.
+	// Transient marks failures that also occur while another node restarts. They are logged
+	// only if they are sustained. Other failures are logged immediately.
 	Transient bool
 }
 
-// Failures turns failed requests of one kind into a rate-limited log line and, while they are
-// sustained, into a trouble. Successful requests do not end the trouble, because one caller can
-// fail while others succeed. It has no goroutine, and is safe for concurrent use.
+// Failures tracks one kind of failed request. It writes a rate-limited log message, and
+// reports a problem while the failures are sustained. Successful requests do not clear the
+// problem, because one caller can keep failing while others succeed. Failures is safe for
+// concurrent use and starts no goroutines.
 type Failures struct {
 	// Immutable after NewFailures.
 	kind      FailureKind
@@ -43,16 +46,18 @@ type Failures struct {
 
 	mu                  sync.Mutex
 	first, last, logged time.Time
-	count               int   // since first
-	cause               error // of the last failure
+	count               int   // number of failures since first
+	cause               error // cause of the latest failure
 }
 
-// NewFailures returns a Failures that has seen none. attrs are added to each log line.
+// NewFailures returns a tracker with no recorded failures. attrs are added to each log
+// message.
 func NewFailures(kind FailureKind, log *conditions.Log, attrs ...any) *Failures {
 	return &Failures{kind: kind, condition: log.New(conditions.Kind{Began: kind.Message, Quiet: failuresQuiet}, attrs...)}
 }
 
-// Record notes a failure. The cause is shown to operators, so it must not contain a secret.
+// Record records a failure. The cause is shown to operators, so it must not contain
+// secrets.
 func (f *Failures) Record(now time.Time, cause error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,12 +72,12 @@ func (f *Failures) Record(now time.Time, cause error) {
 	}
 }
 
-// isSustained requires mu.
+// isSustained reports whether the failures are currently sustained. The caller holds mu.
 func (f *Failures) isSustained(now time.Time) bool {
 	return f.count >= sustainedCount && f.last.Sub(f.first) >= sustainedFor && now.Sub(f.last) < failuresQuiet
 }
 
-// Troubles returns one trouble while the failures are sustained, and otherwise none.
+// Troubles returns one problem while the failures are sustained, and nil otherwise.
 func (f *Failures) Troubles(now time.Time) []*clusterv1.Trouble {
 	f.mu.Lock()
 	defer f.mu.Unlock()

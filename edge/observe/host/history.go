@@ -13,40 +13,43 @@ import (
 
 const (
 	historyInterval = 500 * time.Millisecond
-	// electionTime is how long a stream may fail before clients are told. NATS elects a leader
-	// 4 to 9 seconds after the last heartbeat of the previous one.
+	// electionTime is how long a JetStream stream may be unavailable before clients are
+	// notified. NATS elects a new leader 4 to 9 seconds after the previous leader's last
+	// heartbeat.
 	electionTime = 10 * time.Second
-	// isolationTime is how long another node must serve a stream that this node cannot use before
-	// this node rejects clients. After an outage, nodes recover up to 4 seconds apart.
+	// isolationTime is how long a stream must work on another node, but not on this one,
+	// before this node rejects clients. After an outage, nodes recover up to 4 seconds
+	// apart.
 	isolationTime = 5 * time.Second
 	probeTimeout  = time.Second
-	maxProbes     = 3 // in each round
+	maxProbes     = 3 // per round
 )
 
-// History distinguishes two faults. If no node can use a stream, this node keeps serving the other
-// channels, because clients have no better node. If another node can use it, this node must
-// send clients there. Set the exported fields before Run.
+// History distinguishes between two kinds of history outage. If no node can use a JetStream
+// stream, this node keeps serving the other channels, because moving the clients would not
+// help. If another node can use the stream, this node must send its clients there. Set the
+// exported fields before calling Run.
 type History struct {
 	// Faults returns the streams that this node cannot use.
 	Faults func() []fabric.StreamFault
-	// Connected reports whether NATS works apart from the streams.
+	// Connected reports whether core NATS is working, regardless of JetStream.
 	Connected func() bool
 	// Others returns the other nodes that may accept clients.
 	Others func() []string
-	// Serves asks another node whether it accepts clients and can use one of the streams. It must
-	// not depend on NATS, because the NATS cluster may be partitioned.
+	// Serves reports whether another node accepts clients and can use one of the streams.
+	// It must not depend on NATS, because the NATS cluster may be partitioned.
 	Serves func(ctx context.Context, node string, keys []string) bool
 
 	// Owned by Run.
 	failingSince map[string]time.Time // by StreamFault.Key
-	next         int                  // index in Others of the node to ask first
-	servedSince  time.Time            // since when another node has served a failed stream; zero if none does
+	next         int                  // index in Others of the node to check first
+	servedSince  time.Time            // when a failed stream was first seen working on another node; zero if it is not
 
 	mu               sync.Mutex
 	outage, isolated error // guarded by mu
 }
 
-// Outage returns why some channels with history are unavailable on this node, or nil.
+// Outage returns an error if some channels with history are unavailable on this node.
 func (h *History) Outage() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -60,7 +63,7 @@ func (h *History) Isolated() error {
 	return h.isolated
 }
 
-// Run checks the streams until ctx ends.
+// Run checks the streams periodically until ctx is done.
 func (h *History) Run(ctx context.Context) {
 	for now := range ticks.Each(ctx, historyInterval) {
 		h.check(ctx, now)
@@ -68,7 +71,7 @@ func (h *History) Run(ctx context.Context) {
 }
 
 func (h *History) check(ctx context.Context, now time.Time) {
-	keys, outage := h.lastingFaults(now)
+	keys, outage := h.persistentFaults(now)
 	h.mu.Lock()
 	h.outage = outage
 	h.mu.Unlock()
@@ -87,9 +90,9 @@ func (h *History) check(ctx context.Context, now time.Time) {
 	h.mu.Unlock()
 }
 
-// lastingFaults returns the streams whose fault is not explained by an election, and the error
-// of the first one.
-func (h *History) lastingFaults(now time.Time) (keys []string, first error) {
+// persistentFaults returns the streams whose failure cannot be explained by a leader
+// election, and the error of the first such stream.
+func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 	faults, before := h.Faults(), h.failingSince
 	h.failingSince = nil
 	if len(faults) == 0 || !h.Connected() { // after a NATS outage, the streams need time for an election
@@ -100,7 +103,7 @@ func (h *History) lastingFaults(now time.Time) (keys []string, first error) {
 		since, known := before[f.Key]
 		switch {
 		case f.NoQuorum:
-			since = now.Add(-electionTime) // the outage lasts until the stream works, not until its replicas return
+			since = now.Add(-electionTime) // the outage continues until the stream works, even if its replicas are back
 		case !known:
 			since = now
 		}
@@ -115,8 +118,9 @@ func (h *History) lastingFaults(now time.Time) (keys []string, first error) {
 	return keys, first
 }
 
-// findServer returns another node that serves one of the streams, or an empty string. It
-// continues with the node that served them last, or with the nodes that it has not asked yet.
+// findServer returns another node that can use one of the streams, or "" if it finds none.
+// It starts with the node that succeeded last time, or else with the next node that it has
+// not checked.
 func (h *History) findServer(ctx context.Context, keys []string) string {
 	if len(keys) == 0 {
 		return ""

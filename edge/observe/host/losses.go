@@ -15,60 +15,65 @@ import (
 )
 
 const (
-	// lossLook is how often the node that leads looks for losses that are alike.
-	lossLook = time.Minute
-	// lossWindow is how far back it looks.
+	// lossCheckInterval is how often the leader checks for groups of similar connection
+	// losses.
+	lossCheckInterval = time.Minute
+	// lossWindow is the period that each check covers.
 	lossWindow = 10 * time.Minute
-	// lossAlarm is how many of them are worth a line: some are always lost.
-	lossAlarm = 100
-	// lossLines is how many groups have a line at a time. The largest go first.
-	lossLines = 10
+	// lossThreshold is the minimum size of a reported group. Some connections are always
+	// lost.
+	lossThreshold = 100
+	// maxLossGroups is the maximum number of groups that are reported at a time, largest
+	// first.
+	maxLossGroups = 10
 )
 
-// Losses reports clients that are lost in the same way.
+// Losses scans the session journal and reports when many connections are lost with the same
+// cause.
 type Losses struct {
-	Read  func(context.Context, journal.Cursor) ([]losses.Loss, int, journal.Cursor, error)
-	Leads func() bool        // only one node of a cluster looks
-	Tell  func(losses.Group) // once for each group
-	Most  *atomic.Int64      // the size of the largest
-	Log   *conditions.Log
+	Read     func(context.Context, journal.Cursor) ([]losses.Loss, int, journal.Cursor, error)
+	IsLeader func() bool        // only the leader runs the check
+	Announce func(losses.Group) // called once for each new group
+	Largest  *atomic.Int64      // set to the size of the largest group
+	Log      *conditions.Log
 
-	from journal.Cursor
-	lost []losses.Loss                    // of lossWindow; at most losses.MaxLosses
-	told map[string]*conditions.Condition // by group, while there is one; at most lossLines
+	from     journal.Cursor
+	lost     []losses.Loss                    // losses within lossWindow; at most losses.MaxLosses
+	reported map[string]*conditions.Condition // current groups by key; at most maxLossGroups
 }
 
-// Run looks while this node leads, until ctx ends.
+// Run checks the journal periodically while this node is the leader. It returns when ctx is
+// done.
 func (w *Losses) Run(ctx context.Context) {
 	w.reset()
-	for ticks.Sleep(ctx, lossLook) {
-		if !w.Leads() {
+	for ticks.Sleep(ctx, lossCheckInterval) {
+		if !w.IsLeader() {
 			w.reset()
 			continue
 		}
-		w.look(ctx, time.Now())
+		w.check(ctx, time.Now())
 	}
 }
 
-// reset forgets what was: another node leads.
+// reset clears all state. It is called at startup and while another node is the leader.
 func (w *Losses) reset() {
-	for _, c := range w.told {
+	for _, c := range w.reported {
 		c.Report(nil)
 	}
-	w.Most.Store(0)
-	w.from, w.lost, w.told = journal.Cursor{}, nil, map[string]*conditions.Condition{}
+	w.Largest.Store(0)
+	w.from, w.lost, w.reported = journal.Cursor{}, nil, map[string]*conditions.Condition{}
 }
 
-// look reads what is new, and reports the groups that it makes. What cannot be read now
-// is read the next time.
-func (w *Losses) look(ctx context.Context, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, lossLook/2)
+// check reads the new losses from the journal and reports the resulting groups. If the read
+// fails, the next check retries it.
+func (w *Losses) check(ctx context.Context, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, lossCheckInterval/2)
 	defer cancel()
 	if w.from == (journal.Cursor{}) {
 		w.from = journal.At(now.Add(-lossWindow))
 	}
 	lost, _, next, err := w.Read(ctx, w.from)
-	if next == w.from && err == nil { // nothing is new; or the stream is, and its numbers begin again
+	if next == w.from && err == nil { // no new records, or the stream was recreated and its sequence restarted
 		next = journal.At(now)
 	}
 	w.from = next
@@ -76,22 +81,22 @@ func (w *Losses) look(ctx context.Context, now time.Time) {
 	w.lost = slices.Clone(w.lost[max(0, len(w.lost)-losses.MaxLosses):])
 	seen, most := map[string]bool{}, 0
 	for _, g := range losses.Groups(w.lost) {
-		if g.Count < lossAlarm || !g.Telling() || len(seen) == lossLines {
+		if g.Count < lossThreshold || !g.Telling() || len(seen) == maxLossGroups {
 			continue
 		}
 		key := g.Key()
 		seen[key], most = true, max(most, g.Count)
-		if w.told[key] == nil {
-			w.told[key] = w.Log.New(conditions.Kind{Began: "many clients are lost in the same way", Over: "no more clients are lost in this way"}, "group", key)
-			w.Tell(g)
+		if w.reported[key] == nil {
+			w.reported[key] = w.Log.New(conditions.Kind{Began: "many clients were lost with the same cause", Over: "clients are no longer being lost with this cause"}, "group", key)
+			w.Announce(g)
 		}
-		w.told[key].Report(errors.New(g.String()))
+		w.reported[key].Report(errors.New(g.String()))
 	}
-	w.Most.Store(int64(most))
-	for _, key := range slices.Collect(maps.Keys(w.told)) {
+	w.Largest.Store(int64(most))
+	for _, key := range slices.Collect(maps.Keys(w.reported)) {
 		if !seen[key] {
-			w.told[key].Report(nil)
-			delete(w.told, key)
+			w.reported[key].Report(nil)
+			delete(w.reported, key)
 		}
 	}
 }

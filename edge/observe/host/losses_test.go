@@ -22,7 +22,7 @@ func TestLossWatch(t *testing.T) {
 	var told []string
 	var lost []losses.Loss
 	var failed error
-	w := &Losses{Most: new(atomic.Int64), Log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil))), Tell: func(g losses.Group) { told = append(told, g.String()) },
+	w := &Losses{Largest: new(atomic.Int64), Log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil))), Announce: func(g losses.Group) { told = append(told, g.String()) },
 		Read: func(_ context.Context, from journal.Cursor) ([]losses.Loss, int, journal.Cursor, error) {
 			new := lost
 			lost = nil
@@ -35,28 +35,28 @@ func TestLossWatch(t *testing.T) {
 			lost = append(lost, losses.Loss{Node: "node-2", Network: losses.NetworkOfText(network), Code: cause.PongTimeout, End: cause.EndUnacked, Time: now, Lived: time.Minute})
 		}
 	}
-	lose(lossAlarm-1, "203.0.113.1")
-	w.look(t.Context(), now)
+	lose(lossThreshold-1, "203.0.113.1")
+	w.check(t.Context(), now)
 	if len(told) > 0 {
 		t.Errorf("got %q of too few", told)
 	}
 	lose(1, "203.0.113.1")
 	failed = errors.New("the journal is being read") // what came before still counts
-	w.look(t.Context(), now)
-	lose(lossAlarm, "203.0.113.1")
-	w.look(t.Context(), now)
+	w.check(t.Context(), now)
+	lose(lossThreshold, "203.0.113.1")
+	w.check(t.Context(), now)
 	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients of 203.0.113.0/24 lost by unacknowledged data since ") || !strings.Contains(told[0], "all through node-2") {
 		t.Errorf("got %q, want the group once", told)
 	}
 	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many clients are lost in the same way") {
 		t.Errorf("got %q, want one line", got)
 	}
-	if got := w.Most.Load(); got != 2*lossAlarm {
-		t.Errorf("the metric is %d, want %d", got, 2*lossAlarm)
+	if got := w.Largest.Load(); got != 2*lossThreshold {
+		t.Errorf("the metric is %d, want %d", got, 2*lossThreshold)
 	}
 	text.Reset()
-	w.look(t.Context(), now.Add(lossWindow+time.Second))
-	if got := text.String(); !strings.Contains(got, "no more clients are lost in this way") || len(w.told)+len(w.lost)+int(w.Most.Load()) != 0 {
-		t.Errorf("got %q with %d groups and %d losses left, want the end", got, len(w.told), len(w.lost))
+	w.check(t.Context(), now.Add(lossWindow+time.Second))
+	if got := text.String(); !strings.Contains(got, "no more clients are lost in this way") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
+		t.Errorf("got %q with %d groups and %d losses left, want the end", got, len(w.reported), len(w.lost))
 	}
 }

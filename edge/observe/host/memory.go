@@ -9,25 +9,23 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// This file gives what a burst left behind back to the system. The caller has its one
-// goroutine.
-
-// TrimMemory gives memory back to the system after a burst. A connect storm
-// leaves garbage behind, and the collector lets the heap stand at twice what is
-// live until something allocates again; with idle connections nothing does. So
-// when much is held and not used, and it has been quiet, forced collections
-// return it: half of the RSS of a node with idle connections, measured with
-// `hawser bench idle`.
+// TrimMemory returns unused memory to the operating system after a burst of activity. It
+// runs until ctx is done.
+//
+// A connection storm leaves garbage behind. The garbage collector lets the heap stay at
+// twice its live size until the program allocates again, and idle connections allocate
+// almost nothing. TrimMemory therefore forces a collection when the node is quiet and holds
+// a lot of unused memory. In hawser bench idle, this halves the node's RSS.
 func TrimMemory(ctx context.Context) {
 	last := readHeap()
-	calm, pools := 0, 0 // intervals since a burst, and collections that the pools need after it
+	calm, pools := 0, 0 // intervals since the last burst; collections still needed to empty the pools
 	for range ticks.Each(ctx, trimInterval) {
 		now := readHeap()
 		if calm++; !now.quietSince(last) {
 			calm, pools = 0, poolCollections
 		}
 		empty := pools > 0 && calm >= buffersIdle
-		if empty || calm > 0 && now.wasteful() {
+		if empty || calm > 0 && now.isWasteful() {
 			debug.FreeOSMemory()
 			now = readHeap()
 		}
@@ -39,30 +37,30 @@ func TrimMemory(ctx context.Context) {
 }
 
 const (
-	// trimInterval is how often the heap is looked at, and the least time
-	// between two forced collections. One costs about 1 ms per 1000 connections.
+	// trimInterval is how often the heap is checked, and the minimum time between forced
+	// collections. A collection costs about 1 ms per 1000 connections.
 	trimInterval = 2 * time.Second
-	// trimSlack is how much held and unused memory is left alone, beside a
-	// quarter of what is live.
+	// trimSlack is the amount of unused memory that is tolerated, in addition to a quarter
+	// of the live heap.
 	trimSlack = 4 << 20 // bytes
-	// trimQuiet is the most that may be allocated in an interval for the node to
-	// count as quiet: less than 4 MiB/s is pings and a little talk.
+	// trimQuiet is the most that a quiet node allocates in one interval. Pings and light
+	// traffic stay below this rate of 4 MiB/s.
 	trimQuiet = 8 << 20 // bytes
-	// The embedded NATS server keeps buffers of 4 MiB for each stream that was written to: for
-	// 10 s, and then in a sync.Pool, which holds what it has for two more collections. All
-	// this counts as live, and Go by itself collects every two minutes when nothing
-	// allocates. So after a burst, buffersIdle intervals later, there are poolCollections
-	// of them.
+	// The embedded NATS server keeps 4 MiB buffers for each stream that it has written to.
+	// It holds them for 10 s and then puts them in a sync.Pool, where they survive two more
+	// collections. The buffers count as live memory, and an idle Go program collects only
+	// every two minutes. TrimMemory therefore forces poolCollections collections, starting
+	// buffersIdle intervals after a burst.
 	buffersIdle     = 8
 	poolCollections = 4
 )
 
-// heap is what the runtime says of the heap, in bytes.
+// heap holds the runtime's heap statistics, in bytes.
 type heap struct {
-	objects   uint64 // live, and garbage not yet found
+	objects   uint64 // live objects plus uncollected garbage
 	live      uint64 // as of the last collection
-	unused    uint64 // held from the system without an object in it
-	allocated uint64 // since the start
+	unused    uint64 // free memory that has not been returned to the operating system
+	allocated uint64 // cumulative since the process started
 }
 
 func readHeap() heap {
@@ -77,8 +75,8 @@ func readHeap() heap {
 		unused: samples[2].Value.Uint64(), allocated: samples[3].Value.Uint64()}
 }
 
-// wasteful reports whether a collection would give back enough to be worth it.
-func (m heap) wasteful() bool {
+// isWasteful reports whether a forced collection would free enough memory to be worthwhile.
+func (m heap) isWasteful() bool {
 	garbage := m.objects - min(m.objects, m.live)
 	return garbage+m.unused > trimSlack+m.live/4
 }

@@ -20,29 +20,32 @@ import (
 )
 
 const (
-	// probeInterval is the time between probes, and reprobeInterval the time until a failure is confirmed.
+	// probeInterval is the normal time between probes. reprobeInterval is the delay before
+	// a failed probe is repeated to confirm the failure.
 	probeInterval   = 5 * time.Second
 	reprobeInterval = 500 * time.Millisecond
-	// failedRounds is the number of consecutive rounds that must fail.
+	// failedRounds is the number of consecutive rounds that must fail before a port is
+	// reported.
 	failedRounds = 2
-	// probers is the number of nodes that probe a port. One success is enough, so that a fault of
-	// a prober is not blamed on this node.
+	// probers is the number of nodes that probe each port. One success is enough, so that a
+	// problem on a probing node is not attributed to this node.
 	probers = 2
-	// arrivalsValid is how long the last arrival shows that a firewall admits the intended callers.
+	// arrivalsValid is how long an incoming connection counts as evidence that the firewall
+	// admits the intended callers.
 	arrivalsValid = 5 * time.Minute
 )
 
 // Port is a listener of this node that other nodes probe.
 type Port struct {
-	Key      string // the setting, such as edge.listen; the same on all nodes
-	Name     string // for operators, such as "client port"
+	Key      string // configuration key, such as edge.listen; the same on all nodes
+	Name     string // display name, such as "client port"
 	Address  netip.AddrPort
-	Arrivals func() uint64 // connections from callers other than probers, since the node started
+	Arrivals func() uint64 // connections accepted since the node started, excluding probes
 
 	// Owned by Ports.Run.
-	failures    int // consecutive rounds
+	failures    int // consecutive failed rounds
 	arrivals    uint64
-	lastArrival time.Time // since the probes began to fail; zero: none
+	lastArrival time.Time // latest connection since the probes began to fail; zero if there was none
 	wasReached  bool
 	condition   *conditions.Condition
 
@@ -50,23 +53,26 @@ type Port struct {
 	trouble   atomic.Pointer[clusterv1.Trouble]
 }
 
-// Ports has other nodes connect to this node's listeners, which finds a firewall or a route that
-// blocks them. It also probes for other nodes: see Serve. Set the exported fields before use.
+// Ports requests other nodes to connect to this node's listeners, to detect a firewall or
+// routing problem that blocks them. It also runs probes on behalf of other nodes (see
+// Serve). Set the exported fields before use.
 type Ports struct {
-	Self  string
-	Ports []*Port
-	Nodes func() []*clusterv1.Node // the members of the cluster, sorted by id
-	Ask   func(ctx context.Context, subject string, request []byte) ([]byte, error)
-	Log   *conditions.Log
+	Self    string
+	Ports   []*Port
+	Nodes   func() []*clusterv1.Node // cluster members, sorted by ID
+	Request func(ctx context.Context, subject string, request []byte) ([]byte, error)
+	Log     *conditions.Log
 
 	requests chan probeRequest // see Serve; never closed
 	once     sync.Once         // creates requests
 }
 
-// ProbeSubject is the NATS subject, without the prefix, on which a node takes a ProbeAsk.
+// ProbeSubject returns the NATS subject, without the prefix, on which a node receives
+// ProbeAsk requests.
 func ProbeSubject(node string) string { return "node." + node + ".probe" }
 
-// Run has the ports probed, and probes for other nodes, until ctx ends.
+// Run requests probes of this node's ports and runs probes for other nodes, until ctx is
+// done.
 func (p *Ports) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -98,7 +104,7 @@ func (p *Ports) Troubles() (all []*clusterv1.Trouble) {
 
 // check runs one round of probes.
 func (p *Ports) check(ctx context.Context, port *Port, now time.Time) {
-	trouble := port.judge(p.requestProbes(ctx, port), now)
+	trouble := port.evaluateRound(p.requestProbes(ctx, port), now)
 	port.trouble.Store(trouble)
 	var err error
 	if trouble != nil && trouble.GetRunbook() != checkup.UnsureRunbook {
@@ -113,12 +119,13 @@ type probeResult struct {
 	*clusterv1.ProbeAnswer
 }
 
-// requestProbes returns the responses of the next active nodes. Older nodes do not respond.
+// requestProbes requests a probe from the active nodes that follow this node in ID order,
+// and returns their responses. Nodes that run an older release do not respond.
 func (p *Ports) requestProbes(ctx context.Context, port *Port) []probeResult {
 	nodes := p.Nodes()
 	self := slices.IndexFunc(nodes, func(n *clusterv1.Node) bool { return n.GetId() == p.Self })
 	if self < 0 || nodes[self].GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
-		return nil // a node that drains closes its listeners
+		return nil // a draining node closes its listeners
 	}
 	others := slices.DeleteFunc(slices.Concat(nodes[self+1:], nodes[:self]), func(n *clusterv1.Node) bool {
 		return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE
@@ -134,7 +141,7 @@ func (p *Ports) requestProbes(ctx context.Context, port *Port) []probeResult {
 	for i := range results {
 		asking.Go(func() {
 			answer := new(clusterv1.ProbeAnswer)
-			if data, err := p.Ask(ctx, ProbeSubject(others[i].GetId()), request); err == nil && proto.Unmarshal(data, answer) == nil {
+			if data, err := p.Request(ctx, ProbeSubject(others[i].GetId()), request); err == nil && proto.Unmarshal(data, answer) == nil {
 				results[i] = probeResult{others[i].GetId(), answer}
 			}
 		})
@@ -143,9 +150,10 @@ func (p *Ports) requestProbes(ctx context.Context, port *Port) []probeResult {
 	return slices.DeleteFunc(results, func(r probeResult) bool { return r.ProbeAnswer == nil })
 }
 
-// judge returns the trouble that follows from a round, or nil. A failed probe alone proves no fault,
-// because a firewall may admit only the balancer or the applications.
-func (port *Port) judge(results []probeResult, now time.Time) *clusterv1.Trouble {
+// evaluateRound returns the problem that a round of probes indicates, or nil. A failed
+// probe alone does not prove a problem, because a firewall may admit only the load balancer
+// or the backends.
+func (port *Port) evaluateRound(results []probeResult, now time.Time) *clusterv1.Trouble {
 	var failed []string
 	var reason string
 	reached, othersReachable := false, false
@@ -162,7 +170,7 @@ func (port *Port) judge(results []probeResult, now time.Time) *clusterv1.Trouble
 			return nil
 		}
 		return &clusterv1.Trouble{Runbook: checkup.UnsureRunbook,
-			What: fmt.Sprintf("its %s is not probed, because the node does not advertise the address %s of %s", port.Name, port.Address.Addr(), port.Key)}
+			What: fmt.Sprintf("the node's %s was not probed, because the node does not advertise the address %s of %s", port.Name, port.Address.Addr(), port.Key)}
 	}
 	arrivals := port.Arrivals()
 	if port.failures > 0 && arrivals != port.arrivals {
@@ -172,9 +180,9 @@ func (port *Port) judge(results []probeResult, now time.Time) *clusterv1.Trouble
 	if port.failures++; port.failures < failedRounds || now.Sub(port.lastArrival) < arrivalsValid {
 		return nil
 	}
-	text := fmt.Sprintf("its %s (%s) is unreachable from %s: %s", port.Name, port.Key, strings.Join(failed, " and "), reason)
+	text := fmt.Sprintf("the node's %s (%s) is unreachable from %s: %s", port.Name, port.Key, strings.Join(failed, " and "), reason)
 	if port.lastArrival.IsZero() && (port.wasReached || othersReachable) {
 		return &clusterv1.Trouble{What: text, Runbook: "a-port-is-unreachable"}
 	}
-	return &clusterv1.Trouble{What: text + "; no connection has arrived recently, but a firewall may block other nodes on purpose", Runbook: checkup.UnsureRunbook}
+	return &clusterv1.Trouble{What: text + "; no connections have arrived recently, but a firewall may be blocking other nodes on purpose", Runbook: checkup.UnsureRunbook}
 }

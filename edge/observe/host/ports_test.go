@@ -24,7 +24,7 @@ func TestPortProbe(t *testing.T) {
 	nodes := []*clusterv1.Node{{Id: "n1", PeerAddr: "127.0.0.1:1", State: clusterv1.NodeState_NODE_STATE_ACTIVE}, {Id: "n2", State: clusterv1.NodeState_NODE_STATE_ACTIVE}}
 	prober := &Ports{Self: "n2", Nodes: func() []*clusterv1.Node { return nodes }}
 	port := &Port{Key: "edge.listen", Name: "client port", Address: l.Addr().(*net.TCPAddr).AddrPort(), Arrivals: func() uint64 { return 0 }}
-	p := &Ports{Self: "n1", Ports: []*Port{port}, Nodes: prober.Nodes, Ask: func(ctx context.Context, _ string, data []byte) ([]byte, error) {
+	p := &Ports{Self: "n1", Ports: []*Port{port}, Nodes: prober.Nodes, Request: func(ctx context.Context, _ string, data []byte) ([]byte, error) {
 		ask := new(clusterv1.ProbeAsk)
 		if err := proto.Unmarshal(data, ask); err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func TestPortBehindFirewall(t *testing.T) {
 	now := time.Now()
 	judge := func(port *Port, othersReachable bool) (anchor string) {
 		for range failedRounds {
-			anchor = port.judge([]probeResult{{"n2", &clusterv1.ProbeAnswer{Error: "timeout", OwnReachable: othersReachable}}}, now).GetRunbook()
+			anchor = port.evaluateRound([]probeResult{{"n2", &clusterv1.ProbeAnswer{Error: "timeout", OwnReachable: othersReachable}}}, now).GetRunbook()
 		}
 		return anchor
 	}

@@ -20,8 +20,9 @@ import (
 const (
 	// connectTimeout allows for one retransmission of the SYN, which follows after a second (RFC 6298).
 	connectTimeout = 1500 * time.Millisecond
-	// maxPortProbes is the number of probes that run at once, and of those that may wait. A node probes
-	// two ports of two nodes. Further requests get no response, which is not a failed probe.
+	// maxPortProbes limits both the running probes and the queued probes. A node normally
+	// probes two ports on each of two nodes. Further requests get no response, which does
+	// not count as a failed probe.
 	maxPortProbes = 4
 )
 
@@ -35,7 +36,7 @@ func (p *Ports) queue() chan probeRequest {
 	return p.requests
 }
 
-// Serve takes a request on ProbeSubject for Run to answer. It does not block.
+// Serve queues a request from ProbeSubject for Run to handle. It does not block.
 func (p *Ports) Serve(_ string, data []byte, reply func([]byte)) {
 	select {
 	case p.queue() <- probeRequest{data, reply}:
@@ -62,9 +63,9 @@ func (p *Ports) probeLoop(ctx context.Context) {
 	}
 }
 
-// probe opens a TCP connection and closes it without sending anything. That works alike with TLS
-// and the PROXY protocol, and the listener neither counts nor logs it. It returns nil if the result
-// says nothing about the other node.
+// probe opens a TCP connection and closes it without sending anything. This works with TLS
+// and the PROXY protocol too, and the listener neither counts nor logs the connection.
+// probe returns nil if the result is inconclusive.
 func (p *Ports) probe(ctx context.Context, ask *clusterv1.ProbeAsk) *clusterv1.ProbeAnswer {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -91,24 +92,25 @@ func (p *Ports) probe(ctx context.Context, ask *clusterv1.ProbeAsk) *clusterv1.P
 	case errors.As(err, &lookup):
 		return nil
 	case errors.As(err, &timeout) && timeout.Timeout():
-		answer.Error = fmt.Sprintf("%s does not respond within %v", target, connectTimeout)
+		answer.Error = fmt.Sprintf("%s did not respond within %v", target, connectTimeout)
 	case errors.As(err, &errno) && (errno == syscall.ECONNREFUSED || errno == syscall.EHOSTUNREACH || errno == syscall.ENETUNREACH):
 		answer.Error = fmt.Sprintf("%s: %v", target, errno)
-	default: // a fault of this node, such as the limit of open files
+	default: // a local problem, such as the open file limit
 		return nil
 	}
 	return answer
 }
 
-// advertisedHost returns the host at which a listener of n is probed, or "". Only hosts from the
-// node's record in the ring are returned, so a request cannot direct a probe anywhere else.
+// advertisedHost returns the host at which to probe a listener of n, or "" if there is
+// none. It returns only hosts from the node's record in the placement ring, so a request
+// cannot direct a probe anywhere else.
 func advertisedHost(ctx context.Context, n *clusterv1.Node, listener netip.Addr) string {
 	peer, _, _ := net.SplitHostPort(n.GetPeerAddr())
 	if listener.IsUnspecified() {
 		return peer
 	}
 	hosts := []string{peer}
-	if !listener.IsLoopback() { // otherwise only nodes that meet on loopback can reach it
+	if !listener.IsLoopback() { // a loopback listener is reachable only if the peer address is on loopback too
 		for _, text := range []string{n.GetPublicUrl(), n.GetAdminUrl()} {
 			if u, err := url.Parse(text); err == nil {
 				hosts = append(hosts, u.Hostname())
@@ -118,7 +120,7 @@ func advertisedHost(ctx context.Context, n *clusterv1.Node, listener netip.Addr)
 	if slices.Contains(hosts, listener.String()) {
 		return listener.String()
 	}
-	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", peer) // none after an error
+	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", peer) // empty if the lookup fails
 	if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return a.Unmap() == listener }) {
 		return listener.String()
 	}

@@ -13,42 +13,47 @@ import (
 )
 
 const (
-	// Counters are sampled every sampleInterval. A rejection is reported for rejectionSamples
-	// samples, and a mass loss for lossSamples.
+	// Counters are sampled every sampleInterval. Rejections are counted over the last
+	// rejectionSamples samples, and lost connections over the last lossSamples.
 	sampleInterval   = time.Second
 	rejectionSamples = 30
 	lossSamples      = 60
 
-	// manyClients is the number of rejections or losses that a stray client with backoff does not reach.
+	// manyClients is a number of rejections or losses that a single misbehaving client with
+	// backoff cannot reach.
 	manyClients = 10
-	// fewClients rejections are worth a note if no client succeeds.
+	// fewClients is the number of rejections that is reported as a possible problem if no
+	// client has succeeded.
 	fewClients = 3
-	// Rejections or losses are significant from one in significantPart on.
+	// Rejections or losses are significant if they make up at least 1/significantPart of
+	// the total.
 	significantPart = 4
 )
 
-// Rejection describes one reason for which clients are rejected or closed.
+// Rejection describes one reason for rejecting or disconnecting clients.
 type Rejection struct {
-	// Message follows the number in the trouble: "12 handshakes were rejected because …".
+	// Message is the text that follows the count in a problem report, as in "12 handshakes
+	// were rejected because …".
 	Message string
 	// Runbook is the anchor of the section in RUNBOOK.md.
 	Runbook string
 	// Count returns the number of rejections since the node started.
 	Count func() uint64
-	// Accepted returns the number of attempts that succeeded. It is set if a client can cause the
-	// rejection on its own, so that only a significant share is a fault. If it is nil, the node has
-	// reached a limit, and every rejection is a fault.
+	// Accepted returns the number of successful attempts. Set it if a client can cause the
+	// rejection by itself, so that only a significant share of rejections is reported. If
+	// it is nil, the rejection means that the node has reached a limit, and every
+	// occurrence is reported.
 	Accepted func() uint64
 }
 
-// Rejections turns the node's counters into troubles. It samples the counters, so it adds no work
-// to the handling of a client. Set the exported fields before Run.
+// Rejections derives problem reports from the node's counters. It samples the counters, so
+// it adds no work to the handling of clients. Set the exported fields before calling Run.
 type Rejections struct {
 	Kinds       []Rejection
 	Lost        func() uint64 // connections that broke or timed out, since the node started
 	Connections func() int
 
-	samples  []sample // owned by Run; the newest last, at most 2*lossSamples+1
+	samples  []sample // owned by Run; oldest first; at most 2*lossSamples+1
 	troubles atomic.Pointer[[]*clusterv1.Trouble]
 }
 
@@ -58,14 +63,14 @@ type sample struct {
 	connections        int
 }
 
-// Run samples the counters until ctx ends.
+// Run samples the counters until ctx is done.
 func (r *Rejections) Run(ctx context.Context) {
 	for r.takeSample(); ticks.Sleep(ctx, sampleInterval); {
 		r.takeSample()
 	}
 }
 
-// Troubles returns the result of the last sample.
+// Troubles returns the problems found at the last sample.
 func (r *Rejections) Troubles() []*clusterv1.Trouble {
 	if all := r.troubles.Load(); all != nil {
 		return *all
@@ -102,8 +107,9 @@ func (r *Rejections) takeSample() {
 	r.troubles.Store(&all)
 }
 
-// massLoss reports the loss of a significant part of the connections, unless as many are always
-// lost, as with clients that exit without closing their connections.
+// massLoss reports a problem if a significant share of the connections was lost. It ignores
+// a steady loss rate, such as that caused by clients that exit without closing their
+// connections.
 func (r *Rejections) massLoss() []*clusterv1.Trouble {
 	now, before, earlier := r.sampleAgo(0), r.sampleAgo(lossSamples), r.sampleAgo(2*lossSamples)
 	lost, usual, peak := increase(before.lost, now.lost), increase(earlier.lost, before.lost), 0
@@ -120,5 +126,6 @@ func (r *Rejections) massLoss() []*clusterv1.Trouble {
 // sampleAgo returns the sample taken n intervals ago, or the oldest one.
 func (r *Rejections) sampleAgo(n int) sample { return r.samples[max(0, len(r.samples)-1-n)] }
 
-// increase is 0 if a counter went back, as a sum over NATS subscriptions does when one is replaced.
+// increase returns the growth of a counter, or 0 if the counter decreased. A sum over NATS
+// subscriptions decreases when a subscription is replaced.
 func increase(before, now uint64) uint64 { return now - min(before, now) }

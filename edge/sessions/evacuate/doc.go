@@ -1,14 +1,16 @@
-// Package evacuate sends the clients and applications of a node that cannot deliver to nodes
-// that can. The rules are in home.Evacuation; this package checks the other nodes and carries
-// out the plan.
+// Package evacuate moves clients and backends from a node that cannot deliver messages to
+// nodes that can. The rules are in home.Evacuation. This package checks the other nodes and
+// carries out the resulting plan.
 //
 // # Goroutines
 //
-// Evacuator.Run starts these and waits for them:
+// Evacuator.Run runs three loops and waits for them:
 //
-//   - stepLoop advances the rules and sends invitations.
-//   - surveyLoop checks the readiness of the other nodes, but only while this node cannot deliver.
-//   - relayLoop closes relays to nodes that are unreachable.
+//   - stepLoop advances the rules and invites clients to move.
+//   - surveyLoop checks the readiness of the other nodes while this node cannot deliver
+//     messages.
+//   - relayLoop closes relayed connections to unreachable nodes.
 //
-// The last two start one goroutine for each node that they check, at most maxChecks at a time.
+// surveyLoop and relayLoop each start one goroutine for every node that they check, up to
+// maxChecks at a time.
 package evacuate

@@ -16,36 +16,37 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Deps are the parts of the node that an Evacuator uses. All are required.
+// Deps holds the components of the node that an Evacuator uses. All fields are required.
 type Deps struct {
 	Self     string
 	View     func() *ring.View
 	Delivers func() bool
 	Conns    func() []*actors.Conn
 	Within   func() time.Duration // cluster.move_within
-	Web      *http.Client         // for the admin ports of other nodes
+	Web      *http.Client         // client for the admin endpoints of other nodes
 	Log      *slog.Logger
 
-	// ReleaseApplications closes the connections of applications to the embedded NATS server.
+	// ReleaseApplications closes the backends' connections to the embedded NATS server.
 	ReleaseApplications func() (int, error)
 	// Probe returns nil if a node responds on its peer port.
 	Probe func(ctx context.Context, node, addr string) error
-	// RelayHomes returns the nodes to which clients are relayed, and CloseRelays disconnects
-	// the clients that are relayed to one of them.
+	// RelayHomes returns the home nodes that this node relays clients to. CloseRelays
+	// disconnects the clients that are relayed to the given node.
 	RelayHomes  func() []string
 	CloseRelays func(node string)
 }
 
-// Stats counts since the node started.
+// Stats holds the evacuation state and the counters since the node started.
 type Stats struct {
-	Active       bool   // the node is sending its clients away
-	Invitations  uint64 // move messages
-	Closed       uint64 // connections whose clients ignored them
-	Rejected     uint64 // attempts to resume a session on this node
-	Applications uint64 // NATS connections that were closed
+	Active       bool   // true while an evacuation is in progress
+	Invitations  uint64 // move messages sent
+	Closed       uint64 // connections closed because the client ignored the move message
+	Rejected     uint64 // rejected attempts to resume a session on this node
+	Applications uint64 // backend NATS connections closed
 }
 
-// Evacuator runs the evacuations of a node. Its methods may be called from any goroutine.
+// Evacuator evacuates a node when it cannot deliver messages. Its methods are safe for
+// concurrent use.
 type Evacuator struct {
 	deps Deps // immutable
 
@@ -57,10 +58,10 @@ type Evacuator struct {
 	survey home.Survey                   // guarded by mu
 }
 
-// New returns an Evacuator that does nothing until Run.
+// New returns an Evacuator. It is idle until Run is called.
 func New(d Deps) *Evacuator { return &Evacuator{deps: d} }
 
-// Run blocks until ctx ends.
+// Run monitors the node and evacuates it when necessary, until ctx is done.
 func (e *Evacuator) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
@@ -69,7 +70,7 @@ func (e *Evacuator) Run(ctx context.Context) {
 	e.stepLoop(ctx)
 }
 
-// Active reports whether the node is sending its clients away.
+// Active reports whether an evacuation is in progress.
 func (e *Evacuator) Active() bool { return e.active.Load() }
 
 // Stats returns the counters.
@@ -77,7 +78,7 @@ func (e *Evacuator) Stats() Stats {
 	return Stats{e.Active(), e.invitations.Load(), e.closed.Load(), e.rejected.Load(), e.applications.Load()}
 }
 
-// RejectsResume is actors.Deps.RejectsResume.
+// RejectsResume implements actors.Deps.RejectsResume.
 func (e *Evacuator) RejectsResume(session string, issuedHere, connected bool) bool {
 	if !e.failing.Load() {
 		return false
@@ -109,10 +110,10 @@ func (e *Evacuator) step(delivers bool) {
 
 	switch was := e.active.Swap(active); {
 	case active && !was:
-		e.deps.Log.Info("this node cannot deliver and invites its clients to move to other nodes", "node", e.deps.Self,
+		e.deps.Log.Info("evacuation started: this node cannot deliver messages and is moving its clients to other nodes", "node", e.deps.Self,
 			"connections", len(e.deps.Conns()), "other_node_ready", outlook == home.BetterNode)
 	case was && !active:
-		e.deps.Log.Info("this node no longer invites its clients to move", "node", e.deps.Self, "delivers", delivers)
+		e.deps.Log.Info("evacuation ended", "node", e.deps.Self, "delivers", delivers)
 	}
 	MoveClients(plan, e.deps.Within())
 	e.invitations.Add(uint64(len(plan.Invite)))
@@ -122,7 +123,7 @@ func (e *Evacuator) step(delivers bool) {
 	}
 }
 
-// MoveClients carries out the part of a plan that concerns clients.
+// MoveClients invites or disconnects the clients that are listed in a plan.
 func MoveClients(p home.Plan[*actors.Conn], within time.Duration) {
 	for _, o := range p.Invite {
 		o.Conn.Invite(&clientv1.Move{Url: o.To.URL, Node: o.To.Node, WithinMs: uint32(within.Milliseconds()), Reason: home.MoveDegraded})
@@ -135,10 +136,10 @@ func MoveClients(p home.Plan[*actors.Conn], within time.Duration) {
 func (e *Evacuator) releaseApplications() {
 	released, err := e.deps.ReleaseApplications()
 	if err != nil {
-		e.deps.Log.Warn("cannot close the NATS connections of applications", "node", e.deps.Self, "err", err)
+		e.deps.Log.Warn("cannot close backend NATS connections", "node", e.deps.Self, "err", err)
 	}
 	if released > 0 {
 		e.applications.Add(uint64(released))
-		e.deps.Log.Info("closed the NATS connections of applications so that they fail over", "node", e.deps.Self, "connections", released)
+		e.deps.Log.Info("closed backend NATS connections so that they fail over to another node", "node", e.deps.Self, "connections", released)
 	}
 }

@@ -19,14 +19,15 @@ import (
 )
 
 const (
-	// maxChecks limits the checks that run at the same time. If NATS fails, every node of the
-	// cluster checks the others.
+	// maxChecks limits the number of concurrent checks. The limit matters because every
+	// node checks the others when NATS fails.
 	maxChecks = 16
-	// relayProbeTimeout is how long a node must be silent before the relays to it are closed.
+	// relayProbeTimeout is how long a node has to respond to a probe before the connections
+	// relayed to it are closed.
 	relayProbeTimeout = 3 * time.Second
 )
 
-// surveyLoop keeps the survey current while the node cannot deliver.
+// surveyLoop periodically checks the other nodes while this node cannot deliver messages.
 func (e *Evacuator) surveyLoop(ctx context.Context) {
 	var last time.Time
 	for range ticks.Each(ctx, home.EvacuationStep) {
@@ -42,7 +43,8 @@ func (e *Evacuator) surveyLoop(ctx context.Context) {
 	}
 }
 
-// checkPeers checks the other nodes, or a random sample of them in a large cluster.
+// checkPeers checks the readiness of the other nodes. In a large cluster, it checks a
+// random sample.
 func (e *Evacuator) checkPeers(ctx context.Context, nodes []*clusterv1.Node) map[string]home.PeerState {
 	ctx, cancel := context.WithTimeout(ctx, home.SurveyEvery)
 	defer cancel()
@@ -75,15 +77,16 @@ func checkReadiness(ctx context.Context, web *http.Client, adminURL string) home
 		return home.PeerSilent
 	}
 	defer response.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 4<<10)) // only to reuse the connection
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 4<<10)) // allows the connection to be reused
 	if response.StatusCode == http.StatusOK {
 		return home.PeerReady
 	}
 	return home.PeerUnready
 }
 
-// relayLoop disconnects relayed clients whose node is on the other side of a cut. No
-// invitation can reach them, and they would notice the silence only after a ping timeout.
+// relayLoop disconnects relayed clients whose home node is unreachable because of a network
+// partition. A move message cannot reach these clients, and they would otherwise detect the
+// failure only after a ping timeout.
 func (e *Evacuator) relayLoop(ctx context.Context) {
 	for range ticks.Each(ctx, home.SurveyEvery) {
 		view := e.deps.View()
@@ -104,7 +107,7 @@ func (e *Evacuator) checkRelay(ctx context.Context, node *clusterv1.Node) {
 	probing, cancel := context.WithTimeout(ctx, relayProbeTimeout)
 	defer cancel()
 	if err := e.deps.Probe(probing, node.GetId(), node.GetPeerAddr()); err != nil && ctx.Err() == nil {
-		e.deps.Log.Info("closing the connections that are relayed to an unreachable node", "node", e.deps.Self, "peer", node.GetId(), "err", err)
+		e.deps.Log.Info("closing connections that are relayed to an unreachable node", "node", e.deps.Self, "peer", node.GetId(), "err", err)
 		e.deps.CloseRelays(node.GetId())
 	}
 }

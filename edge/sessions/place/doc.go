@@ -1,12 +1,15 @@
-// Package place carries out where sessions live. The rules are cluster/home's; here they
-// meet the ring, the loads and the connections of a running node.
+// Package place decides which node serves a session, and moves sessions between nodes. The
+// placement rules are in package cluster/home. This package applies them to the placement
+// ring, the load reports and the connections of a running node.
 //
-//   - Placer answers where a client that connects is served.
-//   - Mover has clients go to other nodes in a drain or a rebalance, and Guide has those
-//     come directly that another node relays here.
-//   - Loads is how many sessions each node has, as the leader says.
-//   - Teller has balancers that speak xDS follow the ring.
-//   - Tokens are the resume tokens, with the time for which they are good.
+//   - [Placer] chooses the node for a connecting client.
+//   - [Mover] moves clients to other nodes during a drain or a rebalance.
+//   - [Guide] requests relayed clients to connect directly to this node.
+//   - [Loads] holds the session count of each node, as reported by the leader.
+//   - [RingPublisher] sends the placement ring to load balancers that use xDS.
+//   - [Tokens] issues resume tokens and checks their age.
+//   - [Fence] closes a session's old connection after the session resumes on another node.
 //
-// Run of a Mover, a Guide and a Teller is one goroutine each, of the caller. There are no queues.
+// The Run methods use only the caller's goroutine. A Fence starts one goroutine for each
+// session lookup, and the node waits for them. The package has no queues.
 package place

@@ -12,7 +12,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Guide ends relays of clients that this node serves, as home.Guide says.
+// Guide requests clients that are relayed to this node to connect to it directly. It
+// follows the rules in home.Guide.
 type Guide struct {
 	// Immutable.
 	Self   string
@@ -24,19 +25,19 @@ type Guide struct {
 	rules home.Guide[*actors.Conn] // owned by Run
 }
 
-// Run looks at the clients that others relay here, until ctx ends.
+// Run periodically checks the clients that are relayed to this node, until ctx is done.
 func (g *Guide) Run(ctx context.Context) {
 	for now := range ticks.Each(ctx, home.GuideStep) {
-		g.look(g.View(), now)
+		g.step(g.View(), now)
 	}
 }
 
-func (g *Guide) look(v *ring.View, now time.Time) {
+func (g *Guide) step(v *ring.View, now time.Time) {
 	var guests []home.Guest[*actors.Conn]
 	for _, guest := range g.Guests() {
 		guests = append(guests, home.Guest[*actors.Conn](guest))
 	}
-	for _, due := range g.rules.Look(now, v, g.Self, g.Loads.of, guests) {
+	for _, due := range g.rules.Look(now, v, g.Self, g.Loads.loadOf, guests) {
 		m := &clientv1.Move{Url: v.Node(g.Self).GetPublicUrl(), Node: g.Self, WithinMs: uint32(g.Within().Milliseconds()), Reason: "rebalance"}
 		if due.Must {
 			m.Reason = "drain"

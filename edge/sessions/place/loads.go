@@ -8,69 +8,70 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Loads is home.Loads for the goroutines of a node.
+// Loads wraps home.Loads so that it is safe for concurrent use.
 type Loads struct {
 	self string
-	// Set before the first client comes.
-	Own func() int // sessions here, of this very moment
-	Has func(tenant, session string) bool
+	// Set before the first client connects.
+	LocalSessions func() int // current number of sessions on this node
+	HasSession    func(tenant, session string) bool
 
-	mu    sync.Mutex
-	known home.Loads // guarded by mu
+	mu      sync.Mutex
+	reports home.Loads // guarded by mu
 }
 
-// NewLoads returns loads of which only this node's are known.
+// NewLoads returns a Loads that has only this node's load until the first report arrives.
 func NewLoads(self string, own func() int) *Loads {
-	return &Loads{self: self, Own: own, Has: func(string, string) bool { return false }}
+	return &Loads{self: self, LocalSessions: own, HasSession: func(string, string) bool { return false }}
 }
 
-// Take keeps what a leader says.
-func (l *Loads) Take(m *clusterv1.Loads) {
+// Update stores a load report from the leader.
+func (l *Loads) Update(m *clusterv1.Loads) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.known.Take(m)
+	l.reports.Take(m)
 }
 
-// of is a ring.Load.
-func (l *Loads) of(node string) (sessions, most int) {
+// loadOf implements ring.Load.
+func (l *Loads) loadOf(node string) (sessions, most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.known.Of(node)
+	return l.reports.Of(node)
 }
 
-// destination returns the node to which a drain sends a session.
+// destination returns the node that a session moves to during a drain.
 func (l *Loads) destination(v *ring.View, tenant, session string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.known.Destination(v, tenant, session)
+	return l.reports.Destination(v, tenant, session)
 }
 
-// counted returns how many sessions a node had at the leader's last report.
-func (l *Loads) counted(node string) int {
+// reportedSessions returns a node's session count from the leader's last report.
+func (l *Loads) reportedSessions(node string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.known.Counted(node)
+	return l.reports.Counted(node)
 }
 
-// place returns the node that is to serve the client of a session, which has
-// reached this one.
+// place returns the node that should serve a session whose client has connected to this
+// node.
 func (l *Loads) place(v *ring.View, s home.Session, draw float64) string {
 	entry := l.entry(s)
 	entry.Draw = draw
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.known.Place(v, entry, s)
+	return l.reports.Place(v, entry, s)
 }
 
-// where is place for a mere question: no client need come after it, so none is
-// counted. Only a node at its bound names another one.
-func (l *Loads) where(v *ring.View, s home.Session) string {
+// lookup is like place, but does not count the session toward the chosen node's load,
+// because no connection may follow. It picks another node only if this node has
+// reached its load limit.
+func (l *Loads) lookup(v *ring.View, s home.Session) string {
 	entry := l.entry(s)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.known.Where(v, entry, s)
+	return l.reports.Where(v, entry, s)
 }
 
 func (l *Loads) entry(s home.Session) home.Entry {
-	return home.Entry{Self: l.self, Own: l.Own(), Has: s.Node == l.self && l.Has(s.Tenant, s.ID)}
+	return home.Entry{Self: l.self, Own: l.LocalSessions(), Has: s.Node == l.self && l.HasSession(s.Tenant, s.ID)}
 }

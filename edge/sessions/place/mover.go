@@ -16,41 +16,41 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Mover moves this node's sessions away as home.Mover says, and reports that to
-// the cluster and the log.
+// Mover moves sessions off this node according to the rules in home.Mover. It reports its
+// progress to the cluster and logs it.
 type Mover struct {
 	// Immutable.
 	Self        string
-	Incarnation func() uint64 // of this start
+	Incarnation func() uint64 // returns the node's current incarnation
 	System      *actors.System
 	View        func() *ring.View
-	Changed     func() <-chan struct{} // closed when View returns another one
+	Changed     func() <-chan struct{} // the channel is closed when the ring changes
 	Loads       *Loads
 	Within      func() time.Duration // cluster.move_within
-	// Tunnels counts the clients that this node relays to their homes.
-	Tunnels func() int
-	Guests  func() []transport.Guest // the clients that other nodes relay here; nil: none
-	Report  func(ctx context.Context, id string, t []*clusterv1.Transfer) error
-	Leave   func(ctx context.Context) bool // reports to the cluster that the node has left; false: try again
-	Log     *slog.Logger
-	Unheard *conditions.Condition // progress of a rebalance
+	// Tunnels returns the number of clients that this node relays to their home nodes.
+	Tunnels       func() int
+	Guests        func() []transport.Guest // clients that other nodes relay to this node; may be nil
+	Report        func(ctx context.Context, id string, t []*clusterv1.Transfer) error
+	Leave         func(ctx context.Context) bool // reports that the node has left the ring; returns false if it must be retried
+	Log           *slog.Logger
+	ReportFailure *conditions.Condition // logs failures to report rebalance progress
 
-	Pending atomic.Int64                         // sessions still to be moved, and clients of others that still come through here
+	Pending atomic.Int64                         // sessions still to be moved, plus clients still relayed through this node
 	Done    atomic.Int64                         // sessions moved since the node started
-	Drained atomic.Int64                         // sessions moved by the drain under way, or by the one that the node left with
-	Status  atomic.Pointer[clusterv1.MoveStatus] // for heartbeats; nil before the first step
+	Drained atomic.Int64                         // sessions moved by the current drain, or by the drain that removed the node
+	Status  atomic.Pointer[clusterv1.MoveStatus] // sent with heartbeats; nil before the first step
 
 	// Owned by Run.
-	rules  *home.Mover[*actors.Conn]
-	ring   *ring.View // of the step under way
-	before home.Progress
-	level  slog.Level // of the lines of a drain
-	left   bool       // the cluster knows that the node is empty and gone
-	asked  time.Time  // when that was last tried, in vain
+	rules     *home.Mover[*actors.Conn]
+	ring      *ring.View // ring for the current step
+	previous  home.Progress
+	level     slog.Level // log level for drain messages
+	hasLeft   bool       // the cluster has recorded that this node is empty and has left
+	lastLeave time.Time  // time of the last call to Leave
 }
 
-// Run moves until ctx ends. While no session is to move it waits for the
-// next one.
+// Run moves sessions until ctx is done. While no drain or rebalance is in progress, it
+// waits for the placement ring to change.
 func (m *Mover) Run(ctx context.Context) {
 	ticker := time.NewTicker(home.MoveStep)
 	defer ticker.Stop()
@@ -71,48 +71,48 @@ func (m *Mover) Run(ctx context.Context) {
 	}
 }
 
-// leaveEvery is the least time between two tries to tell a cluster without a
-// leader that the node has left.
-const leaveEvery = time.Second
+// leaveRetryInterval is the minimum time between attempts to report that the node has left.
+// The report fails while the cluster has no leader.
+const leaveRetryInterval = time.Second
 
 func (m *Mover) step(ctx context.Context, v *ring.View, now time.Time) {
 	if m.ring = v; m.rules == nil {
 		m.rules = home.NewMover(m.Self, station{m.System, m})
 	}
-	record, before := v.Node(m.Self), m.before
+	record, before := v.Node(m.Self), m.previous
 	p := m.rules.Step(v, m.Incarnation(), now)
-	m.before = p
+	m.previous = p
 	m.Pending.Store(int64(p.Pending))
 	m.Drained.Store(int64(p.Drained))
 	m.Done.Store(int64(p.Done))
 	m.Status.Store(&clusterv1.MoveStatus{Waiting: uint32(p.Waiting), WaitMs: uint32(p.Wait.Milliseconds()), Rebalance: p.Shortfall.Rebalance, Shortfall: p.Shortfall.Reason})
 	if p.Shortfall != before.Shortfall {
-		m.Log.Warn("rebalance ended before the shares were reached", "node", m.Self, "rebalance", p.Shortfall.Rebalance, "reason", p.Shortfall.Reason)
+		m.Log.Warn("rebalance ended before the nodes reached their target shares", "node", m.Self, "rebalance", p.Shortfall.Rebalance, "reason", p.Shortfall.Reason)
 	}
 	if p.Drain != before.Drain {
 		if before.Drain != "" {
-			m.Log.Log(ctx, m.level, "drain has ended", "node", m.Self, "drain", before.Drain, "sessions", m.System.Conns())
+			m.Log.Log(ctx, m.level, "drain ended", "node", m.Self, "drain", before.Drain, "sessions", m.System.Conns())
 		}
-		m.left, m.asked, m.level = false, time.Time{}, slog.LevelInfo
+		m.hasLeft, m.lastLeave, m.level = false, time.Time{}, slog.LevelInfo
 		if record.GetDrain().GetLeave() {
-			m.level = slog.LevelDebug // the process stops, and says so itself
+			m.level = slog.LevelDebug // the shutdown code logs its own messages
 		}
 		if p.Drain != "" {
-			m.Log.Log(ctx, m.level, "drain begins", "node", m.Self, "drain", p.Drain, "sessions", p.Pending, "reason", record.GetReason())
+			m.Log.Log(ctx, m.level, "drain started", "node", m.Self, "drain", p.Drain, "sessions", p.Pending, "reason", record.GetReason())
 		}
 	}
-	if p.Leave && !m.left && now.Sub(m.asked) >= leaveEvery {
-		m.asked, m.left = now, m.Leave(ctx)
+	if p.Leave && !m.hasLeft && now.Sub(m.lastLeave) >= leaveRetryInterval {
+		m.lastLeave, m.hasLeft = now, m.Leave(ctx)
 	}
 	if p.Rebalance != before.Rebalance && p.Rebalance != "" {
-		m.Log.Info("rebalance begins", "node", m.Self, "rebalance", p.Rebalance)
+		m.Log.Info("rebalance started", "node", m.Self, "rebalance", p.Rebalance)
 	}
 	if p.Report != nil {
-		m.Unheard.Report(m.Report(ctx, p.Rebalance, p.Report))
+		m.ReportFailure.Report(m.Report(ctx, p.Rebalance, p.Report))
 	}
 }
 
-// station is the node of a home.Mover.
+// station adapts this node to the home.Station interface.
 type station struct {
 	*actors.System
 	*Mover
@@ -129,10 +129,10 @@ func (s station) Place(tenant, session string) string {
 }
 
 // Counted implements home.Station.
-func (s station) Counted(node string) int { return s.Loads.counted(node) }
+func (s station) Counted(node string) int { return s.Loads.reportedSessions(node) }
 
 // Sessions implements home.Station.
-func (s station) Sessions() int { return s.Loads.Own() }
+func (s station) Sessions() int { return s.Loads.LocalSessions() }
 
 // MoveWithin implements home.Station.
 func (s station) MoveWithin() time.Duration { return s.Within() }
@@ -153,8 +153,8 @@ func (s station) Invite(c *actors.Conn, to string) {
 	c.Invite(&clientv1.Move{Url: s.ring.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(s.Within().Milliseconds()), Reason: "rebalance"})
 }
 
-// Send implements home.Station: by the address of the node, or by the usual one where
-// it has none.
+// Send implements home.Station. If the target node has no public URL, the client reconnects
+// to its usual address.
 func (s station) Send(c *actors.Conn, to, reason string) {
 	c.Move(&clientv1.Move{Url: s.ring.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(s.Within().Milliseconds()), Reason: reason})
 }

@@ -11,28 +11,30 @@ import (
 	"hawser/edge/transport"
 )
 
-// Placer says where a connection belongs: it is edge.Placer over the last ring
-// this node knows. It answers from memory, so a cluster without a quorum, or
-// without NATS, goes on placing by the ring it had.
+// Placer chooses the node that serves a connection. It implements transport.Placer with the
+// latest placement ring that this node has received. It works entirely from memory, so
+// placement continues when the cluster has no quorum or NATS is unavailable.
 type Placer struct {
 	Self  string
 	View  func() *ring.View
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
-	// Redirects says that clients are told where to go, and come to a node that may
-	// see its share differently: only one at its bound sends them on.
+	// Redirects is true if clients are redirected rather than relayed. The target node may
+	// compute the load shares differently, so a node redirects a client only if it has
+	// reached its own load limit.
 	Redirects bool
 }
 
 var _ transport.Placer = (*Placer)(nil)
 
-// Alone implements edge.Placer: with one node there is nothing to decide.
+// Alone implements transport.Placer. It reports whether the placement ring has no other
+// node.
 func (p *Placer) Alone() bool {
 	nodes := p.View().Ring.Nodes()
 	return len(nodes) == 0 || len(nodes) == 1 && nodes[0] == p.Self
 }
 
-// Place implements edge.Placer.
+// Place implements transport.Placer.
 func (p *Placer) Place(tenant, resumeToken string) transport.Placement {
 	s := home.Session{Tenant: tenant}
 	if resumeToken != "" {
@@ -49,38 +51,40 @@ func (p *Placer) Place(tenant, resumeToken string) transport.Placement {
 		draw = rand.Float64()
 	}
 	v := p.View()
-	return p.to(v, p.Loads.place(v, s, draw), fresh)
+	return p.placeOn(v, p.Loads.place(v, s, draw), fresh)
 }
 
-// to is the placement at a node. For one that is not in the ring the session stays here.
-func (p *Placer) to(v *ring.View, node string, fresh bool) transport.Placement {
+// placeOn returns a placement on the given node. If that node is not in the ring, the
+// session stays on this node.
+func (p *Placer) placeOn(v *ring.View, node string, fresh bool) transport.Placement {
 	record := v.Node(node)
 	if node == "" || node == p.Self || record == nil {
-		return p.here(v)
+		return p.placeLocally(v)
 	}
 	return transport.Placement{Node: node, PeerAddr: record.GetPeerAddr(), URL: record.GetPublicUrl(), Version: v.State.GetVersion(), Fresh: fresh}
 }
 
-func (p *Placer) here(v *ring.View) transport.Placement {
+func (p *Placer) placeLocally(v *ring.View) transport.Placement {
 	return transport.Placement{Here: true, Node: p.Self, URL: v.Node(p.Self).GetPublicUrl(), Version: v.State.GetVersion()}
 }
 
-// Mine reports whether a session id that is being minted has its home here.
-func (p *Placer) Mine(tenant, session string) bool {
+// IsHome reports whether this node is an acceptable home node for a newly generated session
+// ID.
+func (p *Placer) IsHome(tenant, session string) bool {
 	r := p.View().Ring
 	owner, ok := r.Owner(ring.Key(tenant, session))
 	return !ok || owner == p.Self || r.Points(p.Self) == 0
 }
 
-// PlaceSession implements edge.Placer. An id says less than a token: not where the
-// session was.
+// PlaceSession implements transport.Placer. Unlike a resume token, a session ID does not
+// identify the session's previous node.
 func (p *Placer) PlaceSession(tenant, session string) transport.Placement {
 	v := p.View()
-	return p.to(v, p.Loads.where(v, home.Session{Tenant: tenant, ID: session}), false)
+	return p.placeOn(v, p.Loads.lookup(v, home.Session{Tenant: tenant, ID: session}), false)
 }
 
-// randomName stands for a session that another node will name: it only picks a
-// node, by weight.
+// randomName returns a placeholder ID for a new session. It is used only to pick a node by
+// weight, and that node generates the real ID.
 func randomName() string {
 	var b [8]byte
 	binary.NativeEndian.PutUint64(b[:], rand.Uint64())

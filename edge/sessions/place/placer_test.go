@@ -40,7 +40,7 @@ func testPlacer(v *ring.View, sessions map[string]int) *Placer {
 	for node, n := range sessions {
 		told = append(told, &clusterv1.NodeLoad{Node: node, Sessions: uint32(n)})
 	}
-	l.Take(&clusterv1.Loads{Term: 1, Nodes: told})
+	l.Update(&clusterv1.Loads{Term: 1, Nodes: told})
 	return &Placer{Self: "n1", View: func() *ring.View { return v }, Loads: l, Open: func(token string) (ports.ResumeState, error) {
 		var s ports.ResumeState
 		if n, _ := fmt.Sscanf(token, "%s %s", &s.Session, &s.Node); n != 2 {
@@ -112,7 +112,7 @@ func TestMineIsTheRings(t *testing.T) {
 	mine := 0
 	for i := range 3000 {
 		session := fmt.Sprint("s", i)
-		if p.Mine("t", session) {
+		if p.IsHome("t", session) {
 			mine++
 			if got := p.PlaceSession("t", session); !got.Here {
 				t.Fatalf("%s: minted here, placed at %+v", session, got)
@@ -122,7 +122,7 @@ func TestMineIsTheRings(t *testing.T) {
 	if mine < 700 || mine > 1300 {
 		t.Errorf("%d of 3000 ids are mine: want about a third", mine)
 	}
-	if empty := testPlacer(ring.NewView(nil), nil); !empty.Mine("t", "s") {
+	if empty := testPlacer(ring.NewView(nil), nil); !empty.IsHome("t", "s") {
 		t.Error("without a ring any id will do")
 	}
 }
@@ -130,14 +130,14 @@ func TestMineIsTheRings(t *testing.T) {
 func TestLoadsIgnoresAnOlderLeader(t *testing.T) {
 	l := NewLoads("n1", func() int { return 7 })
 	take := func(term uint64, sessions uint32) {
-		l.Take(&clusterv1.Loads{Term: term, Nodes: []*clusterv1.NodeLoad{{Node: "n2", Sessions: sessions}, {Node: "n1", Sessions: 99}}})
+		l.Update(&clusterv1.Loads{Term: term, Nodes: []*clusterv1.NodeLoad{{Node: "n2", Sessions: sessions}, {Node: "n1", Sessions: 99}}})
 	}
 	take(3, 30)
 	take(2, 20)
-	if got, _ := l.of("n2"); got != 30 {
+	if got, _ := l.loadOf("n2"); got != 30 {
 		t.Errorf("got %d, want 30 of the newer leader", got)
 	}
-	if got, _ := l.of("n1"); got != 99 {
+	if got, _ := l.loadOf("n1"); got != 99 {
 		t.Errorf("got %d for this node, want 99, of the same age as the others", got)
 	}
 }

@@ -10,40 +10,42 @@ import (
 	"hawser/edge/auth"
 )
 
-// Tokens gives resume tokens the configured window. A token is issued
-// once for each connection, which may last for days, and the window is meant
-// to begin with its end: a token older than that is Stale, which is to say
-// that another node has to know when the connection ended: see home.WordOf.
+// Tokens issues resume tokens and applies the resume window to them.
+//
+// A token is issued once for each connection, which may stay open for days, but the resume
+// window starts when the connection ends. A token that is older than the window is
+// therefore not rejected here. It may be marked Stale, in which case a node must confirm
+// that the connection ended recently. See home.WordOf.
 type Tokens struct {
 	Resumer *auth.Resumer
 	Window  time.Duration
 	Self    string
 	View    func() *ring.View
-	Began   time.Time // when this process did
+	Started time.Time // start time of this process
 }
 
-// Issue implements actors.Resumer.
+// Issue implements ports.Resumer.
 func (r Tokens) Issue(s ports.ResumeState) string {
 	if r.Window == 0 {
-		return "" // resume is off
+		return "" // resuming is disabled
 	}
 	return r.Resumer.Issue(auth.ResumeClaims{Session: s.Session, Tenant: s.Tenant, User: s.User,
 		Generation: s.Generation, Node: s.Node, Expires: s.Issued.Add(r.Window)})
 }
 
-// Open implements actors.Resumer.
+// Open implements ports.Resumer.
 func (r Tokens) Open(token string) (ports.ResumeState, error) {
 	c, err := r.Resumer.Open(token)
 	s := ports.ResumeState{Session: c.Session, Tenant: c.Tenant, User: c.User, Generation: c.Generation, Node: c.Node,
 		Issued: c.Expires.Add(-r.Window)}
 	var failed *auth.Error
 	if errors.As(err, &failed) && failed.Reason == auth.ReasonExpired {
-		word := home.WordOf(r.View(), c.Node, r.Self, r.Began, time.Now(), r.Window)
+		word := home.WordOf(r.View(), c.Node, r.Self, r.Started, time.Now(), r.Window)
 		s.Stale, s.Ask = word != home.Lately, word == home.Ask
 		return s, nil
 	}
 	if r.Window == 0 && err == nil {
-		return s, errors.New("node: resume is off")
+		return s, errors.New("node: session resumption is disabled")
 	}
 	return s, err
 }

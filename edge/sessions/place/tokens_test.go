@@ -42,7 +42,7 @@ func TestStaleTokens(t *testing.T) {
 			{Id: "a", State: clusterv1.NodeState_NODE_STATE_ACTIVE, Weight: 100, HealthPermille: 1000},
 			{Id: "b", State: c.state, Weight: 100, HealthPermille: 1000, StateSinceMs: now.Add(-c.since).UnixMilli()}}})
 		r := Tokens{Resumer: resumer, Window: window, Self: "a", View: func() *ring.View { return v },
-			Began: now.Add(-c.began)}
+			Started: now.Add(-c.began)}
 		token := resumer.Issue(auth.ResumeClaims{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Expires: now.Add(-time.Minute)})
 		got, err := r.Open(token)
 		want := (ports.ResumeState{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Stale: c.stale, Ask: c.ask, Issued: got.Issued})

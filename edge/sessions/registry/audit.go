@@ -23,7 +23,8 @@ func (r *Registry) Audit(ctx context.Context) (*api.Audit, error) {
 	return auditOf(accounts, r.View()), nil
 }
 
-// auditOf adds accounts up. The ring says which of their nodes live.
+// auditOf sums up the journal accounts of all nodes. It uses the placement ring to
+// determine which nodes are alive.
 func auditOf(accounts []*journal.Account, view *ring.View) *api.Audit {
 	a := &api.Audit{Causes: map[string]uint64{}, Accounts: []api.Account{}}
 	for _, one := range accounts {
@@ -41,20 +42,20 @@ func auditOf(accounts []*journal.Account, view *ring.View) *api.Audit {
 	return a
 }
 
-// problems returns why an account is not exact.
+// problems returns the reasons that an account's totals are not exact.
 func problems(a api.Account) (all []string) {
 	name := fmt.Sprintf("%s/%d", a.Node, a.Incarnation)
 	for _, fault := range a.Faults {
 		all = append(all, name+": "+fault)
 	}
 	if !a.Alive && a.State != "sealed" {
-		all = append(all, fmt.Sprintf("%s is lost, and its %s not closed yet: the node that leads does it within seconds", name, plural(int(a.Open), "connection")))
+		all = append(all, fmt.Sprintf("%s is lost and the journal still lists %s as open; the leader will record the loss within seconds", name, plural(int(a.Open), "connection")))
 	}
 	if a.Alive && a.State != "open" {
-		all = append(all, fmt.Sprintf("%s lives, but its account is %s: it begins another one", name, a.State))
+		all = append(all, fmt.Sprintf("%s is running but its journal account is %s; the node will start a new account", name, a.State))
 	}
 	if a.Forgotten > 0 {
-		all = append(all, fmt.Sprintf("%s: %s were older than the journal when their node was lost: raise journal.age or journal.bytes", name, plural(int(a.Forgotten), "connection")))
+		all = append(all, fmt.Sprintf("%s: the journal no longer held the records of %s when the node was lost; increase journal.age or journal.bytes", name, plural(int(a.Forgotten), "connection")))
 	}
 	return all
 }

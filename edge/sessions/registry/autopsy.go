@@ -15,10 +15,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// errNoJournal is the answer where no accounts are kept.
-var errNoJournal = api.Errorf(api.ReasonUnsupported, "no account of connections is kept here: set journal.mode to prefer or require, and nats.jetstream on")
+// errNoJournal is returned if the session journal is disabled.
+var errNoJournal = api.Errorf(api.ReasonUnsupported, "the session journal is disabled on this node: set journal.mode to prefer or require, and enable nats.jetstream")
 
-// journalError returns the answer for a journal that could not be read.
+// journalError converts an error from reading the journal to an admin API error.
 func journalError(err error) error {
 	var busy *status.Error
 	if errors.As(err, &busy) {
@@ -38,7 +38,7 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 		return nil, journalError(err)
 	}
 	if len(found) == 0 {
-		return nil, api.Errorf(api.ReasonNotFound, "the journal has nothing of session %s of %s: it never connected, or that is older than journal.age", session, tenant)
+		return nil, api.Errorf(api.ReasonNotFound, "the journal has no record of session %s in tenant %s: it never connected, or its records are older than journal.age", session, tenant)
 	}
 	a := &api.Autopsy{Tenant: tenant, Session: session, Entries: []api.AutopsyEntry{}, More: more}
 	for _, h := range found {
@@ -82,20 +82,20 @@ func entryOf(h journal.Happening) api.AutopsyEntry {
 	return e
 }
 
-// openedText describes the begin of a connection.
+// openedText describes how a connection was opened.
 func openedText(e api.AutopsyEntry) string {
 	text := fmt.Sprintf("%s on %s", e.Event, e.Node)
 	if e.Event == "moved" {
-		text = fmt.Sprintf("resumed on %s, after %s", e.Node, e.From)
+		text = fmt.Sprintf("resumed on %s (previously on %s)", e.Node, e.From)
 	}
-	return fmt.Sprintf("%s from %s with %s", text, cmp.Or(e.Remote, "an unknown address"), cmp.Or(e.Client, "a client that gave no name"))
+	return fmt.Sprintf("%s from %s with %s", text, cmp.Or(e.Remote, "an unknown address"), cmp.Or(e.Client, "an unnamed client"))
 }
 
-// closedText describes its end.
+// closedText describes how a connection was closed.
 func closedText(e api.AutopsyEntry, row cause.Cause, end cause.End, tcp cause.Break) string {
 	text := fmt.Sprintf("closed on %s: %s", e.Node, row.Sentence)
 	switch {
-	case row.Code == cause.PeerLost && end != cause.EndUnknown: // the general sentence lists what it may be
+	case row.Code == cause.PeerLost && end != cause.EndUnknown: // the generic description only lists possible causes
 		text = fmt.Sprintf("closed on %s: %s", e.Node, end.Of().Sentence)
 	case end.Of().Abnormal && end != cause.EndNodeLost:
 		text += " " + end.Of().Sentence
@@ -104,12 +104,12 @@ func closedText(e api.AutopsyEntry, row cause.Cause, end cause.End, tcp cause.Br
 		text += " " + broke.Sentence
 	}
 	if e.By != "" {
-		text += fmt.Sprintf(" %s wrote this.", e.By)
+		text += fmt.Sprintf(" Recorded by %s.", e.By)
 	}
 	return text
 }
 
-// verdict sums up what became of a session.
+// verdict summarizes the history and the current state of a session.
 func verdict(found []journal.Happening) string {
 	open := map[journal.Chapter]map[uint64]bool{}
 	connections, lost := 0, 0
@@ -127,27 +127,27 @@ func verdict(found []journal.Happening) string {
 			lost++
 		}
 	}
-	state := ended(found)
+	state := describeLastClose(found)
 	for chapter, conns := range open {
 		if len(conns) > 0 {
-			state = "it is up on " + chapter.Node
+			state = "the session is connected to " + chapter.Node
 		}
 	}
-	return fmt.Sprintf("%s, %d lost with a node; %s.", plural(connections, "connection"), lost, state)
+	return fmt.Sprintf("%s, %d lost in a node failure; %s.", plural(connections, "connection"), lost, state)
 }
 
-// ended describes the end of the last connection.
-func ended(found []journal.Happening) string {
+// describeLastClose describes how the session's last connection ended.
+func describeLastClose(found []journal.Happening) string {
 	for i := len(found) - 1; i >= 0; i-- {
 		if r := found[i].Record; r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
 			at, code := time.UnixMilli(r.GetTimeMs()).UTC().Format(time.RFC3339), cause.Code(r.GetCause())
 			if code == cause.NodeLost {
-				return fmt.Sprintf("its end is unknown: the cluster had lost contact with %s by %s (%s)", found[i].Node, at, code)
+				return fmt.Sprintf("it is unknown how the session ended: the cluster had lost contact with %s by %s (%s)", found[i].Node, at, code)
 			}
-			return fmt.Sprintf("it ended at %s: %s", at, code)
+			return fmt.Sprintf("the session ended at %s: %s", at, code)
 		}
 	}
-	return "its end is not known"
+	return "it is unknown how the session ended"
 }
 
 func plural(n int, what string) string {

@@ -10,14 +10,14 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// busiestTopic is a BusiestAsk, answered with a BusiestAnswer.
+// busiestTopic carries a BusiestAsk. The response is a BusiestAnswer.
 const busiestTopic = ".busiest"
 
-// maxBusiest is how many channels one answer has.
+// maxBusiest is the maximum number of channels in one response.
 const maxBusiest = 200
 
-// ownBusiest returns the busiest channels of this node.
-func (r *Registry) ownBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAnswer {
+// handleBusiest returns the busiest channels on this node.
+func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAnswer {
 	limit := int(ask.GetLimit())
 	if limit < 1 || limit > maxBusiest {
 		limit = maxBusiest
@@ -29,17 +29,18 @@ func (r *Registry) ownBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAnswe
 	return answer
 }
 
-// Busiest implements admin.Overview. Each node is asked for more than are wanted, as one that is
-// busy on another node may be less so there.
+// Busiest implements admin.Overview. It requests more than limit channels from each node,
+// because a channel can rank high in the cluster but low on one node.
 func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error) {
-	answers, unanswered := askAll(ctx, r, r.nodes(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
+	answers, unanswered := requestAll(ctx, r, r.nodes(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
 	type key struct{ tenant, channel string }
 	all := map[key]api.BusyChannel{}
 	for _, a := range answers {
 		for _, c := range a.GetChannels() {
 			k := key{c.GetTenant(), c.GetChannel()}
 			one := all[k]
-			// Every node with a subscriber gets every publication.
+			// Every node with a subscriber receives every publication, so the rates are not
+			// added up.
 			all[k] = api.BusyChannel{Tenant: k.tenant, Channel: k.channel, Subscribers: one.Subscribers + c.GetSubscribers(), PerSecond: max(one.PerSecond, c.GetPace())}
 		}
 	}

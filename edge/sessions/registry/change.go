@@ -13,31 +13,29 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Topics of what applications change, and of channels.
+// Topics for changing sessions and for listing channels.
 const (
-	changeTopic   = ".change"   // ChangeAsk, answered with a ChangeAnswer
-	channelsTopic = ".channels" // ChannelsAsk, answered with a ChannelsAnswer
+	changeTopic   = ".change"   // request ChangeAsk, response ChangeAnswer
+	channelsTopic = ".channels" // request ChannelsAsk, response ChannelsAnswer
 )
 
 const (
-	// changeTimeout is for the sessions of a node, and below askTimeout, so that the
-	// others are answered for.
-	changeTimeout = askTimeout - 500*time.Millisecond
-	// maxRefusals is how many sessions are named that did not change.
+	// changeTimeout limits how long a node waits for its sessions to apply a change. It is
+	// shorter than requestTimeout so that one slow session does not prevent a response.
+	changeTimeout = requestTimeout - 500*time.Millisecond
+	// maxRefusals is the maximum number of rejected changes that are listed in a result.
 	maxRefusals = 100
 )
 
-// Change has sessions change on the nodes that have them. It returns what the nodes say
-// together, and those that did not answer. With nothing to change the application is only
-// asked again about the user.
+// Change applies a change to the matching sessions on all nodes. It returns the merged
+// result and the nodes that did not respond. An empty change only clears the backend's
+// cached decisions about the user.
 func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *clusterv1.ChangeAnswer, unanswered []string) {
 	if ask.GetSession() != "" && len(ask.GetSubscribe()) == 0 && r.usesApprovals() {
-		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // each node may have kept an answer about the user
+		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached decisions about the user
 	}
-	if r.Grants != nil {
-		ask.Withdrawn = r.Grants.newRevocations(ask, time.Now())
-	}
-	answers, unanswered := askAll(ctx, r, r.nodes(), changeTopic, ask, decode[*clusterv1.ChangeAnswer])
+	ask.Withdrawn = r.Access.NewRevocations(ask)
+	answers, unanswered := requestAll(ctx, r, r.nodes(), changeTopic, ask, decode[*clusterv1.ChangeAnswer])
 	all = &clusterv1.ChangeAnswer{}
 	all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
 	for _, a := range answers {
@@ -51,9 +49,10 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 	return all, unanswered
 }
 
-// usesApprovals reports whether the application approves clients, with hooks or a login by rpc.
+// usesApprovals reports whether the backend authorizes clients, either with hooks or with
+// an RPC login.
 func (r *Registry) usesApprovals() bool {
-	return r.Config().Hooks.URL != "" || r.System.AuthenticatesByRPC()
+	return r.HasHooks() || r.System.AuthenticatesByRPC()
 }
 
 // findUser returns the user of a session that is connected to any node or can still be
@@ -63,7 +62,7 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 		return user
 	}
 	ask := &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1, Absent: true}
-	answers, _ := askAll(ctx, r, r.nodes()[1:], sessionsTopic, ask, decode[*clusterv1.SessionsAnswer])
+	answers, _ := requestAll(ctx, r, r.nodes()[1:], sessionsTopic, ask, decode[*clusterv1.SessionsAnswer])
 	for _, a := range answers {
 		for _, s := range a.GetSessions() {
 			return s.GetUser()
@@ -72,27 +71,25 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 	return ""
 }
 
-// ownChange has the sessions of this node change.
-func (r *Registry) ownChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
+// handleChange applies a change to the matching sessions on this node.
+func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
 	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe()}
 	if ask.GetRefresh() {
 		change.Renew = &actors.Renewal{Claims: ask.GetClaims(), Expires: time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
 	}
-	if len(ask.GetSubscribe()) == 0 { // the application has changed its mind
-		r.Forget(ask.GetTenant(), ask.GetUser(), ask.GetSession())
+	if len(ask.GetSubscribe()) == 0 { // the backend's earlier decisions may no longer apply
+		r.ClearDecisions(ask.GetTenant(), ask.GetUser(), ask.GetSession())
 	}
-	if r.Grants != nil && len(ask.GetWithdrawn()) > 0 {
-		// The grant is revoked before the subscription ends, because the client may
-		// resubscribe at once, and the revocation is on disk before the response.
-		r.Grants.withdrawn.merge(ask.GetWithdrawn(), time.Now())
-		defer r.saveList(&r.Grants.withdrawn.blockList)
-	}
+	// Revoke the grant before ending the subscription, because the client may
+	// resubscribe immediately. Write the revocation to disk before responding.
+	save := r.Access.Revoke(ask.GetWithdrawn())
+	defer save()
 	ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 	defer cancel()
 	sessions, unchanged := r.System.Change(ctx, change)
 	answer := &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	for _, u := range unchanged {
-		refusal := &clusterv1.ChangeAnswer_Refusal{Session: u.Session, Channel: u.Channel, Code: 500, Message: "hawser failed; the log of the node has the reason"}
+		refusal := &clusterv1.ChangeAnswer_Refusal{Session: u.Session, Channel: u.Channel, Code: 500, Message: "internal error; see the node's log for details"}
 		var status ports.StatusError
 		if errors.As(u.Err, &status) {
 			refusal.Code, refusal.Message, refusal.Temporary = status.Status()
@@ -102,8 +99,8 @@ func (r *Registry) ownChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
 	return answer
 }
 
-// ownChannels lists the channels that have subscribers here.
-func (r *Registry) ownChannels(ask *clusterv1.ChannelsAsk) *clusterv1.ChannelsAnswer {
+// handleChannels lists the channels that have subscribers on this node.
+func (r *Registry) handleChannels(ask *clusterv1.ChannelsAsk) *clusterv1.ChannelsAnswer {
 	found, more := r.System.Channels(ask.GetTenant(), cmp.Or(ask.GetPattern(), ">"), ask.GetAfter(), min(int(ask.GetLimit()), maxListed))
 	answer := &clusterv1.ChannelsAnswer{More: more}
 	for _, c := range found {
@@ -112,11 +109,11 @@ func (r *Registry) ownChannels(ask *clusterv1.ChannelsAsk) *clusterv1.ChannelsAn
 	return answer
 }
 
-// Channels lists the channels that have subscribers on any node, in order.
+// Channels returns a sorted page of the channels that have subscribers on any node.
 func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (all *clusterv1.ChannelsAnswer, unanswered []string) {
-	answers, unanswered := askAll(ctx, r, r.nodes(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.nodes(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
 	all = &clusterv1.ChannelsAnswer{}
-	end := "" // behind it a node may have more; empty: none has
+	end := "" // last channel covered by every node's page; empty if no page was truncated
 	subscribers := make(map[string]uint32)
 	for _, a := range answers {
 		for _, c := range a.GetChannels() {

@@ -25,7 +25,7 @@ func TestChannelNotes(t *testing.T) {
 		"n2 has read up to 5 of 7":      {rule, &clusterv1.ChannelAnswer{Node: "n2", ReadSeq: 5, Rule: ruleText(&rule)}},
 	} {
 		c := &api.Channel{Subject: "hw.pub.acme.news", Rule: &given.rule, History: &api.ChannelHistory{LastSeq: 7}}
-		notes := notesOn(c, []*clusterv1.ChannelAnswer{given.answer}, nil, false)
+		notes := channelNotes(c, []*clusterv1.ChannelAnswer{given.answer}, nil, false)
 		if !strings.Contains(notes[0], want) || !strings.Contains(notes[len(notes)-1], "hw.fire.acme.news reaches nobody") {
 			t.Errorf("got %q, want %q first and the other subject last", notes, want)
 		}

@@ -15,8 +15,8 @@ import (
 
 var _ admin.Messages = (*Registry)(nil)
 
-// maxShown is how many bytes of a publication operators see.
-const maxShown = 4 << 10
+// maxPreviewBytes is the number of bytes of a publication that are shown to operators.
+const maxPreviewBytes = 4 << 10
 
 // Watch implements admin.Messages.
 func (r *Registry) Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error {
@@ -45,7 +45,7 @@ func (r *Registry) Newest(ctx context.Context, tenant, channel string, limit int
 
 // Publish implements admin.Messages.
 func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, data json.RawMessage) (*api.Published, error) {
-	var text *string // stays nil for null, which is no string
+	var text *string // stays nil for JSON null, which is not a string
 	if json.Unmarshal(data, &text) == nil && text != nil {
 		data = []byte(*text)
 	}
@@ -55,11 +55,12 @@ func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, dat
 	if err != nil {
 		return nil, fabricError(err)
 	}
-	rule, _ := r.Config().RuleOf(channel)
-	return &api.Published{Stored: rule.HistoryMessages > 0}, nil
+	rule := r.Rule(channel)
+	return &api.Published{Stored: rule != nil && rule.HistoryMessages > 0}, nil
 }
 
-// await waits for a call that answers once, from any goroutine, or until ctx ends.
+// await starts an asynchronous call and waits for its result or for ctx to be done. The
+// call must invoke done once, and may do so from any goroutine.
 func await[A any](ctx context.Context, begin func(done func(A, error))) (A, error) {
 	type answer struct {
 		value A
@@ -71,15 +72,15 @@ func await[A any](ctx context.Context, begin func(done func(A, error))) (A, erro
 	case a := <-answers:
 		return a.value, a.err
 	case <-ctx.Done():
-		return *new(A), &status.Error{Code: status.CodeUnavailable, Message: "no answer in time", Temporary: true}
+		return *new(A), &status.Error{Code: status.CodeUnavailable, Message: "the request timed out", Temporary: true}
 	}
 }
 
 func messageOf(seq uint64, from *clientv1.Sender, data []byte) api.Message {
 	m := api.Message{Seq: seq, Sender: from.GetUser(), Bytes: len(data)}
-	shown := data[:min(len(data), maxShown)]
+	shown := data[:min(len(data), maxPreviewBytes)]
 	for cut := 0; cut < utf8.UTFMax-1 && len(shown) < len(data) && !utf8.Valid(shown); cut++ {
-		shown = shown[:len(shown)-1] // it may end within a character
+		shown = shown[:len(shown)-1] // the cut may have split a character
 	}
 	if utf8.Valid(shown) {
 		m.Text = string(shown)
@@ -87,7 +88,7 @@ func messageOf(seq uint64, from *clientv1.Sender, data []byte) api.Message {
 	return m
 }
 
-// fabricError is an error of the fabric for operators.
+// fabricError converts an error from package fabric to an admin API error.
 func fabricError(err error) error {
 	var refused *status.Error
 	switch {

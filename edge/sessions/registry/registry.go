@@ -2,9 +2,7 @@ package registry
 
 import (
 	"context"
-	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,138 +14,132 @@ import (
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
 	"hawser/cluster/ring"
-	"hawser/edge/node/config"
+	"hawser/edge/sessions/access"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Deps are the parts of a node that have the answers.
+// Deps holds the components of the node that a Registry uses.
 type Deps struct {
-	Node     string // id of this node
-	DataDir  string // for the stored lists
-	View     func() *ring.View
-	Config   func() config.Config
-	System   *actors.System
-	Fabric   *fabric.Fabric
-	Presence *presence.Service
-	Journal  func() *journal.Journal            // nil where no accounts are kept
-	Forget   func(tenant, user, session string) // what hooks have kept about a user, or an anonymous session
-	Grants   *Grants                            // nil where sessions are not resumed
-	Logger   *slog.Logger
+	Node           string // ID of this node
+	View           func() *ring.View
+	System         *actors.System
+	Fabric         *fabric.Fabric
+	Presence       *presence.Service
+	Journal        func() *journal.Journal            // returns nil if the journal is disabled
+	ClearDecisions func(tenant, user, session string) // clears cached backend decisions about a user or an anonymous session
+	Access         *access.Lists
+
+	// These functions read the node's current configuration.
+	Rule     func(channel string) *api.ChannelRule // first matching channel rule, or nil
+	Subject  func(tenant, channel string) string   // NATS subject for publishing to a channel
+	HasHooks func() bool                           // reports whether hooks.url is set
 	Overview
 }
 
-// Overview is what a node has for the console and for hawser trace.
+// Overview holds the data sources for the console and hawser trace.
 type Overview struct {
-	Steps    func(length time.Duration, after int64) []*clusterv1.TrafficStep // what this node carried
-	Links    func() *clusterv1.LinksAnswer                                    // how it is linked
-	NATS     func() *api.NATS                                                 // nil while it is not known
-	Webhooks func(context.Context) (*api.Webhooks, error)                     // the receivers of events
-	Teller   *FeedPublisher                                                   // tells what happens here
-	IsSilent func(node string) bool                                           // reports whether the heartbeats of a node have stopped; may be nil
+	Steps    func(length time.Duration, after int64) []*clusterv1.TrafficStep // this node's traffic history
+	Links    func() *clusterv1.LinksAnswer                                    // this node's connections to other components
+	NATS     func() *api.NATS                                                 // returns nil if the state of NATS is unknown
+	Webhooks func(context.Context) (*api.Webhooks, error)                     // state of the webhook receivers
+	Tracer   *TracePublisher                                                  // sends this node's trace events
+	IsSilent func(node string) bool                                           // reports whether a node's heartbeats have stopped; may be nil
 }
 
-// Registry answers for this node, and collects the answers of all. Its methods may
-// be called from any goroutine.
+// Registry responds to requests about this node's sessions and channels, and merges the
+// responses of all nodes. Its methods are safe for concurrent use.
 type Registry struct {
 	Deps
-	topics    map[string]func(question []byte) (answer []byte) // by subject; a nil answer is none
-	inquiries chan func()                                      // of other nodes; never closed
+	handlers map[string]func(request []byte) (answer []byte) // keyed by topic; a nil result sends no response
+	queue    chan func()                                     // read-only requests from other nodes; never closed
 
-	blocks   *blockedUsers
-	blocking sync.Mutex // held while a change of blocks is passed to System, to keep the order
-
-	saveErrors        atomic.Uint64
-	saveErrorLoggedMs atomic.Int64 // Unix time
-
-	changing chan struct{}  // one for each change that another node asked for; never closed
-	changes  sync.WaitGroup // of these
+	changeSlots chan struct{}  // semaphore for changes requested by other nodes; never closed
+	changes     sync.WaitGroup // tracks those changes
 }
 
-// New returns a registry. It answers other nodes between Listen and its stop, while
-// Run runs.
+// New returns a registry. To respond to other nodes, call both Listen and Run.
 func New(d Deps) *Registry {
-	r := &Registry{Deps: d, inquiries: make(chan func(), maxInquiries), blocks: newBlockedUsers(d.DataDir, defaultBlockLimits), changing: make(chan struct{}, maxChanging)}
-	r.topics = map[string]func([]byte) []byte{
-		sessionsTopic: answerBy(r.ownSessions),
-		kickTopic:     answerBy(r.kickOwn),
-		channelTopic:  answerBy(r.ownChannel),
-		kicksTopic:    answerBy(r.ownKicks),
-		snapshotTopic: func([]byte) []byte { return r.kickSnapshot() },
-		trafficTopic:  answerBy(r.ownTraffic),
-		busiestTopic:  answerBy(r.ownBusiest),
-		fateTopic:     answerBy(r.ownFate),
-		followTopic:   answerBy(func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer { return r.Teller.Take(ask, time.Now()) }),
-		linksTopic:    answerBy(func(*clusterv1.LinksAsk) *clusterv1.LinksAnswer { return r.Links() }),
-		blocksTopic:   answerBy(r.ownBlocks),
-		changeTopic:   answerBy(r.ownChange),
-		channelsTopic: answerBy(r.ownChannels),
+	r := &Registry{Deps: d, queue: make(chan func(), maxQueuedRequests), changeSlots: make(chan struct{}, maxConcurrentChanges)}
+	r.handlers = map[string]func([]byte) []byte{
+		sessionsTopic:        protoHandler(r.handleSessions),
+		kickTopic:            protoHandler(r.Access.HandleKick),
+		channelTopic:         protoHandler(r.handleChannel),
+		access.KicksTopic:    protoHandler(r.Access.HandleKicks),
+		access.SnapshotTopic: func([]byte) []byte { return r.Access.KickSnapshot() },
+		trafficTopic:         protoHandler(r.handleTraffic),
+		busiestTopic:         protoHandler(r.handleBusiest),
+		fateTopic:            protoHandler(r.handleFate),
+		followTopic:          protoHandler(func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer { return r.Tracer.Handle(ask, time.Now()) }),
+		linksTopic:           protoHandler(func(*clusterv1.LinksAsk) *clusterv1.LinksAnswer { return r.Links() }),
+		access.BlocksTopic:   protoHandler(r.Access.HandleBlocks),
+		changeTopic:          protoHandler(r.handleChange),
+		channelsTopic:        protoHandler(r.handleChannels),
 	}
 	return r
 }
 
-// Run answers other nodes and maintains the access lists, until ctx ends.
+// Run handles the queued requests from other nodes until ctx is done.
 func (r *Registry) Run(ctx context.Context) {
-	var keeping sync.WaitGroup
-	defer keeping.Wait()
-	keeping.Go(func() { r.keepLists(ctx) })
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case answer := <-r.inquiries:
+		case answer := <-r.queue:
 			answer()
 		}
 	}
 }
 
-// Listen takes the questions of other nodes and of applications, until stop.
+// Listen subscribes to requests from other nodes and from backends until stop is called.
 func (r *Registry) Listen() (stop func(), err error) {
 	listens := []func() (func(), error){
-		func() (func(), error) { return r.Fabric.Listen(whereSubject, "", r.answerWhere) },
-		func() (func(), error) { return r.Fabric.Serve(presenceService, r.answerPresence) },
+		func() (func(), error) { return r.Fabric.Listen(whereSubject, "", r.handleWhere) },
+		func() (func(), error) { return r.Fabric.Serve(presenceService, r.handlePresence) },
 	}
-	for topic, answer := range r.topics {
-		queue := r.later
-		if topic == changeTopic || topic == blocksTopic || topic == kickTopic || topic == kicksTopic {
-			queue = r.beside
+	for topic, answer := range r.handlers {
+		queue := r.enqueue
+		if topic == changeTopic || topic == access.BlocksTopic || topic == kickTopic || topic == access.KicksTopic {
+			queue = r.runConcurrently
 		}
-		listens = append(listens, func() (func(), error) { return r.listenTo(topic, answer, queue) })
+		listens = append(listens, func() (func(), error) { return r.subscribeTopic(topic, answer, queue) })
 	}
 	return membership.ListenAll(listens...)
 }
 
-// later has Run answer: a look at all connections is for one at a time. It reports false
-// when maxInquiries wait.
-func (r *Registry) later(answer func()) bool {
+// enqueue queues a request for Run, so that only one scan of all connections runs at a
+// time. It returns false if the queue is full.
+func (r *Registry) enqueue(answer func()) bool {
 	select {
-	case r.inquiries <- answer:
+	case r.queue <- answer:
 		return true
 	default:
 		return false
 	}
 }
 
-// beside answers on a goroutine of its own, as it waits for sessions or the disk. It
-// reports false when maxChanging do.
-func (r *Registry) beside(answer func()) bool {
+// runConcurrently handles a request in its own goroutine. It is used for requests that wait
+// for sessions or for the disk. It returns false if maxConcurrentChanges requests are
+// already running.
+func (r *Registry) runConcurrently(answer func()) bool {
 	select {
-	case r.changing <- struct{}{}:
+	case r.changeSlots <- struct{}{}:
 	default:
 		return false
 	}
 	r.changes.Go(func() {
-		defer func() { <-r.changing }()
+		defer func() { <-r.changeSlots }()
 		answer()
 	})
 	return true
 }
 
-// listenTo has the questions of a topic answered in queue, until stop. What finds no room
-// there gets no answer, so that the asking node reports this one as silent.
-func (r *Registry) listenTo(topic string, answer func([]byte) []byte, queue func(func()) bool) (stop func(), err error) {
-	end, err := r.Fabric.Listen("node."+r.Node+topic, "", func(_ string, question []byte, reply func([]byte)) {
+// subscribeTopic passes the requests on a topic to queue until stop is called. A request
+// that queue rejects gets no response, so the requesting node reports this node as
+// unresponsive.
+func (r *Registry) subscribeTopic(topic string, answer func([]byte) []byte, queue func(func()) bool) (stop func(), err error) {
+	end, err := r.Fabric.Listen("node."+r.Node+topic, "", func(_ string, request []byte, reply func([]byte)) {
 		queue(func() {
-			if text := answer(question); text != nil {
+			if text := answer(request); text != nil {
 				reply(text)
 			}
 		})
@@ -161,14 +153,14 @@ func (r *Registry) listenTo(topic string, answer func([]byte) []byte, queue func
 	}, nil
 }
 
-// answerBy has a topic answered by a function of messages.
-func answerBy[Q, A proto.Message](answer func(Q) A) func([]byte) []byte {
+// protoHandler adapts a function on protobuf messages to a topic handler.
+func protoHandler[Q, A proto.Message](answer func(Q) A) func([]byte) []byte {
 	return func(data []byte) []byte {
-		question, err := decode[Q](data)
+		request, err := decode[Q](data)
 		if err != nil {
 			return nil
 		}
-		text, err := proto.Marshal(answer(question))
+		text, err := proto.Marshal(answer(request))
 		if err != nil {
 			return nil
 		}
@@ -176,7 +168,7 @@ func answerBy[Q, A proto.Message](answer func(Q) A) func([]byte) []byte {
 	}
 }
 
-// decode returns the message M in data.
+// decode unmarshals data into a new message of type M.
 func decode[M proto.Message](data []byte) (M, error) {
 	var kind M
 	m := kind.ProtoReflect().New().Interface().(M)

@@ -15,19 +15,19 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Topics of sessions.
+// Topics for listing and kicking sessions.
 const (
-	sessionsTopic = ".sessions" // SessionsAsk, answered with a SessionsAnswer
-	kickTopic     = ".kick"     // KickAsk, answered with a KickAnswer
+	sessionsTopic = ".sessions" // request SessionsAsk, response SessionsAnswer
+	kickTopic     = ".kick"     // request KickAsk, response KickAnswer
 )
 
 var _ admin.Sessions = (*Registry)(nil)
 
-// maxListed is the most sessions of one answer: some 100 KB.
+// maxListed is the maximum number of sessions in one response, which is about 100 KB.
 const maxListed = 1000
 
-// ownSessions returns what is asked for of this node's sessions.
-func (r *Registry) ownSessions(ask *clusterv1.SessionsAsk) *clusterv1.SessionsAnswer {
+// handleSessions returns the sessions on this node that match the request.
+func (r *Registry) handleSessions(ask *clusterv1.SessionsAsk) *clusterv1.SessionsAnswer {
 	limit := int(ask.GetLimit())
 	if limit < 1 || limit > maxListed {
 		limit = maxListed
@@ -56,11 +56,11 @@ func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions,
 	nodes := r.nodes()
 	if q.Node != "" {
 		if r.View().Node(q.Node) == nil && q.Node != r.Node {
-			return nil, api.Errorf(api.ReasonNotFound, "there is no node %q: see hawser node ls", q.Node)
+			return nil, api.Errorf(api.ReasonNotFound, "node %q does not exist: run hawser node ls to list the nodes", q.Node)
 		}
 		nodes = []string{q.Node}
 	}
-	answers, unanswered := askAll(ctx, r, nodes, sessionsTopic, &clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)}, decode[*clusterv1.SessionsAnswer])
+	answers, unanswered := requestAll(ctx, r, nodes, sessionsTopic, &clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)}, decode[*clusterv1.SessionsAnswer])
 	page := &api.Sessions{Sessions: []api.Session{}, Unanswered: unanswered}
 	more := false
 	for _, a := range answers {
@@ -81,7 +81,8 @@ func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions,
 	return page, nil
 }
 
-// keyOf is the order of lists; see actors.Speaker.Key.
+// keyOf returns the sort key for session lists. It matches the key that package actors
+// uses.
 func keyOf(s api.Session) string { return s.Tenant + "/" + s.Session }
 
 func sessionOf(node string, s *clusterv1.SessionInfo) api.Session {
@@ -91,12 +92,12 @@ func sessionOf(node string, s *clusterv1.SessionInfo) api.Session {
 
 // Get implements admin.Sessions.
 func (r *Registry) Get(ctx context.Context, tenant, session string) (*api.Session, error) {
-	answers, unanswered := askAll(ctx, r, r.nodes(), sessionsTopic, &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1}, decode[*clusterv1.SessionsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.nodes(), sessionsTopic, &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1}, decode[*clusterv1.SessionsAnswer])
 	var found *api.Session
 	for _, a := range answers {
 		for _, s := range a.GetSessions() {
 			if one := sessionOf(a.GetNode(), s); found == nil || one.Opened.After(found.Opened) {
-				found = &one // the later connection has it
+				found = &one // the newest connection owns the session
 			}
 		}
 	}
@@ -104,9 +105,9 @@ func (r *Registry) Get(ctx context.Context, tenant, session string) (*api.Sessio
 	case found != nil:
 		return found, nil
 	case len(unanswered) > 0:
-		return nil, api.Errorf(api.ReasonUnavailable, "no node that answered has the session; %v did not answer: ask again", unanswered)
+		return nil, api.Errorf(api.ReasonUnavailable, "the session was not found, but %v did not respond: retry the request", unanswered)
 	}
-	return nil, api.Errorf(api.ReasonNotFound, "no node has a connection of session %s of %s: the autopsy says what became of it", session, tenant)
+	return nil, api.Errorf(api.ReasonNotFound, "session %s in tenant %s is not connected to any node: run hawser session autopsy to see how it ended", session, tenant)
 }
 
 // Kick implements admin.Sessions. It clears the user's cached hook decisions first, because
@@ -118,11 +119,11 @@ func (r *Registry) Kick(ctx context.Context, tenant, session string) (*api.Kicke
 	return r.EndSession(ctx, tenant, session), nil
 }
 
-// EndSession closes a session on whichever node has it, and makes all nodes reject its
-// resume tokens. It leaves the hook cache unchanged.
+// EndSession closes a session on the node that holds it, and makes all nodes reject its
+// resume tokens. It does not clear the hook cache.
 func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.Kicked {
 	ask := &clusterv1.KickAsk{Tenant: tenant, Session: session, TimeMs: time.Now().UnixMilli()}
-	answers, unanswered := askAll(ctx, r, r.nodes(), kickTopic, ask, decode[*clusterv1.KickAnswer])
+	answers, unanswered := requestAll(ctx, r, r.nodes(), kickTopic, ask, decode[*clusterv1.KickAnswer])
 	kicked := &api.Kicked{Refusing: append([]string{}, slices.Sorted(maps.Keys(answers))...), Unanswered: unanswered}
 	for node, answer := range answers {
 		if answer.GetHad() {
@@ -132,15 +133,16 @@ func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.
 	return kicked
 }
 
-// whereSubject is where nodes look for a session: "tenant/session" to all nodes. The
-// one that has it answers with its id.
+// whereSubject is the subject for locating a session. A node sends "tenant/session" to all
+// nodes, and the node that holds the session responds with its ID.
 const whereSubject = "where"
 
-// whereTimeout bounds the look for a session that no node has.
+// whereTimeout limits the wait for a response, which never arrives if no node holds the
+// session.
 const whereTimeout = 300 * time.Millisecond
 
-// NodeOf returns the node that has a session, "" when none does. It asks all nodes at
-// once and takes the first answer, so that it is quicker than Get.
+// NodeOf returns the ID of the node that holds a session, or "" if there is none. It is
+// faster than Get because it returns on the first response.
 func (r *Registry) NodeOf(ctx context.Context, tenant, session string) string {
 	if r.System.HasSession(tenant, session) {
 		return r.Node
@@ -154,7 +156,7 @@ func (r *Registry) NodeOf(ctx context.Context, tenant, session string) string {
 	return string(answer)
 }
 
-func (r *Registry) answerWhere(_ string, data []byte, reply func([]byte)) {
+func (r *Registry) handleWhere(_ string, data []byte, reply func([]byte)) {
 	tenant, session, found := strings.Cut(string(data), "/")
 	if found && r.System.HasSession(tenant, session) {
 		reply([]byte(r.Node))

@@ -13,19 +13,19 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// linksTopic is a LinksAsk, answered with a LinksAnswer.
+// linksTopic carries a LinksAsk. The response is a LinksAnswer.
 const linksTopic = ".links"
 
 const (
-	// maxRelayLinks is how many links between two nodes with relayed clients an answer
-	// has: a hundred nodes have ten thousand.
+	// maxRelayLinks limits the relay links between nodes in one response. A cluster of 100
+	// nodes can have about 10,000 of them.
 	maxRelayLinks = 100
-	// balancerSilence is when a balancer that asks no more is worth a look: checks come
-	// every few seconds.
+	// balancerSilence is how long a load balancer can go without a health check before it
+	// is shown with a warning. Checks normally arrive every few seconds.
 	balancerSilence = time.Minute
 )
 
-// Ids of parts that there is one of.
+// IDs of the parts that appear only once in a topology.
 const (
 	clientsPart = "clients"
 	natsPart    = "nats"
@@ -37,26 +37,26 @@ func nodePart(id string) string { return "node/" + id }
 
 // Topology implements admin.Overview.
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
-	answers, unanswered := askAll(ctx, r, r.nodes(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
+	answers, unanswered := requestAll(ctx, r, r.nodes(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
-	if all, err := r.Webhooks(ctx); err == nil { // else the streams do not answer, and NATS shows it
+	if all, err := r.Webhooks(ctx); err == nil { // on an error, the NATS part shows the unavailable streams
 		t.webhooks = all.Webhooks
 	}
-	return t.draw(), nil
+	return t.build(), nil
 }
 
-// topology is what is known of the cluster at a moment, and becomes an api.Topology.
+// topology builds an api.Topology from a snapshot of the cluster's state.
 type topology struct {
 	nodes    []*clusterv1.Node
-	answers  map[string]*clusterv1.LinksAnswer // by node
-	silent   []string                          // nodes without one
-	nats     *api.NATS                         // nil while it is not known
+	answers  map[string]*clusterv1.LinksAnswer // keyed by node ID
+	silent   []string                          // nodes that did not respond
+	nats     *api.NATS                         // nil if unknown
 	webhooks []api.Webhook
 
 	out api.Topology
 }
 
-func (t *topology) draw() *api.Topology {
+func (t *topology) build() *api.Topology {
 	t.out = api.Topology{Parts: []api.Part{}, Links: []api.Link{}, Unanswered: t.silent}
 	clients := api.Part{ID: clientsPart, Kind: "clients", Name: "Clients", State: api.StateOK}
 	for _, a := range t.answers {
@@ -80,9 +80,9 @@ func (t *topology) addNode(n *clusterv1.Node) {
 	part := api.Part{ID: nodePart(id), Kind: "node", Name: id, State: api.StateOK, Count: a.GetConnections()}
 	switch {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN:
-		part.State, part.Text = api.StateFailed, "down: "+cmp.Or(n.GetReason(), "without a reason")
+		part.State, part.Text = api.StateFailed, "down: "+cmp.Or(n.GetReason(), "no reason given")
 	case slices.Contains(t.silent, id):
-		part.State, part.Text = api.StateWarning, "does not answer, or is of an older version"
+		part.State, part.Text = api.StateWarning, "not responding, or running an older release"
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE:
 		part.State, part.Text = api.StateWarning, ring.StateName(n.GetState())
 	case a.GetTrouble() != "":
@@ -92,7 +92,7 @@ func (t *topology) addNode(n *clusterv1.Node) {
 	if a == nil {
 		return
 	}
-	t.link(api.Link{From: clientsPart, To: part.ID, Kind: "clients", State: part.State, Count: a.GetSockets()})
+	t.addLink(api.Link{From: clientsPart, To: part.ID, Kind: "clients", State: part.State, Count: a.GetSockets()})
 	nats := api.Link{From: part.ID, To: natsPart, Kind: "messages", State: api.StateOK, Text: fmt.Sprintf("%d of %d connections", a.GetNatsUp(), a.GetNats())}
 	switch {
 	case a.GetNatsUp() == 0:
@@ -100,17 +100,17 @@ func (t *topology) addNode(n *clusterv1.Node) {
 	case a.GetNatsUp() < a.GetNats():
 		nats.State = api.StateWarning
 	}
-	t.link(nats)
+	t.addLink(nats)
 }
 
-func (t *topology) link(l api.Link) { t.out.Links = append(t.out.Links, l) }
+func (t *topology) addLink(l api.Link) { t.out.Links = append(t.out.Links, l) }
 
-// addRelays adds the links of clients that reached another node than their home.
+// addRelays adds the links over which entry nodes relay clients to their home nodes.
 func (t *topology) addRelays() {
 	var all []api.Link
 	for home, a := range t.answers {
 		for entry, n := range a.GetRelayed() {
-			if t.answers[entry] != nil { // else it has gone, or its part of this is about to end
+			if t.answers[entry] != nil { // skip entry nodes that are gone or not responding
 				all = append(all, api.Link{From: nodePart(entry), To: nodePart(home), Kind: "clients", State: api.StateOK, Count: n})
 			}
 		}
@@ -122,9 +122,9 @@ func (t *topology) addRelays() {
 	t.out.Links, t.out.Omitted = append(t.out.Links, all[:most]...), len(all)-most
 }
 
-// addBalancers adds those that ask about nodes.
+// addBalancers adds the load balancers that have sent health checks.
 func (t *topology) addBalancers() {
-	asks := map[string]time.Duration{} // by address: the shortest silence
+	asks := map[string]time.Duration{} // time since the latest check, by address
 	for _, id := range slices.Sorted(maps.Keys(t.answers)) {
 		for _, b := range t.answers[id].GetBalancers() {
 			silence := time.Duration(b.GetSilentMs()) * time.Millisecond
@@ -132,26 +132,28 @@ func (t *topology) addBalancers() {
 				asks[b.GetAddress()] = silence
 			}
 			link := api.Link{From: "balancer/" + b.GetAddress(), To: nodePart(id), Kind: "questions"}
-			link.State, link.Text = askedOf(silence)
-			t.link(link)
+			link.State, link.Text = balancerState(silence)
+			t.addLink(link)
 		}
 	}
 	for _, address := range slices.Sorted(maps.Keys(asks)) {
 		part := api.Part{ID: "balancer/" + address, Kind: "balancer", Name: address}
-		part.State, part.Text = askedOf(asks[address])
+		part.State, part.Text = balancerState(asks[address])
 		t.out.Parts = append(t.out.Parts, part)
 	}
 }
 
-// askedOf is the state of a balancer that has asked nothing for a while.
-func askedOf(silence time.Duration) (state, text string) {
+// balancerState returns the state of a load balancer, given the time since its last health
+// check.
+func balancerState(silence time.Duration) (state, text string) {
 	if silence > balancerSilence {
 		return api.StateWarning, "no health check for " + silence.Round(time.Second).String()
 	}
-	return api.StateOK, "checks the health of nodes"
+	return api.StateOK, "sends health checks"
 }
 
-// natsServers is the part of NATS, with the worst that is known of it.
+// natsServers returns the NATS part of the topology. Its state reflects the most severe
+// known problem.
 func (t *topology) natsServers() api.Part {
 	part := api.Part{ID: natsPart, Kind: "nats", Name: "NATS", State: api.StateOK}
 	if t.nats == nil {
@@ -164,24 +166,25 @@ func (t *topology) natsServers() api.Part {
 		}
 	}
 	if len(t.nats.Servers) > 0 {
-		part.Text = fmt.Sprintf("%d of %d servers, inside the nodes", up, len(t.nats.Servers))
+		part.Text = fmt.Sprintf("%d of %d embedded servers are up", up, len(t.nats.Servers))
 	}
 	if up < len(t.nats.Servers) {
 		part.State = api.StateWarning
 	}
 	for _, s := range t.nats.Streams {
 		if s.Reason != "" {
-			part.State, part.Text = api.StateFailed, fmt.Sprintf("stream %s cannot be used: %s", s.Name, s.Reason)
+			part.State, part.Text = api.StateFailed, fmt.Sprintf("JetStream stream %s is unavailable: %s", s.Name, s.Reason)
 			return part
 		}
 		if s.Missing > 0 {
-			part.State, part.Text = api.StateWarning, fmt.Sprintf("stream %s lacks %d of %d copies", s.Name, s.Missing, s.Replicas)
+			part.State, part.Text = api.StateWarning, fmt.Sprintf("JetStream stream %s is missing %d of %d replicas", s.Name, s.Missing, s.Replicas)
 		}
 	}
 	return part
 }
 
-// addApplications adds those that hawser calls, and that may call it.
+// addApplications adds the backends that hawser calls and the backends that can call
+// hawser.
 func (t *topology) addApplications() {
 	hooks := api.Part{ID: hooksPart, Kind: "application", State: api.StateOK, Text: "responds to hook requests"}
 	callers := api.Part{ID: callersPart, Kind: "application", Name: "Applications", State: api.StateOK, Text: "call the HTTP and gRPC API"}
@@ -192,19 +195,19 @@ func (t *topology) addApplications() {
 			link := api.Link{From: nodePart(id), To: hooksPart, Kind: "questions", State: api.StateOK}
 			if a.GetHooksTrouble() != "" {
 				link.State, link.Text = api.StateFailed, a.GetHooksTrouble()
-				hooks.State, hooks.Text = api.StateFailed, "hook requests fail: "+a.GetHooksTrouble()
+				hooks.State, hooks.Text = api.StateFailed, "hook requests are failing: "+a.GetHooksTrouble()
 			}
 			hooks.Name = a.GetHooks()
-			t.link(link)
+			t.addLink(link)
 		}
-		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" { // calls by NATS need no listener
+		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" { // API calls over NATS need no listener
 			calls = true
 			link := api.Link{From: callersPart, To: nodePart(id), Kind: "messages", State: api.StateOK, Text: a.GetApplications()}
 			if trouble != "" {
 				link.State, link.Text = api.StateWarning, trouble
-				callers.State, callers.Text = api.StateWarning, "API calls fail"
+				callers.State, callers.Text = api.StateWarning, "API calls are failing"
 			}
-			t.link(link)
+			t.addLink(link)
 		}
 	}
 	if hooks.Name != "" {
@@ -223,7 +226,7 @@ func (t *topology) addApplications() {
 		}
 		t.out.Parts = append(t.out.Parts, part)
 		if t.answers[w.Node] != nil {
-			t.link(api.Link{From: nodePart(w.Node), To: part.ID, Kind: "messages", State: part.State, Text: fmt.Sprintf("%d events pending", w.Waiting)})
+			t.addLink(api.Link{From: nodePart(w.Node), To: part.ID, Kind: "messages", State: part.State, Text: fmt.Sprintf("%d events pending", w.Waiting)})
 		}
 	}
 }

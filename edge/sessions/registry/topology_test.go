@@ -23,7 +23,7 @@ func TestTopology(t *testing.T) {
 		},
 		nats:     &api.NATS{Servers: []api.NATSServer{{Node: "n1", Up: true}, {Node: "n2"}}},
 		webhooks: []api.Webhook{{Name: "crm", Node: "n1", Down: "500"}, {Name: "mail", Node: "n1", Failing: "rejects the events of ann"}},
-	}).draw()
+	}).build()
 	parts := map[string]string{}
 	for _, p := range top.Parts {
 		parts[p.ID] = p.State
@@ -57,7 +57,7 @@ func TestTopology(t *testing.T) {
 func TestTopology_FailingCalls(t *testing.T) {
 	for trouble, want := range map[string]string{"": api.StateOK, "API calls fail with 401": api.StateWarning} {
 		top := (&topology{nodes: []*clusterv1.Node{{Id: "n1"}, {Id: "n2"}}, answers: map[string]*clusterv1.LinksAnswer{
-			"n1": {Applications: "192.0.2.1:8060", ApplicationsTrouble: trouble}, "n2": {Applications: "192.0.2.2:8060"}}}).draw()
+			"n1": {Applications: "192.0.2.1:8060", ApplicationsTrouble: trouble}, "n2": {Applications: "192.0.2.2:8060"}}}).build()
 		states := map[string]string{}
 		for _, p := range top.Parts {
 			states[p.ID] = p.State

@@ -15,21 +15,21 @@ import (
 
 var _ admin.Overview = (*Registry)(nil)
 
-// trafficTopic is a TrafficAsk, answered with a TrafficAnswer.
+// trafficTopic carries a TrafficAsk. The response is a TrafficAnswer.
 const trafficTopic = ".traffic"
 
-// stepGrace is how long after its end a step is shown: by then every node has it,
-// though their clocks and timers differ a little.
+// stepGrace is the delay before a completed time step is shown. It gives every node time to
+// record the step, despite small differences between their clocks and timers.
 const stepGrace = time.Second
 
-// ownTraffic returns what this node carried.
-func (r *Registry) ownTraffic(ask *clusterv1.TrafficAsk) *clusterv1.TrafficAnswer {
+// handleTraffic returns this node's traffic history.
+func (r *Registry) handleTraffic(ask *clusterv1.TrafficAsk) *clusterv1.TrafficAnswer {
 	return &clusterv1.TrafficAnswer{Steps: r.Steps(time.Duration(ask.GetStepSeconds())*time.Second, ask.GetAfter())}
 }
 
 // Traffic implements admin.Overview.
 func (r *Registry) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
-	answers, unanswered := askAll(ctx, r, r.nodes(), trafficTopic, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after},
+	answers, unanswered := requestAll(ctx, r, r.nodes(), trafficTopic, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after},
 		decode[*clusterv1.TrafficAnswer])
 	all := map[int64]*clusterv1.TrafficStep{}
 	for _, a := range answers {

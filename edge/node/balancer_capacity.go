@@ -1,0 +1,86 @@
+package node
+
+import (
+	"sync"
+	"time"
+
+	"hawser/cluster/ring"
+	"hawser/edge/transport/admission"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// capacityExpiry is how long a capacity report from the leader remains valid.
+const capacityExpiry = 10 * time.Second
+
+// capacities holds the leader's latest report of which nodes can accept new clients. A
+// leader that runs an older release does not report capacity. In that case, no node diverts
+// load balancer traffic.
+type capacities struct {
+	mu       sync.Mutex
+	loads    *clusterv1.Loads // guarded by mu
+	received time.Time        // guarded by mu
+}
+
+func (c *capacities) store(now time.Time, loads *clusterv1.Loads) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if loads.GetTerm() >= c.loads.GetTerm() || now.Sub(c.received) >= capacityExpiry {
+		c.loads, c.received = loads, now
+	}
+}
+
+func (c *capacities) nodes(now time.Time) []*clusterv1.NodeLoad {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.Sub(c.received) >= capacityExpiry {
+		return nil
+	}
+	return c.loads.GetNodes()
+}
+
+// hasCapacityElsewhere reports whether a node other than self can accept new clients.
+func (c *capacities) hasCapacityElsewhere(now time.Time, v *ring.View, self string) bool {
+	for _, load := range c.nodes(now) {
+		if load.GetHasRoom() && load.GetNode() != self && v.Ring.Points(load.GetNode()) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// saturated returns the IDs of the nodes that are full or rate-limited.
+func (c *capacities) saturated(now time.Time) (ids []string) {
+	for _, load := range c.nodes(now) {
+		if load.GetSaturated() {
+			ids = append(ids, load.GetNode())
+		}
+	}
+	return ids
+}
+
+// storeLoads stores the leader's load report, which is used for session placement and for
+// load balancer health checks.
+func (n *Node) storeLoads(loads *clusterv1.Loads) {
+	n.loads.Update(loads)
+	n.balancing.capacities.store(time.Now(), loads)
+}
+
+// divertsClients reports whether load balancers should avoid this node because it is at
+// capacity. It returns false if all other nodes are at capacity too. Otherwise, commands
+// for open event streams (SSE) would not reach any node.
+func (n *Node) divertsClients() bool {
+	now := time.Now()
+	return n.edge.Saturated(now) && n.balancing.capacities.hasCapacityElsewhere(now, n.member.View(), n.member.Self)
+}
+
+// acceptsClients returns the result for /ws/health. The node must be ready and must not be
+// diverting clients for lack of capacity.
+func (n *Node) acceptsClients() error {
+	if err := n.Ready(); err != nil {
+		return err
+	}
+	if n.divertsClients() {
+		return admission.RefuseSaturated
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/home"
+	"hawser/edge/sessions/evacuate"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/ticks"
+)
+
+// newEvacuator returns the node's evacuator. It is called before the actor system and the
+// transport server exist, so the evacuator reaches them through closures.
+func (n *Node) newEvacuator() *evacuate.Evacuator {
+	return evacuate.New(evacuate.Deps{Self: n.member.Self, View: n.member.View, Web: n.web, Log: n.log, Delivers: n.servesClients,
+		Conns:               func() []*actors.Conn { return n.system.Snapshot() },
+		Within:              func() time.Duration { return n.currentConfig().Cluster.MoveWithin },
+		ReleaseApplications: n.fabric.ReleaseApplications,
+		RelayHomes:          func() []string { return n.edge.RelayHomes() },
+		CloseRelays:         func(node string) { n.edge.CloseRelays(node) },
+		Probe: func(ctx context.Context, node, addr string) error {
+			_, _, err := n.member.Port.Probe(ctx, node, addr)
+			return err
+		}})
+}
+
+// servesClients reports whether this node can use NATS and has not been evicted from the
+// cluster.
+func (n *Node) servesClients() bool { return n.brokerErr() == nil && !n.member.IsEvicted() }
+
+// catchUpLoop applies the changes that the node missed while it was paused, partitioned or
+// evicted. Client connections stay open in the meantime. It runs until ctx is done.
+func (n *Node) catchUpLoop(ctx context.Context) {
+	var rules home.CatchUp
+	for range ticks.Each(ctx, degradeInterval) {
+		cfg := n.currentConfig()
+		due := rules.Step(time.Now(), n.brokerErr() == nil, n.member.IsEvicted(), n.member.Incarnation(), cfg.Auth.ResumeWindow)
+		if due.LearnLists && n.system.Conns() > 0 {
+			n.access.Sync(ctx, n.registry)
+		}
+		if due.RestoreAccounts {
+			n.system.RestoreAccounts()
+		}
+		if due.Reauthorize {
+			n.loops.Go(func() { n.reauthorize(ctx, cfg.Cluster.MoveWithin) })
+		}
+	}
+}
+
+// reauthorize requests every client to reconnect so that it is authorized again. The SDKs
+// do this without interrupting the session.
+func (n *Node) reauthorize(ctx context.Context, within time.Duration) {
+	const spread = 5 // seconds
+	conns := n.system.Snapshot()
+	n.log.Info("this node was out of the cluster for longer than auth.resume_window; its clients are moved so that they are authorized again",
+		"node", n.member.Self, "connections", len(conns))
+	move := &clientv1.Move{WithinMs: uint32(within.Milliseconds()), Reason: home.MoveDegraded}
+	forEachPaced(ctx, conns, max(minDrainRate, float64(len(conns))/spread), func(c *actors.Conn) { c.Move(move) })
+}

@@ -1,0 +1,296 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"hawser/cluster/membership"
+	"hawser/cluster/peer"
+	"hawser/edge/node/config"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
+	"hawser/proto/names"
+	"hawser/proto/support/ticks"
+)
+
+// Run starts the node and serves clients until ctx is done. It then drains the node, closes
+// it and returns nil. It returns an error if the node cannot start, a required component
+// fails, or the node is removed or restarted by an operator.
+func (n *Node) Run(ctx context.Context) (err error) {
+	cfg := n.currentConfig()
+	defer func() {
+		if ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
+			err = nil // a stop during startup is not a failure
+		}
+	}()
+	defer n.kill(nil)
+	n.conditions.Hold(startHold)
+	defer n.conditions.Close()
+	defer n.web.CloseIdleConnections()
+
+	l, err := n.host.listenAll(cfg)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+
+	s := &startup{cfg: cfg, listeners: l, collectors: prometheus.NewRegistry(),
+		addrs: Addrs{Edge: l.edge.Addr().String(), Admin: l.admin.Addr().String()}}
+	s.metrics = metrics.New(s.collectors)
+	opened, err := openParts(n.parts(ctx, s))
+	defer closeParts(opened)
+	if err != nil {
+		return err
+	}
+	return n.serve(ctx, s)
+}
+
+// startup holds the values that the parts share while the node starts.
+type startup struct {
+	cfg        config.Config
+	listeners  listeners
+	addrs      Addrs
+	collectors *prometheus.Registry
+	metrics    *metrics.Metrics
+
+	membership  membership.Config    // set by loadStanding
+	standing    *membership.Standing // set by loadStanding
+	inbox       *receiver            // set by openFabric
+	unsubscribe func()               // undoes subscribeToPeers
+}
+
+// A part is one step of the node's startup, together with the step that undoes it.
+type part struct {
+	open  func() error
+	close func() // called only if open succeeded; may be nil
+
+	// closeLate delays close until all parts without this flag are closed.
+	closeLate bool
+}
+
+// parts returns the node's parts in the order in which they are opened. Each part may use
+// the parts before it.
+//
+// Parts are closed in reverse order, so presence and the journal can still use NATS while
+// they close. The exception is that the fabric must close before the actor system, or it
+// would deliver messages to stopped shards. The actor system and the parts that must
+// outlive it are therefore marked closeLate.
+func (n *Node) parts(ctx context.Context, s *startup) []part {
+	cfg, m := s.cfg, s.metrics
+	return []part{
+		{open: infallible(func() { n.openMonitors(s) })},
+		{
+			open:      func() error { return n.openAuth(ctx, cfg, m) },
+			close:     func() { n.verifier.Close() },
+			closeLate: true,
+		},
+		{open: func() error { return n.loadStanding(ctx, s) }},
+		{
+			open:  func() error { return n.openFabric(ctx, s) },
+			close: func() { n.closePart("fabric", n.fabric.Close) },
+		},
+		{
+			open:      func() error { return n.openMember(ctx, s) },
+			close:     func() { n.closePart("cluster", n.member.Close) },
+			closeLate: true,
+		},
+		{
+			open:  func() error { return n.openPresence(cfg, s.inbox) },
+			close: func() { n.closePart("presence", n.presence.Close) },
+		},
+		{
+			open: func() error { return n.openSystem(cfg, m) },
+			close: func() {
+				n.closeRoutes()
+				n.closeHooks()
+				n.closePart("actors", n.system.Close)
+			},
+			closeLate: true,
+		},
+		{open: infallible(func() { s.inbox.system.Store(n.system) })},
+		{open: func() error { return n.openJournal(cfg) }, close: n.closeJournal},
+		{open: infallible(func() { n.openProbe(cfg, s.listeners.edge, m) }), close: n.closeProbe},
+		{open: func() error { return n.openWebhooks(cfg) }, close: n.closeWebhooks},
+		{open: func() error { return n.openEdge(cfg, m) }}, // closed by serve
+		{open: infallible(func() { n.openDiagnosis(&s.listeners, s.collectors, m) })},
+		{
+			open: func() (err error) {
+				s.unsubscribe, err = n.subscribeToPeers()
+				return err
+			},
+			close: func() { s.unsubscribe() },
+		},
+		{open: n.openControl, close: func() { n.closePart("control", n.control.Close) }},
+		{open: infallible(func() {
+			n.natsGroup = membership.NewNATSGroup(n.member, n.streamReplicas)
+			n.spreader = n.newSpreader()
+		})},
+		{open: infallible(func() { n.openResourceMonitors(s) })},
+		{open: func() error { return n.openAdmin(ctx, cfg, s.addrs.Admin) }, close: n.closeAdmin},
+		{open: infallible(func() { n.registerGauges(s.collectors, cfg) })},
+	}
+}
+
+// infallible adapts a step that cannot fail to the signature of part.open.
+func infallible(open func()) func() error {
+	return func() error {
+		open()
+		return nil
+	}
+}
+
+// openParts opens the parts in order and stops at the first error. It returns the parts
+// that were opened, which the caller must close even if there is an error.
+func openParts(parts []part) (opened []part, err error) {
+	for i, p := range parts {
+		if err := p.open(); err != nil {
+			return parts[:i], err
+		}
+	}
+	return parts, nil
+}
+
+// closeParts closes the parts in reverse order, first those without closeLate and then
+// those with it.
+func closeParts(parts []part) {
+	for _, late := range []bool{false, true} {
+		for _, p := range slices.Backward(parts) {
+			if p.close != nil && p.closeLate == late {
+				p.close()
+			}
+		}
+	}
+}
+
+// closeTimeout limits the time that each part may take to close.
+const closeTimeout = membership.CloseTimeout
+
+// closePart calls close with a timeout. It logs an error instead of returning it, because
+// shutdown must continue regardless.
+func (n *Node) closePart(name string, close func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	if err := close(ctx); err != nil {
+		n.log.Error("component did not shut down cleanly", "part", name, "err", err)
+	}
+}
+
+// serve starts the background loops and the servers, and blocks until the node has to stop.
+// It drains the node before it returns, unless a component has failed.
+func (n *Node) serve(ctx context.Context, s *startup) error {
+	cfg, l := s.cfg, s.listeners
+	n.addrs = s.addrs
+	n.addrs.NATS, n.addrs.Peer = n.fabric.URL(), n.member.Port.Addr()
+	if l.app != nil {
+		n.addrs.App = l.app.Addr().String()
+	}
+	admin := n.adminServer(cfg, s.collectors)
+
+	defer n.loops.Wait()
+	running, stopRunning := context.WithCancel(context.Background())
+	defer stopRunning()
+	serving, stopServing := context.WithCancel(ctx)
+	defer stopServing()
+	n.startLoops(running, serving, s)
+	removed := make(chan error, 1)
+	n.loops.Go(func() { removed <- n.member.AwaitRemoval(running) })
+
+	n.loops.Go(func() { n.failed <- n.edge.Serve(l.edge) })
+	if l.http3 != nil {
+		n.loops.Go(func() {
+			if err := n.edge.ServeHTTP3(l.http3); err != nil {
+				n.failed <- err
+			}
+		})
+	}
+	n.loops.Go(func() { _ = n.edge.ServeRelay(n.member.Port.Layer(peer.Relay)) }) // returns when n.edge is closed
+	n.loops.Go(func() { n.failed <- serveAdmin(admin, l.admin, cfg, n.log) })
+	defer admin.Close()
+	if l.balancer != nil {
+		n.overview.balancer = n.serveBalancers(running, cfg, l)
+		defer n.overview.balancer.Close()
+	}
+	defer n.closePart("edge", n.edge.Close)
+	stopApp, err := n.serveApp(cfg, l.app, s.metrics)
+	if err != nil {
+		return err
+	}
+	defer stopApp()
+
+	close(n.started)
+	n.log.Info("serving", "node", cfg.Node.ID, "version", n.version, "edge", n.addrs.Edge, "admin", n.addrs.Admin, "nats", names.RedactURLs(n.addrs.NATS))
+	select {
+	case err = <-n.failed:
+		return fmt.Errorf("node: stopping after a fatal error: %w", err)
+	case err = <-removed:
+		err = fmt.Errorf("node %s: %w", cfg.Node.ID, err)
+		n.drain(err)
+		return err
+	case <-n.restarts:
+		n.drain(ErrRestart)
+		n.conditions.Close()
+		return ErrRestart
+	case <-ctx.Done():
+	}
+	n.drain(context.Cause(ctx))
+	n.conditions.Close() // do not warn about the effects of the shutdown itself
+	return nil
+}
+
+// startLoops starts the node's background loops. Most use the running context, which lasts
+// until the drain has finished. The others use serving, which is also canceled as soon as
+// Run's context is done.
+func (n *Node) startLoops(running, serving context.Context, s *startup) {
+	start := func(ctx context.Context, loops ...func(context.Context)) {
+		for _, loop := range loops {
+			n.loops.Go(func() { loop(ctx) })
+		}
+	}
+	n.loops.Go(func() { n.tickLoop(running, actorsConfig(s.cfg).TickInterval()) })
+	if n.host.isReal() {
+		start(running, host.TrimMemory, n.goroutines.Run, n.diagnosis.rejections.Run)
+		start(serving, n.diagnosis.ports.Run)
+	}
+	start(running, n.member.FollowRing, n.mover.Run, n.guide.Run, n.degradeLoop, n.evacuator.Run, n.catchUpLoop)
+	n.loops.Go(func() { n.overview.traffic.Run(running, n.totals(s.metrics.Totals)) })
+	start(running, n.certificates.Run, n.disks.Run)
+	start(serving, n.member.Enter, n.startLoop)
+	n.loops.Go(func() { n.access.Run(running, n.registry) })
+	start(running, n.registry.Run, n.overview.tracer.Run)
+	if j := n.journal(); j != nil {
+		n.loops.Go(func() { n.member.SealJournal(running, j) })
+		start(running, n.reregisterLoop)
+		n.loops.Go(func() { n.watchLosses(running, j) })
+	}
+	if n.webhooks != nil {
+		start(running, n.webhooks.Run)
+	}
+	if n.telemetry != nil {
+		start(running, n.telemetry.Run)
+	}
+	start(running, n.natsGroup.Run, n.spreadReplicas, n.history.Run)
+	if n.tickets != nil {
+		start(running, n.tickets.Run)
+	}
+}
+
+// tickLoop drives the actor system's timers and feeds the watchdog until ctx is done.
+func (n *Node) tickLoop(ctx context.Context, every time.Duration) {
+	ticker := ticks.New(every)
+	defer ticker.Stop()
+	for {
+		n.watchdog.recordTick(time.Now())
+		select {
+		case <-ctx.Done():
+			n.watchdog.disarm()
+			return
+		case <-ticker.C:
+			n.system.Tick()
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package node
+
+import (
+	"slices"
+	"strings"
+
+	"hawser/cluster/peer"
+	"hawser/cluster/ring"
+	"hawser/edge/node/config"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// nodeRecord returns the record that this node registers in the placement ring.
+func nodeRecord(c config.Config, addrs Addrs, version string) *clusterv1.Node {
+	return &clusterv1.Node{Id: c.Node.ID, PublicUrl: c.PublicURL(addrs.Edge), PeerAddr: c.Cluster.Advertise, AdminUrl: c.AdminURL(addrs.Admin),
+		Zone: c.Cluster.Zone, Program: version, Weight: uint32(c.Cluster.Weight), MaxSessions: uint32(c.Edge.MaxConnections),
+		VoterEligible: c.Cluster.Voter, CommandSet: ring.CommandSet, NatsRoute: c.NATSRoute()}
+}
+
+// natsRoutes returns the configured NATS routes plus the routes of the members in the last
+// stored placement ring. The configured nodes may all have been replaced since the
+// configuration was written.
+func natsRoutes(c config.Config, last *ring.View) []string {
+	routes := slices.Clone(c.NATS.Routes)
+	if c.NATS.ClusterName == "" {
+		return routes
+	}
+	for _, n := range last.State.GetNodes() {
+		if at := n.GetNatsRoute(); at != "" && n.GetId() != c.Node.ID && !slices.ContainsFunc(routes, func(r string) bool { return strings.HasSuffix(r, "//"+at) }) {
+			routes = append(routes, "nats://"+at)
+		}
+	}
+	return routes
+}
+
+// peerConfig converts c to the configuration of package peer.
+func peerConfig(c config.Config) peer.Config {
+	p := peer.DefaultConfig()
+	p.NodeID, p.ClusterID, p.Listen = c.Node.ID, c.Cluster.Name, c.Cluster.Listen
+	if c.Cluster.TLSCertFile != "" {
+		p.TLS = &peer.Files{CA: c.Cluster.TLSCAFile, Cert: c.Cluster.TLSCertFile, Key: c.Cluster.TLSKeyFile}
+	}
+	return p
+}

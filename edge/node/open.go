@@ -1,0 +1,216 @@
+package node
+
+import (
+	"context"
+	crand "crypto/rand"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"hawser/actors"
+	"hawser/actors/ports"
+	"hawser/cluster/admin/api"
+	"hawser/cluster/fabric"
+	"hawser/cluster/membership"
+	"hawser/cluster/peer"
+	"hawser/edge/auth"
+	"hawser/edge/demo"
+	"hawser/edge/node/config"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/observe/rtt"
+	"hawser/edge/sessions/access"
+	"hawser/edge/sessions/place"
+	"hawser/edge/sessions/registry"
+	"hawser/edge/transport"
+	"hawser/proto/support/conditions"
+)
+
+// openMonitors creates the monitors that do not depend on any other component.
+func (n *Node) openMonitors(s *startup) {
+	n.certificates = host.NewCertificates(s.cfg.Node.ID, certificateFiles(s.cfg), n.conditions)
+	s.collectors.MustRegister(n.certificates)
+	n.openTelemetry(s.cfg, s.collectors, s.metrics)
+	n.clock = host.NewClock(s.cfg.Node.ID, n.conditions)
+}
+
+// openResourceMonitors creates the monitors for disk space and goroutines.
+func (n *Node) openResourceMonitors(s *startup) {
+	if n.host.isReal() {
+		n.disks = host.NewDisks(s.cfg.Node.DataDir, adminConfig(s.cfg, "").AuditFile, n.conditions)
+		n.goroutines = n.newGoroutineBudget(s.cfg)
+		s.collectors.MustRegister(n.goroutines)
+	}
+	s.collectors.MustRegister(n.disks)
+}
+
+// loadStanding determines whether this node is still a member of its cluster. The result
+// affects how the embedded NATS server starts.
+func (n *Node) loadStanding(ctx context.Context, s *startup) (err error) {
+	s.membership = membershipConfig(s.cfg, s.addrs, n.version)
+	if s.standing, err = membership.AskStanding(ctx, s.membership, n.web); err != nil {
+		return err
+	}
+	n.prepareBalancing(s.cfg, s.listeners, s.standing.Last.Node(s.cfg.Node.ID), s.collectors)
+	return nil
+}
+
+// openFabric connects to NATS. It starts the embedded server first if one is configured.
+func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
+	s.inbox = &receiver{telemetry: n.telemetry}
+	f := fabricConfig(s.cfg, n.log, s.metrics)
+	f.Embedded.Held, f.Embedded.Cluster.Routes = s.standing.Outside, natsRoutes(s.cfg, s.standing.Last)
+	f.Conditions = n.conditions
+	if n.host.Dial != nil {
+		f.Dialer = dialer(n.host.Dial)
+	}
+	f.Reconcile = func() bool { return s.cfg.Cluster.BootstrapExpect == 1 || n.leader.IsHere() }
+	f.Forward = n.isForwarder
+	f.Claims = s.inbox.claims
+	if n.fabric, err = fabric.Open(ctx, f, s.inbox); err != nil {
+		return fmt.Errorf("nats: %w", err)
+	}
+	n.history = n.newHistoryMonitor()
+	return nil
+}
+
+// openMember opens the node's cluster membership, including its peer port.
+func (n *Node) openMember(ctx context.Context, s *startup) (err error) {
+	n.member, err = membership.Open(ctx, s.membership, s.standing, n.memberDeps())
+	return err
+}
+
+// openAuth creates the verifier for client tokens.
+func (n *Node) openAuth(ctx context.Context, cfg config.Config, m *metrics.Metrics) error {
+	c, err := cfg.Verifier()
+	if err != nil {
+		return err
+	}
+	n.verifier, err = auth.New(c, auth.Options{Log: n.conditions.Slog(), Observe: m.Verified, Omitted: m.ClaimsOmitted})
+	if err != nil {
+		return err
+	}
+	n.verifier.Open(ctx)
+	return nil
+}
+
+// openSystem creates the actor system and the components that it calls or that act on its
+// sessions.
+func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
+	resumer, err := auth.NewResumer(auth.ResumeConfig{Secret: cfg.Auth.ResumeSecret.Reveal()}, nil)
+	if err != nil {
+		return err
+	}
+	tokens := place.Tokens{Resumer: resumer, Window: cfg.Auth.ResumeWindow, Self: n.member.Self, View: n.member.View,
+		Started: time.Now()}
+	n.openPlacement(cfg, tokens)
+	decider, err := n.openHooks(cfg, m)
+	if err != nil {
+		return err
+	}
+	router, broker, err := n.openRoutes(cfg, m, &webhookFabric{Fabric: n.fabric, Journal: n.journal, Patterns: &n.heldPatterns})
+	if err != nil {
+		return err
+	}
+	var checker ports.Grants // stays nil if resuming is disabled
+	var grants *access.Grants
+	if cfg.Auth.ResumeWindow > 0 {
+		grants = access.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
+		checker = grants
+	}
+	n.roundTrips, n.evacuator = rtt.New(), n.newEvacuator()
+	n.system, err = actors.NewSystem(actorsConfig(cfg), actors.Deps{
+		Pulse: n.roundTrips, RejectsResume: n.evacuator.RejectsResume,
+		Broker: n.telemetry.Broker(broker), Authenticator: n.verifier, Resumer: grants.Guard(tokens),
+		Encoder: encoderOf(cfg), Recorder: m, Clock: wallClock{}, Random: crand.Reader,
+		Jitter: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), Logger: n.conditions.Slog(),
+		Home: n.placer.IsHome, Fence: n.fence, Presence: n.presence, Journal: n.telemetry.Journal(n.newSessionJournal(cfg)), Decider: decider, Grants: checker, Router: n.telemetry.Router(router),
+	})
+	if err != nil {
+		n.closeRoutes()
+		return err
+	}
+	n.openRegistry(cfg, grants)
+	n.openMover()
+	return nil
+}
+
+// openRegistry creates the session registry and loads the access lists from disk.
+func (n *Node) openRegistry(cfg config.Config, grants *access.Grants) {
+	n.access = access.New(access.Deps{Node: n.member.Self, DataDir: cfg.Node.DataDir, System: n.system, Grants: grants, Logger: n.log, ClearDecisions: n.forget})
+	n.registry = registry.New(registry.Deps{
+		Node: n.member.Self, View: n.member.View, System: n.system, Fabric: n.fabric, Presence: n.presence,
+		Journal: n.journal, ClearDecisions: n.forget, Access: n.access, Overview: n.openOverview(),
+		Rule:     func(channel string) *api.ChannelRule { return channelRule(n.currentConfig(), channel) },
+		Subject:  func(tenant, channel string) string { return n.currentConfig().Subject(tenant, channel) },
+		HasHooks: func() bool { return n.currentConfig().Hooks.URL != "" },
+	})
+	n.access.Load()
+}
+
+// openMover creates the components that move sessions between nodes.
+func (n *Node) openMover() {
+	n.loads.LocalSessions, n.loads.HasSession = func() int { return n.system.Stats().Sessions }, n.system.HasSession
+	n.mover = &place.Mover{Self: n.member.Self, Incarnation: n.member.Incarnation, System: n.system, View: n.member.View, Changed: n.member.Changed, Loads: n.loads,
+		Within: func() time.Duration { return n.currentConfig().Cluster.MoveWithin }, Report: n.member.ReportRebalance, Leave: n.member.ReportLeft, Log: n.log,
+		ReportFailure: n.conditions.New(conditions.Kind{Began: "cannot report rebalance progress to the leader", Grace: conditions.DefaultGrace}, "node", n.member.Self),
+		Tunnels:       func() int { return n.edge.Tunnels() }, Guests: func() []transport.Guest { return n.edge.Guests() }}
+	n.guide = &place.Guide{Self: n.member.Self, View: n.member.View, Loads: n.loads, Guests: n.mover.Guests, Within: n.mover.Within}
+}
+
+// openPlacement creates the components that decide which node serves a session. It must run
+// before the actor system is created, because the actors use the placer to choose session
+// IDs.
+func (n *Node) openPlacement(cfg config.Config, tokens place.Tokens) {
+	n.loads = place.NewLoads(n.member.Self, func() int { return 0 })
+	n.placer = &place.Placer{Self: n.member.Self, View: n.member.View, Loads: n.loads, Open: tokens.Open,
+		Redirects: cfg.Cluster.Placement == transport.PlaceRedirect}
+	n.fence = &place.Fence{Node: n.member.Self, Fabric: n.fabric, View: n.member.View, Log: n.conditions, Context: n.killed, Pending: &n.loops}
+}
+
+// openEdge creates the transport server for clients. It does not start serving.
+func (n *Node) openEdge(cfg config.Config, m *metrics.Metrics) (err error) {
+	c := edgeConfig(cfg)
+	c.Fallback, c.NameSockets = demo.SDK(transport.NotFound), n.probe != nil
+	if cfg.Edge.Demo {
+		c.Fallback = demo.Handler(n.demoSubjects)
+	}
+	if cfg.Edge.TLSCertFile != "" {
+		if c.TLS, err = newTLS("edge", cfg.Edge.TLSCertFile, cfg.Edge.TLSKeyFile, n.log); err != nil {
+			return err
+		}
+		if cfg.Edge.HTTP2 == "on" {
+			c.TLS.NextProtos = []string{"h2", "http/1.1"}
+		}
+		c.HTTP3 = cfg.Edge.HTTP3 == "on"
+		if err := n.openTickets(cfg, c.TLS); err != nil {
+			return err
+		}
+	}
+	n.edge, err = transport.NewServer(c, transport.Deps{Sessions: transport.Actors(n.system), Recorder: m, Ready: n.acceptsClients, Logger: n.conditions.Slog(),
+		Placer: n.placer, Relay: n.member.Port.Layer(peer.Relay), Streams: n.newStreamRouter(), Evacuating: n.evacuator.Active})
+	return err
+}
+
+// newStreamRouter returns a router for commands to event streams (SSE) on other nodes.
+func (n *Node) newStreamRouter() *streamRouter {
+	return &streamRouter{Self: n.member.Self, View: n.member.View, Fabric: n.fabric, Pending: &n.loops}
+}
+
+// subscribeToPeers subscribes to the NATS subjects on which this node receives messages
+// from other nodes, until stop is called.
+func (n *Node) subscribeToPeers() (stop func(), err error) {
+	return membership.ListenAll(
+		n.member.Listen,
+		func() (func(), error) { return n.member.ListenEvents(n.events.Event) },
+		func() (func(), error) { return n.fence.Listen(n.system) },
+		n.registry.Listen,
+		n.subscribeToProbes,
+		func() (func(), error) { return n.newStreamRouter().Listen(n.edge.Command) },
+	)
+}
+
+type wallClock struct{}
+
+// Now returns the current time.
+func (wallClock) Now() time.Time { return time.Now() }

@@ -1,0 +1,75 @@
+package node
+
+import (
+	"time"
+
+	"hawser/cluster/admin/api"
+	"hawser/edge/balancer"
+	"hawser/edge/observe/traffic"
+	"hawser/edge/sessions/registry"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/names"
+)
+
+// overview holds the state that only the console and hawser trace use.
+type overview struct {
+	traffic  traffic.History
+	tracer   *registry.TracePublisher
+	balancer *balancer.Server // nil if edge.balancer_listen is not set
+}
+
+// openOverview returns the data sources that the registry needs for the console and hawser
+// trace.
+func (n *Node) openOverview() registry.Overview {
+	n.overview.tracer = registry.NewTracePublisher(n.member.Self, n.system.Follow, registry.NewTraceSender(n.fabric))
+	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.links, NATS: func() *api.NATS { return n.natsGroup.State() },
+		Webhooks: n.webhookStates, Tracer: n.overview.tracer, IsSilent: n.isSilent}
+}
+
+// links returns this node's connections to clients, NATS, load balancers and backends, for
+// the console's topology view.
+func (n *Node) links() *clusterv1.LinksAnswer {
+	select {
+	case <-n.started:
+	default:
+		return &clusterv1.LinksAnswer{Trouble: "the node is starting"}
+	}
+	relayed := n.edge.GuestsFrom()
+	sockets := n.edge.Sockets()
+	for _, guests := range relayed {
+		sockets -= guests
+	}
+	fabric := n.fabric.Stats()
+	a := &clusterv1.LinksAnswer{Sockets: uint64(max(0, sockets)), Connections: uint64(n.system.Conns()), Relayed: map[string]uint64{},
+		Nats: uint32(fabric.Links), NatsUp: uint32(fabric.LinksUp), Applications: n.addrs.App}
+	for node, guests := range relayed {
+		a.Relayed[node] = uint64(guests)
+	}
+	if err := n.deliveryErr(); err != nil {
+		a.Trouble = err.Error()
+	}
+	if n.overview.balancer != nil {
+		for _, c := range n.overview.balancer.Callers() {
+			a.Balancers = append(a.Balancers, &clusterv1.BalancerLink{Address: c.Addr.String(), SilentMs: uint64(c.Silent.Milliseconds())})
+		}
+	}
+	if troubles := n.appTroubles(); len(troubles) > 0 {
+		a.ApplicationsTrouble = troubles[0].GetWhat() // the console's banner lists the rest
+	}
+	if n.hooks != nil {
+		a.Hooks = names.RedactURLs(n.currentConfig().Hooks.URL)
+		if err := n.hookTrouble(time.Now()); err != nil {
+			a.HooksTrouble = err.Error()
+		}
+	}
+	return a
+}
+
+// totals returns a function that reads this node's counters for the console's charts.
+func (n *Node) totals(counted func() traffic.Totals) func() traffic.Totals {
+	return func() traffic.Totals {
+		t := counted()
+		t.Connections, t.NATSMessages = uint64(n.system.Conns()), n.fabric.Stats().MessagesIn
+		return t
+	}
+}

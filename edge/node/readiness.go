@@ -1,0 +1,91 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"hawser/actors"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+var errDraining = errors.New("node: draining")
+
+// errRecovering is the readiness error for the short period in which delivery works again
+// but clients have not been notified yet. See home.Condition.
+var errRecovering = errors.New("node: delivery has recovered; the node stays degraded briefly in case the failure recurs")
+
+// Ready returns nil if load balancers should send clients to this node. It returns an error
+// if the node is draining or cannot deliver messages. The result is served at /readyz.
+func (n *Node) Ready() error {
+	if err := n.drainErr(); err != nil {
+		return err
+	}
+	return n.deliveryErr()
+}
+
+// drainErr returns an error if the node is shutting down or an operator has taken it out of
+// the placement ring.
+func (n *Node) drainErr() error {
+	select {
+	case <-n.started:
+	default:
+		return nil
+	}
+	if n.draining.Load() {
+		return errDraining
+	}
+	own := n.member.View().Node(n.member.Self)
+	if own.GetIncarnation() != n.member.Incarnation() {
+		return nil
+	}
+	switch own.GetState() {
+	case clusterv1.NodeState_NODE_STATE_DRAINING:
+		return fmt.Errorf("%w at an operator's request: %s", errDraining, cmp.Or(own.GetReason(), "no reason given"))
+	case clusterv1.NodeState_NODE_STATE_LEFT:
+		return fmt.Errorf("%w: it has left the placement ring and must be stopped or restarted", errDraining)
+	}
+	return nil
+}
+
+// deliveryErr returns the reason that the node cannot deliver messages, or nil if it can.
+func (n *Node) deliveryErr() error {
+	select {
+	case <-n.started:
+	default:
+		return errors.New("node: starting")
+	}
+	if err := n.member.Ready(); err != nil {
+		return err
+	}
+	if err := n.disks.Ready(); err != nil {
+		return err
+	}
+	if err := n.brokerErr(); err != nil {
+		return err
+	}
+	if j := n.journal(); j != nil {
+		if err := j.Ready(); err != nil {
+			return err
+		}
+	}
+	if err := n.member.Apart(); err != nil {
+		return err
+	}
+	if reason := n.system.Degraded(); reason != "" && reason != actors.DegradedHistory {
+		return errRecovering
+	}
+	return nil
+}
+
+// brokerErr returns an error if NATS is unavailable, if the disk that stores the JetStream
+// streams is full, or if history is unavailable on this node but works on another.
+func (n *Node) brokerErr() error {
+	if err := n.fabric.Ready(); err != nil {
+		return err
+	}
+	if err := n.fabric.Halted(); err != nil {
+		return err
+	}
+	return n.history.Isolated()
+}

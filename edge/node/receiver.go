@@ -1,0 +1,56 @@
+package node
+
+import (
+	"sync/atomic"
+
+	"hawser/actors"
+	"hawser/edge/observe/otlp"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/trace"
+)
+
+// receiver passes messages from NATS and from other nodes to the actor system. It discards
+// messages until the actor system is open, because there are no connections before then.
+type receiver struct {
+	telemetry *otlp.Telemetry // immutable
+	system    atomic.Pointer[actors.System]
+}
+
+// claims returns the private claims of a session's user, which are sent to backends.
+func (r *receiver) claims(session string) []byte {
+	if s := r.system.Load(); s != nil {
+		return s.PrivateClaims(session)
+	}
+	return nil
+}
+
+// Deliver implements fabric.Receiver.
+func (r *receiver) Deliver(tenant string, p *clientv1.Publication) {
+	if s := r.system.Load(); s != nil {
+		r.telemetry.Deliver(tenant, p.Channel, trace.Join(p.Traceparent, p.Tracestate), func(next string) {
+			p.Traceparent, p.Tracestate = trace.Split(trace.Sampled(next))
+			s.DeliverPublication(tenant, p)
+		})
+	}
+}
+
+// Lost implements fabric.Receiver.
+func (r *receiver) Lost(tenant, channel string, p *clientv1.Position) {
+	if s := r.system.Load(); s != nil {
+		s.Lost(tenant, channel, p)
+	}
+}
+
+// DeliverUser implements fabric.Receiver.
+func (r *receiver) DeliverUser(tenant, user string, data []byte) (sessions int) {
+	if s := r.system.Load(); s != nil {
+		return s.DeliverUser(tenant, user, data)
+	}
+	return 0
+}
+
+// DeliverSession implements fabric.Receiver.
+func (r *receiver) DeliverSession(tenant, session string, data []byte) bool {
+	s := r.system.Load()
+	return s != nil && s.DeliverSession(tenant, session, data)
+}

@@ -1,0 +1,100 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/status"
+	"hawser/cluster/ring"
+	"hawser/edge/transport/sse"
+)
+
+// streamSubject is the suffix of the subject on which a node receives commands for its
+// event streams (SSE). A request contains the tenant, the stream ID and the commands,
+// separated by newlines.
+const streamSubject = ".stream"
+
+const (
+	// streamTimeout limits how long a client's request waits for the node that holds its
+	// event stream.
+	streamTimeout = 6 * time.Second
+	// maxStreamCommands limits the number of concurrent requests from other nodes. Further
+	// requests get a busy response, and their clients retry.
+	maxStreamCommands = 256
+)
+
+// Error responses. An empty response means that the event stream accepted the commands.
+const (
+	streamGone = "gone"
+	streamBusy = "busy"
+)
+
+var errStreamBusy = errors.New("the node that holds the event stream is busy")
+
+// streamRouter forwards a client's commands over NATS to the node that holds the client's
+// event stream (SSE). This is necessary because a load balancer may send each HTTP request
+// to a different node.
+type streamRouter struct {
+	Self    string // ID of this node
+	View    func() *ring.View
+	Fabric  *fabric.Fabric
+	Pending *sync.WaitGroup // tracks running commands; the node waits for it
+}
+
+var _ sse.Others = (*streamRouter)(nil)
+
+// Command implements sse.Others.
+func (n *streamRouter) Command(ctx context.Context, node, tenant, id string, commands []byte) error {
+	if n.View().Node(node) == nil {
+		return sse.ErrNoStream
+	}
+	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
+	defer cancel()
+	answer, err := n.Fabric.Ask(ctx, "node."+node+streamSubject, bytes.Join([][]byte{[]byte(tenant), []byte(id), commands}, []byte("\n")))
+	refused := new(status.Error)
+	switch {
+	case errors.As(err, &refused) && refused.Code == status.CodeUnavailable:
+		return sse.ErrNoStream // the node is gone, or its release has no event streams
+	case err != nil:
+		return err
+	case string(answer) == streamGone:
+		return sse.ErrNoStream
+	case string(answer) == streamBusy:
+		return errStreamBusy
+	}
+	return nil
+}
+
+// Listen receives commands that other nodes forward to this node's event streams, until
+// stop is called. It calls run in a new goroutine for each request. run must return
+// sse.ErrNoStream if the event stream does not exist.
+func (n *streamRouter) Listen(run func(tenant, id string, commands []byte) error) (stop func(), err error) {
+	places := make(chan struct{}, maxStreamCommands)
+	return n.Fabric.Listen("node."+n.Self+streamSubject, "", func(_ string, data []byte, reply func([]byte)) {
+		parts := bytes.SplitN(data, []byte("\n"), 3)
+		if len(parts) < 3 {
+			return
+		}
+		select {
+		case places <- struct{}{}:
+		default:
+			reply([]byte(streamBusy))
+			return
+		}
+		n.Pending.Go(func() {
+			defer func() { <-places }()
+			switch err := run(string(parts[0]), string(parts[1]), parts[2]); {
+			case errors.Is(err, sse.ErrNoStream):
+				reply([]byte(streamGone))
+			case err != nil:
+				reply([]byte(streamBusy))
+			default:
+				reply(nil)
+			}
+		})
+	})
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/edge/node/config"
+	"hawser/edge/node/offline"
+	"hawser/proto/textfile"
+)
+
+// TestClientCertificates: a certificate gives its role at each node, also where
+// a node has to vouch for it to the leader; and one that names a node is
+// believed only of the cluster's own authority.
+func TestClientCertificates(t *testing.T) {
+	dir, other := t.TempDir(), t.TempDir()
+	makePKI(t, dir, "first", "second")
+	makePKI(t, other, "second")
+	cfg := config.Dev()
+	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Auth.ResumeSecret, cfg.Cluster.TLSCAFile = "a secret that both nodes of this know", filepath.Join(dir, "ca.crt")
+	cfg.Admin.Certificates, cfg.Admin.TLSClientCAFile = []string{"CN:ann:operator"}, filepath.Join(other, "ca.crt")
+	own := func(id string) {
+		cfg.Node.ID, cfg.Node.DataDir = id, t.TempDir()
+		cfg.Cluster.TLSCertFile, cfg.Cluster.TLSKeyFile = filepath.Join(dir, id+".crt"), filepath.Join(dir, id+".key")
+		cfg.Admin.TLSCertFile, cfg.Admin.TLSKeyFile = cfg.Cluster.TLSCertFile, cfg.Cluster.TLSKeyFile
+	}
+	own("first")
+	first, stop := start(t, cfg)
+	defer stop()
+	own("second") // which joins without a token, by its certificate
+	cfg.Cluster.Join, cfg.Cluster.Voter, cfg.NATS.URL = []string{"https://" + first.Addrs().Admin}, false, first.Addrs().NATS
+	second, leave := start(t, cfg)
+	defer leave()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for changed := second.member.Changed(); second.member.View().Node("second") == nil; changed = second.member.Changed() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			t.Fatal("the second node did not join")
+		}
+	}
+	for _, tt := range []struct {
+		dir, name string
+		want      int
+	}{
+		{other, "ann", http.StatusOK},
+		{other, "bob", http.StatusUnauthorized},
+		{dir, "ann", 0}, // of an authority that signs nodes only
+		{other, "second", 0},
+		{dir, "second", http.StatusForbidden}, // nodes are viewers
+		{"", "", http.StatusUnauthorized},
+	} {
+		for _, n := range []*Node{first, second} {
+			if got := freeze(ctx, t, n, cfg.Cluster.TLSCAFile, tt.dir, tt.name); got != tt.want {
+				t.Errorf("%s: %s of %s: got %d, want %d", n.currentConfig().Node.ID, tt.name, tt.dir, got, tt.want)
+			}
+		}
+	}
+}
+
+// makePKI makes an authority in dir, and certificates of people and nodes.
+func makePKI(t *testing.T, dir string, nodes ...string) {
+	t.Helper()
+	_, err := offline.NewCA(dir, "test", time.Now(), time.Hour)
+	for _, id := range nodes {
+		if err == nil {
+			_, err = offline.IssueNode(dir, "hawser", id, []string{"127.0.0.1"}, time.Now(), time.Hour)
+		}
+	}
+	for _, name := range []string{"ann", "bob"} {
+		if err == nil {
+			_, err = offline.IssueClient(dir, name, time.Now(), time.Hour)
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// freeze asks a node for what operators may, and returns the status; 0 when the
+// node did not take the certificate.
+func freeze(ctx context.Context, t *testing.T, n *Node, caFile, dir, name string) int {
+	t.Helper()
+	roots := x509.NewCertPool()
+	if err := textfile.AddAuthorities(caFile, roots); err != nil {
+		t.Fatal(err)
+	}
+	config := &tls.Config{RootCAs: roots}
+	if dir != "" {
+		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	for {
+		answer, err := web.Post("https://"+n.Addrs().Admin+"/v1/freeze", "application/json", strings.NewReader("{}"))
+		if err != nil {
+			return 0
+		}
+		answer.Body.Close()
+		if answer.StatusCode != http.StatusServiceUnavailable || ctx.Err() != nil { // the leader was asked
+			return answer.StatusCode
+		}
+	}
+}

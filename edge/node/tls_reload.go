@@ -1,0 +1,70 @@
+package node
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"hawser/proto/textfile"
+)
+
+// newTLS returns a server configuration whose certificate can be replaced on disk while the
+// node is running. It checks the certificate file for changes at most once a second.
+func newTLS(section, certFile, keyFile string, log *slog.Logger) (*tls.Config, error) {
+	c := &certificateReloader{section: section, certFile: certFile, keyFile: keyFile, log: log}
+	if _, err := c.get(nil); err != nil {
+		return nil, err
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: c.get, NextProtos: []string{"http/1.1"}}, nil
+}
+
+type certificateReloader struct {
+	section           string // configuration section, for error messages
+	certFile, keyFile string
+	log               *slog.Logger
+
+	mu        sync.Mutex
+	checkedAt time.Time        // guarded by mu
+	modTime   time.Time        // guarded by mu; modification time of certFile
+	loaded    *tls.Certificate // guarded by mu
+	failure   string           // guarded by mu; the last reload error, so that it is logged only once
+}
+
+func (c *certificateReloader) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.loaded != nil && time.Since(c.checkedAt) < time.Second {
+		return c.loaded, nil
+	}
+	c.checkedAt = time.Now()
+	info, err := os.Stat(c.certFile)
+	if err == nil && c.loaded != nil && info.ModTime().Equal(c.modTime) {
+		return c.loaded, nil
+	}
+	var pair tls.Certificate
+	if err == nil {
+		pair, err = textfile.KeyPair(c.certFile, c.keyFile)
+	}
+	if err != nil {
+		if c.loaded != nil {
+			c.logReloadFailure(err) // the files may be partly replaced; keep the old certificate
+			return c.loaded, nil
+		}
+		return nil, fmt.Errorf("%s.tls_cert_file: %w", c.section, err)
+	}
+	c.loaded, c.modTime, c.failure = &pair, info.ModTime(), ""
+	return c.loaded, nil
+}
+
+// logReloadFailure logs err unless it was also the previous error. The caller must hold mu.
+func (c *certificateReloader) logReloadFailure(err error) {
+	if c.failure == err.Error() {
+		return
+	}
+	c.failure = err.Error()
+	c.log.Warn("cannot load the new certificate; still using the old one: replace both the certificate and the key file", "section", c.section,
+		"cert", c.certFile, "key", c.keyFile, "err", err)
+}

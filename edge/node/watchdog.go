@@ -1,0 +1,36 @@
+package node
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// maxTickStall is how long the actor system may go without a tick before the process is
+// considered hung. A tick takes microseconds and runs at least once a second, so a stall
+// this long indicates a deadlock rather than high load.
+const maxTickStall = 10 * time.Second
+
+// watchdog records the time of the actor system's last tick. The zero value is disarmed,
+// which is correct for a node that has not started ticking.
+type watchdog struct{ last atomic.Pointer[time.Time] }
+
+func (a *watchdog) recordTick(now time.Time) { a.last.Store(&now) }
+
+// disarm turns the watchdog off when ticking stops on purpose.
+func (a *watchdog) disarm() { a.last.Store(nil) }
+
+func (a *watchdog) check(now time.Time) error {
+	last := a.last.Load()
+	if last == nil {
+		return nil
+	}
+	if still := now.Sub(*last); still > maxTickStall { // monotonic time; a pause of the whole machine also triggers this, once
+		return fmt.Errorf("node: the actor system has not ticked for %v", still.Round(time.Millisecond))
+	}
+	return nil
+}
+
+// Alive returns an error if the process is hung and should be restarted. It is meant for a
+// watchdog. A node that is not ready can still be alive.
+func (n *Node) Alive() error { return n.watchdog.check(time.Now()) }

@@ -1,0 +1,192 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	goroutineCheckInterval = 10 * time.Second
+	// excessChecks is the number of consecutive checks that must exceed the threshold
+	// before a leak is reported. A burst of work also creates goroutines for a short time.
+	excessChecks = 6
+	// profileInterval is the minimum time between goroutine profiles.
+	profileInterval = 10 * time.Minute
+
+	// baseGoroutines is the allowance for a node without clients. A single node uses about
+	// 90 goroutines, and a node in a cluster of three uses about 140.
+	baseGoroutines = 150
+	// toleratedExcess is the number of extra goroutines that are tolerated, in addition to
+	// 10% of the expected number. The HawserGoroutines alert uses the same threshold.
+	toleratedExcess = 1000
+)
+
+// GoroutineOwner is a component whose number of goroutines depends on its clients.
+type GoroutineOwner struct {
+	// Needs returns the number of goroutines that the component currently needs.
+	Needs func() int
+	// Code lists the prefixes of the component's function names. They are used to exclude
+	// its expected goroutines from a leak report.
+	Code []string
+}
+
+// GoroutineBudget detects goroutine leaks. A leaked goroutine wastes its stack and keeps
+// everything that it references alive.
+//
+// The expected number of goroutines is a constant plus the current needs of each
+// GoroutineOwner. If the excess stays above a threshold, the budget takes a goroutine
+// profile. It lists the functions with the most goroutines in the log and in Troubles, and
+// records a short execution trace.
+//
+// Counting is cheap. Profiles and traces are taken only during a suspected leak, with these
+// limits:
+//
+//   - Neither is taken if there are more than maxProfiledGoroutines goroutines.
+//   - At most one profile is taken every profileInterval, and one trace every
+//     traceInterval.
+//   - A trace larger than maxTraceBytes is discarded.
+//   - Only the newest maxTraceFiles traces are kept.
+type GoroutineBudget struct {
+	// Immutable after NewGoroutineBudget.
+	owners   []GoroutineOwner
+	leak     *conditions.Condition
+	recorder recorder
+
+	expected atomic.Int64
+	trouble  atomic.Pointer[string] // nil if there is no leak
+
+	// Owned by Run.
+	checksAbove int       // consecutive checks above the threshold
+	profiledAt  time.Time // time of the last profile
+}
+
+// processExpected is the number of goroutines that all nodes in this process expect. hawser
+// dev runs several nodes in one process.
+var processExpected atomic.Int64
+
+// NewGoroutineBudget returns a GoroutineBudget that writes execution traces to dir.
+func NewGoroutineBudget(dir string, log *conditions.Log, parts ...GoroutineOwner) *GoroutineBudget {
+	return &GoroutineBudget{owners: parts, recorder: recorder{dir: dir, duration: traceDuration},
+		leak: log.New(conditions.Kind{Began: `possible goroutine leak: see RUNBOOK.md#goroutines-pile-up`, Over: "the number of goroutines is back to normal"})}
+}
+
+// Run checks the number of goroutines periodically until ctx is done.
+func (b *GoroutineBudget) Run(ctx context.Context) {
+	defer func() { processExpected.Add(-b.expected.Swap(0)) }()
+	b.count()
+	for ticks.Sleep(ctx, goroutineCheckInterval) {
+		b.check(ctx, time.Now())
+	}
+}
+
+// expectedCount returns the number of goroutines that this node currently needs.
+func (b *GoroutineBudget) expectedCount() int64 {
+	n := int64(baseGoroutines)
+	for _, p := range b.owners {
+		n += int64(p.Needs())
+	}
+	return n
+}
+
+// count returns the expected number of goroutines in this process and the excess over that
+// number.
+func (b *GoroutineBudget) count() (expected, excess int) {
+	needs := b.expectedCount()
+	expected = int(processExpected.Add(needs - b.expected.Swap(needs)))
+	return expected, runtime.NumGoroutine() - expected
+}
+
+// check counts the goroutines and reports a leak if the excess has persisted.
+func (b *GoroutineBudget) check(ctx context.Context, now time.Time) {
+	expected, over := b.count()
+	if over <= toleratedExcess+expected/10 {
+		b.checksAbove = 0
+		b.profiledAt = time.Time{}
+		b.trouble.Store(nil)
+		b.leak.Report(nil)
+		return
+	}
+	if b.checksAbove++; b.checksAbove < excessChecks || now.Sub(b.profiledAt) < profileInterval {
+		return
+	}
+	b.profiledAt = now
+	text := fmt.Sprintf("%d goroutines more than expected", over)
+	if all, err := profileGoroutines(); err != nil {
+		text += ": " + err.Error()
+	} else {
+		text += ": " + b.describeExcess(all, over)
+	}
+	b.trouble.Store(&text)
+	b.leak.Report(errors.New(text), b.recorder.record(ctx, now)...)
+}
+
+const (
+	// maxReportedFunctions is the maximum number of functions in a leak report.
+	maxReportedFunctions = 3
+	// A function other than the first is reported only if it accounts for at least
+	// 1/minShareDivisor of the excess.
+	minShareDivisor = 10
+)
+
+// describeExcess lists the functions that account for the excess goroutines. It subtracts
+// the goroutines that each owner needs.
+func (b *GoroutineBudget) describeExcess(all []goroutineGroup, over int) string {
+	for _, p := range b.owners {
+		needs := p.Needs()
+		for i := range all { // largest groups first, because per-client goroutines are the most numerous
+			if all[i].belongsTo(p) {
+				n := min(all[i].count, needs)
+				all[i].count -= n
+				needs -= n
+			}
+		}
+	}
+	slices.SortStableFunc(all, largestFirst)
+	var names []string
+	for i, h := range all {
+		if i == maxReportedFunctions || i > 0 && h.count < over/minShareDivisor {
+			break
+		}
+		names = append(names, h.String())
+	}
+	return strings.Join(names, ", ")
+}
+
+// Troubles returns the suspected goroutine leak, if there is one. b may be nil.
+func (b *GoroutineBudget) Troubles() []*clusterv1.Trouble {
+	if b == nil {
+		return nil
+	}
+	if text := b.trouble.Load(); text != nil {
+		return []*clusterv1.Trouble{{What: "the node has " + *text, Runbook: "goroutines-pile-up"}}
+	}
+	return nil
+}
+
+var (
+	expectedDesc = prometheus.NewDesc("hawser_node_expected_goroutines", "Number of goroutines that this node is expected to need for its connections and background work.", nil, nil)
+	excessDesc   = prometheus.NewDesc("hawser_node_excess_goroutines", "Number of goroutines above hawser_node_expected_goroutines. A few hundred above or below zero is normal.", nil, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (b *GoroutineBudget) Describe(ch chan<- *prometheus.Desc) { ch <- expectedDesc; ch <- excessDesc }
+
+// Collect implements prometheus.Collector.
+func (b *GoroutineBudget) Collect(ch chan<- prometheus.Metric) {
+	needs := b.expectedCount()
+	others := processExpected.Load() - b.expected.Load() // other nodes in this process, as in hawser dev
+	ch <- prometheus.MustNewConstMetric(expectedDesc, prometheus.GaugeValue, float64(needs))
+	ch <- prometheus.MustNewConstMetric(excessDesc, prometheus.GaugeValue, float64(int64(runtime.NumGoroutine())-needs-others))
+}

@@ -1,0 +1,196 @@
+package access
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"hawser/cluster/fabric/status"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/names"
+)
+
+const blocksFile = "blocked.jsonl" // in node.data_dir
+
+// blockLimits limits the number of blocked users. A block that would exceed a limit is
+// rejected with error 429.
+type blockLimits struct {
+	perTenant int
+	// Once the cluster has at least shared blocks, only tenants with fewer than reserved
+	// blocks can add more. This keeps a few large tenants from using up the whole list.
+	shared, reserved int
+	total            int
+}
+
+var defaultBlockLimits = blockLimits{perTenant: 10_000, shared: 100_000, reserved: 100, total: 150_000}
+
+// blockedUsers is the list of blocked users. A lifted block stays in the list until its
+// original expiry time, or until the space is needed, so that the unblock reaches the other
+// nodes.
+type blockedUsers struct {
+	blockList
+	limits blockLimits
+}
+
+// newBlockedUsers returns an empty list. Its capacity is twice the limits, because the
+// nodes on each side of a network partition enforce the limits separately.
+func newBlockedUsers(dir string, limits blockLimits) *blockedUsers {
+	return &blockedUsers{blockList{name: "blocked users", perTenant: 2 * limits.perTenant, capacity: 2 * limits.total,
+		file: listFile{path: filepath.Join(dir, blocksFile)}}, limits}
+}
+
+func isUserBlock(b *clusterv1.Block) bool {
+	return names.CheckTenant(b.GetTenant()) == nil && names.CheckUser(b.GetUser()) == nil && b.GetSession() == "" && b.GetChannel() == ""
+}
+
+// load reads the list's file and returns the active blocks.
+func (l *blockedUsers) load(now time.Time) (blocks []*clusterv1.Block, err error) {
+	err = l.readFile(isUserBlock)
+	l.expire(now)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for tenant, t := range l.tenants {
+		for user, e := range t.byKey {
+			if !e.lifted {
+				blocks = append(blocks, blockOf(tenant, user, e))
+			}
+		}
+	}
+	return blocks, err
+}
+
+// merge stores and returns the entries that are new. It never evicts an active block to
+// make room for another.
+func (l *blockedUsers) merge(blocks []*clusterv1.Block, now time.Time) (stored []*clusterv1.Block) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, b := range blocks {
+		if b.GetUntilMs() <= now.UnixMilli() || !isUserBlock(b) {
+			continue
+		}
+		_, known := l.get(b.GetTenant(), b.GetUser())
+		switch {
+		case known || l.makeRoom(b.GetTenant()):
+			if l.put(b) {
+				stored = append(stored, b)
+			}
+		case !b.GetLifted():
+			l.overflow.add(b.GetTenant(), 1)
+		}
+	}
+	return stored
+}
+
+// makeRoom removes lifted blocks if the list is full, and reports whether the tenant can
+// add an entry. The caller holds mu.
+func (l *blockedUsers) makeRoom(tenant string) bool {
+	for name, t := range l.tenants {
+		if l.size < l.capacity {
+			break
+		}
+		l.removeOldestLifted(name, t)
+	}
+	if l.sizeOf(tenant) >= l.perTenant {
+		l.removeOldestLifted(tenant, l.tenants[tenant])
+	}
+	return l.size < l.capacity && l.sizeOf(tenant) < l.perTenant
+}
+
+// removeOldestLifted removes the older half of a tenant's lifted blocks.
+func (l *blockedUsers) removeOldestLifted(tenant string, t *tenantEntries) {
+	if t.lifted == 0 {
+		return
+	}
+	var times []int64
+	for _, e := range t.byKey {
+		if e.lifted {
+			times = append(times, e.since)
+		}
+	}
+	slices.Sort(times)
+	l.removeIf(tenant, func(_ string, e entry) bool { return e.lifted && e.since <= times[len(times)/2] })
+}
+
+// expire removes and returns the expired blocks.
+func (l *blockedUsers) expire(now time.Time) (ended []*clusterv1.Block) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for tenant := range l.tenants {
+		l.removeIf(tenant, func(user string, e entry) bool {
+			if e.until > now.UnixMilli() {
+				return false
+			}
+			ended = append(ended, blockOf(tenant, user, e))
+			return true
+		})
+	}
+	return ended
+}
+
+// newBlock returns an entry that blocks a user, or error 429 if a limit has been reached.
+func (l *blockedUsers) newBlock(tenant, user string, until, now time.Time) (*clusterv1.Block, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known, found := l.get(tenant, user)
+	if !found || known.lifted {
+		if why := l.checkLimits(tenant); why != "" {
+			l.overflow.add(tenant, 1)
+			return nil, &status.Error{Code: 429, Message: why}
+		}
+	}
+	return blockOf(tenant, user, entry{since: max(now.UnixMilli(), known.since+1), until: until.UnixMilli()}), nil
+}
+
+// checkLimits returns the reason that a tenant cannot block another user, or "" if it can.
+// The caller holds mu.
+func (l *blockedUsers) checkLimits(tenant string) string {
+	own, all := 0, l.size
+	for name, t := range l.tenants {
+		if all -= t.lifted; name == tenant {
+			own = len(t.byKey) - t.lifted
+		}
+	}
+	switch {
+	case own >= l.limits.perTenant:
+		return fmt.Sprintf("this tenant has reached the limit of %d blocked users: unblock some users, or use shorter blocks", l.limits.perTenant)
+	case all >= l.limits.total:
+		return fmt.Sprintf("the cluster has reached the limit of %d blocked users across all tenants", l.limits.total)
+	case all >= l.limits.shared && own >= l.limits.reserved:
+		return fmt.Sprintf("the cluster has at least %d blocked users, so each tenant is limited to %d: unblock some users, or use shorter blocks", l.limits.shared, l.limits.reserved)
+	}
+	return ""
+}
+
+// newUnblock returns an entry that lifts a user's block, or nil if the list has no entry
+// for the user.
+func (l *blockedUsers) newUnblock(tenant, user string, now time.Time) (b *clusterv1.Block, wasBlocked bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known, found := l.get(tenant, user)
+	if !found {
+		return nil, false
+	}
+	return blockOf(tenant, user, entry{since: max(now.UnixMilli(), known.since+1), until: known.until, lifted: true}), !known.lifted
+}
+
+// list returns one page of a tenant's active blocks, sorted by user.
+func (l *blockedUsers) list(tenant, after string, limit int, now time.Time) (blocks []*clusterv1.Block, more bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.tenants[tenant]
+	if t == nil {
+		return nil, false
+	}
+	var users []string
+	for user, e := range t.byKey {
+		if user > after && !e.lifted && e.until > now.UnixMilli() {
+			users = append(users, user)
+		}
+	}
+	slices.Sort(users)
+	for _, user := range users[:min(len(users), limit)] {
+		blocks = append(blocks, blockOf(tenant, user, t.byKey[user]))
+	}
+	return blocks, len(users) > limit
+}

@@ -1,0 +1,83 @@
+package access
+
+import (
+	"time"
+
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Block blocks a user on this node until the given time. It returns the entry to send to
+// all nodes and the number of connections that it closed. It fails with error 429 if a
+// limit has been reached.
+func (a *Lists) Block(tenant, user string, until time.Time) (b *clusterv1.Block, sessions int, err error) {
+	a.blocking.Lock() // so that concurrent calls cannot exceed the limits
+	b, err = a.blocks.newBlock(tenant, user, until, time.Now())
+	if err == nil {
+		sessions = a.enforceBlocks(a.blocks.merge([]*clusterv1.Block{b}, time.Now()))
+	}
+	a.blocking.Unlock()
+	if err != nil {
+		a.logOverflow(&a.blocks.blockList)
+	}
+	return b, sessions, err
+}
+
+// NewUnblock returns the entry that lifts a user's block, or nil if the list has no entry
+// for the user. The entry takes effect when it is passed to HandleBlocks.
+func (a *Lists) NewUnblock(tenant, user string) (b *clusterv1.Block, wasBlocked bool) {
+	return a.blocks.newUnblock(tenant, user, time.Now())
+}
+
+// Blocked returns up to limit blocked users of a tenant, sorted by name. The page starts
+// after the given user.
+func (a *Lists) Blocked(tenant, after string, limit int) (blocks []*clusterv1.Block, more bool) {
+	return a.blocks.list(tenant, after, limit, time.Now())
+}
+
+// applyBlocks merges blocks into the list and enforces them. It returns the number of
+// connections that it closed.
+func (a *Lists) applyBlocks(blocks []*clusterv1.Block) (sessions int) {
+	a.blocking.Lock()
+	defer a.blocking.Unlock()
+	return a.enforceBlocks(a.blocks.merge(blocks, time.Now()))
+}
+
+// enforceBlocks applies changed entries to the actor system. The caller holds a.blocking.
+func (a *Lists) enforceBlocks(blocks []*clusterv1.Block) (sessions int) {
+	for _, b := range blocks {
+		until := time.UnixMilli(b.GetUntilMs())
+		if b.GetLifted() {
+			until = time.Time{}
+		}
+		a.ClearDecisions(b.GetTenant(), b.GetUser(), "")
+		sessions += a.System.Block(b.GetTenant(), b.GetUser(), until)
+	}
+	return sessions
+}
+
+// expireBlocks removes the expired blocks.
+func (a *Lists) expireBlocks(now time.Time) {
+	a.blocking.Lock()
+	defer a.blocking.Unlock()
+	for _, b := range a.blocks.expire(now) {
+		a.System.Block(b.GetTenant(), b.GetUser(), time.Time{})
+	}
+}
+
+// HandleBlocks responds to a request on BlocksTopic. New blocks are on disk before it returns.
+func (a *Lists) HandleBlocks(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
+	if ask.GetChannels() {
+		if a.Grants == nil {
+			return &clusterv1.BlocksAnswer{}
+		}
+		return a.Grants.revoked.handleSync(ask)
+	}
+	sessions := 0
+	if len(ask.GetBlocks()) > 0 {
+		sessions = a.applyBlocks(ask.GetBlocks())
+		a.saveList(&a.blocks.blockList)
+	}
+	answer := a.blocks.handleSync(ask)
+	answer.Sessions = uint32(sessions)
+	return answer
+}

@@ -1,0 +1,225 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"hawser/actors"
+	"hawser/actors/ports"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Sealer signs and verifies grants. Package auth implements it.
+type Sealer interface {
+	// Grant returns a signed grant that contains the value since.
+	Grant(tenant, session, channel string, since int64) string
+	// Granted returns the since value in a grant. ok is false if the grant is not valid for
+	// the session and the channel.
+	Granted(tenant, session, channel, grant string) (since int64, ok bool)
+}
+
+// Grants decides which sessions can resume, and which backend-initiated subscriptions a
+// resumed session can restore. Every node rejects revoked grants and the resume tokens of
+// kicked sessions, even if the client was offline at the time of the revocation.
+type Grants struct {
+	sealer  Sealer
+	window  time.Duration // auth.resume_window
+	revoked *revocationList
+	kicked  *revocationList
+	// trustedMs is the last time that this node accepted an expired resume token without
+	// checking with the issuing node, in Unix milliseconds.
+	trustedMs atomic.Int64
+}
+
+var _ ports.Grants = (*Grants)(nil)
+
+const (
+	revocationsFile = "withdrawn.jsonl" // in node.data_dir
+	// revocationMargin is how long a revocation stays active beyond the resume window. A
+	// node with an affected session extends the revocation, and the extension must reach
+	// the other nodes within half of this time.
+	revocationMargin = 5 * time.Minute
+)
+
+// NewGrants returns a Grants with empty lists that are stored in dir. window is the resume
+// window.
+func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
+	return &Grants{sealer: sealer, window: window,
+		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
+}
+
+// Grant implements ports.Grants. The grant contains the time of an earlier revocation
+// instead of the current time, so clock skew cannot make it survive a later revocation. A
+// grant from an RPC login contains the bitwise complement of that time.
+func (g *Grants) Grant(s ports.Given) string {
+	_, since := g.revocationTimes(s)
+	if s.ByLogin {
+		since = ^since
+	}
+	return g.sealer.Grant(s.Tenant, s.Session, s.Channel, since)
+}
+
+// IsGranted implements ports.Grants.
+func (g *Grants) IsGranted(s ports.Given, grant string) bool {
+	since, ok := g.sealer.Granted(s.Tenant, s.Session, s.Channel, grant)
+	if since < 0 {
+		since, ok = ^since, ok && !s.ByLogin
+	}
+	revoked, _ := g.revocationTimes(s)
+	return ok && since >= revoked
+}
+
+// revocationTimes returns the time of the latest revocation or cutoff that applies to a
+// subscription, or 0 if there is none. It also returns the time to put in a new grant.
+func (g *Grants) revocationTimes(s ports.Given) (revoked, issued int64) {
+	l := g.revoked
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.size == 0 {
+		return 0, 0
+	}
+	ofSession, _ := l.get(s.Tenant, keyInTenant("", s.Session, s.Channel))
+	ofUser, _ := l.get(s.Tenant, keyInTenant(s.User, "", s.Channel))
+	cutoff := l.cutoffsOf(s.Tenant).grant
+	revoked = max(ofSession.since, ofUser.since, cutoff)
+	if t := l.tenants[s.Tenant]; t != nil && cutoff > 0 {
+		// The midpoint between the cutoff and the newest revocation is later than the other
+		// nodes' cutoffs, and earlier than any revocation that is still in transit.
+		return revoked, max(revoked, cutoff+(t.newest-cutoff)/2)
+	}
+	return revoked, revoked
+}
+
+// activeFor returns how long a revocation stays active unless it is extended.
+func (g *Grants) activeFor() time.Duration { return g.window + revocationMargin }
+
+// newRevocations returns the entries for the subscriptions that a request ends.
+func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []*clusterv1.Block) {
+	since := g.revoked.nextTimestamp(now)
+	for _, channel := range ask.GetUnsubscribe() {
+		b := &clusterv1.Block{Tenant: ask.GetTenant(), User: ask.GetUser(), Channel: channel, SinceMs: since, UntilMs: now.Add(g.activeFor()).UnixMilli()}
+		if ask.GetSession() != "" {
+			b.User, b.Session = "", ask.GetSession()
+		}
+		all = append(all, b)
+	}
+	return all
+}
+
+// sessionFinder is the part of actors.System that extendRevocations needs.
+type sessionFinder interface {
+	Sessions(q actors.SessionQuery) (found []actors.SessionInfo, more bool)
+	AbsentSessions() []ports.Speaker
+}
+
+// extendRevocations extends the revocations that affect a session on this node. The session
+// may be connected, or disconnected but still resumable.
+func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
+	from, to := now.UnixMilli(), now.Add(g.activeFor()/2).UnixMilli()
+	if now.Sub(time.UnixMilli(g.trustedMs.Load())) < 3*syncInterval {
+		from = 0 // a session may have returned after its revocations became inactive
+	}
+	due := g.revoked.findIf(func(e entry) bool { return e.until > from && e.until < to })
+	if len(due) == 0 {
+		return
+	}
+	absent := make(map[actors.SessionQuery]bool)
+	for _, s := range sessions.AbsentSessions() {
+		absent[actors.SessionQuery{Tenant: s.Tenant, User: s.User, Limit: 1}] = true
+		absent[actors.SessionQuery{Tenant: s.Tenant, Session: s.Session, Limit: 1}] = true
+	}
+	for _, b := range due {
+		q := actors.SessionQuery{Tenant: b.GetTenant(), User: b.GetUser(), Session: b.GetSession(), Limit: 1}
+		if found, _ := sessions.Sessions(q); len(found) > 0 || absent[q] {
+			b.UntilMs = now.Add(g.activeFor()).UnixMilli()
+			g.revoked.merge([]*clusterv1.Block{b}, now)
+		}
+	}
+}
+
+// NewRevocations returns the entries for the subscriptions that a change ends. It returns
+// nil if resuming is disabled.
+func (a *Lists) NewRevocations(ask *clusterv1.ChangeAsk) []*clusterv1.Block {
+	if a.Grants == nil {
+		return nil
+	}
+	return a.Grants.newRevocations(ask, time.Now())
+}
+
+// Revoke adds revocations to the list. They take effect immediately, and the returned
+// function writes them to disk.
+func (a *Lists) Revoke(entries []*clusterv1.Block) (save func()) {
+	if a.Grants == nil || len(entries) == 0 {
+		return func() {}
+	}
+	a.Grants.revoked.merge(entries, time.Now())
+	return func() { a.saveList(&a.Grants.revoked.blockList) }
+}
+
+// unsubscribeTimeout limits how long one page of missed revocations waits for sessions.
+const unsubscribeTimeout = 2500 * time.Millisecond
+
+// applyMissedRevocations merges revocations from another node's list. It ends the affected
+// subscriptions, which a client may have kept or restored in the meantime.
+func (a *Lists) applyMissedRevocations(ctx context.Context, blocks []*clusterv1.Block) {
+	now := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, unsubscribeTimeout)
+	defer cancel()
+	for _, b := range a.Grants.revoked.merge(blocks, now) {
+		if b.GetUntilMs() > now.UnixMilli() {
+			a.System.Change(ctx, actors.Change{Tenant: b.GetTenant(), User: b.GetUser(), Session: b.GetSession(), Unsubscribe: []string{b.GetChannel()}})
+		}
+	}
+}
+
+// Guard returns a Resumer that also rejects the tokens of kicked sessions. If g is nil,
+// Guard returns tokens.
+func (g *Grants) Guard(tokens ports.Resumer) ports.Resumer {
+	if g == nil {
+		return tokens
+	}
+	return guardedResumer{tokens, g}
+}
+
+type guardedResumer struct {
+	ports.Resumer
+	grants *Grants
+}
+
+var errKicked = errors.New("access: the session was kicked")
+
+// Open implements ports.Resumer.
+func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
+	s, err := r.Resumer.Open(token)
+	if err != nil {
+		return s, err
+	}
+	g := r.grants
+	kicked, kickCutoff := g.kicked.checkSession(s.Tenant, s.Session)
+	if kicked {
+		return ports.ResumeState{}, errKicked
+	}
+	if _, cutoff := g.revoked.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
+		// The session may have been revoked. It can resume only if this node or the issuing
+		// node still has a record of it, as is the case during a drain.
+		s.Stale, s.Ask, s.MustConfirm = true, s.Ask || !s.Stale, true
+	}
+	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {
+		g.trustedMs.Store(now.UnixMilli())
+	}
+	return s, nil
+}
+
+// checkSession reports whether the session has been kicked, and returns the tenant's resume
+// cutoff.
+func (l *revocationList) checkSession(tenant, session string) (kicked bool, cutoff int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.size == 0 {
+		return false, 0
+	}
+	_, kicked = l.get(tenant, keyInTenant("", session, ""))
+	return kicked, l.cutoffsOf(tenant).resume
+}

@@ -1,0 +1,230 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/actors"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
+)
+
+// A new entry is sent to all nodes immediately. A node that misses it receives it later,
+// when it syncs its lists with another node.
+const (
+	// syncInterval is how often a node syncs its lists with a randomly chosen node.
+	syncInterval = 20 * time.Second
+	// maxSyncAttempts is the number of nodes that Sync tries.
+	maxSyncAttempts = 5
+)
+
+// Topics on which nodes exchange their lists. Each is a suffix of the subject node.<id>.
+const (
+	BlocksTopic   = ".blocks" // request BlocksAsk, response BlocksAnswer; blocks and revocations
+	KicksTopic    = ".kicks"  // request BlocksAsk with a digest, response BlocksAnswer
+	SnapshotTopic = ".kicked" // empty request; the response is a KickSnapshot
+)
+
+// Peers sends requests to the other nodes of the cluster.
+type Peers interface {
+	// OtherNodes returns the IDs of the other nodes that may have sessions.
+	OtherNodes() []string
+	// Request sends a request to the given nodes in parallel and returns the responses by
+	// node ID. Nodes that do not respond in time are omitted.
+	Request(ctx context.Context, nodes []string, topic string, request proto.Message) map[string][]byte
+}
+
+// Deps holds the components of the node that Lists uses.
+type Deps struct {
+	Node    string // ID of this node
+	DataDir string // directory for the list files
+	System  *actors.System
+	Grants  *Grants // nil if resuming is disabled
+	Logger  *slog.Logger
+	// ClearDecisions clears the cached backend decisions about a user or an anonymous session.
+	ClearDecisions func(tenant, user, session string)
+}
+
+// Lists holds this node's copy of the access lists and enforces them on its sessions. Its
+// methods are safe for concurrent use.
+type Lists struct {
+	Deps
+
+	blocks   *blockedUsers
+	blocking sync.Mutex // held while blocks are applied to System, to keep them in order
+
+	saveErrors        atomic.Uint64
+	saveErrorLoggedMs atomic.Int64 // Unix time of the last warning
+}
+
+// New returns empty lists. Call Load to read the stored entries.
+func New(d Deps) *Lists {
+	return &Lists{Deps: d, blocks: newBlockedUsers(d.DataDir, defaultBlockLimits)}
+}
+
+// lists returns the lists that are in use on this node.
+func (a *Lists) lists() []*blockList {
+	if a.Grants == nil {
+		return []*blockList{&a.blocks.blockList}
+	}
+	return []*blockList{&a.blocks.blockList, &a.Grants.revoked.blockList, &a.Grants.kicked.blockList}
+}
+
+// Load reads the blocked users, revoked subscriptions and kicked sessions from the data
+// directory. If a file cannot be read, Load logs a warning and the node starts anyway.
+func (a *Lists) Load() {
+	now := time.Now()
+	check := func(path string, err error) {
+		if err != nil {
+			a.Logger.Warn("cannot read part of a stored access list; missing entries will be restored only if another node has them", "path", path, "err", err)
+		}
+	}
+	blocks, err := a.blocks.load(now)
+	check(a.blocks.file.path, err)
+	a.blocking.Lock()
+	a.enforceBlocks(blocks)
+	a.blocking.Unlock()
+	if g := a.Grants; g != nil {
+		check(g.revoked.file.path, g.revoked.load(now))
+		check(g.kicked.file.path, g.kicked.load(now))
+		check(a.snapshotPath(), a.loadKickSnapshot())
+	}
+}
+
+// saveList writes a list's new entries to disk. If the write fails, the entries stay in
+// effect and Run retries later.
+func (a *Lists) saveList(l *blockList) {
+	a.logOverflow(l)
+	a.checkSaved(l.file.path, l.save())
+}
+
+func (a *Lists) checkSaved(path string, err error) {
+	if err == nil {
+		return
+	}
+	a.saveErrors.Add(1)
+	now, last := time.Now().UnixMilli(), a.saveErrorLoggedMs.Load()
+	if now-last >= time.Minute.Milliseconds() && a.saveErrorLoggedMs.CompareAndSwap(last, now) {
+		a.Logger.Warn("cannot write an access list; recent blocks, revocations and kicks may be lost if the node restarts", "path", path, "err", err)
+	}
+}
+
+func (a *Lists) logOverflow(l *blockList) {
+	tenant := l.takeOverflow(time.Now())
+	switch {
+	case tenant == "":
+	case l == &a.blocks.blockList:
+		a.Logger.Warn("the list of blocked users is full; new blocks are rejected", "tenant", tenant)
+	default:
+		a.Logger.Warn("a revocation list is full; the tenant's older grants or resume tokens are rejected even if they were not revoked", "list", l.name, "tenant", tenant)
+	}
+}
+
+// Run expires entries, extends revocations and syncs the lists with other nodes until ctx
+// is done. It compacts the files before it returns.
+func (a *Lists) Run(ctx context.Context, peers Peers) {
+	for now := range ticks.Each(ctx, syncInterval) {
+		a.expireBlocks(now)
+		if a.Grants != nil {
+			a.Grants.extendRevocations(a.System, now)
+		}
+		if others := peers.OtherNodes(); len(others) > 0 {
+			a.syncWith(ctx, peers, others[rand.IntN(len(others))])
+		}
+		a.saveLists()
+	}
+	// Earlier releases expect one line for each entry, and read kicks from the snapshot.
+	for _, l := range a.lists() {
+		a.checkSaved(l.file.path, l.compact())
+	}
+	a.checkSaved(a.snapshotPath(), a.saveKickSnapshot())
+}
+
+func (a *Lists) saveLists() {
+	for _, l := range a.lists() {
+		a.saveList(l)
+	}
+}
+
+// Sync fetches the entries that this node missed while it was not in the placement ring.
+func (a *Lists) Sync(ctx context.Context, peers Peers) {
+	defer a.saveLists()
+	others := peers.OtherNodes()
+	others = others[:min(len(others), maxSyncAttempts)]
+	for _, node := range others {
+		if a.syncWith(ctx, peers, node) {
+			return
+		}
+	}
+	if len(others) > 0 && !a.fetchKickSnapshots(ctx, peers, others) {
+		a.Logger.Info("no other node responded with its blocks, revocations and kicks; will retry", "asked", others)
+	}
+}
+
+// syncWith merges the lists of another node, and reports whether it received all of them.
+func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
+	ok := syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Digest: a.blocks.digest()}, func(blocks []*clusterv1.Block) { a.applyBlocks(blocks) })
+	if !ok || a.Grants == nil {
+		return ok
+	}
+	ask := &clusterv1.BlocksAsk{Channels: true, Digest: a.Grants.revoked.digest()}
+	return syncList(ctx, peers, node, BlocksTopic, ask, func(blocks []*clusterv1.Block) { a.applyMissedRevocations(ctx, blocks) }) &&
+		syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}, a.applyMissedKicks)
+}
+
+// syncList fetches one list from another node, page by page. The node sends no entries if
+// its list matches the digest in the request. syncList reports whether the node responded
+// to every request.
+func syncList(ctx context.Context, peers Peers, node, topic string, ask *clusterv1.BlocksAsk, apply func([]*clusterv1.Block)) bool {
+	for {
+		data, responded := peers.Request(ctx, []string{node}, topic, ask)[node]
+		answer := new(clusterv1.BlocksAnswer)
+		if !responded || proto.Unmarshal(data, answer) != nil {
+			return false
+		}
+		blocks := answer.GetBlocks()
+		apply(blocks)
+		if !answer.GetMore() || len(blocks) == 0 {
+			return true
+		}
+		ask.After = keyOfBlock(blocks[len(blocks)-1])
+	}
+}
+
+// handleSync returns a page of the list if the requesting node's digest differs from the
+// local one.
+func (l *blockList) handleSync(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
+	answer := &clusterv1.BlocksAnswer{}
+	if len(ask.GetDigest()) > 0 && !bytes.Equal(ask.GetDigest(), l.digest()) {
+		answer.Blocks, answer.More = l.page(ask.GetAfter())
+	}
+	return answer
+}
+
+// Stats describes the access lists of one node.
+type Stats struct {
+	Blocks, Revocations, Kicks int    // number of entries in each list
+	BlocksRejected             uint64 // blocks rejected because a limit was reached
+	RevocationsReplaced        uint64 // recent revocations and kicks that were replaced by a cutoff
+	SaveErrors                 uint64 // failed writes
+}
+
+// Stats returns the current sizes and counters.
+func (a *Lists) Stats() Stats {
+	s := Stats{SaveErrors: a.saveErrors.Load()}
+	s.Blocks, s.BlocksRejected = a.blocks.counts()
+	if a.Grants != nil {
+		var revocations, kicks uint64
+		s.Revocations, revocations = a.Grants.revoked.counts()
+		s.Kicks, kicks = a.Grants.kicked.counts()
+		s.RevocationsReplaced = revocations + kicks
+	}
+	return s
+}

@@ -1,0 +1,275 @@
+package access
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/names"
+)
+
+// Size limits of a revocationList. When a limit is exceeded, the oldest entries are
+// replaced by a cutoff.
+const (
+	maxRevocationsPerTenant = 50_000
+	maxRevocations          = 200_000
+	// minShare is the minimum number of entries that each tenant keeps in a full list. If
+	// there are too many tenants for that, the least recently active tenants are replaced
+	// by cutoffs that apply to all tenants.
+	minShare = 4
+)
+
+// maxSessionBytes is the maximum length of a session ID in a resume token.
+const maxSessionBytes = 64
+
+// A cutoff is an entry without a user or session. Its SinceMs only increases. It is stored
+// and replicated like any other entry, and earlier releases ignore it.
+const (
+	// grantCutoff replaces the subscription revocations up to its time. All of the tenant's
+	// grants from before that time are rejected.
+	grantCutoff = "\x00\x00>"
+	// resumeCutoff replaces the entries whose sessions all ended before its time. A resume
+	// token from before that time is accepted only if a node still has a record of the
+	// session.
+	resumeCutoff = "\x00\x00*"
+	// allTenants is the tenant name for cutoffs that apply to every tenant.
+	allTenants = "*"
+)
+
+// revocationList holds revoked subscriptions or kicked sessions.
+//
+// Entries do not expire, because a node accepts resume tokens of any age shortly after the
+// issuing node has restarted or failed. An entry is removed only when a cutoff rejects
+// everything that the entry rejected.
+//
+// No session affected by an entry has received a resume token after the entry's UntilMs.
+// Nodes extend UntilMs as long as such a session exists. An entry is active if it revokes a
+// subscription and its UntilMs has not passed.
+type revocationList struct{ blockList }
+
+func newRevocationList(name, dir, file string) *revocationList {
+	return &revocationList{blockList{name: name, perTenant: maxRevocationsPerTenant, capacity: maxRevocations, file: listFile{path: filepath.Join(dir, file)}}}
+}
+
+func isCutoff(key string) bool { return key == grantCutoff || key == resumeCutoff }
+
+// isActive reports whether a session affected by the entry may still be in use.
+func isActive(key string, e entry, now time.Time) bool {
+	return !strings.HasSuffix(key, "\x00") && e.until > now.UnixMilli() // the key of a kick ends with an empty channel
+}
+
+// isRevocation reports whether b is a valid entry. Invalid names can be ignored, because no
+// grant or token is ever issued for them.
+func isRevocation(b *clusterv1.Block) bool {
+	session, validTenant := b.GetSession(), names.CheckTenant(b.GetTenant()) == nil
+	switch {
+	case b.GetUser() != "":
+		return validTenant && session == "" && names.CheckUser(b.GetUser()) == nil && names.CheckChannel(b.GetChannel()) == nil
+	case session != "":
+		return validTenant && len(session) <= maxSessionBytes && utf8.ValidString(session) && !strings.Contains(session, "\x00") &&
+			(b.GetChannel() == "" || names.CheckChannel(b.GetChannel()) == nil)
+	}
+	return (validTenant || b.GetTenant() == allTenants) && isCutoff(keyOfEntry(b))
+}
+
+// load reads the list's file and enforces the size limits.
+func (l *revocationList) load(now time.Time) error {
+	err := l.readFile(isRevocation)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.removeCovered(allTenants, now)
+	for tenant := range l.tenants {
+		l.enforceLimits(tenant, now)
+	}
+	return err
+}
+
+// merge stores the entries that are new. It returns the new revocations, which excludes
+// cutoffs and extensions of existing entries.
+func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoked []*clusterv1.Block) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, b := range blocks {
+		tenant, key := b.GetTenant(), keyOfEntry(b)
+		known, _ := l.get(tenant, key)
+		if !isRevocation(b) || l.cutoffsOf(tenant).cover(key, listEntryOf(b), now) || !l.put(b) {
+			continue
+		}
+		if isCutoff(key) {
+			l.removeCovered(tenant, now)
+		} else if b.GetSinceMs() > known.since {
+			revoked = append(revoked, b)
+		}
+		l.enforceLimits(tenant, now)
+	}
+	return revoked
+}
+
+// cutoffs holds the times of a tenant's cutoffs in Unix milliseconds. Zero means no cutoff.
+type cutoffs struct{ grant, resume int64 }
+
+// cutoffsOf returns the cutoffs that apply to a tenant. The caller holds mu.
+func (l *revocationList) cutoffsOf(tenant string) cutoffs {
+	timeOf := func(key string) int64 {
+		own, _ := l.get(tenant, key)
+		shared, _ := l.get(allTenants, key)
+		return max(own.since, shared.since)
+	}
+	return cutoffs{grant: timeOf(grantCutoff), resume: timeOf(resumeCutoff)}
+}
+
+// cover reports whether the cutoffs make an entry redundant.
+func (c cutoffs) cover(key string, e entry, now time.Time) bool {
+	return !isCutoff(key) && (e.since <= c.grant || e.until <= c.resume && !isActive(key, e, now))
+}
+
+// extend raises the cutoffs so that they cover an entry.
+func (c *cutoffs) extend(key string, e entry, now time.Time) {
+	switch {
+	case key == resumeCutoff:
+		c.resume = max(c.resume, e.since)
+	case key == grantCutoff, isActive(key, e, now):
+		c.grant = max(c.grant, e.since)
+	default:
+		c.resume = max(c.resume, e.until)
+	}
+}
+
+// putCutoffs stores the nonzero cutoffs in c. The caller holds mu.
+func (l *revocationList) putCutoffs(tenant string, c cutoffs) {
+	for key, at := range map[string]int64{grantCutoff: c.grant, resumeCutoff: c.resume} {
+		if at > 0 {
+			l.put(blockOf(tenant, key, entry{since: at, until: math.MaxInt64}))
+		}
+	}
+}
+
+// removeCovered removes a tenant's entries that its cutoffs make redundant. If tenant is
+// allTenants, it does this for every tenant. The caller holds mu.
+func (l *revocationList) removeCovered(tenant string, now time.Time) {
+	affected := []string{tenant}
+	if tenant == allTenants {
+		affected = slices.Collect(maps.Keys(l.tenants))
+	}
+	for _, name := range affected {
+		c := l.cutoffsOf(name)
+		l.removeIf(name, func(key string, e entry) bool { return c.cover(key, e, now) })
+	}
+}
+
+// enforceLimits shrinks a tenant or the whole list to 95% of its limit if the limit is
+// exceeded. When the whole list is full, only tenants with more than an equal share lose
+// entries. The caller holds mu.
+func (l *revocationList) enforceLimits(tenant string, now time.Time) {
+	if l.sizeOf(tenant) > l.perTenant {
+		l.shrink(tenant, l.perTenant-l.perTenant/20, now)
+	}
+	if l.size <= l.capacity {
+		return
+	}
+	target := l.capacity - l.capacity/20
+	share := l.equalShare(target)
+	for name := range l.tenants {
+		l.shrink(name, max(share, minShare), now)
+	}
+	if share < minShare {
+		l.removeIdleTenants(target, now)
+	}
+}
+
+// equalShare returns the largest per-tenant limit that keeps the whole list within total
+// entries.
+func (l *revocationList) equalShare(total int) int {
+	var sizes []int
+	for _, t := range l.tenants {
+		sizes = append(sizes, len(t.byKey))
+	}
+	slices.Sort(sizes)
+	for i, size := range sizes {
+		if share := total / (len(sizes) - i); size > share {
+			return share
+		}
+		total -= size
+	}
+	return l.perTenant
+}
+
+// shrink replaces a tenant's oldest entries with cutoffs until at most keep entries remain.
+// Inactive entries are replaced first.
+func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
+	if l.sizeOf(tenant) <= keep {
+		return
+	}
+	var inactive, active []int64
+	for key, e := range l.tenants[tenant].byKey {
+		switch {
+		case isCutoff(key):
+		case isActive(key, e, now):
+			active = append(active, e.since)
+		default:
+			inactive = append(inactive, e.until)
+		}
+	}
+	slices.Sort(inactive)
+	slices.Sort(active)
+	var c cutoffs
+	excess := len(inactive) + len(active) + 2 - keep // the cutoffs are entries too
+	if n := min(excess, len(inactive)); n > 0 {
+		c.resume = inactive[n-1]
+	}
+	if n := excess - len(inactive); n > 0 {
+		c.grant = active[n-1]
+	}
+	l.putCutoffs(tenant, c)
+	before := l.size
+	l.removeCovered(tenant, now)
+	if c.grant > 0 || c.resume > now.Add(-recentCutoff).UnixMilli() {
+		l.overflow.add(tenant, before-l.size)
+	}
+}
+
+// recentCutoff is the age below which a new resume cutoff is reported as an overflow.
+// Replacing older entries is routine and only affects connections that are at least this
+// old.
+const recentCutoff = 24 * time.Hour
+
+// removeIdleTenants removes the least recently active tenants until at most target entries
+// remain. It replaces their entries with cutoffs that apply to all tenants.
+func (l *revocationList) removeIdleTenants(target int, now time.Time) {
+	idle := slices.SortedFunc(maps.Keys(l.tenants), func(a, b string) int { return cmp.Compare(l.tenants[a].newest, l.tenants[b].newest) })
+	var c cutoffs
+	before := l.size
+	for _, tenant := range idle {
+		if l.size+2 <= target {
+			break
+		}
+		l.removeIf(tenant, func(key string, e entry) bool {
+			c.extend(key, e, now)
+			return true
+		})
+	}
+	l.overflow.add(allTenants, before-l.size)
+	l.putCutoffs(allTenants, c)
+	l.removeCovered(allTenants, now)
+}
+
+// findIf returns the matching entries of all tenants in no particular order. It skips
+// cutoffs.
+func (l *revocationList) findIf(match func(entry) bool) (blocks []*clusterv1.Block) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for tenant, t := range l.tenants {
+		for key, e := range t.byKey {
+			if match(e) && !isCutoff(key) {
+				blocks = append(blocks, blockOf(tenant, key, e))
+			}
+		}
+	}
+	return blocks
+}

@@ -1,0 +1,120 @@
+package place
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/actors"
+	"hawser/actors/ports"
+	"hawser/cluster/fabric"
+	"hawser/cluster/membership"
+	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+)
+
+// Fence implements ports.Fence over NATS. When a session resumes on this node, the fence
+// notifies the session's previous node, which then closes the old connection. It also
+// receives such notifications from other nodes and acknowledges them. The sender repeats a
+// notification until it is acknowledged.
+type Fence struct {
+	Node    string
+	Fabric  *fabric.Fabric
+	View    func() *ring.View
+	Log     *conditions.Log
+	Context context.Context // canceled when the node stops, which aborts pending requests
+	Pending *sync.WaitGroup // tracks pending requests; the node waits for it
+}
+
+var _ ports.Fence = (*Fence)(nil)
+
+// Suffixes of the subject node.<id>.
+const (
+	takeoverSubject = ".takeover" // message Takeover
+	knownSubject    = ".known"    // request KnownAsk, response KnownAnswer
+)
+
+// knownTimeout limits how long a resuming client waits for another node to confirm its
+// session. A node that has crashed never responds.
+const knownTimeout = 500 * time.Millisecond
+
+// Knows implements ports.Fence. A request that exceeds the fabric's request limit is
+// treated as unanswered.
+func (f *Fence) Knows(node, tenant, session string, ifSilent bool, done func(bool)) {
+	f.Pending.Go(func() {
+		ctx, cancel := context.WithTimeout(f.Context, knownTimeout)
+		defer cancel()
+		answer := new(clusterv1.KnownAnswer)
+		question, err := proto.Marshal(&clusterv1.KnownAsk{Tenant: tenant, Session: session})
+		if err == nil {
+			var data []byte
+			if data, err = f.Fabric.Ask(ctx, "node."+node+knownSubject, question); err == nil {
+				err = proto.Unmarshal(data, answer)
+			}
+		}
+		done(err != nil && ifSilent || err == nil && answer.GetKnown())
+	})
+}
+
+// Listen handles takeover notifications and session lookups from other nodes until stop is
+// called.
+func (f *Fence) Listen(s *actors.System) (stop func(), err error) {
+	return membership.ListenAll(
+		func() (func(), error) { return f.receiveTakeovers(s) },
+		func() (func(), error) { return f.serveKnown(s) },
+	)
+}
+
+// serveKnown responds to the requests that Knows sends, until stop is called.
+func (f *Fence) serveKnown(s *actors.System) (stop func(), err error) {
+	return f.Fabric.Listen("node."+f.Node+knownSubject, "", func(_ string, data []byte, reply func([]byte)) {
+		m := new(clusterv1.KnownAsk)
+		if proto.Unmarshal(data, m) != nil {
+			return
+		}
+		if answer, err := proto.Marshal(&clusterv1.KnownAnswer{Known: s.Knows(m.GetTenant(), m.GetSession())}); err == nil {
+			reply(answer)
+		}
+	})
+}
+
+// Takeover implements ports.Fence.
+func (f *Fence) Takeover(to string, t ports.Takeover) {
+	f.sendTakeover(to, &clusterv1.Takeover{Tenant: t.Tenant, Session: t.Session, Generation: t.Generation, SinceMs: t.Since,
+		Node: t.Node, Version: f.View().State.GetVersion(), From: f.Node})
+}
+
+func (f *Fence) sendTakeover(to string, takeover *clusterv1.Takeover) {
+	m, err := proto.Marshal(takeover)
+	if err == nil {
+		err = f.Fabric.Tell("node."+to+takeoverSubject, m)
+	}
+	if err != nil {
+		f.Log.Debug("cannot send takeover notification yet", "peer", to, "err", err)
+	}
+}
+
+// receiveTakeovers handles takeover notifications and their acknowledgments until stop is
+// called.
+func (f *Fence) receiveTakeovers(s *actors.System) (stop func(), err error) {
+	return f.Fabric.Listen("node."+f.Node+takeoverSubject, "", func(_ string, data []byte, _ func([]byte)) {
+		m := new(clusterv1.Takeover)
+		if err := proto.Unmarshal(data, m); err != nil || m.GetNode() == "" {
+			f.Log.Warn("received an invalid takeover notification", "err", err)
+			return
+		}
+		t := ports.Takeover{Tenant: m.GetTenant(), Session: m.GetSession(), Generation: m.GetGeneration(), Since: m.GetSinceMs(), Node: m.GetNode()}
+		if m.GetHeard() {
+			s.Heard(m.GetFrom(), t)
+			return
+		}
+		s.Fenced(t)
+		if from := m.GetFrom(); from != "" {
+			m.From, m.Heard = f.Node, true
+			f.sendTakeover(from, m)
+		}
+	})
+}

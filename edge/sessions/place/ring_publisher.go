@@ -1,0 +1,127 @@
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"hawser/cluster/ring"
+	"hawser/edge/balancer/xds"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+)
+
+// resolveInterval is how often the nodes' host names are resolved again.
+const resolveInterval = 30 * time.Second
+
+// Listeners holds the host:port addresses of a node that load balancers send traffic to. An
+// empty string means that there is no such listener. If the host is not a specific IP
+// address, the node's peer address is used instead.
+type Listeners struct{ Clients, Applications string }
+
+// RingPublisher sends the placement ring to load balancers that use xDS.
+type RingPublisher struct {
+	// Immutable.
+	Ports      Listeners            // ports only; used for every node that is not in LocalNodes
+	LocalNodes map[string]Listeners // nodes in this process, keyed by ID
+	Proxy      bool                 // true if the nodes accept the PROXY protocol
+	View       func() *ring.View
+	Changed    func() <-chan struct{} // the channel is closed when the ring changes
+	Unresolved *conditions.Condition  // logs host names that cannot be resolved
+
+	hosts map[string]netip.Addr // resolved host names, because Envoy accepts only IP addresses; owned by Run
+}
+
+// Run calls publish with the current placement ring and again after each change, until ctx
+// is done. It publishes nothing before the node has received a ring, so load balancers keep
+// their existing configuration.
+func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
+	t.hosts = map[string]netip.Addr{}
+	again := time.NewTicker(resolveInterval)
+	defer again.Stop()
+	for fresh := true; ; {
+		changed := t.Changed()
+		if view := t.View(); len(view.State.GetNodes()) > 0 {
+			tell(t.ring(ctx, view, fresh))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			fresh = false
+		case <-again.C:
+			fresh = true
+		}
+	}
+}
+
+// ring returns the active and draining nodes in xDS form. If fresh is true, it resolves
+// cached host names again.
+func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) xds.Ring {
+	told := xds.Ring{Proxy: t.Proxy}
+	var failed error
+	for _, n := range view.State.GetNodes() {
+		if s := n.GetState(); s != clusterv1.NodeState_NODE_STATE_ACTIVE && s != clusterv1.NodeState_NODE_STATE_DRAINING {
+			continue
+		}
+		at, err := t.resolveAddress(ctx, n.GetPeerAddr(), fresh)
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", n.GetId(), err))
+		}
+		if !at.IsValid() {
+			continue
+		}
+		listeners, beside := t.LocalNodes[n.GetId()]
+		if !beside {
+			listeners = t.Ports
+		}
+		told.Nodes = append(told.Nodes, xds.Node{ID: n.GetId(), Points: view.Ring.Points(n.GetId()),
+			Clients: endpoint(listeners.Clients, at), Applications: endpoint(listeners.Applications, at)})
+	}
+	t.Unresolved.Report(failed)
+	return told
+}
+
+// endpoint returns the address at which a load balancer can reach a listener of the node at
+// peer. It returns the zero value if listener is empty.
+func endpoint(listener string, peer netip.Addr) netip.AddrPort {
+	host, text, _ := net.SplitHostPort(listener)
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	at, err := netip.ParseAddr(host)
+	if err != nil || at.IsUnspecified() {
+		at = peer
+	}
+	return netip.AddrPortFrom(at.Unmap(), uint16(port))
+}
+
+// resolveAddress returns the IP address for a node's peer address. If the DNS lookup fails,
+// it returns the last known address along with the error.
+func (t *RingPublisher) resolveAddress(ctx context.Context, peer string, fresh bool) (netip.Addr, error) {
+	host, _, err := net.SplitHostPort(peer)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	if at, err := netip.ParseAddr(host); err == nil {
+		return at.Unmap(), nil
+	}
+	known := t.hosts[host]
+	if known.IsValid() && !fresh {
+		return known, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return known, err
+	}
+	t.hosts[host] = slices.MinFunc(found, netip.Addr.Compare).Unmap() // pick the same address every time
+	return t.hosts[host], nil
+}

@@ -1,0 +1,80 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"hawser/cluster/admin/api"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// fateTopic carries a FateAsk. The response is a FateAnswer.
+const fateTopic = ".fate"
+
+// handleFate returns the delivery outcome of a publication on this node.
+func (r *Registry) handleFate(ask *clusterv1.FateAsk) *clusterv1.FateAnswer {
+	listeners, at := r.System.Listeners(ask.GetTenant(), ask.GetChannel())
+	fate := r.System.FateOf(ask.GetTenant(), ask.GetChannel(), ask.GetSeq())
+	return &clusterv1.FateAnswer{Subscribers: uint64(listeners), ReadSeq: at.GetSeq(), Known: fate.Known, Reached: uint32(fate.Reached), Missed: uint32(fate.Missed),
+		Filtered: uint32(fate.Filtered)}
+}
+
+// Message implements admin.Tracer.
+func (r *Registry) Message(ctx context.Context, tenant, channel string, seq uint64, id string) (*api.MessageTrace, error) {
+	stored, err := r.Fabric.Stored(ctx, tenant, channel, seq, id)
+	switch {
+	case err != nil:
+		return nil, fabricError(err)
+	case stored.Seq == 0:
+		what := fmt.Sprintf("publication %d", seq)
+		if seq == 0 {
+			what = fmt.Sprintf("publication with ID %q", id)
+		}
+		return nil, api.Errorf(api.ReasonNotFound, "channel %s in tenant %s has no stored %s: it was never published, or the retention limits removed it; run hawser explain channel to see the stored range", channel, tenant, what)
+	}
+	m := &api.MessageTrace{Tenant: tenant, Channel: channel, Seq: stored.Seq, Stored: stored.Time, Stream: stored.Stream, Bytes: stored.Bytes,
+		Sender: stored.Sender, MessageID: stored.ID, Nodes: []api.MessageNode{}}
+	answers, unanswered := requestAll(ctx, r, r.nodes(), fateTopic, &clusterv1.FateAsk{Tenant: tenant, Channel: channel, Seq: stored.Seq}, decode[*clusterv1.FateAnswer])
+	m.Unanswered = unanswered
+	for node, a := range answers {
+		m.Nodes = append(m.Nodes, messageNode(node, stored.Seq, a))
+	}
+	slices.SortFunc(m.Nodes, func(a, b api.MessageNode) int { return cmp.Compare(a.Node, b.Node) })
+	m.Notes = messageNotes(m)
+	return m, nil
+}
+
+func messageNode(node string, seq uint64, a *clusterv1.FateAnswer) api.MessageNode {
+	n := api.MessageNode{Node: node, State: "forgotten", Subscribers: a.GetSubscribers()}
+	switch {
+	case a.GetKnown():
+		n.State, n.Reached, n.Missed, n.Filtered = "delivered", int(a.GetReached()), int(a.GetMissed()), int(a.GetFiltered())
+	case a.GetReadSeq() == 0:
+		n.State = "idle"
+	case a.GetReadSeq() < seq:
+		n.State = "late"
+	}
+	return n
+}
+
+// messageNotes explains the delivery counts and states, and which details are no longer
+// available.
+func messageNotes(m *api.MessageTrace) (notes []string) {
+	seen, missed := map[string]bool{}, false
+	for _, n := range m.Nodes {
+		seen[n.State] = true
+		missed = missed || n.Missed > 0
+	}
+	if missed {
+		notes = append(notes, "connections that missed the publication were closed for reading too slowly or were already closing; clients that reconnected received it then")
+	}
+	if seen["forgotten"] {
+		notes = append(notes, "state \"forgotten\" means that the node read the publication but no longer has its delivery counts; it keeps them only for the newest publications that fit in edge.hot_bytes")
+	}
+	if seen["idle"] {
+		notes = append(notes, "state \"idle\" means that the node has no subscribers now; it may have had some at the time")
+	}
+	return append(notes, "individual recipients are not recorded; to see them live, run hawser trace channel or hawser trace user")
+}

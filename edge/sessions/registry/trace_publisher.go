@@ -1,0 +1,183 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"hawser/actors/ports"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+const (
+	// traceRenewInterval is how often the requesting node renews a trace.
+	traceRenewInterval = 5 * time.Second
+
+	traceLease        = 3 * traceRenewInterval
+	batchInterval     = 200 * time.Millisecond
+	maxTraces         = 16
+	maxBufferedEvents = 500
+
+	mergeWindow = 64 // number of recent events searched for the same publication
+)
+
+// TracePublisher sends live events about a user, session or channel on this node to the
+// node that runs hawser trace. It holds no events and runs no timer while there are no
+// traces. Create one with NewTracePublisher.
+//
+// The requesting node renews each trace every few seconds. If that node fails or becomes
+// unreachable, the trace expires.
+//
+// Events arrive on the actors' goroutines, which only append them to a buffer. Run sends
+// them and starts no goroutines.
+//
+// At most 16 traces can be active, and further requests are rejected. Each trace buffers up
+// to 500 events. Further events are dropped, and the operator sees how many.
+type TracePublisher struct {
+	// Immutable.
+	node   string
+	follow func([]ports.Follow)                        // actors.System.Follow
+	send   func(id string, news *clusterv1.FollowNews) // must not block
+	wake   chan struct{}                               // capacity 1; never closed
+
+	mu     sync.Mutex
+	traces map[string]*activeTrace // guarded by mu; keyed by trace ID
+}
+
+// activeTrace is a trace of one user, session or channel.
+type activeTrace struct {
+	target  ports.Target
+	until   time.Time
+	events  []*clusterv1.Happening // at most maxBufferedEvents
+	omitted uint64
+}
+
+// NewTracePublisher returns a publisher for the given node. follow sets the targets that
+// the actors report events for. send delivers a batch of events for a trace ID.
+func NewTracePublisher(node string, follow func([]ports.Follow), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
+	return &TracePublisher{node: node, follow: follow, send: send, wake: make(chan struct{}, 1), traces: map[string]*activeTrace{}}
+}
+
+// Handle starts, renews or stops a trace.
+func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *clusterv1.FollowAnswer {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.traces[ask.GetId()]
+	switch {
+	case ask.GetStop():
+		if f != nil {
+			delete(t.traces, ask.GetId())
+			t.updateTargets()
+		}
+	case f != nil:
+		f.until = now.Add(traceLease)
+	case len(t.traces) >= maxTraces:
+		return &clusterv1.FollowAnswer{Refused: fmt.Sprintf("the limit of %d concurrent traces has been reached", maxTraces)}
+	default:
+		t.traces[ask.GetId()] = &activeTrace{until: now.Add(traceLease), target: ports.Target{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Channel: ask.GetChannel()}}
+		t.updateTargets()
+		select {
+		case t.wake <- struct{}{}:
+		default:
+		}
+	}
+	return new(clusterv1.FollowAnswer)
+}
+
+// updateTargets passes the current trace targets to the actors. The caller holds mu.
+func (t *TracePublisher) updateTargets() {
+	var all []ports.Follow
+	for _, f := range t.traces {
+		all = append(all, ports.Follow{Target: f.target, Take: func(h ports.Happening) { t.recordEvent(f, h) }})
+	}
+	t.follow(all)
+}
+
+// recordEvent buffers an event for the next batch.
+func (t *TracePublisher) recordEvent(f *activeTrace, h ports.Happening) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f.merge(h) {
+		return
+	}
+	if len(f.events) == maxBufferedEvents {
+		f.omitted++
+		return
+	}
+	f.events = append(f.events, &clusterv1.Happening{TimeUs: time.Now().UnixMicro(), Session: h.Session, User: h.User, Channel: h.Channel,
+		What: h.What, Detail: h.Detail, Seq: h.Seq, Reached: uint32(h.Reached), Missed: uint32(h.Missed)})
+}
+
+// merge adds a delivery event to a recent event for the same publication from another
+// shard, and reports whether it found one. Publications without history have no offset to
+// match on, so their events are never merged.
+func (f *activeTrace) merge(h ports.Happening) bool {
+	if h.Seq == 0 || h.Session != "" {
+		return false
+	}
+	for i := len(f.events) - 1; i >= max(0, len(f.events)-mergeWindow); i-- {
+		if last := f.events[i]; last.Seq == h.Seq && last.What == h.What && last.Session == "" {
+			last.Reached += uint32(h.Reached)
+			last.Missed += uint32(h.Missed)
+			return true
+		}
+	}
+	return false
+}
+
+// Run sends buffered events until ctx is done. It sleeps while there are no traces.
+func (t *TracePublisher) Run(ctx context.Context) {
+	defer t.follow(nil)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.wake:
+			t.sendBatches(ctx)
+		}
+	}
+}
+
+// sendBatches sends events periodically until no traces remain or ctx is done.
+func (t *TracePublisher) sendBatches(ctx context.Context) {
+	ticker := time.NewTicker(batchInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-ticker.C:
+			news, left := t.nextBatches(now)
+			for id, one := range news {
+				t.send(id, one)
+			}
+			if left == 0 {
+				return
+			}
+		}
+	}
+}
+
+// nextBatches removes and returns the buffered events by trace ID, and drops expired
+// traces. It also returns the number of remaining traces.
+func (t *TracePublisher) nextBatches(now time.Time) (news map[string]*clusterv1.FollowNews, left int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	news = map[string]*clusterv1.FollowNews{}
+	ended := false
+	for id, f := range t.traces {
+		if len(f.events) > 0 {
+			news[id] = &clusterv1.FollowNews{Node: t.node, Happenings: f.events, Omitted: f.omitted}
+			f.events, f.omitted = nil, 0
+		}
+		if now.After(f.until) {
+			delete(t.traces, id)
+			ended = true
+		}
+	}
+	if ended {
+		t.updateTargets()
+	}
+	return news, len(t.traces)
+}
