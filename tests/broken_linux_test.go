@@ -93,7 +93,7 @@ func TestBroken(t *testing.T) {
 		t.Run(backend, func(t *testing.T) {
 			t.Parallel()
 			node := harness.Start(t, harness.Setup{Kernel: true, Config: harness.OpenConfig + "nats: {jetstream: true}\nedge: {close_timeout: 1s, ebpf: " + setting + "}\n"})
-			line := node.Log.Find("how connections end is known")
+			line := node.Log.Find("connection close diagnostics enabled")
 			if setting == "off" && line != nil {
 				t.Errorf("with ebpf: off the log has %v, want nothing", line)
 			}

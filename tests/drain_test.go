@@ -208,7 +208,7 @@ func TestSecondTerm(t *testing.T) {
 	for _, c := range all {
 		c.Ended()
 	}
-	if took := timeOf(t, h.Log.Find("drain cut short")).Sub(timeOf(t, h.Log.Find("draining"))); took > 20*time.Second {
+	if took := timeOf(t, h.Log.Find("drain did not complete")).Sub(timeOf(t, h.Log.Find("draining"))); took > 20*time.Second {
 		t.Errorf("the second TERM took %v", took)
 	}
 }

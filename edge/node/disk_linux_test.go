@@ -55,7 +55,9 @@ func TestFullDisk(t *testing.T) {
 	if f.Close(); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	await(t, func() bool { return strings.Contains(page(t, n, "/readyz"), "the disk of node.data_dir is full") })
+	await(t, func() bool {
+		return strings.Contains(page(t, n, "/readyz"), "the disk that holds node.data_dir is full")
+	})
 	await(t, func() bool { return c.Degraded().On })
 	var refused *client.Error
 	if err := publish(); !errors.As(err, &refused) || !refused.Temporary || !strings.Contains(refused.Message, "disk is full") {

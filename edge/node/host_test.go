@@ -48,7 +48,7 @@ func TestListenNamesKeyAndAddress(t *testing.T) {
 	defer first.Close()
 	address := first.Addr().String()
 	_, err = listen(new(net.ListenConfig), "admin.listen", address)
-	if err == nil || !strings.Contains(err.Error(), "admin.listen "+address+": another process has this port") {
+	if err == nil || !strings.Contains(err.Error(), "admin.listen "+address+": address already in use") {
 		t.Errorf("port taken: got %v", err)
 	}
 	if _, err := listen(new(net.ListenConfig), "edge.listen", "192.0.2.1:0"); err == nil || !strings.HasPrefix(err.Error(), "edge.listen 192.0.2.1:0: ") {

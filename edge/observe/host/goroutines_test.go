@@ -97,7 +97,7 @@ func TestBudget(t *testing.T) {
 	if len(trouble) != 1 || strings.Count(log.String(), "\n") != 1 {
 		t.Fatalf("got %v and %s, want one trouble and one line", trouble, &log)
 	}
-	for _, want := range []string{" of hawser/edge/observe/host.tickForever, in hawser/edge/observe/host.tickForever.func1", " of hawser/edge/observe/host.writeForever, in "} {
+	for _, want := range []string{" from hawser/edge/observe/host.tickForever (mostly in hawser/edge/observe/host.tickForever.func1", " from hawser/edge/observe/host.writeForever (mostly in "} {
 		if !strings.Contains(trouble[0].What, want) || !strings.Contains(log.String(), want) {
 			t.Errorf("got %s and %s, want %q", trouble[0].What, &log, want)
 		}
@@ -115,7 +115,7 @@ func TestBudget(t *testing.T) {
 	close(leaking)
 	testkit.Eventually(t, "the end of the leaks", func() bool { return runtime.NumGoroutine() < clients+leaks/2 })
 	log.Reset()
-	if count(1); !strings.Contains(log.String(), "no longer pile up") || b.Troubles() != nil {
+	if count(1); !strings.Contains(log.String(), "back to normal") || b.Troubles() != nil {
 		t.Errorf("got %s and %v, want the end", &log, b.Troubles())
 	}
 }
@@ -161,8 +161,8 @@ func TestReadHolders(t *testing.T) {
 #	0x9	hawser/edge/x.Open.gowrap1+0x2	/src/y.go:2
 `
 	got, err := parseProfile(strings.NewReader(profile))
-	if err != nil || len(got) != 2 || got[0].String() != "7 of hawser/edge/x.Open, in internal/poll.runtime_pollWait" ||
-		got[1].String() != "5 of github.com/nats-io/nats-server/v2/server.(*stream).run, in hawser/edge/x.(*loop).wait" {
+	if err != nil || len(got) != 2 || got[0].String() != "7 from hawser/edge/x.Open (mostly in internal/poll.runtime_pollWait)" ||
+		got[1].String() != "5 from github.com/nats-io/nats-server/v2/server.(*stream).run (mostly in hawser/edge/x.(*loop).wait)" {
 		t.Errorf("got %v, %v", got, err)
 	}
 }

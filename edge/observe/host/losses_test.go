@@ -48,7 +48,7 @@ func TestLossWatch(t *testing.T) {
 	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients of 203.0.113.0/24 lost by unacknowledged data since ") || !strings.Contains(told[0], "all through node-2") {
 		t.Errorf("got %q, want the group once", told)
 	}
-	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many clients are lost in the same way") {
+	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many clients were lost with the same cause") {
 		t.Errorf("got %q, want one line", got)
 	}
 	if got := w.Largest.Load(); got != 2*lossThreshold {
@@ -56,7 +56,7 @@ func TestLossWatch(t *testing.T) {
 	}
 	text.Reset()
 	w.check(t.Context(), now.Add(lossWindow+time.Second))
-	if got := text.String(); !strings.Contains(got, "no more clients are lost in this way") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
+	if got := text.String(); !strings.Contains(got, "clients are no longer being lost with this cause") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
 		t.Errorf("got %q with %d groups and %d losses left, want the end", got, len(w.reported), len(w.lost))
 	}
 }

@@ -86,7 +86,7 @@ func entryOf(h journal.Happening) api.AutopsyEntry {
 func openedText(e api.AutopsyEntry) string {
 	text := fmt.Sprintf("%s on %s", e.Event, e.Node)
 	if e.Event == "moved" {
-		text = fmt.Sprintf("resumed on %s (previously on %s)", e.Node, e.From)
+		text = fmt.Sprintf("moved from %s to %s, connecting", e.From, e.Node)
 	}
 	return fmt.Sprintf("%s from %s with %s", text, cmp.Or(e.Remote, "an unknown address"), cmp.Or(e.Client, "an unnamed client"))
 }

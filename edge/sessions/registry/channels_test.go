@@ -18,15 +18,15 @@ func TestChannelNotes(t *testing.T) {
 		rule   api.ChannelRule
 		answer *clusterv1.ChannelAnswer
 	}{
-		"no client is subscribed":       {rule, same},
-		"lets no client subscribe":      {refused, same},
-		"whose token grants it":         {byToken, same},
-		"n2 goes by another rule (none": {rule, &clusterv1.ChannelAnswer{Node: "n2"}},
-		"n2 has read up to 5 of 7":      {rule, &clusterv1.ChannelAnswer{Node: "n2", ReadSeq: 5, Rule: ruleText(&rule)}},
+		"no client is subscribed":             {rule, same},
+		"does not allow clients to subscribe": {refused, same},
+		"only if their token grants":          {byToken, same},
+		"n2 uses a different rule (no rule":   {rule, &clusterv1.ChannelAnswer{Node: "n2"}},
+		"n2 has read up to offset 5 of 7":     {rule, &clusterv1.ChannelAnswer{Node: "n2", ReadSeq: 5, Rule: ruleText(&rule)}},
 	} {
 		c := &api.Channel{Subject: "hw.pub.acme.news", Rule: &given.rule, History: &api.ChannelHistory{LastSeq: 7}}
 		notes := channelNotes(c, []*clusterv1.ChannelAnswer{given.answer}, nil, false)
-		if !strings.Contains(notes[0], want) || !strings.Contains(notes[len(notes)-1], "hw.fire.acme.news reaches nobody") {
+		if !strings.Contains(notes[0], want) || !strings.Contains(notes[len(notes)-1], "hw.fire.acme.news are not delivered") {
 			t.Errorf("got %q, want %q first and the other subject last", notes, want)
 		}
 	}

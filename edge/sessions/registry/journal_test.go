@@ -37,16 +37,16 @@ func TestAutopsyInWords(t *testing.T) {
 		{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Resumed: true, From: "n1"}},
 		{Chapter: first, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.NodeLost)}},
 	}
-	for i, want := range []string{"opened on n1 from 192.0.2.1 with app 2", "resumed on n2, after n1 from an unknown address with a client that gave no name",
-		"closed on n1: " + cause.Of(cause.NodeLost).Sentence + " n2 wrote this."} {
+	for i, want := range []string{"opened on n1 from 192.0.2.1 with app 2", "moved from n1 to n2, connecting from an unknown address with an unnamed client",
+		"closed on n1: " + cause.Of(cause.NodeLost).Sentence + " Recorded by n2."} {
 		if got := entryOf(story[i]).Text; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got, want := verdict(story), "2 connections, 1 lost with a node; it is up on n2."; got != want {
+	if got, want := verdict(story), "2 connections, 1 lost in a node failure; the session is connected to n2."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := verdict([]journal.Happening{story[0], story[2]}); !strings.Contains(got, "its end is unknown: the cluster had lost contact with n1") {
+	if got := verdict([]journal.Happening{story[0], story[2]}); !strings.Contains(got, "it is unknown how the session ended: the cluster had lost contact with n1") {
 		t.Errorf("got %q, want no claim about the end", got)
 	}
 	corrected := journal.Happening{Chapter: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}
@@ -54,7 +54,7 @@ func TestAutopsyInWords(t *testing.T) {
 		t.Errorf("got %q, want the correction", got)
 	}
 	story = append(story, journal.Happening{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Kicked)}})
-	if got := verdict(story); !strings.Contains(got, "it ended at 1970-01-01T00:00:00Z: kicked.") {
+	if got := verdict(story); !strings.Contains(got, "the session ended at 1970-01-01T00:00:00Z: kicked.") {
 		t.Errorf("got %q, want its end", got)
 	}
 }
