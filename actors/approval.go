@@ -8,25 +8,25 @@ import (
 	"hawser/actors/session"
 )
 
-// maxInvalidations is the size of each of the two generations of invalidations.
+// maxInvalidations is the capacity of each of the two maps in invalidations.
 const maxInvalidations = 1 << 15
 
-var errApprovalOutdated = session.Refused(503, "the application changed the user's access during the login: try again", true)
+var errApprovalOutdated = session.Refused(503, "the user's access changed during login; try again", true)
 
-// invalidations records when the application last changed the access of a user or a session. A
-// client that is logging in has no session yet, so the change itself cannot reach it. Time is
-// counted in epochs: each change begins a new one.
+// invalidations records when the backend last changed the access of a user or a session. A
+// client that is still logging in has no session yet, so the change cannot be applied to it
+// directly. Time is measured in epochs, and each change starts a new epoch.
 type invalidations struct {
 	mu              sync.Mutex        // guards all other fields
-	count           uint64            // of all changes
-	recent, earlier map[uint64]uint64 // the count after the last change, by hash of the subject
-	rotated         uint64            // the count when recent was begun
-	dropped         uint64            // the changes up to this count are no longer recorded
+	count           uint64            // total number of changes
+	recent, earlier map[uint64]uint64 // value of count after the latest change, by subject hash
+	rotated         uint64            // value of count when recent was created
+	dropped         uint64            // changes up to this count have been discarded
 }
 
 var subjectSeed = maphash.MakeSeed()
 
-// hashSubject identifies a user, or an anonymous session.
+// hashSubject returns a hash that identifies a user or an anonymous session.
 func hashSubject(tenant, user, sessionID string) uint64 {
 	if user != "" {
 		sessionID = ""
@@ -52,8 +52,8 @@ func (v *invalidations) add(subject uint64) {
 	v.recent[subject] = v.count
 }
 
-// isOutdated reports whether the access of a subject may have changed since an approval was
-// requested in epoch. The epoch 0 means that the application was not asked.
+// isOutdated reports whether a subject's access may have changed since an approval was
+// requested in the given epoch. Epoch 0 means that no approval was requested.
 func (v *invalidations) isOutdated(subject, epoch uint64) bool {
 	if epoch == 0 {
 		return false
@@ -63,25 +63,27 @@ func (v *invalidations) isOutdated(subject, epoch uint64) bool {
 	return max(v.recent[subject], v.earlier[subject], v.dropped) >= epoch
 }
 
-// InvalidateApprovals discards the approvals of a user's logins that have been requested but have
-// not taken effect yet. If user is "", it applies to an anonymous session. Call it after clearing
-// the cache of the Decider, and before looking for the sessions to change.
+// InvalidateApprovals invalidates the hook approvals of a user's logins that are still in
+// progress. If user is "", it applies to the given anonymous session. Call it after
+// clearing the Decider's cache and before looking up the sessions to change.
 func (s *System) InvalidateApprovals(tenant, user, sessionID string) {
 	s.logins.invalidations.add(hashSubject(tenant, user, sessionID))
 }
 
-// AuthenticatesByRPC reports whether a service authenticates the clients that have no user.
+// AuthenticatesByRPC reports whether anonymous clients must log in through an
+// authenticating route.
 func (s *System) AuthenticatesByRPC() bool { return s.router != nil && s.router.Authenticates() }
 
-// isApprovalOutdated reports whether an approval of c that was requested in epoch is invalid.
+// isApprovalOutdated reports whether an approval for c that was requested in the given
+// epoch has been invalidated.
 func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 	return c.system.logins.invalidations.isOutdated(hashSubject(c.tenant, c.user, c.sessionID), epoch)
 }
 
-// requestApproval calls the connect or refresh hook, and calls it once more if its approval was
-// invalidated meanwhile. The second decision counts in any case, because a hook that disconnects
-// the user's older sessions invalidates each of its own approvals. done receives the epoch from
-// which a further change invalidates the approval.
+// requestApproval calls the connect or refresh hook. If the approval is invalidated during
+// the call, it calls the hook once more. The second decision is final, because a hook that
+// disconnects the user's older sessions would invalidate every one of its own approvals.
+// done receives the epoch to use in later checks for invalidation.
 func (s *System) requestApproval(l ports.Login, sessionID string, done func(ports.Identity, uint64, error)) {
 	v := &s.logins.invalidations
 	epoch := v.epoch()

@@ -12,7 +12,7 @@ import (
 
 // slowApp holds each connect request until the test responds to it.
 type slowApp struct {
-	undecided
+	noDecider
 	pending []func(ports.Identity, error)
 }
 

@@ -84,7 +84,7 @@ func (s *bench) dial(n int, channel func(i int) string) {
 func (s *bench) settle() {
 	for _, sh := range s.system.shards {
 		passed := make(chan struct{})
-		sh.send(touch{&Conn{system: s.system, shard: sh, transport: signal(passed)}})
+		sh.send(flushRequest{&Conn{system: s.system, shard: sh, transport: signal(passed)}})
 		<-passed
 	}
 }
@@ -184,7 +184,7 @@ func BenchmarkSweep(b *testing.B) {
 	sh := s.system.shards[0]
 	b.ResetTimer()
 	for range b.N {
-		sh.inspectAll(0)
+		sh.scanConns(0)
 	}
 	b.StopTimer()
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/conn")

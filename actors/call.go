@@ -6,22 +6,23 @@ import (
 	"hawser/proto/cause"
 )
 
-// call has a service answer an rpc.
-func (c *Conn) call(e session.Request) {
+// startRPC sends an RPC to the router, or to the broker if the method has no route.
+func (c *Conn) startRPC(e session.Request) {
 	s := c.system
 	if s.router != nil && s.router.Call(ports.Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
 		Method: e.Method, Path: e.Path, Trace: e.Trace, Claims: s.private.claims(c), Data: e.Data, Stream: int(e.Stream),
-		Unauthenticated: e.Unauthenticated, Room: c.hasRoom, Answer: func(a ports.Answer) { c.answer(e.ID, a) }}) {
+		Unauthenticated: e.Unauthenticated, Room: c.hasRoom, Answer: func(a ports.Answer) { c.forwardResponse(e.ID, a) }}) {
 		return
 	}
 	s.broker.Request(c.tenant, e.Method, c.user, c.sessionID, e.Path, e.Trace, e.Data, func(data []byte, err error) {
-		c.send(session.Answered{ID: e.ID, Data: data, Err: err})
+		c.send(session.Responded{ID: e.ID, Data: data, Err: err})
 	})
 }
 
-// answer passes a response of the router to the actor. Any goroutine may call it.
-func (c *Conn) answer(id uint32, a ports.Answer) {
-	response := session.Answered{ID: id, Data: a.Data, More: a.More, Err: a.Err}
+// forwardResponse passes a response from the router to the connection's actor. It may be
+// called from any goroutine.
+func (c *Conn) forwardResponse(id uint32, a ports.Answer) {
+	response := session.Responded{ID: id, Data: a.Data, More: a.More, Err: a.Err}
 	if a.Authenticated {
 		c.send(session.Accepted{Response: response, User: a.User})
 		return
@@ -32,14 +33,14 @@ func (c *Conn) answer(id uint32, a ports.Answer) {
 	}
 }
 
-// These errors are not 409, because SDKs repeat a command that gets a temporary 409, and a
-// repeated stream would deliver its first messages twice.
+// These errors do not use code 409. SDKs retry a command after a temporary 409, and a
+// retried streaming RPC would deliver its first messages twice.
 var (
-	errStreamMoved    = session.Refused(503, "the stream ended because the session moved to another connection: call the method again", true)
-	errStreamShutdown = session.Refused(503, "the stream ended because the node is stopping: call the method again after reconnecting", true)
+	errStreamMoved    = session.Refused(503, "the stream ended because the session moved to another connection; call the method again", true)
+	errStreamShutdown = session.Refused(503, "the stream ended because the node is shutting down; reconnect and call the method again", true)
 )
 
-// endStreams ends the streaming rpc of c with an error, and returns their ids.
+// endStreams ends the connection's streaming RPCs with an error and returns their ids.
 func (c *Conn) endStreams(why error) []uint32 {
 	if r := c.system.router; r != nil {
 		return r.EndStreams(c, why)
@@ -47,8 +48,9 @@ func (c *Conn) endStreams(why error) []uint32 {
 	return nil
 }
 
-// failStreams tells the client why its streams end if the node closes the connection for
-// maintenance. The router's own responses would come after the close frame.
+// failStreams sends an error for each streaming RPC if the connection is closing because of
+// a move or a shutdown. The router's own responses would arrive too late, after the close
+// frame.
 func (c *Conn) failStreams(code cause.Code) {
 	var why error
 	switch code {
@@ -60,22 +62,24 @@ func (c *Conn) failStreams(code cause.Code) {
 		return
 	}
 	for _, id := range c.endStreams(why) {
-		c.reply(session.Failure(id, why)) // the close flushes
+		c.reply(session.ErrorMessageFor(id, why)) // closing the connection flushes the outbox
 	}
 }
 
-// hasRoom leaves three quarters of the outbox to publications.
+// hasRoom reports whether a streaming RPC may queue more bytes. It reserves three quarters
+// of the outbox for publications.
 func (c *Conn) hasRoom(bytes int) bool {
 	queued := c.out.Queued()
 	return queued == 0 || queued+bytes <= c.system.config.OutboxBytes/4
 }
 
-// steer is for the answers to an rpc that has a route: others have one.
-func (c *Conn) steer(e session.Steer) {
+// controlStream passes a client's flow control command to the router. Only routed RPCs can
+// stream.
+func (c *Conn) controlStream(e session.ControlStream) {
 	if r := c.system.router; r != nil {
-		r.Steer(c, e.ID, int(min(e.Messages, maxAllowed)), e.End)
+		r.Steer(c, e.ID, int(min(e.Messages, maxStreamCredit)), e.End)
 	}
 }
 
-// maxAllowed is how many answers a client may allow at once: none needs more.
-const maxAllowed = 1 << 16
+// maxStreamCredit limits the number of responses that a client can allow with one command.
+const maxStreamCredit = 1 << 16

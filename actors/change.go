@@ -10,35 +10,36 @@ import (
 	"hawser/actors/session"
 )
 
-// Change is what an application wants of the sessions of a user, or of one session.
+// Change is a backend request to modify one session or all sessions of a user.
 type Change struct {
 	Tenant, User string
-	Session      string // instead of User
-	// One of these three.
-	Subscribe, Unsubscribe []string // channels
+	Session      string // if set, User is ignored
+	// Exactly one of Subscribe, Unsubscribe and Renew is set.
+	Subscribe, Unsubscribe []string // channel names
 	Renew                  *Renewal
 }
 
-// Renewal is what holds instead of the token, until the client brings another one.
+// Renewal overrides a token's expiry time and claims until the client sends a new token.
 type Renewal struct {
-	Expires time.Duration // from now; 0: as before
-	Claims  []byte        // what other clients may see; nil: as before
+	Expires time.Duration // relative to now; 0 keeps the current expiry time
+	Claims  []byte        // new public claims; nil keeps the current claims
 }
 
-// Unchanged says why a session is not as the application wants it.
+// Unchanged describes why a session could not be subscribed to a channel.
 type Unchanged struct {
 	Session, Channel string
 	Err              error // a StatusError
 }
 
-// maxUnchanged is how many sessions are named that did not change.
-const maxUnchanged = 100
+// maxChangeFailures limits the number of failures that Change returns.
+const maxChangeFailures = 100
 
-// Change has the sessions with a connection here change, and waits for them until ctx
-// ends. It returns how many did, all of it, or with Unsubscribe any of it. What is
-// published from then on reaches a session that was subscribed.
-func (s *System) Change(ctx context.Context, c Change) (sessions int, refused []Unchanged) {
-	conns := s.directory.ofUser(c.Tenant, c.User)
+// Change applies a change to the matching sessions on this node, and waits until they
+// finish or ctx is done. It returns the number of sessions that applied the whole change.
+// For Unsubscribe, a session counts if it left at least one of the channels. A session that
+// was subscribed receives everything published after Change returns.
+func (s *System) Change(ctx context.Context, c Change) (sessions int, failures []Unchanged) {
+	conns := s.directory.userConns(c.Tenant, c.User)
 	if c.Session != "" {
 		conns = conns[:0]
 		if conn := s.directory.session(c.Tenant, c.Session); conn != nil {
@@ -50,16 +51,16 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, refused []
 		channels = []string{""}
 	}
 	done, failed := make(map[*Conn]bool), make(map[*Conn]bool)
-	for _, channel := range channels { // one after the other: a user may have very many connections
+	for _, channel := range channels { // one channel at a time, because a user may have many connections
 		for conn, err := range s.changeAll(ctx, conns, c, channel) {
 			if err == nil {
 				done[conn] = true
 				continue
 			}
 			failed[conn] = true
-			if c.Subscribe != nil && err != session.ErrLeft && len(refused) < maxUnchanged { // one that ends meanwhile is as good as one that ended before
+			if c.Subscribe != nil && err != session.ErrSessionGone && len(failures) < maxChangeFailures { // a session that has just ended is not a failure
 				_, id, _, _ := conn.Session()
-				refused = append(refused, Unchanged{id, channel, err})
+				failures = append(failures, Unchanged{id, channel, err})
 			}
 		}
 	}
@@ -68,64 +69,66 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, refused []
 			sessions++
 		}
 	}
-	return sessions, refused
+	return sessions, failures
 }
 
-// changeAll has connections do one thing, and returns what came of it.
+// changeAll applies a change for one channel to all the connections, and returns the result
+// for each connection.
 func (s *System) changeAll(ctx context.Context, conns []*Conn, c Change, channel string) map[*Conn]error {
-	results := make(chan session.Settled, len(conns))
+	results := make(chan session.ChangeDone, len(conns))
 	tickets := make(map[uint32]*Conn, len(conns))
 	for _, conn := range conns {
 		ticket := s.changes.begin(results)
 		tickets[ticket] = conn
 		conn.send(c.event(ticket, channel, s.clock.Now()))
 		if conn.stopped.Load() {
-			s.changes.settle(session.Settled{Ticket: ticket, Err: session.ErrLeft})
+			s.changes.complete(session.ChangeDone{Ticket: ticket, Err: session.ErrSessionGone})
 		}
 	}
-	answers, late := make(map[*Conn]error, len(conns)), ctx.Done()
+	byConn, expired := make(map[*Conn]error, len(conns)), ctx.Done()
 	for range conns {
-		var r session.Settled
+		var r session.ChangeDone
 		select {
 		case r = <-results:
-		case <-late:
-			late = nil
+		case <-expired:
+			expired = nil
 			for ticket := range tickets {
-				s.changes.settle(session.Settled{Ticket: ticket, Err: errUnsettled})
+				s.changes.complete(session.ChangeDone{Ticket: ticket, Err: errChangeTimeout})
 			}
 			r = <-results
 		}
-		answers[tickets[r.Ticket]] = r.Err
+		byConn[tickets[r.Ticket]] = r.Err
 	}
-	return answers
+	return byConn
 }
 
 func (c Change) event(ticket uint32, channel string, now time.Time) session.Event {
 	switch {
 	case c.Subscribe != nil:
-		return session.Admit{Ticket: ticket, Channel: channel}
+		return session.ServerSubscribe{Ticket: ticket, Channel: channel}
 	case c.Unsubscribe != nil:
-		return session.Dismiss{Ticket: ticket, Channel: channel}
+		return session.ServerUnsubscribe{Ticket: ticket, Channel: channel}
 	}
-	renew := session.Renew{Ticket: ticket, Claims: c.Renew.Claims, Now: now}
+	renew := session.ServerRefresh{Ticket: ticket, Claims: c.Renew.Claims, Now: now}
 	if c.Renew.Expires > 0 {
 		renew.Expires = now.Add(c.Renew.Expires)
 	}
 	return renew
 }
 
-// changes are those under way. Each is settled once: by its session, or by who waits.
-type changes struct {
+// pendingChanges tracks the backend changes in progress. Each change is completed exactly
+// once, either by its session or by the waiting caller.
+type pendingChanges struct {
 	mu      sync.Mutex
-	last    uint32                            // guarded by mu
-	waiting map[uint32]chan<- session.Settled // guarded by mu; by ticket, with room for the answer
+	last    uint32                               // guarded by mu
+	waiting map[uint32]chan<- session.ChangeDone // guarded by mu; by ticket; each channel has buffer space for the result
 }
 
-func (c *changes) begin(results chan<- session.Settled) (ticket uint32) {
+func (c *pendingChanges) begin(results chan<- session.ChangeDone) (ticket uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.waiting == nil {
-		c.waiting = make(map[uint32]chan<- session.Settled)
+		c.waiting = make(map[uint32]chan<- session.ChangeDone)
 	}
 	for c.last++; c.waiting[c.last] != nil; {
 		c.last++
@@ -134,7 +137,7 @@ func (c *changes) begin(results chan<- session.Settled) (ticket uint32) {
 	return c.last
 }
 
-func (c *changes) settle(r session.Settled) {
+func (c *pendingChanges) complete(r session.ChangeDone) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if results := c.waiting[r.Ticket]; results != nil {
@@ -143,27 +146,30 @@ func (c *changes) settle(r session.Settled) {
 	}
 }
 
-// unheard answers an event for a session that has ended.
-func (c *changes) unheard(e session.Event) {
+// failIfChange completes e with ErrSessionGone if e is a backend change. It is called for
+// events that reach a stopped actor.
+func (c *pendingChanges) failIfChange(e session.Event) {
 	if ticket, ok := session.TicketOf(e); ok {
-		c.settle(session.Settled{Ticket: ticket, Err: session.ErrLeft})
+		c.complete(session.ChangeDone{Ticket: ticket, Err: session.ErrSessionGone})
 	}
 }
 
-// noGrant is for a session that is not resumed: it is there, and is good for nothing.
+// noGrant is the placeholder grant that is sent if Deps.Grants is nil. It authorizes
+// nothing.
 const noGrant = "none"
 
-// grant is what the client gets to keep a subscription that it did not ask for.
-func (c *Conn) grant(e session.Join) string {
-	if !e.Admitted {
+// issueGrant returns the grant with which the client can restore a server-side subscription
+// after reconnecting. It returns "" for a subscription that the client requested.
+func (c *Conn) issueGrant(e session.Join) string {
+	if !e.ByServer {
 		return ""
 	}
 	if c.system.grants == nil {
 		return noGrant
 	}
-	return c.system.grants.Grant(c.given(e.Channel, e.ByLogin))
+	return c.system.grants.Grant(c.grantScope(e.Channel, e.ByLogin))
 }
 
-func (c *Conn) given(channel string, byLogin bool) ports.Given {
+func (c *Conn) grantScope(channel string, byLogin bool) ports.Given {
 	return ports.Given{Tenant: c.tenant, User: c.user, Session: c.sessionID, Channel: channel, ByLogin: byLogin}
 }

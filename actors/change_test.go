@@ -54,7 +54,7 @@ func TestChange(t *testing.T) {
 	w.settle()
 	connected := ann.connected()
 	sessions, refused := w.change(Change{User: "ann", Subscribe: []string{"room.1", "none"}})
-	if sessions != 0 || len(refused) != 2 || refused[0].Channel != "none" || !strings.Contains(refused[0].Err.Error(), "no rule") {
+	if sessions != 0 || len(refused) != 2 || refused[0].Channel != "none" || !strings.Contains(refused[0].Err.Error(), "no channel rule matches") {
 		t.Errorf("with a channel that has no rule: got %d, %v, want it refused twice", sessions, refused)
 	}
 	w.system.Deliver("acme", "room.1", 0, []byte("1"))
@@ -131,7 +131,7 @@ func TestChangeInTime(t *testing.T) {
 	go func() {
 		defer close(done)
 		sessions, refused := w.system.Change(ctx, Change{Tenant: "acme", User: "ann", Subscribe: []string{"room"}})
-		if sessions != 0 || len(refused) != 1 || refused[0].Err != errUnsettled {
+		if sessions != 0 || len(refused) != 1 || refused[0].Err != errChangeTimeout {
 			t.Errorf("got %d, %v, want one session that is late", sessions, refused)
 		}
 	}()

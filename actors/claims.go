@@ -1,21 +1,27 @@
 package actors
 
-import "hawser/actors/session"
+import (
+	"sync"
+	"sync/atomic"
 
-// ClaimFilter applies auth.public_claims and auth.app_claims to claims that the application
-// supplies instead of a token. An Authenticator may implement it.
+	"hawser/actors/session"
+)
+
+// ClaimFilter applies auth.public_claims and auth.app_claims to claims that come from the
+// backend instead of a token. An Authenticator may optionally implement it.
 type ClaimFilter interface {
-	// FiltersClaims reports whether either list is configured. If not, all claims that the
-	// application supplies are public.
+	// FiltersClaims reports whether either list is configured. If neither is, all claims
+	// from the backend are public.
 	FiltersClaims() bool
-	// SplitClaims returns the members of the JSON object claims that other clients may see,
-	// and the object private updated with the members that applications receive. A result
-	// without members is nil.
+	// SplitClaims splits the JSON object claims. public holds the members that other
+	// clients may see. updated is the object private, merged with the members that are
+	// passed to the backend. An empty result is returned as nil.
 	SplitClaims(claims, private []byte) (public, updated []byte)
 }
 
-// filterClaims applies the ClaimFilter to the claims that the API's refresh brings.
-func (c *Conn) filterClaims(e session.Renew) session.Renew {
+// filterClaims applies the ClaimFilter to the claims in a refresh request from the backend
+// API.
+func (c *Conn) filterClaims(e session.ServerRefresh) session.ServerRefresh {
 	filter, ok := c.system.authenticator.(ClaimFilter)
 	if e.Claims == nil || !ok || !filter.FiltersClaims() {
 		return e
@@ -26,4 +32,69 @@ func (c *Conn) filterClaims(e session.Renew) session.Renew {
 		e.Claims = []byte("{}") // nil would keep the previous claims
 	}
 	return e
+}
+
+// privateClaims stores the claims that are passed to the backend. They are kept outside
+// Conn so that connections without such claims use no memory for them.
+type privateClaims struct {
+	count  atomic.Int64 // len(byConn)
+	mu     sync.Mutex
+	byConn map[*Conn][]byte // guarded by mu
+}
+
+// storePrivateClaims saves the backend claims from a newly verified token. It runs before
+// the session handles e, so it must itself ignore a token for a different user.
+func (c *Conn) storePrivateClaims(e session.Verified) {
+	if e.Err != nil || e.Refresh && e.Identity.User != c.user {
+		return
+	}
+	c.system.private.set(c, e.Identity.Private)
+}
+
+func (p *privateClaims) set(c *Conn, claims []byte) {
+	if len(claims) == 0 && p.count.Load() == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.byConn, c)
+	if len(claims) > 0 && !c.stopped.Load() {
+		if p.byConn == nil {
+			p.byConn = make(map[*Conn][]byte)
+		}
+		p.byConn[c] = claims
+	}
+	p.count.Store(int64(len(p.byConn)))
+}
+
+// claims returns the backend claims of c's user, or nil.
+func (p *privateClaims) claims(c *Conn) []byte {
+	if p.count.Load() == 0 {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.byConn[c]
+}
+
+func (p *privateClaims) remove(c *Conn) {
+	if p.count.Load() == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.byConn, c)
+	p.count.Store(int64(len(p.byConn)))
+}
+
+// PrivateClaims returns the claims of a session's user that are passed to the backend, as a
+// JSON object or nil. It may be called from any goroutine.
+func (s *System) PrivateClaims(session string) []byte {
+	if s.private.count.Load() == 0 {
+		return nil
+	}
+	s.directory.mu.Lock()
+	c := s.directory.sessions[session]
+	s.directory.mu.Unlock()
+	return s.private.claims(c)
 }

@@ -11,7 +11,8 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config, beside those of session.Config.
+// Default values for Config. Package session defines the defaults for the embedded
+// session.Config.
 const (
 	DefaultConnectTimeout   = 10 * time.Second
 	DefaultRetryAfter       = session.DefaultRetryAfter
@@ -25,19 +26,20 @@ const (
 	DefaultLinger           = 10 * time.Second
 )
 
-// The language of channel rules is that of package session.
+// The types for channel rules are declared in package session. They are repeated here so
+// that callers can fill in a Config without importing that package.
 type (
-	// Rule gives the channels of a pattern their class.
+	// Rule defines the permissions and features of the channels that match a pattern.
 	Rule        = session.Rule
 	Access      = session.Access
 	Destination = session.Destination
 	SlowPolicy  = session.SlowPolicy
 	Degraded    = session.Degraded
-	// Path says what clients of a longer path may do.
+	// Path restricts the clients whose URL has a suffix after /ws/TENANT/.
 	Path = session.Path
 )
 
-// The words of rules.
+// Values for the fields of a Rule.
 const (
 	Refuse, Allow, ByToken, ByApp = session.Refuse, session.Allow, session.ByToken, session.ByApp
 
@@ -48,52 +50,55 @@ const (
 	ServeDegraded, RefuseDegraded = session.ServeDegraded, session.RefuseDegraded
 )
 
-// DegradedHistory is the reason for System.SetDegraded if only channels with history are affected.
+// DegradedHistory is the reason to pass to System.SetDegraded if only channels with history
+// are affected.
 const DegradedHistory = session.DegradedHistory
 
-// Config tunes the actors of one node. Start from DefaultConfig.
+// Config holds the settings for a System. Start with DefaultConfig.
 type Config struct {
 	session.Config
-	// Shards is the number of shard actors. 0 means one per CPU that Go uses.
+	// Shards is the number of shard actors. If it is 0, GOMAXPROCS is used.
 	Shards int
-	// ConnectTimeout bounds the time from the handshake to a verified connect
-	// command. Default 10s.
+	// ConnectTimeout limits the time from the handshake until the connect command succeeds.
+	// The default is 10s.
 	ConnectTimeout time.Duration
-	// ConnectByApp has Deps.Decider decide about each client that connects, and about
-	// new tokens.
+	// ConnectByApp requires Deps.Decider to approve every new connection and every token
+	// refresh.
 	ConnectByApp bool
-	// OutboxBytes bounds what waits for one client. Beyond it publications are
-	// dropped where Rule.Slow allows, and else the client is closed with
-	// cause.SlowConsumer. Default 256 KiB.
+	// OutboxBytes limits the data queued for one client. On overflow, publications are
+	// dropped if Rule.Slow allows it. Otherwise the client is closed with
+	// cause.SlowConsumer. The default is 256 KiB.
 	OutboxBytes int
-	// OutboxTotalBytes bounds what waits behind full sockets, all clients
-	// together; a frame counts once for each client it waits for. Beyond it
-	// those with the most give way, as for OutboxBytes. Default 256 MiB. At
-	// least OutboxBytes.
+	// OutboxTotalBytes limits the data that is waiting for full sockets across all clients.
+	// A shared frame counts once for each client. On overflow, the clients with the largest
+	// backlogs are treated as if they had exceeded OutboxBytes. It must be at least
+	// OutboxBytes. The default is 256 MiB.
 	OutboxTotalBytes int
-	// RecoveryBytes is how much may wait for one client beside OutboxBytes
-	// while it gets what it has missed. A subscription that would need more is
-	// answered with recovered false. Default 1 MiB. 0: OutboxBytes is all.
+	// RecoveryBytes is the space that a client may use in addition to OutboxBytes while it
+	// receives missed publications. If a recovery needs more, the client receives
+	// recovered:false. The default is 1 MiB, and 0 allows no additional space.
 	RecoveryBytes int
-	// HotMessages, HotAge and HotBytes bound what is kept in memory of each
-	// channel with history and local subscribers, for clients that come back;
-	// with its encodings. What is older costs them a question to the broker.
-	// HotMessages 0 keeps nothing. Defaults 256, 60s and 1 MiB.
+	// HotMessages, HotAge and HotBytes limit the hot buffer of each channel that has
+	// history and local subscribers. HotBytes includes the encoded frames. Clients that
+	// need older publications recover them from the broker. Setting HotMessages to 0
+	// disables the buffer. The defaults are 256, 60s and 1 MiB.
 	HotMessages, HotBytes int
 	HotAge                time.Duration
-	// HotTotalBytes bounds that for all channels together; beyond it the one
-	// that has been quiet longest gives way. Default 64 MiB. At least HotBytes.
+	// HotTotalBytes limits the total size of all hot buffers. On overflow, the buffer of
+	// the channel that has been idle the longest is evicted. It must be at least HotBytes.
+	// The default is 64 MiB.
 	HotTotalBytes int
-	// Linger is how long a channel with history stays as it is after its last
-	// local subscriber left, so that clients whose connections broke find its
-	// hot buffer when they come back. Default 10s. 0 gives it up at once. See
-	// maxLingering for the bound.
+	// Linger is how long the node stays subscribed to a channel with history after the last
+	// local subscriber leaves. This lets reconnecting clients recover from the hot buffer.
+	// The default is 10s, and 0 unsubscribes immediately. At most maxLingering channels are
+	// kept this way.
 	Linger time.Duration
-	// Rules are the channel classes, in order.
+	// Rules lists the channel rules. The first matching rule applies.
 	Rules []Rule
 }
 
-// DefaultConfig has every default, no rule and no node name.
+// DefaultConfig returns the default settings, with no channel rules. The caller must set
+// Node.
 func DefaultConfig() Config {
 	return Config{
 		Config:           session.DefaultConfig(),
@@ -109,63 +114,64 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that describes the first invalid field, or nil if the
+// configuration is valid.
 func (c Config) Validate() error {
 	bad := func(field string, value any, want string) error {
-		return fmt.Errorf("actors: %s %v: want %s", field, value, want)
+		return fmt.Errorf("actors: invalid %s %v: must be %s", field, value, want)
 	}
 	if field, value, want := c.Config.Check(); field != "" {
 		return bad(field, value, want)
 	}
 	switch {
 	case c.Shards < 0 || c.Shards > 1024:
-		return bad("Shards", c.Shards, "0 to 1024")
+		return bad("Shards", c.Shards, "between 0 and 1024")
 	case c.ConnectTimeout < session.MinInterval || c.ConnectTimeout > session.MaxInterval:
-		return bad("ConnectTimeout", c.ConnectTimeout, "20ms to 1h")
+		return bad("ConnectTimeout", c.ConnectTimeout, "between 20ms and 1h")
 	case c.OutboxBytes < 4<<10 || c.OutboxBytes > 1<<30:
-		return bad("OutboxBytes", c.OutboxBytes, "4096 to 1 GiB")
+		return bad("OutboxBytes", c.OutboxBytes, "between 4096 and 1 GiB")
 	case c.OutboxTotalBytes < c.OutboxBytes || c.OutboxTotalBytes > 1<<40:
-		return bad("OutboxTotalBytes", c.OutboxTotalBytes, fmt.Sprintf("OutboxBytes %d to 1 TiB", c.OutboxBytes))
+		return bad("OutboxTotalBytes", c.OutboxTotalBytes, fmt.Sprintf("between OutboxBytes (%d) and 1 TiB", c.OutboxBytes))
 	case c.RecoveryBytes < 0 || c.RecoveryBytes > 1<<30:
-		return bad("RecoveryBytes", c.RecoveryBytes, "0 to 1 GiB")
+		return bad("RecoveryBytes", c.RecoveryBytes, "between 0 and 1 GiB")
 	case c.HotMessages < 0 || c.HotMessages > 100_000:
-		return bad("HotMessages", c.HotMessages, "0 to 100000")
+		return bad("HotMessages", c.HotMessages, "between 0 and 100000")
 	case c.HotAge < 0 || c.HotAge > 24*time.Hour:
-		return bad("HotAge", c.HotAge, "0 to 24h")
+		return bad("HotAge", c.HotAge, "between 0 and 24h")
 	case c.HotBytes < 0 || c.HotBytes > 1<<30:
-		return bad("HotBytes", c.HotBytes, "0 to 1 GiB")
+		return bad("HotBytes", c.HotBytes, "between 0 and 1 GiB")
 	case c.HotTotalBytes < c.HotBytes || c.HotTotalBytes > 1<<40:
-		return bad("HotTotalBytes", c.HotTotalBytes, fmt.Sprintf("HotBytes %d to 1 TiB", c.HotBytes))
+		return bad("HotTotalBytes", c.HotTotalBytes, fmt.Sprintf("between HotBytes (%d) and 1 TiB", c.HotBytes))
 	case c.Linger < 0 || c.Linger > session.MaxInterval:
-		return bad("Linger", c.Linger, "0 to 1h")
+		return bad("Linger", c.Linger, "between 0 and 1h")
 	}
 	for i, r := range c.Rules {
 		if err := names.CheckPattern(r.Pattern); err != nil {
-			return fmt.Errorf("actors: Rules[%d]: %w", i, err)
+			return fmt.Errorf("actors: invalid Rules[%d]: %w", i, err)
 		}
 		if r.Slow > SlowConflate {
-			return bad(fmt.Sprintf("Rules[%d].Slow", i), r.Slow, "a SlowPolicy")
+			return bad(fmt.Sprintf("Rules[%d].Slow", i), r.Slow, "a valid SlowPolicy")
 		}
 		if r.Degraded > RefuseDegraded {
-			return bad(fmt.Sprintf("Rules[%d].Degraded", i), r.Degraded, "a Degraded")
+			return bad(fmt.Sprintf("Rules[%d].Degraded", i), r.Degraded, "a valid Degraded policy")
 		}
 	}
 	return nil
 }
 
-// settings are a Config whose rules can change while sessions run.
+// settings holds a Config together with the values that can change at run time.
 type settings struct {
-	Config   // immutable but for Rules, which is not read
+	Config   // immutable; use rules instead of Config.Rules
 	sessions *session.Settings
 	rules    atomic.Pointer[[]Rule]
-	binary   atomic.Bool // a rule has Bytes: else no publication has to look for its own
-	// degraded is why the node cannot deliver; nil while it can.
+	binary   atomic.Bool // true if any rule sets Bytes; otherwise encoding skips the rule lookup
+	// degraded describes the current degradation. It is nil while the node is healthy.
 	degraded atomic.Pointer[degradation]
 }
 
 func newSettings(c Config) *settings {
 	s := &settings{Config: c}
-	s.sessions = session.NewSettings(c.Config, s.rule, s.whyDegraded)
+	s.sessions = session.NewSettings(c.Config, s.rule, s.degradedReason)
 	s.setRules(c.Rules)
 	return s
 }
@@ -175,18 +181,18 @@ func (s *settings) setRules(rules []Rule) {
 	s.binary.Store(slices.ContainsFunc(rules, func(r Rule) bool { return r.Bytes }))
 }
 
-// isBinary reports whether the rule of a channel has Bytes.
+// isBinary reports whether the channel's rule sets Bytes.
 func (s *settings) isBinary(channel string) bool {
 	rule, _ := s.rule(channel)
 	return rule.Bytes
 }
 
-// rule finds the rule of a channel.
+// rule returns the rule for a channel.
 func (s *settings) rule(channel string) (Rule, bool) {
 	return session.FindRule(*s.rules.Load(), channel)
 }
 
-// tailLimits are what the hot buffer of one channel may hold.
+// tailLimits returns the limits for one channel's hot buffer.
 func (s *settings) tailLimits() recent.Limits {
 	return recent.Limits{Messages: s.HotMessages, Bytes: s.HotBytes, Age: int32(s.HotAge.Milliseconds())}
 }

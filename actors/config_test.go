@@ -59,8 +59,8 @@ func TestValidateNamesTheField(t *testing.T) {
 			broken := good
 			c.breakIt(&broken)
 			err := broken.Validate()
-			if err == nil || !strings.Contains(err.Error(), "actors: "+c.field) || !strings.Contains(err.Error(), c.value) {
-				t.Errorf("got %v, want an error with actors: %s and %s", err, c.field, c.value)
+			if err == nil || !strings.Contains(err.Error(), "actors: invalid "+c.field) || !strings.Contains(err.Error(), c.value) {
+				t.Errorf("got %v, want an error with actors: invalid %s and %s", err, c.field, c.value)
 			}
 		})
 	}

@@ -17,81 +17,84 @@ import (
 	"hawser/proto/trace"
 )
 
-// Conn is one client socket: the actor that decides about it, its session
-// state and its outbox in a single allocation. The I/O engine calls Receive,
-// Ping, Pong, Violate and SocketEnded from the goroutine that reads the socket;
-// everything else is reached by messages.
+// Conn is a client connection. It holds the connection's actor, protocol state and outbox
+// in a single allocation. The I/O engine calls Message, Receive, Ping, Pong, Fail
+// and SocketEnded from the goroutine that reads the socket. Other components interact with
+// the actor by sending it events.
 type Conn struct {
-	// mailbox runs the actor on the sender's goroutine. Its senders bound it: the reader
-	// waits while maxInbox frames are queued, and each other one (broker, sweep, shard)
-	// has at most one event per command in flight.
+	// mailbox runs the actor on the sender's goroutine. The senders keep it bounded. The
+	// reader waits while maxInbox frames are queued, and the broker, the sweep and the
+	// shard each send at most one event per command in flight.
 	mailbox mailbox.Mailbox[session.Event]
 
 	// Immutable after Attach.
 	system    *System
 	shard     *shard
 	transport ports.Transport
-	tenant    string // interned: the handshake's string would keep the whole request
+	tenant    string // interned, so that it does not keep the whole HTTP request alive
 	opened    int64  // System.clockMillis
 	wire      ports.Wire
 
-	// In the room that wire leaves: Conn just fits its size class.
+	// These fields use the padding after wire, which keeps Conn within its allocation size
+	// class.
 	keepsURL bool  // see AttachParams; immutable
-	slot     int32 // in shard.table; guarded by shard.mu
+	slot     int32 // index in shard.table; guarded by shard.mu
 
-	// Any goroutine.
-	out     outbox.Outbox
-	seen    atomic.Uint32 // System.millis of the last bytes from the client
-	expires atomic.Uint32 // second of System.start at which the token expires; 0: never
-	frames  atomic.Int32  // Received events not yet handled
-	greeted atomic.Bool   // the session is open, and connected is in the outbox
-	stopped atomic.Bool   // the actor ended; what comes now is dropped
-	dropped atomic.Uint32 // publications; see ConnState
+	// Safe to access from any goroutine.
+	out         outbox.Outbox
+	seen        atomic.Uint32 // System.millis when data last arrived from the client
+	expires     atomic.Uint32 // token expiry in seconds since System.start; 0 if it never expires
+	frames      atomic.Int32  // number of client frames waiting in the mailbox
+	established atomic.Bool   // the session is open and connected has been queued
+	stopped     atomic.Bool   // the actor has stopped and discards further events
+	dropped     atomic.Uint32 // number of publications dropped; see ConnState
 
 	// Owned by the actor.
-	session session.Session
-	held    []*topic      // acquired and not yet released
-	account ports.Account // in the journal; nil: none
+	session       session.Session
+	held          []*topic      // topics that were acquired and not yet released
+	journalHandle ports.Account // nil if the connection has no journal record
 
-	// Written by the actor before directory.reserve and claim; then guarded by
-	// directory.mu.
+	// The actor writes these fields before calling directory.reserve or directory.claim.
+	// After that they are guarded by directory.mu.
 	sessionID, user        string
 	generation             uint64
-	since                  int64 // see takeover.Rank; 0 before connected
+	since                  int64 // see takeoverRank; 0 until the session is assigned
 	nextOfUser, prevOfUser *Conn
 
 	// Owned by the shard actor.
-	hubs   []hubSlot
-	pinged atomic.Uint32 // seen at the last ping; while they are equal it is unanswered. Any goroutine may read it
-	told   uint16        // turn of the degradation that the client has been told of; 0: none
-	dirty  bool          // on the shard's flush list
+	slots         []topicSlot
+	pinged        atomic.Uint32 // value of seen at the last ping; equal to seen until the client responds; readable from any goroutine
+	degradationID uint16        // id of the degradation last reported to the client, or 0
+	dirty         bool          // true if the connection is on the shard's flush list
 }
 
-// hubSlot says where a connection stands in a topic.
-type hubSlot struct {
+// topicSlot records a connection's position in a topic's subscriber list.
+type topicSlot struct {
 	topic *topic
-	index int32 // in topic.shards[shard].conns, or notYet
-	// watching is the place in shard.watchers[topic], from 1; 0: on no such list.
+	index int32 // index in topic.shards[shard].conns, or notListed
+	// watching is the 1-based index in shard.watchers[topic], or 0 if the connection is not
+	// watching presence.
 	watching int32
 }
 
-// place notes where c stands in t, for the shard actor.
-func (c *Conn) place(t *topic, index int32) {
-	for i := range c.hubs {
-		if c.hubs[i].topic == t {
-			c.hubs[i].index = index
+// setSlotIndex records the connection's index in t's subscriber list. Only the shard actor
+// calls it.
+func (c *Conn) setSlotIndex(t *topic, index int32) {
+	for i := range c.slots {
+		if c.slots[i].topic == t {
+			c.slots[i].index = index
 			return
 		}
 	}
 }
 
-// maxInbox is how many decoded frames of one client may wait for its actor.
-// Overflow: the reader waits, so TCP pushes back on the client.
+// maxInbox limits the decoded frames that may wait for a connection's actor. At the limit
+// the reader waits, which applies TCP backpressure to the client.
 const maxInbox = 64
 
-// Message decodes one data message and hands its commands over. It may wait for the
-// actor, never for the network; payload is valid during the call. Only the reader
-// calls it.
+// Message decodes a data message and passes its commands to the actor. It may wait for the
+// actor, but never for the network. It does not retain payload. Only the socket's reader
+// may call it.
 func (c *Conn) Message(text bool, payload []byte) {
 	if text != c.wire.Protocol.Text() {
 		c.Violate(cause.WrongDataType)
@@ -105,7 +108,8 @@ func (c *Conn) Message(text bool, payload []byte) {
 	c.receive(session.Received{Messages: messages, Invalid: invalid, Bytes: len(payload)})
 }
 
-// Receive is Message for commands that are decoded, wireBytes long.
+// Receive is like Message, but takes commands that are already decoded. wireBytes is their
+// encoded size.
 func (c *Conn) Receive(messages []*clientv1.ClientMessage, wireBytes int) {
 	c.receive(session.Received{Messages: messages, Bytes: wireBytes})
 }
@@ -116,56 +120,59 @@ func (c *Conn) receive(e session.Received) {
 	c.sendFrame(e)
 }
 
-// sendFrame is send for what the client sent, of which maxInbox may wait.
+// sendFrame posts a client frame to the actor. It first waits until no more than maxInbox
+// frames are pending.
 func (c *Conn) sendFrame(e session.Event) {
 	if c.frames.Add(1) > maxInbox {
 		for c.frames.Load() > maxInbox && !c.stopped.Load() {
-			runtime.Gosched() // another goroutine is in the actor and will drain it
+			runtime.Gosched() // another goroutine is running the actor and will drain the mailbox
 		}
 	}
 	c.send(e)
 }
 
-// Ping hands over a ping frame; the actor answers with a pong. payload is
-// copied.
+// Ping passes a ping frame to the actor, which responds with a pong. It copies payload.
 func (c *Conn) Ping(payload []byte) {
 	c.Touch()
 	c.sendFrame(session.PingFrame{Payload: append([]byte(nil), payload...), Now: c.system.clock.Now()})
 }
 
-// Pong notes a pong frame. The first frame of a tick costs no event: idle clients
-// send little but the answer to a ping. More of them count for the rate.
+// Pong records a pong frame. A pong that is the client's first frame in a tick bypasses the
+// actor, because idle clients send little else. Further pongs in the same tick count
+// against the rate limit.
 func (c *Conn) Pong(payload []byte) {
 	now := c.system.millis.Load()
 	before := c.seen.Swap(now)
-	if before == c.pinged.Load() && c.system.pulse != nil { // else it answers no ping
-		c.system.pulse.Pong(c.session.Group(), payload)
+	if before == c.pinged.Load() && c.system.rtt != nil { // ignore unsolicited pongs
+		c.system.rtt.Pong(c.session.Group(), payload)
 	}
 	if before == now {
 		c.sendFrame(session.PongFrame{Now: c.system.clock.Now()})
 	}
 }
 
-// Touch notes that the client is alive. The methods for its frames call it
-// themselves.
+// Touch records that the client is alive. Message, Receive, Ping and Pong do this
+// automatically.
 func (c *Conn) Touch() { c.seen.Store(c.system.millis.Load()) }
 
-// Violate ends the connection because of what the client sent.
+// Violate closes the connection because the client violated the protocol.
 func (c *Conn) Violate(code cause.Code) { c.send(session.Disconnect{Code: code}) }
 
-// Kick ends the connection with a cause. retryAfter is the mean delay advised
-// to the client, jittered for each; 0 leaves it to the client's own back-off.
+// Kick closes the connection with the given cause. retryAfter is the average reconnect
+// delay to recommend, to which jitter is applied. If it is 0, the client uses its own
+// backoff.
 func (c *Conn) Kick(code cause.Code, retryAfter time.Duration) {
 	c.send(session.Disconnect{Code: code, RetryAfter: retryAfter})
 }
 
-// SocketClosed is the engine's last call: the socket is gone and what the
-// outbox still holds is dropped. code is the client's close code, or
-// cause.PeerLost; it does not matter when the server closed first.
+// SocketClosed reports that the socket has closed, and discards the contents of the outbox.
+// It must be the engine's last call. code is the client's close code or cause.PeerLost. It
+// is ignored if the server initiated the close.
 func (c *Conn) SocketClosed(code cause.Code) { c.SocketEnded(code, cause.EndUnknown, 0) }
 
-// SocketEnded is SocketClosed with what is known of the socket: how it ended, for a
-// client that has sent no close frame, and what the kernel calls it (SO_COOKIE), or 0.
+// SocketEnded is like SocketClosed, but takes more detail. end describes how the socket
+// ended if the client sent no close frame. socket is the kernel's id for the socket
+// (SO_COOKIE), or 0.
 func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	if n := c.out.Abandon(); n > 0 {
 		c.system.recorder.Dropped(ports.DropClosed, n)
@@ -173,10 +180,10 @@ func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	c.send(session.SocketClosed{Code: code, End: end, Socket: socket})
 }
 
-// Outbox is the queue that the engine empties into the socket.
+// Outbox returns the queue of frames that the engine must write to the socket.
 func (c *Conn) Outbox() *outbox.Outbox { return &c.out }
 
-// Tenant is the tenant of the handshake's path.
+// Tenant returns the tenant from the request path.
 func (c *Conn) Tenant() string { return c.tenant }
 
 // send posts an event to the actor.
@@ -186,19 +193,20 @@ func (c *Conn) send(e session.Event) {
 	}
 }
 
-// connActor is a Conn as its mailbox sees it.
+// connActor adapts Conn to mailbox.Actor without exporting the methods on Conn.
 type connActor Conn
 
 // Handle implements mailbox.Actor.
 func (a *connActor) Handle(e session.Event) { (*Conn)(a).handle(e) }
 
 // Fail implements mailbox.Actor.
-func (a *connActor) Fail(reason any, e session.Event) { (*Conn)(a).fail(reason, e) }
+func (a *connActor) Fail(reason any, e session.Event) { (*Conn)(a).handlePanic(reason, e) }
 
-// handle counts what an event brings, before the session sees it.
+// handle processes one event. It updates counters, handles the events that are internal to
+// Conn, and passes the others to the session.
 func (c *Conn) handle(e session.Event) {
 	if c.stopped.Load() {
-		c.system.changes.unheard(e)
+		c.system.changes.failIfChange(e)
 		return
 	}
 	switch e := e.(type) {
@@ -211,26 +219,26 @@ func (c *Conn) handle(e session.Event) {
 		c.frames.Add(-1)
 	case session.Verified:
 		c.traceToken(e)
-		c.keepPrivate(e)
+		c.storePrivateClaims(e)
 	case session.Fenced:
 		c.endStreams(errStreamMoved)
-	case located:
-		c.located(e)
+	case sessionChecked:
+		c.handleSessionChecked(e)
 		return
-	case accounted:
-		c.accounted(e)
+	case journalOpened:
+		c.handleJournalOpened(e)
 		return
-	case restoreAccount:
-		c.restoreAccount()
+	case restoreJournalEntry:
+		c.restoreJournalEntry()
 		return
-	case session.Renew:
+	case session.ServerRefresh:
 		c.step(c.filterClaims(e))
 		return
 	case loggedIn:
 		c.beginLogin(e)
 		return
 	case expired:
-		c.expire()
+		c.handleExpiry()
 		return
 	case renewed:
 		c.extendLogin(e.identity)
@@ -239,27 +247,29 @@ func (c *Conn) handle(e session.Event) {
 	c.step(e)
 }
 
-// fail ends an actor that has panicked. It is not started again, as a socket cannot be.
-func (c *Conn) fail(reason any, e session.Event) {
-	defer c.survive() // what is left of it may meet the same defect
+// handlePanic stops an actor that has panicked. The actor is not restarted, because its socket
+// cannot be.
+func (c *Conn) handlePanic(reason any, e session.Event) {
+	defer c.recoverPanic() // the cleanup may hit the same bug
 	c.system.logPanic(reason, e)
 	c.abort()
 }
 
-// step steps the session and does what it wants. Effects that answer at
-// once post their event behind whatever waits, so order is kept.
+// step passes an event to the session and performs the resulting effects. An effect that
+// completes synchronously posts its result to the end of the mailbox, which preserves the
+// order of events.
 func (c *Conn) step(e session.Event) {
-	asked := c.asked(e)
+	source := c.commandSource(e)
 	scratch := effectPool.Get().(*effects)
 	before := c.session.State()
 	scratch.list = c.session.Step(e, scratch.list[:0])
-	c.entered(before)
+	c.recordStateChange(before)
 	flush := false
 	for _, effect := range scratch.list {
 		if r, ok := effect.(session.Reply); ok {
-			c.traceRefusal(asked, r.Message)
+			c.traceRejection(source, r.Message)
 		}
-		flush = c.do(effect) || flush
+		flush = c.performEffect(effect) || flush
 	}
 	clear(scratch.list)
 	effectPool.Put(scratch)
@@ -268,16 +278,16 @@ func (c *Conn) step(e session.Event) {
 	}
 }
 
-// entered counts a change of the state that was before.
-func (c *Conn) entered(before session.State) {
+// recordStateChange updates the metrics if the session is no longer in the state before.
+func (c *Conn) recordStateChange(before session.State) {
 	if now := c.session.State(); now != before {
-		at := uint32(c.system.clockMillis()) // cut: a state of over 49 days counts as shorter
-		c.system.recorder.Entered(before, now, time.Duration(at-c.session.Stamp(at))*time.Millisecond)
+		at := uint32(c.system.clockMillis()) // truncated, so durations over 49 days wrap around
+		c.system.recorder.Entered(before, now, time.Duration(at-c.session.SwapStateTime(at))*time.Millisecond)
 	}
 }
 
-// do performs one effect and reports whether a flush is owed.
-func (c *Conn) do(effect session.Effect) (flush bool) {
+// performEffect performs one effect and reports whether the caller must flush the socket.
+func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	switch e := effect.(type) {
 	case session.Reply:
 		return c.reply(e.Message)
@@ -287,27 +297,27 @@ func (c *Conn) do(effect session.Effect) (flush bool) {
 	case session.Authenticate:
 		c.authenticate(e)
 	case session.Open:
-		c.open(e)
+		c.openSession(e)
 	case session.Challenge:
-		return c.challenge(e)
+		return c.sendChallenge(e)
 	case session.Register:
 		c.registerLogin(e)
-	case session.Greet:
-		c.greet()
+	case session.CompleteLogin:
+		c.markEstablished()
 	case session.SetExpiry:
 		c.setExpiry(e.Expires)
-	case session.Ask:
-		c.ask(e)
+	case session.RequestDecision:
+		c.requestDecision(e)
 	case session.Acquire:
-		c.acquire(e)
+		c.acquireTopic(e)
 	case session.Release:
-		c.release(e.Channel)
+		c.releaseTopic(e.Channel)
 	case session.Join:
 		c.join(e)
 	case session.Leave:
 		c.shard.send(leave{c, e.Channel, e.ID, e.Error, e.Quiet})
-	case session.Settled:
-		c.system.changes.settle(e)
+	case session.ChangeDone:
+		c.system.changes.complete(e)
 	case session.EnterPresence:
 		c.enterPresence(e.Channel, e.Claims)
 	case session.LeavePresence:
@@ -323,9 +333,9 @@ func (c *Conn) do(effect session.Effect) (flush bool) {
 	case session.LargeReply:
 		return c.replyLarge(e.Message)
 	case session.Request:
-		c.call(e)
-	case session.Steer:
-		c.steer(e)
+		c.startRPC(e)
+	case session.ControlStream:
+		c.controlStream(e)
 	case session.Close:
 		c.close(e)
 	case session.Ended:
@@ -334,17 +344,17 @@ func (c *Conn) do(effect session.Effect) (flush bool) {
 	return false
 }
 
-// put queues f for this client, from any goroutine; a caller that gets first owes a
-// flush. Where an outbox is full, publications that may be lost make room for
-// any frame. A client too slow for its own answers is closed like one too slow
-// for publications.
+// put queues f for the client. It may be called from any goroutine. If first is true, the
+// caller must flush the socket. If the outbox is full, droppable publications are discarded
+// to make room for a frame of any kind. If the frame still does not fit and may not be
+// dropped, the client is closed as a slow consumer, even if the frame is a reply.
 func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
-	limits := c.system.bounds()
+	limits := c.system.outboxBounds()
 	if first, err = c.out.TryPut(f, limits); err == outbox.ErrOverflow {
-		c.flush() // what only waits for the shard's flush does not make a client slow
+		c.flush() // the outbox may be full only because the shard has not flushed it yet
 		var lost outbox.Losses
 		first, lost, err = c.out.PutDropping(f, limits)
-		c.lost(lost)
+		c.recordDrops(lost)
 	}
 	switch err {
 	case outbox.ErrOverflow:
@@ -356,12 +366,12 @@ func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	return first, err
 }
 
-// flush keeps a defect of the transport to its own connection, on goroutines
-// that are not the actor's.
+// flush flushes the transport from outside the actor. If the transport panics, only this
+// connection is closed.
 func (c *Conn) flush() {
 	defer func() {
 		if reason := recover(); reason != nil {
-			c.system.panicked(reason, flush{})
+			c.system.recordPanic(reason, flush{})
 			c.Kick(cause.Internal, c.system.config.RetryAfter)
 		}
 	}()
@@ -374,22 +384,22 @@ func (c *Conn) reply(m *clientv1.ServerMessage) (flush bool) {
 	}
 	flush, _ = c.put(c.system.encoder.Message(c.wire, m))
 	if m.GetConnected() != nil {
-		c.greet()
+		c.markEstablished()
 	}
 	return flush
 }
 
-// greet allows direct messages and notices to follow.
-func (c *Conn) greet() {
-	c.greeted.Store(true)
+// markEstablished allows direct messages and degradation notices to be sent to the client.
+func (c *Conn) markEstablished() {
+	c.established.Store(true)
 	if c.system.Degraded() != "" {
 		c.shard.send(notifyOne{c})
 	}
 }
 
-// acquire notes the topic down before it asks the broker: should that panic,
-// abort gives back what is held.
-func (c *Conn) acquire(e session.Acquire) {
+// acquireTopic takes a reference to a channel's topic. It records the reference before
+// calling the broker, so that abort can release it if the broker panics.
+func (c *Conn) acquireTopic(e session.Acquire) {
 	t, fresh := c.system.topics.acquire(channelKey{c.tenant, e.Channel}, c, e)
 	c.held = append(c.held, t)
 	if fresh {
@@ -397,39 +407,39 @@ func (c *Conn) acquire(e session.Acquire) {
 	}
 }
 
-func (c *Conn) release(channel string) {
-	i := c.holding(channel)
+func (c *Conn) releaseTopic(channel string) {
+	i := c.findHeld(channel)
 	t := c.held[i]
 	c.held = slices.Delete(c.held, i, i+1)
 	c.system.topics.release(t, c, c.system.millis.Load())
 }
 
 func (c *Conn) join(e session.Join) {
-	t, err := c.system.topics.viewOf(c.held[c.holding(e.Channel)], e.Want, c.system.millis.Load())
+	t, err := c.system.topics.acquireView(c.held[c.findHeld(e.Channel)], e.Selection, c.system.millis.Load())
 	if err != nil {
 		c.send(session.JoinFailed{ID: e.ID, Channel: e.Channel, Attempt: e.Attempt, Err: err})
 		return
 	}
-	t.count(c, 1)
+	t.adjustCount(c, 1)
 	since := e.Since
-	if tail := t.tail.Load(); e.Admitted && tail != nil {
-		since = tail.Look(nil).Position // the application hears now that what it publishes arrives
+	if tail := t.tail.Load(); e.ByServer && tail != nil {
+		since = tail.SnapshotSince(nil).Position // the backend is told now that later publications will be delivered
 	}
-	c.shard.send(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: since, watch: e.Watch, grant: c.grant(e)})
+	c.shard.send(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: since, watch: e.Watch, grant: c.issueGrant(e)})
 }
 
-// holding is the place of a channel in held, or -1.
-func (c *Conn) holding(channel string) int {
+// findHeld returns the index of a channel in c.held, or -1.
+func (c *Conn) findHeld(channel string) int {
 	return slices.IndexFunc(c.held, func(t *topic) bool { return t.key.channel == channel })
 }
 
 func (c *Conn) publish(e session.Publish) {
 	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Data: e.Data}
 	p.Traceparent, p.Tracestate = trace.Split(e.Trace)
-	shown, id, channel := c.describePublish(e), e.ID, e.Channel
+	event, id, channel := c.describePublish(e), e.ID, e.Channel
 	done := func(err error) {
-		if shown != nil && err == nil {
-			c.system.show(*shown)
+		if event != nil && err == nil {
+			c.system.emitTrace(*event)
 		}
 		c.send(session.Published{ID: id, Channel: channel, Err: err})
 	}
@@ -438,31 +448,31 @@ func (c *Conn) publish(e session.Publish) {
 		c.system.broker.PublishChannel(c.tenant, p, done)
 	case ToApp:
 		c.system.broker.PublishApp(c.tenant, p, c.sessionID, done)
-	case ToHook: // it has received the publication already
+	case ToHook: // the hook has already received the publication
 		done(nil)
 	}
 }
 
-// close says goodbye: a disconnect message, for what a close frame cannot
-// carry, and the close frame. What a slow consumer has not read by now it
-// would not read before the deadline either, so its backlog goes.
+// close sends a disconnect message, which carries the details that do not fit in a close
+// frame, and then the close frame. The backlog of a slow or unresponsive client is
+// discarded, because the client would not read it before the close deadline.
 func (c *Conn) close(e session.Close) {
-	defer c.transport.Finish() // also when the encoder fails: the socket must end
+	defer c.transport.Finish() // close the socket even if the encoder panics
 	if e.Code == cause.Kicked {
 		c.system.directory.markKicked(c, c.system.clock.Now())
 	}
 	c.failStreams(e.Code)
 	row := cause.Of(e.Code)
-	goodbye := c.system.encoder.Message(c.wire, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Disconnect{
+	disconnect := c.system.encoder.Message(c.wire, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Disconnect{
 		Disconnect: &clientv1.Disconnect{Code: uint32(row.Code), Reason: row.Name, Reconnect: row.Reconnect(),
-			RetryAfterMs: uint32(c.system.jittered(e.RetryAfter).Milliseconds()), Url: e.URL}}})
+			RetryAfterMs: uint32(c.system.addJitter(e.RetryAfter).Milliseconds()), Url: e.URL}}})
 	discard := e.Code == cause.SlowConsumer || e.Code == cause.PongTimeout
-	if n := c.out.Seal(discard, goodbye, c.system.encoder.Close(e.Code)); n > 0 {
+	if n := c.out.Seal(discard, disconnect, c.system.encoder.Close(e.Code)); n > 0 {
 		c.system.recorder.Dropped(ports.DropSlow, n)
 	}
 }
 
-// end gives everything back and stops the actor.
+// end releases all resources of the connection and stops the actor.
 func (c *Conn) end(e session.Ended) {
 	if !c.stopped.CompareAndSwap(false, true) {
 		return
@@ -474,30 +484,30 @@ func (c *Conn) end(e session.Ended) {
 		s.router.Leave(c)
 	}
 	claims := s.private.claims(c)
-	s.private.forget(c)
+	s.private.remove(c)
 	s.logins.remove(c)
 	for _, channel := range e.Channels {
-		c.release(channel)
+		c.releaseTopic(channel)
 	}
 	for _, channel := range e.Present {
-		c.leavePresence(channel, forGood(e.Code))
+		c.leavePresence(channel, isFinalCause(e.Code))
 	}
 	if c.sessionID != "" {
-		c.leavePresence("", forGood(e.Code))
+		c.leavePresence("", isFinalCause(e.Code))
 		s.directory.leave(c, s.clock.Now())
 	}
 	lived := time.Duration(s.clockMillis()-c.opened) * time.Millisecond
 	trace := ""
-	if c.account != nil {
-		trace = s.journal.Closed(c.account, ports.Closing{Speaker: c.speaker(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived})
+	if c.journalHandle != nil {
+		trace = s.journal.Closed(c.journalHandle, ports.Closing{Speaker: c.sessionRef(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived})
 	}
 	s.recorder.Closed(e.Code, e.End, lived, trace)
 	c.traceEnd(e, lived)
 }
 
-// abort is for an actor that stops without having ended: its code panicked. The
-// client gets 1011 and resumes. What it held is known from held: the session
-// may have got half-way through a step.
+// abort closes the connection after its actor has panicked. The client receives close code
+// 1011 and resumes its session. The topics to release are taken from c.held, because the
+// panic may have left the session's own state inconsistent.
 func (c *Conn) abort() {
 	if c.stopped.Load() {
 		return
@@ -506,9 +516,9 @@ func (c *Conn) abort() {
 	held := c.heldChannels()
 	before := c.session.State()
 	code := c.session.Abort()
-	c.entered(before)
+	c.recordStateChange(before)
 	defer c.end(session.Ended{Code: code, End: cause.EndNode, Channels: held, Present: held})
-	defer c.survive() // the goodbye may meet the same defect
+	defer c.recoverPanic() // sending the close frame may hit the same bug
 	c.close(session.Close{Code: cause.Internal, RetryAfter: c.system.config.RetryAfter})
 }
 
@@ -520,7 +530,7 @@ func (c *Conn) heldChannels() []string {
 	return channels
 }
 
-func (c *Conn) survive() {
+func (c *Conn) recoverPanic() {
 	if reason := recover(); reason != nil {
 		c.system.logPanic(reason, session.Close{})
 	}

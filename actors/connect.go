@@ -10,31 +10,32 @@ import (
 	"hawser/proto/cause"
 )
 
-// Answers on the way from session.Open to session.Opened. The session does not
-// see them: the empty Event only lets them into the mailbox.
+// These events are intermediate results between session.Open and session.Opened. The
+// session never sees them. They embed a nil Event only so that the mailbox accepts them.
 type (
-	// located answers Fence.Knows: whether the node that issued a resume token
-	// still knows the session.
-	located struct {
+	// sessionChecked is the result of Fence.CheckSession. It reports whether the node that
+	// issued a resume token still has a record of the session.
+	sessionChecked struct {
 		session.Event
 		open  session.Open
 		state ports.ResumeState
 		known bool
 	}
-	// accounted answers Journal.Open.
-	accounted struct {
+	// journalOpened is the result of Journal.Open.
+	journalOpened struct {
 		session.Event
-		id      uint32 // command that asked
+		id      uint32 // id of the client's command
 		expires time.Time
-		epoch   uint64 // of session.Open
+		epoch   uint64 // copied from session.Open
 		resumed bool
-		from    string // of resumed: the node that issued its token; "" when unknown
+		from    string // if resumed, the node that issued the resume token; empty if unknown
 		err     error
 	}
 )
 
-// authenticate verifies the token of a client, and then asks the application where the
-// configuration wants it. That may know a client without a token, as by its cookie.
+// authenticate verifies the client's token and then calls the connect hook, if one is
+// configured. The hook may also accept a client without a token, for example based on a
+// cookie.
 func (c *Conn) authenticate(e session.Authenticate) {
 	s := c.system
 	done := func(id ports.Identity, err error) {
@@ -47,7 +48,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 	login := ports.Login{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
 	switch {
 	case e.Token == "" && e.Refresh:
-		done(ports.Identity{}, errNothingNew)
+		done(ports.Identity{}, errRefreshNeedsToken)
 		return
 	case e.Token == "":
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
@@ -68,30 +69,31 @@ func (c *Conn) authenticate(e session.Authenticate) {
 	})
 }
 
-// open gives the connection its session: that of a good resume token of the same
-// tenant and user, or a new one. A stale token is good while the session is known,
-// if not here then on the node that issued it, which is asked: located follows.
-func (c *Conn) open(e session.Open) {
+// openSession assigns a session to the connection. It resumes the session in the resume
+// token if the token is valid for this tenant and user, and otherwise creates a new
+// session. A stale token is valid only if this node or the issuing node still has a record
+// of the session. If the issuing node must be queried, a sessionChecked event follows.
+func (c *Conn) openSession(e session.Open) {
 	s := c.system
 	c.user = e.User
 	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) {
 		c.send(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	state := c.readToken(e.ResumeToken)
+	state := c.parseResumeToken(e.ResumeToken)
 	if c.rejectResume(state) {
 		return
 	}
 	if state.Stale && state.Ask && s.fence != nil && !s.Knows(c.tenant, state.Session) {
-		s.fence.Knows(state.Node, c.tenant, state.Session, !state.MustConfirm, func(known bool) { c.send(located{open: e, state: state, known: known}) })
+		s.fence.Knows(state.Node, c.tenant, state.Session, !state.MustConfirm, func(known bool) { c.send(sessionChecked{open: e, state: state, known: known}) })
 		return
 	}
-	c.record(e, state)
+	c.assignSession(e, state)
 }
 
-// readToken returns what a resume token says, or nothing if it is not for this
-// tenant and user.
-func (c *Conn) readToken(token string) ports.ResumeState {
+// parseResumeToken returns the contents of a resume token. It returns the zero value if the
+// token is invalid or belongs to another tenant or user.
+func (c *Conn) parseResumeToken(token string) ports.ResumeState {
 	if token == "" {
 		return ports.ResumeState{}
 	}
@@ -102,9 +104,10 @@ func (c *Conn) readToken(token string) ports.ResumeState {
 	return state
 }
 
-// record reserves the session of state, or makes one if state is empty or no good
-// any more, and has the journal accept the connection: accounted follows.
-func (c *Conn) record(e session.Open, state ports.ResumeState) {
+// assignSession reserves the session in state, or creates a new session if state is empty
+// or no longer valid. It then registers the connection, unless the client must first log in
+// by RPC.
+func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	s := c.system
 	c.since = s.clock.Now().UnixMilli()
 	resumed := false
@@ -114,7 +117,7 @@ func (c *Conn) record(e session.Open, state ports.ResumeState) {
 		resumed = s.directory.reserve(c, state.Stale)
 	}
 	if !resumed {
-		c.sessionID, c.generation, state.Node = s.mint(c.tenant), 1, ""
+		c.sessionID, c.generation, state.Node = s.newSessionID(c.tenant), 1, ""
 	}
 	if c.needsLogin() {
 		e.Epoch = cmp.Or(e.Epoch, s.logins.invalidations.epoch())
@@ -124,39 +127,39 @@ func (c *Conn) record(e session.Open, state ports.ResumeState) {
 	c.register(e, resumed, state.Node)
 }
 
-// register has the journal accept a connection whose session is reserved. from is the node
-// that issued its resume token.
+// register records a connection in the journal after its session has been assigned. A
+// journalOpened event follows. from is the node that issued the resume token.
 func (c *Conn) register(e session.Open, resumed bool, from string) {
 	s := c.system
 	c.traceOpen(e, resumed)
 	c.setExpiry(e.Expires)
-	answer := accounted{id: e.ID, expires: e.Expires, epoch: e.Epoch, resumed: resumed, from: from}
+	result := journalOpened{id: e.ID, expires: e.Expires, epoch: e.Epoch, resumed: resumed, from: from}
 	if s.journal == nil {
-		c.send(answer)
+		c.send(result)
 		return
 	}
-	c.account = s.journal.Open(ports.Opening{Speaker: c.speaker(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
+	c.journalHandle = s.journal.Open(ports.Opening{Speaker: c.sessionRef(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
 		Resumed: resumed, From: from}, func(err error) {
-		answered := answer
-		answered.err = err
-		c.send(answered)
+		completed := result
+		completed.err = err
+		c.send(completed)
 	})
 }
 
-// located goes on where another node had to be asked.
-func (c *Conn) located(e located) {
-	if c.session.IsOpening() { // else the connection was closed meanwhile
+// handleSessionChecked continues opening the session after the issuing node has responded.
+func (c *Conn) handleSessionChecked(e sessionChecked) {
+	if c.session.IsOpening() { // false if the connection has closed in the meantime
 		e.state.Stale = !e.known
-		c.record(e.open, e.state)
+		c.assignSession(e.open, e.state)
 	}
 }
 
-// accounted takes the session over, from the connection that has it here and from
-// those that may have it on other nodes: only now, since a client must not lose
-// a connection that works to one that is refused.
-func (c *Conn) accounted(e accounted) {
+// handleJournalOpened takes the session over from any older connection on this node or
+// another. The takeover waits for the journal so that a client never loses a working
+// connection to a new one that is then rejected.
+func (c *Conn) handleJournalOpened(e journalOpened) {
 	if !c.session.IsOpening() {
-		return // closed meanwhile
+		return // the connection has closed in the meantime
 	}
 	if e.err != nil {
 		c.step(session.Opened{ID: e.id, Err: e.err})
@@ -171,17 +174,17 @@ func (c *Conn) accounted(e accounted) {
 	if older != nil {
 		older.send(session.Fenced{})
 	}
-	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) { // since open: a block that comes later finds c
+	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) { // check again; a later block will find c in the directory
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	if c.isApprovalOutdated(e.epoch) { // a later change finds c; the client reconnects and is checked again
+	if c.isApprovalOutdated(e.epoch) { // the client reconnects and is checked again; a later change will find c in the directory
 		c.step(session.Opened{ID: e.id, Err: errApprovalOutdated})
 		return
 	}
-	s.takeOver(c, e.from)
+	s.announceTakeover(c, e.from)
 	if holder != e.from {
-		s.takeOver(c, holder)
+		s.announceTakeover(c, holder)
 	}
 	c.enterPresence("", nil)
 	c.step(session.Opened{ID: e.id, Session: c.sessionID, ResumeToken: c.issueResumeToken(), Resumed: e.resumed, ExpiresIn: c.expiresIn(e.expires)})
@@ -192,7 +195,7 @@ func (c *Conn) issueResumeToken() string {
 		Generation: c.generation, Node: c.system.config.Node, Issued: time.UnixMilli(c.since)})
 }
 
-// expiresIn returns the time that is left until t, or 0 if t is zero.
+// expiresIn returns the time remaining until t, or 0 if t is zero.
 func (c *Conn) expiresIn(t time.Time) time.Duration {
 	if t.IsZero() {
 		return 0
@@ -200,18 +203,42 @@ func (c *Conn) expiresIn(t time.Time) time.Duration {
 	return max(t.Sub(c.system.clock.Now()), time.Millisecond)
 }
 
-// speaker is what c speaks for, to its actor.
-func (c *Conn) speaker() ports.Speaker {
+// sessionRef returns the connection's identity. The caller must be the connection's actor
+// or hold directory.mu.
+func (c *Conn) sessionRef() ports.Speaker {
 	return ports.Speaker{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
 }
 
-// wakeAt makes the sweep send expired from t on, or never if t is zero.
-func (c *Conn) wakeAt(t time.Time) {
+// scheduleExpiry makes the sweep send an expired event once t has passed. A zero t cancels
+// the event.
+func (c *Conn) scheduleExpiry(t time.Time) {
 	if t.IsZero() {
 		c.expires.Store(0)
 		return
 	}
 	now := c.system.clock.Now()
 	at := math.Ceil(now.Sub(c.system.start).Seconds() + t.Sub(now).Seconds())
-	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32))) // some issuers say year 9999
+	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32))) // some issuers set the expiry to the year 9999
+}
+
+// restoreJournalEntry asks the actor to record its connection in the journal again. The
+// session never sees this event.
+type restoreJournalEntry struct{ session.Event }
+
+// RestoreAccounts records all open connections in the Journal again, after other nodes have
+// recorded them as lost. It may be called from any goroutine.
+func (s *System) RestoreAccounts() {
+	for _, c := range s.Snapshot() {
+		c.send(restoreJournalEntry{})
+	}
+}
+
+// restoreJournalEntry records the connection in the journal again. It runs in the actor, so
+// it cannot follow the call to Journal.Closed.
+func (c *Conn) restoreJournalEntry() {
+	if c.journalHandle == nil || !c.session.IsOpen() {
+		return
+	}
+	s := c.system
+	s.journal.Open(ports.Opening{Speaker: c.sessionRef(), Claims: s.private.claims(c), Resumed: true, From: s.config.Node, Restores: c.journalHandle}, func(error) {})
 }

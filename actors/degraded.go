@@ -8,35 +8,40 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// degradation is a time in which the node cannot deliver. It is immutable.
+// degradation describes a period during which the node cannot deliver messages. It is
+// immutable.
 type degradation struct {
 	reason string
-	turn   uint16                         // its number; never 0
-	frames [ports.WireCount]*outbox.Frame // the message for clients
+	id     uint16                         // distinguishes successive degradations; never 0
+	frames [ports.WireCount]*outbox.Frame // the encoded notice for clients
 }
 
-// degradeNotices number the degradations, and say that they are over.
+// degradeNotices holds the state for notifying clients of degradations.
 type degradeNotices struct {
-	turn uint16                         // of the last degradation; owned by the caller of SetDegraded
-	over [ports.WireCount]*outbox.Frame // on:false; immutable after newDegradeNotices
+	lastID    uint16                         // id of the latest degradation; owned by the caller of SetDegraded
+	recovered [ports.WireCount]*outbox.Frame // the encoded on:false notice; immutable after newDegradeNotices
 }
 
 func newDegradeNotices(e ports.Encoder) degradeNotices {
-	return degradeNotices{over: degradedFrames(e, &clientv1.Degraded{})}
+	return degradeNotices{recovered: degradedFrames(e, &clientv1.Degraded{})}
 }
 
-// SetDegraded sets whether this node can deliver, and if not, why: one word for
-// programs, such as nats. Each client that is connected or connects gets one message
-// when it begins and one when it is over; another reason counts as a new beginning. Channels whose rule says RefuseDegraded take no command. It
-// returns at once; calls must not overlap. The same twice does nothing.
+// SetDegraded sets whether the node is degraded, that is, unable to deliver messages.
+// reason is a machine-readable word such as "nats". Every client, including clients that
+// connect later, is notified once when the degradation starts and once when it ends. A
+// change of reason counts as a new degradation. While the node is degraded, channels with
+// RefuseDegraded reject commands.
+//
+// SetDegraded returns immediately, and does nothing if the state is unchanged. Calls must
+// not overlap.
 func (s *System) SetDegraded(on bool, reason string) {
-	now := s.config.degraded.Load()
+	current := s.config.degraded.Load()
 	switch {
-	case on && (now == nil || now.reason != reason):
-		s.degradeNotices.turn = max(s.degradeNotices.turn+1, 1) // skips 0 when it wraps
-		s.config.degraded.Store(&degradation{reason: reason, turn: s.degradeNotices.turn,
+	case on && (current == nil || current.reason != reason):
+		s.degradeNotices.lastID = max(s.degradeNotices.lastID+1, 1) // skip 0 on wraparound
+		s.config.degraded.Store(&degradation{reason: reason, id: s.degradeNotices.lastID,
 			frames: degradedFrames(s.encoder, &clientv1.Degraded{On: true, Reason: reason})})
-	case !on && now != nil:
+	case !on && current != nil:
 		s.config.degraded.Store(nil)
 	default:
 		return
@@ -46,18 +51,18 @@ func (s *System) SetDegraded(on bool, reason string) {
 	}
 }
 
-// Degraded reports why the node cannot deliver; "" when it can. Any goroutine
-// may call it.
-func (s *System) Degraded() string { return s.config.whyDegraded() }
+// Degraded returns the reason why the node is degraded, or "" if it is healthy. It may be
+// called from any goroutine.
+func (s *System) Degraded() string { return s.config.degradedReason() }
 
-func (s *settings) whyDegraded() string {
+func (s *settings) degradedReason() string {
 	if d := s.degraded.Load(); d != nil {
 		return d.reason
 	}
 	return ""
 }
 
-// degradedFrames encodes m once for all clients.
+// degradedFrames encodes m in every wire format.
 func degradedFrames(e ports.Encoder, m *clientv1.Degraded) (frames [ports.WireCount]*outbox.Frame) {
 	for i := range frames {
 		frames[i] = e.Message(ports.WireAt(i), &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Degraded{Degraded: m}})
@@ -65,17 +70,18 @@ func degradedFrames(e ports.Encoder, m *clientv1.Degraded) (frames [ports.WireCo
 	return frames
 }
 
-// Messages of the shard actor about degradations.
+// Shard messages for degradation notices.
 type (
-	// notifyAll notifies the connections below a slot of the table, from the end: in
-	// the place of one that leaves comes the last, which was notified before.
+	// notifyAll notifies the connections in the table slots under below. The table is
+	// processed from the end. When a connection leaves, the last one takes its slot, so
+	// this order never skips a connection.
 	notifyAll struct{ below int }
-	// notifyOne notifies a connection that was opened in a degradation.
+	// notifyOne notifies a connection that opened while the node was degraded.
 	notifyOne struct{ conn *Conn }
 )
 
-// notifyAll notifies a slice of the connections, and asks for the next. Later
-// connections look by themselves: see Conn.reply.
+// notifyAll notifies one slice of connections and schedules the next slice. Connections
+// that open later are handled by Conn.markEstablished.
 func (s *shard) notifyAll(m notifyAll) {
 	s.mu.Lock()
 	end := min(m.below, len(s.table))
@@ -83,30 +89,30 @@ func (s *shard) notifyAll(m notifyAll) {
 	conns := append([]*Conn(nil), s.table[begin:end]...)
 	s.mu.Unlock()
 	for _, c := range conns {
-		s.notify(c)
+		s.notifyDegraded(c)
 	}
 	if begin > 0 && !s.stopping {
 		s.send(notifyAll{below: begin})
 	}
 }
 
-// notify sends c whether the node is degraded now, unless it was sent before. All of
-// these come from the shard actor, so a client gets them in order.
-func (s *shard) notify(c *Conn) {
-	if !c.greeted.Load() {
-		return // nothing may precede connected
+// notifyDegraded sends the node's degradation state to c, unless c already has it. Only the
+// shard actor sends these notices, so a client receives them in order.
+func (s *shard) notifyDegraded(c *Conn) {
+	if !c.established.Load() {
+		return // the notice must not precede connected
 	}
-	d, turn, frames := s.system.config.degraded.Load(), uint16(0), &s.system.degradeNotices.over
+	d, currentID, frames := s.system.config.degraded.Load(), uint16(0), &s.system.degradeNotices.recovered
 	if d != nil {
-		turn, frames = d.turn, &d.frames
+		currentID, frames = d.id, &d.frames
 	}
-	if c.told == turn {
+	if c.degradationID == currentID {
 		return
 	}
-	c.told = turn
-	// Over the limit, as with pings: a full outbox is what many clients have
-	// when a node is not well, and these bytes are few.
+	c.degradationID = currentID
+	// Like a ping, the notice may exceed the outbox limit. It is small, and many outboxes
+	// are full when a node is unhealthy.
 	if first, err := c.out.Put(frames[c.wire.Index()], math.MaxInt); err == nil && first {
-		s.mark(c)
+		s.scheduleFlush(c)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// sessionKey names a session of a tenant, and userKey a user.
+// sessionKey identifies a session and userKey identifies a user, each within a tenant.
 type (
 	sessionKey struct{ tenant, session string }
 	userKey    struct{ tenant, user string }
@@ -16,73 +16,73 @@ type (
 
 func (c *Conn) key() sessionKey { return sessionKey{c.tenant, c.sessionID} }
 
-// directory finds connections by session and by user. One mutex: it is taken
-// once at connect, once at close, and for direct messages.
+// directory indexes the node's connections by session and by user. A single mutex is
+// enough, because it is needed mainly on connect, on close and for direct messages.
 type directory struct {
 	mu       sync.Mutex
 	sessions map[string]*Conn  // guarded by mu; by session id, which is unique across tenants
-	users    map[userKey]*Conn // guarded by mu; head of a list through Conn.nextOfUser
-	// reserved has the connections that will claim a session once they are
-	// accepted, by its id. Guarded by mu.
+	users    map[userKey]*Conn // guarded by mu; head of a list linked by Conn.nextOfUser
+	// reserved holds the connections that will claim a session once the journal accepts
+	// them, by session id. It is guarded by mu.
 	reserved map[string][]*Conn
 
-	blocked map[userKey]int64 // guarded by mu; until when, unix nanoseconds
+	blocked map[userKey]int64 // guarded by mu; end of each block, in Unix nanoseconds
 
-	// Sessions that have left, until the resume window has passed. Guarded by
-	// mu; gone is in the order of leaving.
-	left map[sessionKey]absence
-	gone []leftSession
+	// Disconnected sessions are kept until the resume window has passed. departures lists
+	// them in order of disconnection. Both fields are guarded by mu.
+	absent     map[sessionKey]absence
+	departures []departure
 }
 
-// absence is what is known of a session without a connection here.
+// absence describes a session that has no connection on this node.
 type absence struct {
-	at     int64         // when it left, unix nanoseconds
-	holder *takeoverRank // the connection that has it now; nil: none is known; kicked: none may
-	user   string        // empty if the session is anonymous or was never connected here
+	at     int64         // time of disconnection, in Unix nanoseconds
+	holder *takeoverRank // the session's current connection; nil if unknown, or the sentinel kicked
+	user   string        // empty if the session is anonymous or was never connected to this node
 }
 
-// kicked is the holder of a session that was ended for good.
+// kicked is the sentinel holder of a session that was kicked and must not be resumed.
 var kicked = new(takeoverRank)
 
-// leftSession is a session that lost its connection.
-type leftSession struct {
+// departure records when a session lost its connection.
+type departure struct {
 	key sessionKey
-	at  int64 // unix nanoseconds
+	at  int64 // Unix nanoseconds
 }
 
-// maxResumable bounds the sessions remembered without a connection. Overflow:
-// the one that left first is forgotten, and begins anew if it comes back with
-// a token older than the resume window.
+// maxResumable limits the number of disconnected sessions in the directory. On overflow,
+// the oldest entry is evicted. If that client then reconnects with a token older than the
+// resume window, it gets a new session.
 const maxResumable = 1 << 17
 
 func newDirectory() *directory {
 	return &directory{sessions: make(map[string]*Conn), users: make(map[userKey]*Conn),
-		reserved: make(map[string][]*Conn), blocked: make(map[userKey]int64), left: make(map[sessionKey]absence)}
+		reserved: make(map[string][]*Conn), blocked: make(map[userKey]int64), absent: make(map[sessionKey]absence)}
 }
 
-// expire forgets sessions that left before the given time.
+// expire removes the sessions that disconnected before the given time, and enforces
+// maxResumable.
 func (d *directory) expire(before time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n, limit := 0, before.UnixNano()
-	for n < len(d.gone) && (d.gone[n].at < limit || len(d.gone)-n > maxResumable) {
-		if d.left[d.gone[n].key].at == d.gone[n].at { // not if it came back and left again
-			delete(d.left, d.gone[n].key)
+	for n < len(d.departures) && (d.departures[n].at < limit || len(d.departures)-n > maxResumable) {
+		if d.absent[d.departures[n].key].at == d.departures[n].at { // skip it if the session has disconnected again since
+			delete(d.absent, d.departures[n].key)
 		}
 		n++
 	}
-	d.gone = slices.Delete(d.gone, 0, n)
+	d.departures = slices.Delete(d.departures, 0, n)
 }
 
-// reserve notes that c is going to claim a session; id, user and generation
-// come from a resume token. c gets a higher generation than all that are known
-// to have the session, or to have reserved it. ok is false, and nothing noted,
-// when the session was kicked, or when the token is stale and the session not
-// known any more.
+// reserve records that c is about to claim the session named in its resume token. It gives
+// c a higher generation than every known connection that owns or has reserved the session.
+// It returns false and records nothing if the session was kicked, or if the token is stale
+// and the session is unknown.
 func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	absent, left := d.left[c.key()]
+	absent, left := d.absent[c.key()]
 	older := d.sessions[c.sessionID]
 	if absent.holder == kicked || stale && !left && older == nil {
 		return false
@@ -100,13 +100,13 @@ func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 	return true
 }
 
-// outrank makes c later than another connection of its session.
+// outrank ensures that c ranks above another connection of the same session.
 func (c *Conn) outrank(generation uint64, since int64) {
 	c.generation, c.since = max(c.generation, generation+1), max(c.since, since+1)
 }
 
-// cancel takes a reservation back, if there is one; mu is held.
-func (d *directory) cancel(c *Conn) {
+// cancelReservation removes c's reservation, if any. The caller must hold d.mu.
+func (d *directory) cancelReservation(c *Conn) {
 	all := d.reserved[c.sessionID]
 	i := slices.Index(all, c)
 	if i < 0 {
@@ -119,23 +119,24 @@ func (d *directory) cancel(c *Conn) {
 	d.reserved[c.sessionID] = all
 }
 
-// claim lists c, whose session is new or reserved. It returns the connection
-// that had the session until now, or nil, and the node that took it from
-// here, or "": fence them. Refused, with c not listed, is cause.Kicked when the
-// session was kicked meanwhile, and cause.Replaced when one that came after c
-// was faster, here or on another node. self is this node.
+// claim makes c the owner of its new or reserved session. self is the name of this node.
+// The caller must fence the previous owners: older is the previous local connection or nil,
+// and holder is the node that last took the session over or "".
+//
+// If refused is not zero, c was not added. The cause is cause.Kicked if the session has
+// been kicked, or cause.Replaced if a newer connection on any node claimed it first.
 func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, refused cause.Code) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cancel(c)
+	d.cancelReservation(c)
 	key := c.key()
-	absent := d.left[key]
+	absent := d.absent[key]
 	older = d.sessions[c.sessionID]
 	switch {
 	case absent.holder == kicked:
 		return nil, "", cause.Kicked
 	case older != nil && older.generation > c.generation,
-		absent.holder != nil && c.rank(self).Below(*absent.holder):
+		absent.holder != nil && c.rank(self).isBelow(*absent.holder):
 		return nil, "", cause.Replaced
 	}
 	if older != nil {
@@ -144,7 +145,7 @@ func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, ref
 	if absent.holder != nil {
 		holder = absent.holder.Node
 	}
-	delete(d.left, key)
+	delete(d.absent, key)
 	d.link(c)
 	return older, holder, 0
 }
@@ -163,41 +164,43 @@ func (d *directory) link(c *Conn) {
 	d.users[user] = c
 }
 
-// leave takes c out, if it still is the one for its session, which may be
-// resumed from now until the window has passed.
+// leave removes c from the directory. If c still owns its session, the session's resume
+// window starts now.
 func (d *directory) leave(c *Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cancel(c)
+	d.cancelReservation(c)
 	if d.sessions[c.sessionID] == c {
-		d.markLeft(c.key(), d.left[c.key()].holder, now)
+		d.markAbsent(c.key(), d.absent[c.key()].holder, now)
 		d.unlink(c)
 	}
 }
 
-// markKicked makes the resume tokens of c's session worthless, if c still is the one
-// for it. It is called before c has ended: the client might be quick.
+// markKicked invalidates the resume tokens of c's session, provided that c still owns it.
+// It is called before c closes, because the client may reconnect immediately.
 func (d *directory) markKicked(c *Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c.sessionID != "" && d.sessions[c.sessionID] == c {
-		d.markLeft(c.key(), kicked, now)
+		d.markAbsent(c.key(), kicked, now)
 	}
 }
 
-// userOf returns the user of a session that is connected or has left. The caller holds mu.
+// userOf returns the user of a connected or recently disconnected session. The caller must
+// hold d.mu.
 func (d *directory) userOf(key sessionKey) string {
 	if c := d.sessions[key.session]; c != nil && c.tenant == key.tenant {
 		return c.user
 	}
-	return d.left[key].user
+	return d.absent[key].user
 }
 
-// markLeft records an absence. Call it before unlink, so that the user is recorded too.
-func (d *directory) markLeft(key sessionKey, holder *takeoverRank, now time.Time) {
+// markAbsent records that a session has no connection on this node. Call it before unlink,
+// so that the user can still be looked up.
+func (d *directory) markAbsent(key sessionKey, holder *takeoverRank, now time.Time) {
 	at := now.UnixNano()
-	d.left[key] = absence{at, holder, d.userOf(key)}
-	d.gone = append(d.gone, leftSession{key, at})
+	d.absent[key] = absence{at, holder, d.userOf(key)}
+	d.departures = append(d.departures, departure{key, at})
 }
 
 func (d *directory) unlink(c *Conn) {
@@ -227,19 +230,20 @@ func (d *directory) session(tenant, id string) *Conn {
 	return nil
 }
 
-// knows reports whether a session is here, or left within the resume window.
-func (d *directory) knows(tenant, id string) bool {
+// hasRecent reports whether a session is connected to this node or disconnected from it
+// within the resume window.
+func (d *directory) hasRecent(tenant, id string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c := d.sessions[id]; c != nil {
 		return c.tenant == tenant
 	}
-	absent, left := d.left[sessionKey{tenant, id}]
+	absent, left := d.absent[sessionKey{tenant, id}]
 	return left && absent.holder != kicked
 }
 
-// ofUser returns every connection of a user.
-func (d *directory) ofUser(tenant, user string) (conns []*Conn) {
+// userConns returns every connection of a user.
+func (d *directory) userConns(tenant, user string) (conns []*Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for c := d.users[userKey{tenant, user}]; c != nil; c = c.nextOfUser {
@@ -248,8 +252,8 @@ func (d *directory) ofUser(tenant, user string) (conns []*Conn) {
 	return conns
 }
 
-// sizes are the numbers of sessions and of users.
-func (d *directory) sizes() (sessions, users int) {
+// counts returns the numbers of connected sessions and users.
+func (d *directory) counts() (sessions, users int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.sessions), len(d.users)

@@ -1,100 +1,106 @@
-// Package actors decides what happens to connections: it runs one actor per
-// client, the rules of the conversation, the channels' local subscribers, and
-// the fan-out to them.
+// Package actors manages a node's client connections. It runs one actor per connection,
+// tracks the local subscribers of each channel, and fans publications out to them. It
+// contains no networking code. The broker, the sockets, the frame encoding and the clock
+// are interfaces that other packages implement.
 //
-// Below it are session, the rules of a conversation; mailbox, which runs a
-// connection's actor; outbox, what waits for its socket; recent, the last
-// publications of channels; takeover, which connection has a session; and ports, what
-// the actors need of others.
+// The subpackages are:
 //
-// # Vocabulary
+//   - session: the client protocol, as a pure state machine
+//   - mailbox: the event queue that runs a connection's actor
+//   - outbox: the queue of outgoing frames for a socket
+//   - ports: the interfaces that this package depends on
+//   - internal/recent: the in-memory cache of recent publications
+//
+// DESIGN.md explains the design decisions and lists the limit of every queue.
+//
+// # Terms
 //
 // Connections:
-//   - Conn: one connection; its actor, session state and outbox in one allocation.
-//   - Session: what survives its connections, by id and resume token. The rules of
-//     the conversation are those of session.Session; Conn does the effects.
-//   - Speaker: the session, user and generation that a connection speaks for.
-//   - Generation: counts the connections of a session.
-//   - Takeover: a later connection gets a session, and the older ones are fenced.
-//   - Superseded: a moving connection whose session has a newer one.
-//   - Account: one connection's record in the journal.
+//
+//   - A Conn is one connection. Its actor, protocol state and outbox share one allocation.
+//   - A session is an identity that survives reconnects. A client resumes it with a resume
+//     token.
+//   - The generation numbers the successive connections of a session.
+//   - In a takeover, a newer connection becomes the owner of a session and the older
+//     connections are fenced.
+//   - A connection is superseded if it was asked to move and has then been fenced. It keeps
+//     delivering publications until it closes.
 //
 // Channels:
-//   - Topic: the entry of one channel. Hub: the topics as one shard has them.
-//   - Shard: a part of the connections, with the actor that owns their hub entries.
-//   - Tail: the end of a channel with history as this node knows it. Hot buffer: its
-//     last publications, in memory. See package recent.
-//   - Recovery: what a client gets of what it missed, when it subscribes with a
-//     position. Loss: what this node missed and cannot be brought back.
-//   - View: the topic of listeners that want a part of a channel: by a filter, or with
-//     the newest publication to begin with.
-//   - Degraded: the node cannot deliver, and its clients know.
 //
-// Time and room:
-//   - Tick: the node's coarse clock. Sweep: a shard's search for silent connections.
-//   - Slice: as many connections as a shard serves in one go. Round: all slices, for
-//     the publications of a channel that wait.
-//   - Outbox: the bounded queue of frames towards one socket (package outbox). Stuck:
-//     waiting behind a full socket. Slow policy: what may be dropped for a client that
-//     reads too slowly.
+//   - A topic is the node's entry for one channel. It lists the channel's subscribers by
+//     shard.
+//   - A shard is an actor that owns the subscriber lists for a subset of the connections.
+//   - A view is an additional topic for subscribers that use a filter or start at the
+//     newest publication.
+//   - A tail holds the current position of a channel with history. Its hot buffer holds the
+//     most recent publications.
+//   - Recovery sends a resubscribing client the publications that it missed.
+//   - A loss is a range of publications that this node missed and cannot retrieve.
+//   - A node is degraded while it cannot deliver messages.
 //
-// # Goroutines
+// Scheduling and limits:
 //
-// The package starts none of its own. These run its code:
+//   - A tick advances the node's coarse clock. On each tick, every shard sweeps its
+//     connections for timeouts.
+//   - A slice is the group of connections that a shard serves before it handles its next
+//     message.
+//   - A round delivers one batch of a channel's publications to all slices.
+//   - Bytes are stuck if they are waiting in an outbox because the socket is full.
 //
-//   - A connection's actor runs on the goroutine that sends it an event (reader,
-//     broker, sweep, another connection), one at a time: see package mailbox. It owns the
-//     session and the list of held topics. It never blocks.
-//   - A shard's actor runs on protoactor's default dispatcher, on a goroutine
-//     that lives while its mailbox has messages. It owns the hub, the
-//     connections' hub entries, the recoveries under way and the flush list.
-//     System.Close joins it.
-//   - The reader of a socket, one per connection and owned by the engine,
-//     calls Conn.Message, Ping, Pong, Violate, and SocketEnded last of all.
-//   - The Presence calls System.PresenceChanged, which may wait too, and answers
-//     Presence.Members, from one goroutine for a channel.
-//   - The broker's dispatchers call System.Deliver, Lost, DeliverUser and
-//     DeliverSession. Deliver and Lost are the calls here that may wait.
-//   - System.SetDegraded is called one call at a time; Conn.Move and System.Fenced
-//     from any goroutine; System.Tick from one.
+// # Concurrency
 //
-// Shared between them: Outbox (a mutex each), the directory, the topics and the
-// list of hot buffers (a mutex each), tails (a mutex each, taken last), a
-// shard's connection table and moves (a mutex, for attach, sweep and
-// Snapshot), and atomics. No mutex is held across a send, a call of a port, or
-// a wait, but for the outbox's around Writer.WriteBatch, which must not block.
+// The package starts no goroutines itself. Its code runs in these contexts:
+//
+//   - A connection's actor runs on whichever goroutine sends it an event, and handles one
+//     event at a time (see package mailbox). It owns the protocol state and the list of
+//     acquired topics. It never blocks.
+//   - A shard's actor runs on protoactor's default dispatcher, on a goroutine that exits
+//     when the shard's mailbox is empty. It owns the subscriber lists, the recoveries in
+//     progress and the flush list. System.Close waits for it.
+//   - The I/O engine's reader for a socket calls Conn.Message, Ping, Pong and Fail.
+//     Its last call is SocketEnded.
+//   - The broker's dispatchers call System.Deliver, Lost, DeliverUser and DeliverSession.
+//     Deliver and Lost may block if a shard is behind.
+//   - The presence service calls System.PresenceChanged, which may also block, and
+//     completes Presence.Members requests. It uses a single goroutine for each channel.
+//   - Calls to System.SetDegraded must not overlap, and only one goroutine may call
+//     System.Tick. Any goroutine may call Conn.Move and System.HandleTakeover.
+//
+// Shared state is protected by atomics and mutexes. Each outbox and each tail has its own
+// mutex, and a tail's mutex is always acquired last. The session directory, the topic table
+// and the hot buffer cache have one mutex each. Each shard has a mutex for its connection
+// table and its pending moves.
+//
+// No mutex is held while sending to an actor, calling a port or waiting. The exception is
+// the outbox's mutex, which is held during Writer.WriteBatch. That call must not block.
 //
 // # Invariants
 //
-//   - Opened is recorded once for each connection, and Closed once, with one
-//     cause: the first that was decided, or how the socket ended.
-//   - A connection's answers come in the order of the decisions. Subscribed
-//     precedes every publication of the channel, unsubscribed follows the last,
-//     and between them none that was delivered here is missing: else the
-//     connection is closed. A channel with another slow policy than
-//     SlowDisconnect may lose some to a slow client; the others keep their order.
-//   - On a channel with history, each publication is the next one after the
-//     position that subscribed gave, or after the one before it; or a pushed
-//     subscribed comes first, which says that some are lost.
-//   - Each client knows whether the node is degraded, as it is or was a moment
-//     ago, and gets each change once, in order.
-//   - Connected precedes everything but errors and pongs.
-//   - Each Broker.Subscribe that became ready is given back once, when the last
-//     subscriber has gone.
-//   - At most one connection speaks for a session on this node, and of two
-//     nodes that know of each other's the one that came earlier gives way.
-//   - After the last connection closed and Close returned, nothing is left: see
-//     world.close in the tests, which ends every one of them.
+//   - Recorder.Opened and Recorder.Closed are called exactly once for each connection. The
+//     close cause is the first one that the node chose, or otherwise describes how the
+//     socket ended.
+//   - A connection's replies are sent in the order in which they were produced.
+//   - The subscribed message precedes all publications of the channel, and unsubscribed
+//     follows the last one. In between, the client receives every publication that reaches
+//     this node, in order, or it is disconnected. A slow policy other than SlowDisconnect
+//     may drop publications, but never reorders them.
+//   - On a channel with history, publications follow the position in subscribed without
+//     gaps. If publications are lost, the node first sends an unsolicited subscribed
+//     message that reports the gap.
+//   - Every client is notified when the node becomes degraded or recovers. It receives each
+//     notification once, in order.
+//   - Only errors and pongs may precede the connected message.
+//   - Each successful Broker.Subscribe is matched by one Broker.Unsubscribe after the last
+//     subscriber has left.
+//   - At most one connection on this node owns a session. If two nodes learn of each
+//     other's connections for a session, the older connection is fenced.
+//   - No state remains after all connections have closed and System.Close has returned.
+//     Every test checks this in world.close.
 //
-// # Queues
+// # Non-goals
 //
-// DESIGN.md has the table of limits and what overflow means.
-//
-// # What it refuses to do
-//
-// It knows no NATS, socket, WebSocket frame or clock: Broker, Transport,
-// Encoder and Clock are interfaces of package ports, and implemented elsewhere. It does
-// not restart a connection's actor. It never retries for a client, and stores
-// no message but in the hot buffers, which are a cache. It does not decide which
-// sessions move, or where to.
+// The package never restarts a connection's actor and never retries a command on a client's
+// behalf. It stores messages only in the hot buffers, which are a cache. It does not decide
+// which sessions move or where they go.
 package actors

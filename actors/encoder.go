@@ -6,16 +6,15 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// formed is the Encoder of a System: publications get the form that the rule of
-// their channel wants. Every frame for a client passes here, whether it is live,
-// recovered or on a page.
-type formed struct {
+// ruleEncoder wraps the System's Encoder and applies Rule.Bytes. Live publications,
+// recovered publications and history pages all pass through it.
+type ruleEncoder struct {
 	ports.Encoder
 	config *settings
 }
 
-// Message implements Encoder.
-func (f formed) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
+// Message implements ports.Encoder.
+func (f ruleEncoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
 	if w.Protocol.Text() && f.config.binary.Load() {
 		switch body := m.Body.(type) {
 		case *clientv1.ServerMessage_Publication:

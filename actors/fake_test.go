@@ -590,7 +590,7 @@ func (w *world) settle() {
 	for range hops {
 		for _, sh := range w.system.shards {
 			passed := make(chan struct{})
-			sh.send(touch{&Conn{system: w.system, shard: sh, transport: signal(passed)}})
+			sh.send(flushRequest{&Conn{system: w.system, shard: sh, transport: signal(passed)}})
 			select {
 			case <-passed:
 			case <-time.After(testkit.Patience):

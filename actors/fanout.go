@@ -6,38 +6,41 @@ import (
 	"hawser/actors/outbox"
 )
 
-// fanout is the work of a channel with more than a slice of listeners in a
-// shard. It is also the message by which the shard asks itself for the next
-// slice, behind all that waits by then. It goes in rounds: one takes the
-// publications that wait and brings all of them to one slice of the listeners
-// after the other. So a burst stays one write per connection, and each
-// connection gets the publications in their order.
+// fanout is the state of a sliced fan-out, which is used when a channel has more
+// subscribers in a shard than fit in one slice. The shard also sends it to itself as a
+// message to schedule the next slice after the messages already in its mailbox.
 //
-// The mailbox's order holds for joins and leaves in between, too: a joining
-// connection gets what came behind the join, a leaving one what came ahead.
+// The work proceeds in rounds. Each round takes a batch of waiting publications and
+// delivers the whole batch to one slice after another. A burst therefore still needs only
+// one write per connection, and every connection receives the publications in order.
+//
+// Joins and leaves keep their mailbox order relative to publications. A connection receives
+// exactly the publications that were queued between its join and its leave.
 type fanout struct {
 	// Immutable.
 	topic *topic
 	shard *shard
 
 	// Owned by the shard actor.
-	batch   []tally // of this round
-	waiting []tally // for the next; with batch never empty
-	next    int32   // listeners before it have the batch
-	late    []late  // joined since, oldest first
+	batch   []tally      // publications of the current round
+	waiting []tally      // publications for later rounds; batch and waiting are never both empty
+	next    int32        // subscribers before this index have received the batch
+	late    []lateJoiner // subscribers that joined during the fan-out, oldest first
 }
 
-// late is a listener that is not on the topic's list yet.
-type late struct {
+// lateJoiner is a subscriber that joined during a fan-out and is not in the topic's
+// subscriber list yet.
+type lateJoiner struct {
 	conn *Conn
-	skip int // publications ahead of its join, from batch[0] on
+	skip int // number of publications that precede its join, counted from batch[0]
 }
 
-// notYet is the hubSlot.index of a late listener.
-const notYet = -1
+// notListed is the topicSlot.index of a late joiner.
+const notListed = -1
 
-// begin fans d out at once where one slice does it.
-func (s *shard) begin(d *delivery) {
+// startDelivery delivers d immediately if the subscribers fit in one slice. Otherwise it
+// queues d for a sliced fan-out.
+func (s *shard) startDelivery(d *delivery) {
 	f := s.fanouts[d.topic]
 	if f == nil && len(d.topic.shards[s.number].conns) <= s.slice {
 		<-s.credits
@@ -49,21 +52,22 @@ func (s *shard) begin(d *delivery) {
 		s.fanouts[d.topic] = f
 		s.send(f)
 	}
-	f.waiting = append(f.waiting, tally{delivery: d}) // it keeps its credit: maxBacklog bounds it
+	f.waiting = append(f.waiting, tally{delivery: d}) // d keeps its credit, so maxBacklog bounds this list
 }
 
-// step serves one slice and asks for the next.
-func (s *shard) step(f *fanout) {
-	defer s.continueFanout(f) // after a defect, too, or the channel would stop for good
+// serveSlice delivers the current batch to one slice of subscribers and schedules the next
+// slice.
+func (s *shard) serveSlice(f *fanout) {
+	defer s.continueFanout(f) // also after a panic, or the channel would stall forever
 	if len(f.batch) == 0 {
-		f.batch, f.waiting = f.take()
+		f.batch, f.waiting = f.nextBatch()
 	}
 	conns := f.topic.shards[s.number].conns
 	from := f.next
 	f.next = min(from+int32(s.slice), int32(len(conns)))
 	for _, c := range conns[from:f.next] {
 		for i := range f.batch {
-			s.pass(&f.batch[i], c)
+			s.deliverTo(&f.batch[i], c)
 		}
 	}
 }
@@ -80,13 +84,13 @@ func (s *shard) continueFanout(f *fanout) {
 	}
 }
 
-// finish does the work that is not done when the shard stops: messages to
-// itself would not come any more.
-func (s *shard) finish() {
+// finishPending completes all fan-outs and flushes when the shard stops, because messages
+// that the shard sends to itself would no longer arrive.
+func (s *shard) finishPending() {
 	s.stopping = true
 	for topic, f := range s.fanouts {
 		for s.fanouts[topic] != nil {
-			s.step(f)
+			s.serveSlice(f)
 		}
 	}
 	for len(s.dirty) > 0 {
@@ -94,22 +98,23 @@ func (s *shard) finish() {
 	}
 }
 
-// take splits off the next batch: what one write takes, at most a quarter of
-// an outbox (see shard.countBurst), and nothing from behind the oldest late join.
-func (f *fanout) take() (batch, rest []tally) {
-	most := min(len(f.waiting), outbox.MaxBatch)
+// nextBatch splits the next batch off the waiting publications. A batch is limited to one
+// write and to about a quarter of an outbox (see shard.countBurst). It never extends past
+// the oldest late join.
+func (f *fanout) nextBatch() (batch, rest []tally) {
+	limit := min(len(f.waiting), outbox.MaxBatch)
 	if len(f.late) > 0 {
-		most = min(most, f.late[0].skip)
+		limit = min(limit, f.late[0].skip)
 	}
 	n, bytes := 0, 0
-	for n < most && bytes <= f.shard.system.config.OutboxBytes/4 {
+	for n < limit && bytes <= f.shard.system.config.OutboxBytes/4 {
 		bytes += f.waiting[n].size()
 		n++
 	}
 	return f.waiting[:n:n], f.waiting[n:]
 }
 
-// size is the larger of the encodings, in bytes.
+// size returns the size of the largest encoding in bytes.
 func (d *delivery) size() (bytes int) {
 	for _, f := range d.frames {
 		if f != nil {
@@ -119,11 +124,11 @@ func (d *delivery) size() (bytes int) {
 	return bytes
 }
 
-// endRound counts the batch, gives its credits back, and admits the late
-// listeners whose turn it is.
+// endRound records the batch's deliveries and returns its credits. It then lists the late
+// joiners that have no more publications to skip.
 func (f *fanout) endRound() {
 	for i := range f.batch {
-		f.shard.conclude(&f.batch[i])
+		f.shard.finishDelivery(&f.batch[i])
 		<-f.shard.credits
 	}
 	for i := range f.late {
@@ -131,63 +136,65 @@ func (f *fanout) endRound() {
 	}
 	in := 0
 	for in < len(f.late) && f.late[in].skip == 0 {
-		f.enter(f.late[in].conn)
+		f.listLateJoiner(f.late[in].conn)
 		in++
 	}
 	f.late = slices.Delete(f.late, 0, in)
 	f.batch, f.next = nil, 0
 }
 
-// admit lists c behind the publications that came ahead of its join.
-func (f *fanout) admit(c *Conn) {
-	c.hubs = append(c.hubs, hubSlot{topic: f.topic, index: notYet})
-	f.late = append(f.late, late{c, len(f.batch) + len(f.waiting)})
+// addLateJoiner adds a subscriber that must skip all publications queued so far.
+func (f *fanout) addLateJoiner(c *Conn) {
+	c.slots = append(c.slots, topicSlot{topic: f.topic, index: notListed})
+	f.late = append(f.late, lateJoiner{c, len(f.batch) + len(f.waiting)})
 }
 
-// enter moves a late listener to the topic's list.
-func (f *fanout) enter(c *Conn) {
+// listLateJoiner adds a late joiner to the topic's subscriber list.
+func (f *fanout) listLateJoiner(c *Conn) {
 	here := &f.topic.shards[f.shard.number]
-	c.place(f.topic, int32(len(here.conns)))
+	c.setSlotIndex(f.topic, int32(len(here.conns)))
 	here.conns = append(here.conns, c)
 }
 
-// remove takes a listener out. The list stays parted in those before next,
-// which have the batch, and those from there on.
+// remove removes a subscriber. It keeps the list partitioned at f.next, so that exactly the
+// subscribers before that index have received the batch.
 func (f *fanout) remove(c *Conn, index int32) {
-	if index == notYet {
-		f.late = slices.DeleteFunc(f.late, func(l late) bool { return l.conn == c })
+	if index == notListed {
+		f.late = slices.DeleteFunc(f.late, func(l lateJoiner) bool { return l.conn == c })
 		return
 	}
 	if index < f.next {
 		f.next--
-		f.topic.move(f.shard.number, f.next, index)
+		f.topic.copyEntry(f.shard.number, f.next, index)
 		index = f.next
 	}
 	f.topic.remove(f.shard.number, index)
 }
 
-// behind is how many publications, from batch[0] on, are not for c any more.
-func (f *fanout) behind(c *Conn, index int32) int {
+// skipCount returns the number of publications, counted from batch[0], that c has already
+// received or must skip.
+func (f *fanout) skipCount(c *Conn, index int32) int {
 	switch {
-	case index == notYet:
-		return f.late[slices.IndexFunc(f.late, func(l late) bool { return l.conn == c })].skip
+	case index == notListed:
+		return f.late[slices.IndexFunc(f.late, func(l lateJoiner) bool { return l.conn == c })].skip
 	case index < f.next:
 		return len(f.batch)
 	}
 	return 0
 }
 
-// catchUp gives c, which is about to leave, what came ahead of that.
-func (s *shard) catchUp(c *Conn, h hubSlot) {
+// catchUp delivers the pending publications to a subscriber that is about to leave the
+// topic.
+func (s *shard) catchUp(c *Conn, h topicSlot) {
 	f := s.fanouts[h.topic]
 	if f == nil {
 		return
 	}
-	skip := f.behind(c, h.index)
+	skip := f.skipCount(c, h.index)
 	for i := skip; i < len(f.batch); i++ {
-		s.pass(&f.batch[i], c)
+		s.deliverTo(&f.batch[i], c)
 	}
 	for i := max(skip-len(f.batch), 0); i < len(f.waiting); i++ {
-		s.pass(&f.waiting[i], c)
+		s.deliverTo(&f.waiting[i], c)
 	}
 }

@@ -86,13 +86,13 @@ func (m *hubModel) checkIndexes() {
 	held := make(map[string]bool)
 	for _, c := range m.order {
 		conn := c.conn
-		if len(conn.hubs) != len(m.listens[c]) || len(conn.held) != len(conn.hubs) {
-			m.t.Errorf("a client is in %d hubs and holds %d topics, want %d", len(conn.hubs), len(conn.held), len(m.listens[c]))
+		if len(conn.slots) != len(m.listens[c]) || len(conn.held) != len(conn.slots) {
+			m.t.Errorf("a client is in %d hubs and holds %d topics, want %d", len(conn.slots), len(conn.held), len(m.listens[c]))
 		}
 		if conn.shard.table[conn.slot] != conn {
 			m.t.Errorf("slot %d is another's", conn.slot)
 		}
-		for _, h := range conn.hubs {
+		for _, h := range conn.slots {
 			held[h.topic.key.channel] = true
 			if h.topic.shards[conn.shard.number].conns[h.index] != conn {
 				m.t.Errorf("place %d in %s is another's", h.index, h.topic.key.channel)

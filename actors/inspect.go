@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -9,32 +10,33 @@ import (
 	"hawser/proto/names"
 )
 
-// ConnState is what one connection has at a moment, to find out why its client gets
-// nothing.
+// ConnState is a snapshot of a connection, for diagnosing why a client receives no
+// messages.
 type ConnState struct {
-	Channels    []string // that it gets, sorted
-	CatchingUp  []string // subscribed, and still read from the stream; sorted
-	OutboxBytes int      // that the client has not read yet
-	Dropped     int      // publications it did not get, by a rule's SlowPolicy
+	Channels    []string // channels with live delivery, sorted
+	CatchingUp  []string // channels that are still recovering from history, sorted
+	OutboxBytes int      // bytes queued for the client
+	Dropped     int      // publications dropped under a rule's SlowPolicy
 }
 
-// stateQuery asks a shard for the channels of a connection.
+// stateQuery requests a connection's channels from its shard.
 type stateQuery struct {
 	conn   *Conn
-	answer chan<- ConnState // of capacity 1
+	result chan<- ConnState // has capacity 1
 }
 
-// Inspect returns what the connection of a session has; ok is false when the
-// session is not here. It waits for its shard, behind what that has to do.
+// Inspect returns the state of a session's connection. ok is false if the session is not
+// connected to this node. Inspect blocks until the shard has processed the messages ahead
+// of the request.
 func (s *System) Inspect(tenant, session string) (state ConnState, ok bool) {
 	c := s.directory.session(tenant, session)
 	if c == nil {
 		return state, false
 	}
-	answer := make(chan ConnState, 1)
-	c.shard.send(stateQuery{c, answer})
+	result := make(chan ConnState, 1)
+	c.shard.send(stateQuery{c, result})
 	select {
-	case state = <-answer:
+	case state = <-result:
 	case <-c.shard.done:
 		return state, false
 	}
@@ -42,10 +44,11 @@ func (s *System) Inspect(tenant, session string) (state ConnState, ok bool) {
 	return state, true
 }
 
-// answerState answers from the hub: what is listed there is delivered.
-func (s *shard) answerState(m stateQuery) {
+// reportState responds to a stateQuery. It uses the shard's subscriber lists, because they
+// determine what is actually delivered.
+func (s *shard) reportState(m stateQuery) {
 	var state ConnState
-	for _, h := range m.conn.hubs {
+	for _, h := range m.conn.slots {
 		state.Channels = append(state.Channels, h.topic.key.channel)
 	}
 	for _, r := range s.recoveries[m.conn] {
@@ -53,12 +56,12 @@ func (s *shard) answerState(m stateQuery) {
 	}
 	slices.Sort(state.Channels)
 	slices.Sort(state.CatchingUp)
-	m.answer <- state
+	m.result <- state
 }
 
-// Listeners is how many connections here are subscribed to a channel, those
-// that catch up included. at is how far this node has read a channel with
-// history, and nil for others and where there are no listeners.
+// Listeners returns the number of local subscribers of a channel, including those that are
+// still recovering. at is this node's position in the channel. It is nil if the channel has
+// no history or the node is not subscribed to it.
 func (s *System) Listeners(tenant, channel string) (n int, at *clientv1.Position) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
@@ -66,22 +69,23 @@ func (s *System) Listeners(tenant, channel string) (n int, at *clientv1.Position
 	}
 	n = t.subscribers()
 	if tail := t.tail.Load(); tail != nil {
-		at = tail.Look(nil).Position
+		at = tail.SnapshotSince(nil).Position
 	}
 	return n, at
 }
 
-// lost counts publications that c gave up as it reads too slowly.
-func (c *Conn) lost(l outbox.Losses) {
+// recordDrops counts the publications that were dropped because the client reads too
+// slowly.
+func (c *Conn) recordDrops(l outbox.Losses) {
 	if n := l.Conflated + l.Oldest; n > 0 {
 		c.dropped.Add(uint32(n))
-		c.system.lost(l)
+		c.system.recordDrops(l)
 	}
 }
 
-// ShardBacklog returns how many publications wait for a shard, counted from 0, and how
-// many may. Without such a shard, most is 0.
-func (s *System) ShardBacklog(number int) (waiting, most int) {
+// ShardBacklog returns the number of publications waiting for a shard, and the limit.
+// Shards are numbered from 0. If the shard does not exist, both results are 0.
+func (s *System) ShardBacklog(number int) (waiting, limit int) {
 	if number < 0 || number >= len(s.shards) {
 		return 0, 0
 	}
@@ -89,15 +93,16 @@ func (s *System) ShardBacklog(number int) (waiting, most int) {
 	return len(credits), cap(credits)
 }
 
-// ChannelCount is a channel and its subscribers here.
+// ChannelCount holds a channel's name and its number of local subscribers.
 type ChannelCount struct {
 	Channel     string
 	Subscribers int
 }
 
-// Channels lists the channels of a tenant that match a pattern and have subscribers here,
-// in order behind after, and whether there are more than limit. It looks at every channel
-// of the node: some 10 ms for 100,000.
+// Channels returns up to limit of a tenant's channels that match a pattern and have local
+// subscribers. The result is sorted by name and starts after the name after. more reports
+// whether the result was truncated. Channels scans every channel on the node, which takes
+// about 10 ms per 100,000 channels.
 func (s *System) Channels(tenant, pattern, after string, limit int) (found []ChannelCount, more bool) {
 	s.topics.mu.RLock()
 	for key, t := range s.topics.byKey {
@@ -113,10 +118,48 @@ func (s *System) Channels(tenant, pattern, after string, limit int) (found []Cha
 	return found[:min(len(found), limit)], len(found) > limit
 }
 
-// subscribers counts the connections that are subscribed, those that catch up included.
+// subscribers returns the number of subscribed connections, including those that are still
+// recovering.
 func (t *topic) subscribers() (n int) {
 	for i := range t.shards {
-		n += t.listeners(i)
+		n += t.subscribersIn(i)
 	}
 	return n
+}
+
+// BusyChannel describes the activity on a channel that has local subscribers.
+type BusyChannel struct {
+	Tenant, Channel string
+	Subscribers     int
+	Pace            float64 // publications per second
+}
+
+// Busiest returns up to limit channels, ordered by publication rate and then by number of
+// subscribers. An empty tenant selects all tenants. It scans every channel on the node,
+// which takes about 10 ms per 100,000 channels.
+func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
+	now := s.millis.Load()
+	s.topics.mu.RLock()
+	defer s.topics.mu.RUnlock()
+	for key, t := range s.topics.byKey {
+		if tenant != "" && key.tenant != tenant {
+			continue
+		}
+		entry := BusyChannel{Tenant: key.tenant, Channel: key.channel, Pace: t.rate.PerSecond(now), Subscribers: t.subscribers()}
+		if entry.Subscribers == 0 {
+			continue
+		}
+		if found = append(found, entry); len(found) > 4*limit {
+			found = topChannels(found, limit)
+		}
+	}
+	return topChannels(found, limit)
+}
+
+// topChannels sorts the channels by activity and returns the first n.
+func topChannels(all []BusyChannel, n int) []BusyChannel {
+	slices.SortFunc(all, func(a, b BusyChannel) int {
+		return cmp.Or(cmp.Compare(b.Pace, a.Pace), cmp.Compare(b.Subscribers, a.Subscribers), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))
+	})
+	return all[:min(len(all), n)]
 }

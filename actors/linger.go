@@ -1,32 +1,33 @@
 package actors
 
-// maxLingering bounds the channels of a node that have no listeners any more and
-// are kept for clients that come back. Overflow: the one that has waited
-// longest goes, which costs its clients a Broker.Subscribe and a Broker.Fetch
-// when they return. One takes about 1 KB beside its hot buffer, and took it
-// before.
+// maxLingering limits the number of channels that are kept without subscribers. On
+// overflow, the oldest is released, and its returning clients then need a Broker.Subscribe
+// and a Broker.Fetch. A lingering channel takes about 1 KB plus its hot buffer, the same as
+// when it had subscribers.
 const maxLingering = 1 << 17
 
-// lingering is the list of topics without listeners that are kept for a while, so that clients which all lost their connections at once find their
-// channels as they left them. It is guarded by topics.mu.
-type lingering struct {
-	wait  uint32 // milliseconds that a topic is kept; 0: none is
-	limit int    // topics
+// lingerQueue holds topics for a while after their last subscriber has left. If many
+// clients disconnect at once, their hot buffers are therefore still available when they
+// return. It is guarded by topics.mu.
+type lingerQueue struct {
+	wait  uint32 // how long a topic is kept, in milliseconds; 0 disables lingering
+	limit int    // maximum number of topics
 	queue []idleTopic
 }
 
-// idleTopic is a topic in the queue. One that was revived stays there, and when
-// its turn comes goes, leaves the list, or begins anew: a topic is in the
-// queue once, whatever the churn, and waits for at most twice the time.
+// idleTopic is an entry in the linger queue. It stays in the queue if the topic gains a
+// subscriber. When the entry is due, it is discarded if the topic is in use, and requeued
+// if the topic has not been idle long enough. A topic thus has at most one entry and
+// lingers for at most twice the configured time.
 type idleTopic struct {
 	topic *topic
 	since uint32 // System.millis
 }
 
-// admit lists a topic whose last listener has left. It returns the one that
-// has to go for it, if any.
-func (l *lingering) admit(t *topic, now uint32) (gone []*topic) {
-	t.idle = now
+// add queues a topic whose last subscriber has left. If the queue overflows, add returns
+// the evicted topic.
+func (l *lingerQueue) add(t *topic, now uint32) (gone []*topic) {
+	t.idleSince = now
 	if t.queued {
 		return nil
 	}
@@ -40,12 +41,12 @@ func (l *lingering) admit(t *topic, now uint32) (gone []*topic) {
 	return gone
 }
 
-// due returns the topics whose time is over.
-func (l *lingering) due(now uint32) (gone []*topic) {
+// popExpired removes and returns the topics that have been idle long enough.
+func (l *lingerQueue) popExpired(now uint32) (gone []*topic) {
 	for len(l.queue) > 0 && now-l.queue[0].since >= l.wait {
 		switch t := l.pop(); {
 		case t.refs > 0:
-		case now-t.idle >= l.wait:
+		case now-t.idleSince >= l.wait:
 			gone = append(gone, t)
 		default:
 			l.push(t, now)
@@ -54,8 +55,8 @@ func (l *lingering) due(now uint32) (gone []*topic) {
 	return gone
 }
 
-// all empties the list and returns those without listeners.
-func (l *lingering) all() (gone []*topic) {
+// popAll empties the queue and returns the topics that have no subscribers.
+func (l *lingerQueue) popAll() (gone []*topic) {
 	for len(l.queue) > 0 {
 		if t := l.pop(); t.refs == 0 {
 			gone = append(gone, t)
@@ -64,15 +65,15 @@ func (l *lingering) all() (gone []*topic) {
 	return gone
 }
 
-func (l *lingering) push(t *topic, now uint32) {
+func (l *lingerQueue) push(t *topic, now uint32) {
 	t.queued = true
 	l.queue = append(l.queue, idleTopic{t, now})
 }
 
-func (l *lingering) pop() *topic {
+func (l *lingerQueue) pop() *topic {
 	t := l.queue[0].topic
 	t.queued = false
-	l.queue[0].topic = nil // the array lives on until append needs a larger one
+	l.queue[0].topic = nil // the backing array stays alive until append replaces it
 	l.queue = l.queue[1:]
 	return t
 }

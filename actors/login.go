@@ -13,42 +13,44 @@ import (
 )
 
 const (
-	// A login is renewed during the last quarter of its lifetime, at most maxRenewalLead early.
+	// A login is renewed in the last quarter of its lifetime, but no more than
+	// maxRenewalLead before it expires.
 	maxRenewalLead = 10 * time.Second
-	// minRenewalTime is how long a renewal may take even if the login expires before that.
+	// minRenewalTime is the minimum time allowed for a renewal, even if the login expires
+	// sooner.
 	minRenewalTime = time.Second
 )
 
-// logins holds the handshakes of connections that the application admitted without a token and
-// for a limited time. Such a client cannot refresh, so the node repeats the connect request for
-// it. Other connections have no entry.
+// logins holds the handshakes of connections that the connect hook accepted without a token
+// and for a limited time. Such a client cannot send a refresh, so the node repeats the hook
+// request on its behalf. Other connections have no entry.
 type logins struct {
-	count atomic.Int64 // len(of)
-	mu    sync.Mutex
-	of    map[*Conn]*login // guarded by mu
+	count  atomic.Int64 // len(byConn)
+	mu     sync.Mutex
+	byConn map[*Conn]*login // guarded by mu
 
-	invalidations invalidations // of all logins in progress, also with a token or by rpc
+	invalidations invalidations // covers all logins in progress, including those by token or RPC
 }
 
-// login is owned by the actor of its connection.
+// login is the state of a renewable login. It is owned by the connection's actor.
 type login struct {
 	request  ports.Login
 	identity ports.Identity
-	renewing bool   // stays set if the renewal fails
-	epoch    uint64 // in which the latest attempt to renew began
-	attempts int    // of the current renewal
+	renewing bool   // remains set if the renewal fails
+	epoch    uint64 // invalidation epoch at the start of the latest renewal attempt
+	attempts int    // number of attempts in the current renewal
 }
 
-// Events of a login, which the session does not see.
+// These login events are handled by Conn and never reach the session.
 type (
-	// loggedIn is the response to the connect request of a client without a token.
+	// loggedIn carries the connect hook's response for a client without a token.
 	loggedIn struct {
 		session.Verified
 		request ports.Login
 	}
-	// expired says that the time in Conn.expires has come.
+	// expired reports that the time in Conn.expires has passed.
 	expired struct{ session.Event }
-	// renewed says that the application has confirmed a login and its subscriptions.
+	// renewed reports that the backend has approved a login and its subscriptions again.
 	renewed struct {
 		session.Event
 		identity ports.Identity
@@ -61,17 +63,17 @@ func (l *logins) find(c *Conn) *login {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.of[c]
+	return l.byConn[c]
 }
 
-func (l *logins) add(c *Conn, one *login) {
+func (l *logins) add(c *Conn, entry *login) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.of == nil {
-		l.of = make(map[*Conn]*login)
+	if l.byConn == nil {
+		l.byConn = make(map[*Conn]*login)
 	}
-	l.of[c] = one
-	l.count.Store(int64(len(l.of)))
+	l.byConn[c] = entry
+	l.count.Store(int64(len(l.byConn)))
 }
 
 func (l *logins) remove(c *Conn) {
@@ -80,11 +82,12 @@ func (l *logins) remove(c *Conn) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.of, c)
-	l.count.Store(int64(len(l.of)))
+	delete(l.byConn, c)
+	l.count.Store(int64(len(l.byConn)))
 }
 
-// beginLogin keeps the request of a login that expires, and passes the response to the session.
+// beginLogin passes the hook's response to the session. If the login has an expiry time, it
+// also saves the request for renewal.
 func (c *Conn) beginLogin(e loggedIn) {
 	if e.Err == nil && !e.Identity.Expires.IsZero() {
 		e.request.Trace, e.request.Renewal = "", true
@@ -93,21 +96,22 @@ func (c *Conn) beginLogin(e loggedIn) {
 	c.handle(e.Verified)
 }
 
-// extendLogin applies a renewal, unless a token or the API has set the expiry meanwhile.
+// extendLogin applies a renewal, unless a token or the backend API has changed the expiry
+// time in the meantime.
 func (c *Conn) extendLogin(id ports.Identity) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
-	case l.attempts == 1 && c.isApprovalOutdated(l.epoch): // repeated once, as in requestApproval
-		c.renew(l)
+	case l.attempts == 1 && c.isApprovalOutdated(l.epoch): // retry once, as requestApproval does
+		c.renewLogin(l)
 	default:
 		l.identity, l.renewing, l.attempts = id, false, 0
-		id.User = c.user // a route that authenticates may have named an anonymous client
+		id.User = c.user // an authenticating route may have assigned a user to an anonymous client
 		c.handle(session.Verified{Refresh: true, Identity: id, Now: c.system.clock.Now()})
 	}
 }
 
-// setExpiry sets when the connection expires. A time that does not come from the login, but from
-// a token or from the API, ends the renewal of the login.
+// setExpiry sets the time at which the connection expires. If the time comes from a token
+// or the backend API instead of the connect hook, automatic renewal stops.
 func (c *Conn) setExpiry(t time.Time) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
@@ -116,14 +120,14 @@ func (c *Conn) setExpiry(t time.Time) {
 	default:
 		t = t.Add(-min(t.Sub(c.system.clock.Now())/4, maxRenewalLead))
 	}
-	c.wakeAt(t)
+	c.scheduleExpiry(t)
 }
 
-// expire begins the renewal of the login, or closes the connection.
-func (c *Conn) expire() {
+// handleExpiry starts renewing the login if possible, and otherwise closes the connection.
+func (c *Conn) handleExpiry() {
 	s := c.system
 	if due := c.expires.Load(); due == 0 || s.clockMillis() < int64(due)*1000 {
-		return // the time has changed since the sweep
+		return // the expiry time has changed since the sweep
 	}
 	l := s.logins.find(c)
 	if l == nil || l.renewing {
@@ -132,14 +136,14 @@ func (c *Conn) expire() {
 	}
 	l.renewing = true
 	now := s.clock.Now()
-	c.wakeAt(now.Add(max(l.identity.Expires.Sub(now), minRenewalTime)))
-	c.renew(l)
+	c.scheduleExpiry(now.Add(max(l.identity.Expires.Sub(now), minRenewalTime)))
+	c.renewLogin(l)
 }
 
-// renew repeats the requests that a new connection would cause. It sends renewed only if the
-// client would have the same access again. Otherwise the connection expires, and the client
-// connects again with its current cookie.
-func (c *Conn) renew(l *login) {
+// renewLogin repeats the hook requests that a new connection would trigger. It sends a
+// renewed event only if the client would be granted the same access. Otherwise the
+// connection expires and the client reconnects with its current cookie.
+func (c *Conn) renewLogin(l *login) {
 	s, request, before := c.system, l.request, l.identity
 	l.epoch = s.logins.invalidations.epoch()
 	l.attempts++
@@ -149,7 +153,7 @@ func (c *Conn) renew(l *login) {
 			channels = append(channels, channel)
 		}
 	}
-	question := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
+	decision := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
 	s.decider.Connect(request, func(id ports.Identity, err error) {
 		if err != nil || !hasSameAccess(id, before) {
 			return
@@ -162,15 +166,15 @@ func (c *Conn) renew(l *login) {
 			}
 		}
 		for _, channel := range channels {
-			question.Channel, question.Claims = channel, id.Claims
-			s.decider.Decide(question, approve)
+			decision.Channel, decision.Claims = channel, id.Claims
+			s.decider.Decide(decision, approve)
 		}
 		approve(nil, nil)
 	})
 }
 
-// hasSameAccess reports whether subscriptions that were authorized for one identity are valid for
-// the other.
+// hasSameAccess reports whether subscriptions that were authorized for one identity are
+// also valid for the other.
 func hasSameAccess(a, b ports.Identity) bool {
 	sameSet := func(a, b []string) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))

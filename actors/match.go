@@ -10,34 +10,32 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// A subscription with both recover: latest and a filter begins with the newest publication that
-// matches the filter. This file finds that publication, first in the hot buffer and then in the
-// broker's history.
-
-// Limits of one search in the broker's history. Pages grow, because a match is usually recent.
-// Overflow: the client gets recovered false.
+// Limits for one search of the broker's history. The first page is small because a match is
+// usually recent. If the search reaches the page limit, the client receives
+// recovered:false.
 const (
 	firstSearchPage = 32   // publications
-	lastSearchPage  = 1000 // publications; the largest page that the broker reads
+	lastSearchPage  = 1000 // publications; the broker's maximum page size
 	maxSearchPages  = 32
 )
 
-var errSearchIncomplete = errors.New("the search for a matching publication ended before the oldest publication")
+var errSearchIncomplete = errors.New("search for a matching publication stopped before the start of the history")
 
-// search reads a channel's history backwards until a publication matches the filter of a view.
-// One page is requested at a time, so the broker's callbacks own it in turn.
+// search reads a channel's history backward until it finds a publication that matches a
+// view's filter. It serves subscriptions that combine a filter with recover:latest. Only
+// one page is requested at a time, so the broker's callbacks need no locking.
 type search struct {
 	broker ports.Broker
 	view   *topic
-	after  uint64 // only publications with a higher seq are of interest
-	// done is called once, on any goroutine. The publication is nil if none matches.
+	after  uint64 // only publications with a higher seq can match
+	// done is called once, on any goroutine. The publication is nil if there is no match.
 	done func(*clientv1.Publication, error)
 
-	pages   int // read so far
-	retries int // of the first page
+	pages   int // number of pages read so far
+	retries int // number of retries for the first page
 }
 
-// readBefore requests the page that ends before a position.
+// readBefore requests the page that ends just before the given position.
 func (s *search) readBefore(before *clientv1.Position, limit uint32) {
 	query := &clientv1.GetHistory{Channel: s.view.key.channel, Newest: true, Before: before, Limit: limit}
 	s.broker.History(s.view.key.tenant, query, func(h *clientv1.History, err error) {
@@ -72,74 +70,76 @@ func (s *search) scanPage(h *clientv1.History, limit uint32) {
 	}
 }
 
-// findMatch searches the publications with a seq above after and up to the position end.
+// findMatch searches for the newest matching publication with a seq greater than after, up
+// to and including the position end.
 func (s *System) findMatch(v *topic, after uint64, end *clientv1.Position, done func(*clientv1.Publication, error)) {
 	before := &clientv1.Position{Incarnation: end.GetIncarnation(), Seq: end.GetSeq() + 1}
 	(&search{broker: s.broker, view: v, after: after, done: done}).readBefore(before, firstSearchPage)
 }
 
-// matchSearched brings the result of a search to the shard.
+// matchSearched carries the result of a search to the shard.
 type matchSearched struct {
 	recovery *recovery
-	match    *clientv1.Publication // nil if none matches
+	match    *clientv1.Publication // nil if there is no match
 	err      error
 }
 
-// joinAtMatch joins a listener at the newest matching publication, or starts a search for it.
-// r.reach is the position up to which the broker's history has been searched, and r.match is the
-// result so far.
+// joinAtMatch starts a subscription at the newest publication that matches its filter. It
+// checks the hot buffer first and searches the broker's history if necessary. r.fetchedTo
+// is the position up to which the history has been searched, and r.match is the best match
+// so far.
 func (s *shard) joinAtMatch(r *recovery) {
-	now, buffered := r.tail.NewestMatch(r.since, r.topic.filter())
+	now, buffered := r.tail.SnapshotNewestMatch(r.since, r.topic.filter())
 	epoch, after := now.Position.GetIncarnation(), uint64(0)
 	if r.since.GetIncarnation() == epoch {
 		after = r.since.GetSeq()
 	}
-	if r.reach.GetIncarnation() == epoch {
-		after = max(after, r.reach.GetSeq())
+	if r.fetchedTo.GetIncarnation() == epoch {
+		after = max(after, r.fetchedTo.GetSeq())
 	} else {
 		r.match = nil
 	}
 	var frame *outbox.Frame
 	begin := now.Position
 	switch {
-	case now.Reach != recent.Within:
-		s.restart(r, now)
+	case now.Coverage != recent.Buffered:
+		s.joinWithoutRecovery(r, now)
 		return
 	case len(now.Missed) > 0:
 		frame, begin = s.system.frameOf(r.topic, now.Missed[0], r.conn.wire), &clientv1.Position{Incarnation: epoch, Seq: now.Missed[0].Seq - 1}
 	case after < buffered && r.fetches == maxFetches:
-		s.restart(r, now)
+		s.joinWithoutRecovery(r, now)
 		return
 	case after < buffered:
-		r.fetches, r.reach = r.fetches+1, &clientv1.Position{Incarnation: epoch, Seq: buffered}
+		r.fetches, r.fetchedTo = r.fetches+1, &clientv1.Position{Incarnation: epoch, Seq: buffered}
 		s.recoveries[r.conn] = append(s.recoveries[r.conn], r)
-		s.system.findMatch(r.topic, after, r.reach, func(p *clientv1.Publication, err error) { s.send(matchSearched{r, p, err}) })
+		s.system.findMatch(r.topic, after, r.fetchedTo, func(p *clientv1.Publication, err error) { s.send(matchSearched{r, p, err}) })
 		return
 	case r.match != nil:
-		frame, begin = s.system.encoder.Message(r.conn.wire, r.topic.whole().message(r.match)), &clientv1.Position{Incarnation: epoch, Seq: r.match.Seq - 1}
+		frame, begin = s.system.encoder.Message(r.conn.wire, r.topic.mainTopic().publicationMessage(r.match)), &clientv1.Position{Incarnation: epoch, Seq: r.match.Seq - 1}
 	}
-	frames := []*outbox.Frame{s.subscribed(r, begin, true)}
+	frames := []*outbox.Frame{s.subscribedFrame(r, begin, true)}
 	if frame != nil {
 		frames = append(frames, frame)
 	}
-	if begin.GetSeq()+1 < now.Position.GetSeq() { // so that a reconnect does not search the same publications again
+	if begin.GetSeq()+1 < now.Position.GetSeq() { // advance the position so that a reconnect does not repeat the search
 		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true))
 	}
 	s.listRecovered(r, now, frames)
 }
 
-// resumeAfterSearch continues a join that is still wanted.
+// resumeAfterSearch continues a join after a search, unless the join has been canceled.
 func (s *shard) resumeAfterSearch(m matchSearched) {
 	r := m.recovery
 	if !slices.Contains(s.recoveries[r.conn], r) {
 		return // the client has unsubscribed or disconnected
 	}
-	s.forget(r)
+	s.removeRecovery(r)
 	switch {
 	case errors.Is(m.err, errSearchIncomplete):
-		s.restart(r, r.tail.Look(nil))
+		s.joinWithoutRecovery(r, r.tail.SnapshotSince(nil))
 	case m.err != nil:
-		s.refuse(r, m.err)
+		s.failRecovery(r, m.err)
 	default:
 		if m.match != nil {
 			r.match = m.match
@@ -148,27 +148,28 @@ func (s *shard) resumeAfterSearch(m matchSearched) {
 	}
 }
 
-// renewMatch is renew for a view with a filter. It delivers the newest match among the lost
-// publications.
-func (s *System) renewMatch(v *topic, loss *recent.Item) {
-	if v.view.renewing.Load() == 0 {
-		v.view.complete = loss.LostAfter
+// resyncMatch implements resyncLatest for a view with a filter. It delivers the newest
+// match among the lost publications.
+func (s *System) resyncMatch(v *topic, loss *recent.Item) {
+	if v.view.resyncing.Load() == 0 {
+		v.view.completeTo = loss.LostAfter
 	}
-	// If an earlier renewal is still running, this one supersedes it and covers its range too.
-	v.view.complete = min(v.view.complete, loss.LostAfter)
-	s.tellPosition(v, loss, &clientv1.Position{Incarnation: loss.Position.GetIncarnation(), Seq: v.view.complete})
-	v.view.renewing.Add(int32(len(s.shards)))
-	s.findMatch(v, v.view.complete, loss.Position, func(p *clientv1.Publication, err error) {
+	// If an earlier resync is still running, this one supersedes it and must cover its
+	// range too.
+	v.view.completeTo = min(v.view.completeTo, loss.LostAfter)
+	s.sendPosition(v, loss, &clientv1.Position{Incarnation: loss.Position.GetIncarnation(), Seq: v.view.completeTo})
+	v.view.resyncing.Add(int32(len(s.shards)))
+	s.findMatch(v, v.view.completeTo, loss.Position, func(p *clientv1.Publication, err error) {
 		d := &delivery{topic: v, item: loss, notice: p == nil}
 		if p == nil {
 			d.frames = s.positionFrames(v, loss.Position, err == nil)
 		} else {
 			for i := range d.frames {
-				d.frames[i] = s.encoder.Message(ports.WireAt(i), v.whole().message(p))
+				d.frames[i] = s.encoder.Message(ports.WireAt(i), v.mainTopic().publicationMessage(p))
 			}
 		}
 		for _, sh := range s.shards {
-			sh.send(renewal{d})
+			sh.send(resyncResult{d})
 		}
 	})
 }

@@ -5,42 +5,45 @@ import (
 	"slices"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 )
 
-// pendingMove is a connection that was asked to move.
+// pendingMove is the state of a connection that was asked to move.
 type pendingMove struct {
-	due   int64 // System.clockMillis at which it is closed
-	url   string
-	move  *clientv1.Move // that the client was sent; nil: it is not repeated
-	again int64          // System.clockMillis at which it is repeated
-	pause int64          // milliseconds, before that
+	deadline int64 // System.clockMillis at which the connection is closed
+	url      string
+	move     *clientv1.Move // the request to resend; nil if it is not resent
+	resendAt int64          // System.clockMillis at which the request is resent
+	interval int64          // current resend interval in milliseconds
 }
 
-// moveAgain is how long a client has to act on a move before it is repeated, and
-// then twice as long each time: it may have been connecting still, or have tried
-// in vain.
-const moveAgain = 2 * time.Second
+// moveResendInterval is the delay before a move request is first resent. It doubles after
+// each resend. Requests are resent because the client may still have been connecting, or
+// its attempt may have failed.
+const moveResendInterval = 2 * time.Second
 
-// Move asks the client to change to another node. The connection goes on as
-// before until a newer one takes the session over, and from then on only
-// delivers. The client closes it when it is done; after m.WithinMs it is
-// closed with cause.Moved, to within a Config.TickInterval. Its cause is
-// cause.Moved in either case. A second Move replaces the first. Nothing
-// happens to a connection whose session is not open yet. Any goroutine may
-// call it; m must not change later.
+// Move asks the client to reconnect to another node. The connection works normally until a
+// newer connection takes over the session. After that it only delivers publications. The
+// client closes it when the move is complete. Otherwise the node closes it after
+// m.WithinMs, with a precision of Config.TickInterval. The close cause is cause.Moved in
+// both cases.
+//
+// A second call replaces the first request. Move does nothing if the session is not open
+// yet. It may be called from any goroutine, and m must not be modified afterward.
 func (c *Conn) Move(m *clientv1.Move) { c.send(session.Move{Move: c.adaptMove(m)}) }
 
-// Invite is Move for a client that may as well stay: one that ignores it is not
-// closed.
+// Invite is like Move, but the client may decline. The connection stays open if the client
+// ignores the request.
 func (c *Conn) Invite(m *clientv1.Move) { c.send(session.Move{Move: c.adaptMove(m), Stay: true}) }
 
-// KeepsURL reports whether the client is moved through the URL that it knows.
+// KeepsURL reports whether the client must move by reconnecting to its original URL.
 func (c *Conn) KeepsURL() bool { return c.keepsURL }
 
-// adaptMove returns m, or a copy without its URL. Connections may share m.
+// adaptMove returns m, or a copy without the URL if the client must keep its own URL. It
+// does not modify m, which other connections may share.
 func (c *Conn) adaptMove(m *clientv1.Move) *clientv1.Move {
 	if !c.keepsURL {
 		return m
@@ -56,19 +59,19 @@ func (c *Conn) Moving() bool {
 	return moving
 }
 
-// awaitMove notes by when c must have moved. The actor of c calls it, before its
-// end sends the detach that undoes it.
+// awaitMove records the deadline for c's move. The connection's actor calls it, so it
+// always runs before the detach message that removes the entry.
 func (s *shard) awaitMove(c *Conn, e session.AwaitMove) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, again := s.moves[c]; !again {
 		s.system.moving.Add(1)
 	}
-	now, pause := s.system.clockMillis(), moveAgain.Milliseconds()
+	now, pause := s.system.clockMillis(), moveResendInterval.Milliseconds()
 	s.moves[c] = pendingMove{now + e.Within.Milliseconds(), e.URL, e.Move, now + pause, pause}
 }
 
-// endMove forgets the move of c. The caller has mu.
+// endMove removes c's pending move, if any. The caller must hold s.mu.
 func (s *shard) endMove(c *Conn) {
 	if _, moving := s.moves[c]; moving {
 		delete(s.moves, c)
@@ -76,26 +79,47 @@ func (s *shard) endMove(c *Conn) {
 	}
 }
 
-// findOverdue finds the connections that have not moved in time, and those whose
-// move is to be repeated. The caller has mu.
+// findOverdue adds a sweep action for each move that has passed its deadline or is due to
+// be resent. The caller must hold s.mu.
 func (s *shard) findOverdue(millis int64) {
-	begin := len(s.findings)
+	begin := len(s.actions)
 	for c, d := range s.moves {
 		switch {
-		case millis >= d.due:
-			s.findings = append(s.findings, finding{conn: c, code: cause.Moved, url: d.url})
-		case d.move != nil && millis >= d.again:
-			s.findings = append(s.findings, finding{conn: c, move: d.move})
-			d.pause *= 2
-			d.again = millis + d.pause
+		case millis >= d.deadline:
+			s.actions = append(s.actions, sweepAction{conn: c, code: cause.Moved, url: d.url})
+		case d.move != nil && millis >= d.resendAt:
+			s.actions = append(s.actions, sweepAction{conn: c, move: d.move})
+			d.interval *= 2
+			d.resendAt = millis + d.interval
 			s.moves[c] = d
 		}
 	}
-	slices.SortFunc(s.findings[begin:], func(a, b finding) int { return cmp.Compare(a.conn.slot, b.conn.slot) })
+	slices.SortFunc(s.actions[begin:], func(a, b sweepAction) int { return cmp.Compare(a.conn.slot, b.conn.slot) })
 }
 
-// Disconnect is Kick with a URL to go to, for the next attempt only, as in a
-// drain whose moves were ignored.
+// Disconnect is like Kick, but also gives the client a URL for its next connection attempt
+// only. A drain uses it for clients that ignored their move requests.
 func (c *Conn) Disconnect(code cause.Code, retryAfter time.Duration, url string) {
 	c.send(session.Disconnect{Code: code, RetryAfter: retryAfter, URL: url})
+}
+
+// Cause returns the reason why the connection ended. ended is false while the connection is
+// open. It may be called from any goroutine.
+func (c *Conn) Cause() (code cause.Code, ended bool) {
+	if !c.stopped.Load() {
+		return 0, false
+	}
+	return c.session.Cause(), true // the session is immutable once the actor has stopped
+}
+
+// rejectResume closes c and returns true if Deps.RejectsResume rejects the session in
+// state. The session is left unchanged, so a moving client keeps its previous connection.
+func (c *Conn) rejectResume(state ports.ResumeState) bool {
+	s := c.system
+	if state.Session == "" || s.rejectsResume == nil ||
+		!s.rejectsResume(state.Session, state.Node == s.config.Node, s.HasSession(c.tenant, state.Session)) {
+		return false
+	}
+	c.send(session.Disconnect{Code: cause.Moved, RetryAfter: s.config.RetryAfter})
+	return true
 }

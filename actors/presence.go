@@ -8,14 +8,14 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Messages of the shard actor about presence.
+// Shard messages for presence.
 type (
-	// presenceChange has the joins and leaves of a channel.
+	// presenceChange carries the encoded join and leave events of a channel.
 	presenceChange struct {
 		topic  *topic
-		frames [ports.WireCount][]*outbox.Frame // by Wire.Index
+		frames [ports.WireCount][]*outbox.Frame // indexed by Wire.Index
 	}
-	// membersRead answers readPresence.
+	// membersRead is the result of readPresence.
 	membersRead struct {
 		conn    *Conn
 		id      uint32
@@ -26,16 +26,16 @@ type (
 	}
 )
 
-// PresenceChanged pushes the joins and leaves of a channel to the local clients that
-// asked for them. Calls for one channel must come from one goroutine; they may
-// wait while a shard is behind, as Deliver.
+// PresenceChanged sends a channel's join and leave events to the local clients that
+// requested them. All calls for one channel must come from the same goroutine. Like
+// Deliver, it may block if a shard is behind.
 func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv1.Member) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
 		return
 	}
 	messages := make([]*clientv1.ServerMessage, 0, len(joined)+len(left))
-	for _, m := range left { // first, so that a name that is taken over is not gone in the end
+	for _, m := range left { // send leaves first, so that a member that is replaced ends up present
 		messages = append(messages, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: channel, Member: m}}})
 	}
 	for _, m := range joined {
@@ -43,7 +43,7 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv
 	}
 	r := &presenceChange{topic: t}
 	for i := range r.frames {
-		if !t.takes(i, t.partial()) {
+		if !t.usesWire(i, t.viewList()) {
 			continue
 		}
 		for _, m := range messages {
@@ -51,14 +51,14 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv
 		}
 	}
 	for i := range t.shards {
-		if t.listeners(i) > 0 {
+		if t.subscribersIn(i) > 0 {
 			s.shards[i].sendPresence(r)
 		}
 	}
 }
 
-// sendPresence may wait while maxBacklog publications and presence changes are
-// ahead.
+// sendPresence queues a presence change for the shard. It blocks while maxBacklog
+// publications and presence changes are waiting.
 func (s *shard) sendPresence(r *presenceChange) {
 	select {
 	case s.credits <- struct{}{}:
@@ -67,30 +67,32 @@ func (s *shard) sendPresence(r *presenceChange) {
 	}
 }
 
-// pushPresence queues a presenceChange for the listeners that watch.
+// pushPresence queues a presenceChange for each subscriber that is watching the channel's
+// presence.
 func (s *shard) pushPresence(r *presenceChange) {
 	<-s.credits
 	for _, c := range s.watchers[r.topic] {
 		for _, f := range r.frames[c.wire.Index()] {
 			if s.put(c, f) != nil {
-				break // it is ending
+				break // the connection is closing
 			}
 		}
 	}
 }
 
-// watchIfAsked has a listener get joins and leaves, if it wants them.
-func (s *shard) watchIfAsked(m join) {
+// watchIfRequested starts sending join and leave events to a new subscriber if it requested
+// them.
+func (s *shard) watchIfRequested(m join) {
 	if m.watch && s.system.presence != nil {
-		s.watch(m.conn, m.topic)
+		s.watchPresence(m.conn, m.topic)
 	}
 }
 
-// watch lists c among the listeners that get joins and leaves, behind its
-// subscribed.
-func (s *shard) watch(c *Conn, t *topic) {
+// watchPresence adds c to the subscribers that receive join and leave events. It must be
+// called after subscribed has been queued.
+func (s *shard) watchPresence(c *Conn, t *topic) {
 	h := c.slotOf(t)
-	t = t.whole()
+	t = t.mainTopic()
 	s.watchers[t] = append(s.watchers[t], c)
 	if h != nil {
 		h.watching = int32(len(s.watchers[t]))
@@ -100,13 +102,13 @@ func (s *shard) watch(c *Conn, t *topic) {
 	}
 }
 
-// unwatch takes c off that list, if its slot says that it is on it; the last
-// one moves into the gap.
-func (s *shard) unwatch(h hubSlot) {
+// unwatchPresence removes a subscriber from the topic's watchers, if it is one of them. The
+// last watcher in the list takes its place.
+func (s *shard) unwatchPresence(h topicSlot) {
 	if h.watching == 0 {
 		return
 	}
-	t := h.topic.whole()
+	t := h.topic.mainTopic()
 	list := s.watchers[t]
 	last := len(list) - 1
 	moved := list[last]
@@ -120,39 +122,40 @@ func (s *shard) unwatch(h hubSlot) {
 	}
 }
 
-// slotOf is where c stands in t, or in a view of it, or nil. The shard actor calls it.
-func (c *Conn) slotOf(t *topic) *hubSlot {
-	for i := range c.hubs {
-		if own := c.hubs[i].topic; own == t || own.whole() == t {
-			return &c.hubs[i]
+// slotOf returns c's slot for t or for a view of t, or nil. Only the shard actor calls it.
+func (c *Conn) slotOf(t *topic) *topicSlot {
+	for i := range c.slots {
+		if own := c.slots[i].topic; own == t || own.mainTopic() == t {
+			return &c.slots[i]
 		}
 	}
 	return nil
 }
 
-// answerPresence answers readPresence, in order with joins and leaves.
-func (s *shard) answerPresence(m membersRead) {
+// replyPresence sends the reply to a presence command, in order with the join and leave
+// events.
+func (s *shard) replyPresence(m membersRead) {
 	m.conn.send(session.PresenceRead{})
 	if m.err != nil {
-		s.answer(m.conn, session.Failure(m.id, m.err))
+		s.reply(m.conn, session.ErrorMessageFor(m.id, m.err))
 		return
 	}
-	// With their claims a thousand members are more than an outbox holds.
+	// A thousand members with their claims can exceed the outbox limit.
 	if m.conn.replyLarge(&clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Presence{
 		Presence: &clientv1.Presence{Channel: m.channel, Members: m.members, Total: uint32(m.total)}}}) {
-		s.mark(m.conn)
+		s.scheduleFlush(m.conn)
 	}
 }
 
-// enterPresence says that the session of c is in a channel, or with an empty one
-// that its user has it.
+// enterPresence adds c's session to the members of a channel. If channel is empty, it adds
+// the session to its user's sessions instead.
 func (c *Conn) enterPresence(channel string, claims []byte) {
 	if p := c.system.presence; p != nil {
 		p.Enter(c.tenant, channel, c.sessionID, c.user, claims, c.generation)
 	}
 }
 
-// leavePresence takes enterPresence back.
+// leavePresence undoes enterPresence.
 func (c *Conn) leavePresence(channel string, forGood bool) {
 	if p := c.system.presence; p != nil && c.sessionID != "" {
 		p.Leave(c.tenant, channel, c.sessionID, c.user, c.generation, forGood)
@@ -171,11 +174,11 @@ func (c *Conn) readPresence(e session.ReadPresence) {
 	done(nil, 0, errNoPresence)
 }
 
-// forGood reports whether a session with this end does not come back.
-func forGood(code cause.Code) bool { return code == cause.ClientClosed || code == cause.Kicked }
+// isFinalCause reports whether a session that closed with this cause will not be resumed.
+func isFinalCause(code cause.Code) bool { return code == cause.ClientClosed || code == cause.Kicked }
 
-// Evict ends a session as its user has newer ones: the connection is closed
-// with cause.SessionLimit. Any goroutine may call it.
+// Evict closes a session's connection with cause.SessionLimit, because its user has too
+// many newer sessions. It may be called from any goroutine.
 func (s *System) Evict(tenant, session string) {
 	if c := s.directory.session(tenant, session); c != nil {
 		c.Kick(cause.SessionLimit, 0)

@@ -80,14 +80,14 @@ func TestStaleTokenNeedsKnownSession(t *testing.T) {
 	w.clock.advance(DefaultConfig().ResumeWindow + 1)
 	w.system.Tick()
 	resumed(false)
-	if n := len(w.system.directory.left) + len(w.system.directory.gone); n != 0 {
+	if n := len(w.system.directory.absent) + len(w.system.directory.departures); n != 0 {
 		t.Errorf("%d departures remembered, want none", n)
 	}
 }
 
 // knows reports whether a session has a connection, or had one of late.
 func knows(d *directory, session string) bool {
-	_, left := d.left[sessionKey{"acme", session}]
+	_, left := d.absent[sessionKey{"acme", session}]
 	return left || d.sessions[session] != nil
 }
 
@@ -100,15 +100,15 @@ func TestDeparturesAreBounded(t *testing.T) {
 		d.leave(c, start)
 	}
 	d.expire(start.Add(-time.Hour))
-	if len(d.left) != maxResumable || len(d.gone) != maxResumable {
-		t.Errorf("%d and %d remembered, want %d", len(d.left), len(d.gone), maxResumable)
+	if len(d.absent) != maxResumable || len(d.departures) != maxResumable {
+		t.Errorf("%d and %d remembered, want %d", len(d.absent), len(d.departures), maxResumable)
 	}
 	if knows(d, "9") || !knows(d, "10") {
 		t.Error("want the first ten forgotten, and no other")
 	}
 	d.expire(start.Add(time.Hour))
-	if len(d.left)+len(d.gone) != 0 {
-		t.Errorf("%d and %d left after the window", len(d.left), len(d.gone))
+	if len(d.absent)+len(d.departures) != 0 {
+		t.Errorf("%d and %d left after the window", len(d.absent), len(d.departures))
 	}
 }
 
@@ -125,8 +125,8 @@ func BenchmarkDeparture(b *testing.B) {
 	}
 	b.ReportMetric(float64(heap()-before)/n, "B/session")
 	b.ReportMetric(0, "ns/op")
-	if len(d.left) != n {
-		b.Errorf("%d remembered, want %d", len(d.left), n)
+	if len(d.absent) != n {
+		b.Errorf("%d remembered, want %d", len(d.absent), n)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestComebackIsNotForgotten(t *testing.T) {
 		t.Error("forgotten with its first departure")
 	}
 	d.expire(at(6))
-	if knows(d, "s") || len(d.gone) != 0 {
+	if knows(d, "s") || len(d.departures) != 0 {
 		t.Error("not forgotten with its last departure")
 	}
 }
@@ -173,7 +173,7 @@ func TestUserListSurvivesAnyOrder(t *testing.T) {
 					want[c] = true
 				}
 			}
-			got := d.ofUser("acme", fmt.Sprint("u", u))
+			got := d.userConns("acme", fmt.Sprint("u", u))
 			for _, c := range got {
 				if !want[c] {
 					t.Fatalf("step %d: a connection that is not of u%d", i, u)
@@ -187,7 +187,7 @@ func TestUserListSurvivesAnyOrder(t *testing.T) {
 	for c := range alive {
 		d.leave(c, time.Time{})
 	}
-	if sessions, users := d.sizes(); sessions != 0 || users != 0 {
+	if sessions, users := d.counts(); sessions != 0 || users != 0 {
 		t.Errorf("%d sessions and %d users left", sessions, users)
 	}
 }

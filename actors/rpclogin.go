@@ -5,23 +5,24 @@ import (
 	"hawser/proto/cause"
 )
 
-// ErrUnauthenticated rejects an rpc of a connection that no service has accepted yet.
+// ErrUnauthenticated rejects an RPC from a connection that no service has authenticated
+// yet.
 var ErrUnauthenticated = session.ErrUnauthenticated
 
 // needsLogin reports whether a service must authenticate c before its session opens. Until
-// then c is not in the journal, the directory or presence, does not replace an older
-// connection of its session, and is subject to Config.ConnectTimeout.
+// then, c does not appear in the journal, the directory or presence, and does not replace
+// an older connection of its session. Config.ConnectTimeout also continues to apply.
 func (c *Conn) needsLogin() bool {
 	return c.user == "" && c.system.router != nil && c.system.router.Authenticates()
 }
 
-// challenge sends connected without marking c as greeted.
-func (c *Conn) challenge(e session.Challenge) (flush bool) {
+// sendChallenge sends connected without marking the connection as established.
+func (c *Conn) sendChallenge(e session.Challenge) (flush bool) {
 	flush, _ = c.put(c.system.encoder.Message(c.wire, e.Message))
 	return flush
 }
 
-// registerLogin opens the session of a connection that a service has accepted.
+// registerLogin opens the session of a connection that a service has authenticated.
 func (c *Conn) registerLogin(e session.Register) {
 	s := c.system
 	s.directory.mu.Lock()

@@ -163,8 +163,8 @@ func TestResumeDoesNotBypassRPCLogin(t *testing.T) {
 
 func TestStreamsEndWithATemporaryError(t *testing.T) {
 	for reason, end := range map[string]func(w *world, c *client, resumeToken string){
-		"node is stopping": func(_ *world, c *client, _ string) { c.conn.Kick(cause.Shutdown, 0) },
-		"session moved to": func(_ *world, c *client, _ string) { c.conn.Kick(cause.Moved, 0) },
+		"node is shutting down": func(_ *world, c *client, _ string) { c.conn.Kick(cause.Shutdown, 0) },
+		"session moved to":      func(_ *world, c *client, _ string) { c.conn.Kick(cause.Moved, 0) },
 		"session moved": func(w *world, c *client, resumeToken string) {
 			c.conn.Move(&clientv1.Move{WithinMs: 60_000})
 			w.resume("ann", resumeToken)

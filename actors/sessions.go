@@ -11,47 +11,47 @@ import (
 	"hawser/proto/codec"
 )
 
-// SessionQuery selects sessions; empty fields match all.
+// SessionQuery selects sessions. Empty fields match every session.
 type SessionQuery struct {
 	Tenant, User, Session string
-	After                 string // only what comes behind this Key
-	Limit                 int    // at most so many; 1 or more
+	After                 string // return only sessions whose Key sorts after this value
+	Limit                 int    // maximum number of results; at least 1
 }
 
-// SessionInfo is one session with a connection here.
+// SessionInfo describes a session that is connected to this node.
 type SessionInfo struct {
 	ports.Speaker
-	Opened   time.Time // of its connection
-	Protocol string    // wire form: json or proto
+	Opened   time.Time // when the current connection was opened
+	Protocol string    // "json", "proto" or "typed"
 	Moving   bool      // the client was asked to move
 }
 
-// Sessions lists sessions with a connection here in the order of their keys,
-// and whether there are more. Without a tenant and a user or session it looks at every
-// connection: half a second for a million.
+// Sessions returns the matching sessions on this node, sorted by key, and reports whether
+// the result was truncated. Unless the query names a tenant and a user or session, it scans
+// every connection, which takes about half a second per million connections.
 func (s *System) Sessions(q SessionQuery) (found []SessionInfo, more bool) {
-	for _, c := range s.candidates(q) {
-		info, ok := s.info(c, q)
+	for _, c := range s.candidateConns(q) {
+		info, ok := s.describeSession(c, q)
 		if !ok {
 			continue
 		}
 		if found = append(found, info); len(found) > 4*q.Limit {
-			found, more = firstOf(found, q.Limit), true
+			found, more = firstSessions(found, q.Limit), true
 		}
 	}
 	if len(found) > q.Limit {
 		more = true
 	}
-	return firstOf(found, q.Limit), more
+	return firstSessions(found, q.Limit), more
 }
 
-// AbsentSessions returns the tenant, id and user of the sessions that lost their connection
-// to this node within the resume window and were not kicked.
+// AbsentSessions returns the tenant, id and user of each session that disconnected from
+// this node within the resume window and was not kicked.
 func (s *System) AbsentSessions() (all []ports.Speaker) {
 	d := s.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for key, absent := range d.left {
+	for key, absent := range d.absent {
 		if absent.holder != kicked {
 			all = append(all, ports.Speaker{Tenant: key.tenant, Session: key.session, User: absent.user})
 		}
@@ -59,29 +59,29 @@ func (s *System) AbsentSessions() (all []ports.Speaker) {
 	return all
 }
 
-// candidates are the connections that q may ask for.
-func (s *System) candidates(q SessionQuery) []*Conn {
+// candidateConns returns the connections that might match q.
+func (s *System) candidateConns(q SessionQuery) []*Conn {
 	if q.Tenant == "" || q.User+q.Session == "" {
 		return s.Snapshot()
 	}
-	return s.directory.of(ports.Target{Tenant: q.Tenant, User: q.User, Session: q.Session})
+	return s.directory.connsOf(ports.Target{Tenant: q.Tenant, User: q.User, Session: q.Session})
 }
 
-// firstOf sorts and keeps the first n.
-func firstOf(all []SessionInfo, n int) []SessionInfo {
+// firstSessions sorts the sessions by key and returns the first n.
+func firstSessions(all []SessionInfo, n int) []SessionInfo {
 	slices.SortFunc(all, func(a, b SessionInfo) int {
 		return cmp.Or(strings.Compare(a.Key(), b.Key()), cmp.Compare(a.Generation, b.Generation))
 	})
 	return all[:min(len(all), n)]
 }
 
-// info is what is known of c; ok is false when q does not ask for it, or a
-// newer connection has its session.
-func (s *System) info(c *Conn, q SessionQuery) (info SessionInfo, ok bool) {
-	if q.Tenant != "" && c.tenant != q.Tenant || !c.greeted.Load() {
+// describeSession returns the SessionInfo for c. ok is false if c does not match q or does
+// not own an open session.
+func (s *System) describeSession(c *Conn, q SessionQuery) (info SessionInfo, ok bool) {
+	if q.Tenant != "" && c.tenant != q.Tenant || !c.established.Load() {
 		return info, false
 	}
-	if info.Speaker, ok = s.directory.speaker(c); !ok {
+	if info.Speaker, ok = s.directory.sessionRef(c); !ok {
 		return info, false
 	}
 	if q.User != "" && info.User != q.User || q.Session != "" && info.Session != q.Session || info.Key() <= q.After {
@@ -98,10 +98,10 @@ func (s *System) info(c *Conn, q SessionQuery) (info SessionInfo, ok bool) {
 	return info, true
 }
 
-// KickSession ends a session for good: its connection here, if it has one, is
-// closed with cause.Kicked, and for the resume window this node refuses to
-// resume it. It reports whether the connection was here. Any goroutine may
-// call it.
+// KickSession permanently ends a session. It closes the session's local connection, if any,
+// with cause.Kicked, and this node rejects attempts to resume the session during the resume
+// window. KickSession reports whether the session was connected to this node. It may be
+// called from any goroutine.
 func (s *System) KickSession(tenant, session string) (had bool) {
 	c := s.directory.kick(sessionKey{tenant, session}, s.clock.Now())
 	if c != nil {
@@ -110,20 +110,19 @@ func (s *System) KickSession(tenant, session string) (had bool) {
 	return c != nil
 }
 
-// speaker returns what c speaks for; ok is false when c is not, or no longer, the
-// connection of its session.
-func (d *directory) speaker(c *Conn) (s ports.Speaker, ok bool) {
+// sessionRef returns c's identity. ok is false if c does not currently own its session.
+func (d *directory) sessionRef(c *Conn) (s ports.Speaker, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return c.speaker(), d.sessions[c.sessionID] == c
+	return c.sessionRef(), d.sessions[c.sessionID] == c
 }
 
-// kick makes the resume tokens of a session worthless, and returns the
-// connection that has it, if it is here.
+// kick invalidates a session's resume tokens. It returns the session's local connection, or
+// nil.
 func (d *directory) kick(key sessionKey, now time.Time) *Conn {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.markLeft(key, kicked, now)
+	d.markAbsent(key, kicked, now)
 	if c := d.sessions[key.session]; c != nil && c.tenant == key.tenant {
 		return c
 	}

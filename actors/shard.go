@@ -16,104 +16,107 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// maxBacklog is how many publications may wait for one shard. Overflow: the
-// broker's dispatcher waits in Deliver, its own bounded queue fills, and what
-// NATS then drops is counted there as slow consumer.
+// maxBacklog limits the publications that may wait for one shard. At the limit, the
+// broker's dispatcher blocks in Deliver and its own bounded queue fills up. NATS then drops
+// messages, which the broker counts as slow consumer drops.
 const maxBacklog = 1024
 
-// Messages of the shard actor, beside *delivery.
+// Basic shard messages. The shard also receives *delivery and the messages declared in
+// other files.
 type (
 	join struct {
 		conn    *Conn
 		topic   *topic
-		id      uint32 // command to answer
+		id      uint32 // id of the client's command
 		attempt uint32
-		since   *clientv1.Position // of a channel with history; may be nil
-		watch   bool               // push joins and leaves, too
-		grant   string             // for the client; empty where it subscribed by itself
+		since   *clientv1.Position // position to recover from; may be nil
+		watch   bool               // also send presence join and leave events
+		grant   string             // sent to the client; empty unless this is a server-side subscription
 	}
 	leave struct {
 		conn    *Conn
 		channel string
 		id      uint32
-		why     *clientv1.Error // nil where the client wanted it
-		quiet   bool            // there is no answer
+		reason  *clientv1.Error // nil if the client unsubscribed
+		quiet   bool            // do not notify the client
 	}
-	detach struct{ conn *Conn }
-	touch  struct{ conn *Conn } // its outbox got a first frame
-	sweep  struct{ now uint32 } // System.millis
-	flush  struct{}
+	detach       struct{ conn *Conn }
+	flushRequest struct{ conn *Conn } // the connection's outbox has become non-empty
+	sweep        struct{ now uint32 } // System.millis
+	flush        struct{}
 )
 
-// sliceConns is how many connections a shard serves in one go: a few
-// milliseconds when each takes a system call. Joins, answers, pings and other
-// channels come in between.
+// sliceConns is the number of connections that a shard serves before it handles its next
+// message. A slice takes a few milliseconds if each connection needs a system call. Joins,
+// replies, pings and other channels are handled between slices.
 const sliceConns = 1024
 
-// Pings carry the time. So many share one, and measuredRate is how many a node makes a
-// second to measure round trips only: the comparison of releases wants 25.
-const pingsAlike, measuredRate = 64, 128
+// Ping frames contain a timestamp, and pingsPerFrame pings share one frame. probeRate is
+// the maximum number of pings per second that a node sends only to measure round-trip
+// times. Comparing releases requires 25 samples per second.
+const pingsPerFrame, probeRate = 64, 128
 
-// delivery is one publication on its way to the listeners of a shard, or a notice.
+// delivery carries a publication or a position notice to the subscribers in a shard.
 type delivery struct {
 	topic  *topic
-	item   *recent.Item                   // of a channel with history, else nil
-	frames [ports.WireCount]*outbox.Frame // by Wire.Index; nil for a form without listeners
-	notice bool                           // it says where the listeners stand, and is no publication
+	item   *recent.Item                   // nil if the channel has no history
+	frames [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
+	notice bool                           // true for a position notice, false for a publication
 }
 
-// shard is a slice of the node's connections: one actor that owns their hub
-// entries and fans out to them. Deliveries coalesce: frames of a burst gather
-// in the outboxes, and the flush that the first of them asked for comes behind
-// all that already wait in the mailbox.
+// shard is the actor that owns the subscriber lists for a subset of the node's connections
+// and fans publications out to them. Writes are coalesced. The first frame of a burst
+// schedules a flush at the end of the shard's mailbox, and later frames accumulate in the
+// outboxes until the flush runs.
 type shard struct {
 	// Immutable after newShard.
 	number  int
-	slice   int // sliceConns, but in tests
+	slice   int // sliceConns, except in tests
 	system  *System
 	pid     *actor.PID
-	credits chan struct{} // holds one per delivery that is not done; never closed
+	credits chan struct{} // semaphore with one element per unfinished delivery; never closed
 	done    chan struct{} // closed when the actor has stopped
 
 	// Owned by the shard actor.
-	dirty             []*Conn // outboxes to flush
-	owed              bool    // a flush message is under way
-	findings          []finding
-	pingFrame         *outbox.Frame                // of the last pingsAlike pings
-	pings             int                          // in this sweep
-	swept             uint32                       // System.millis of the last sweep
-	due, measured     int                          // see measure: milliseconds times connections, and the last slot
-	burst, burstBytes int                          // publications since the last flush, one frame of each
-	fanouts           map[*topic]*fanout           // channels with a fan-out in slices
-	recoveries        map[*Conn][]*recovery        // joins that wait for the broker
-	newest            map[*recent.Tail][]*recovery // of these, those that wait for the newest publication
-	watchers          map[*topic][]*Conn           // listeners that get joins and leaves
-	stopping          bool
+	dirty                   []*Conn // connections whose outboxes need a flush
+	flushScheduled          bool    // a flush message is in the mailbox
+	actions                 []sweepAction
+	pingFrame               *outbox.Frame                // shared by up to pingsPerFrame pings
+	pings                   int                          // number of pings sent in the current sweep
+	lastSweep               uint32                       // System.millis of the last sweep
+	probeCredit, lastProbed int                          // for probeRTT: accumulated connection-milliseconds, and the last slot probed
+	burst, burstBytes       int                          // number and size of the publications since the last flush
+	fanouts                 map[*topic]*fanout           // sliced fan-outs in progress
+	recoveries              map[*Conn][]*recovery        // joins that are waiting for the broker
+	newestWaiters           map[*recent.Tail][]*recovery // the recoveries that are waiting for a channel's newest publication
+	watchers                map[*topic][]*Conn           // subscribers that receive presence join and leave events
+	stopping                bool
 
-	sweeping atomic.Bool // a sweep message is under way
+	sweeping atomic.Bool // a sweep message is in the mailbox
 
 	mu    sync.Mutex
 	table []*Conn               // guarded by mu; connections by slot
 	moves map[*Conn]pendingMove // guarded by mu; connections that were asked to move
 }
 
-// finding is what a sweep found out about a connection.
-type finding struct {
+// sweepAction is an action that a sweep has determined for a connection.
+type sweepAction struct {
 	conn *Conn
 	code cause.Code
 	url  string
-	move *clientv1.Move // repeated to the client; nil: the connection ends
+	move *clientv1.Move // the move request to resend; nil if the connection has timed out
 }
 
 func newShard(number int, system *System) *shard {
 	return &shard{number: number, slice: sliceConns, system: system, pingFrame: system.ping, fanouts: make(map[*topic]*fanout),
-		recoveries: make(map[*Conn][]*recovery), newest: make(map[*recent.Tail][]*recovery), watchers: make(map[*topic][]*Conn), moves: make(map[*Conn]pendingMove),
+		recoveries: make(map[*Conn][]*recovery), newestWaiters: make(map[*recent.Tail][]*recovery), watchers: make(map[*topic][]*Conn), moves: make(map[*Conn]pendingMove),
 		credits: make(chan struct{}, maxBacklog), done: make(chan struct{})}
 }
 
 func (s *shard) send(msg any) { s.system.root.Send(s.pid, msg) }
 
-// deliver may wait while maxBacklog publications are ahead.
+// deliver queues a delivery for the shard. It blocks while maxBacklog deliveries are
+// waiting.
 func (s *shard) deliver(d *delivery) {
 	select {
 	case s.credits <- struct{}{}:
@@ -124,60 +127,61 @@ func (s *shard) deliver(d *delivery) {
 
 // Receive implements actor.Actor.
 func (s *shard) Receive(ctx actor.Context) {
-	defer s.survive(ctx)
+	defer s.recoverPanic(ctx)
 	switch m := ctx.Message().(type) {
 	case *delivery:
-		s.begin(m)
+		s.startDelivery(m)
 	case *fanout:
-		s.step(m)
+		s.serveSlice(m)
 	case flush:
-		s.owed = false
+		s.flushScheduled = false
 		s.flushSlice()
 	case join:
 		s.join(m)
 	case *presenceChange:
 		s.pushPresence(m)
 	case membersRead:
-		s.answerPresence(m)
-	case fetched:
-		s.fetched(m)
-	case newestRead:
-		s.newestRead(m)
+		s.replyPresence(m)
+	case fetchResult:
+		s.handleFetchResult(m)
+	case newestResult:
+		s.handleNewestResult(m)
 	case matchSearched:
 		s.resumeAfterSearch(m)
-	case renewal:
-		s.renewed(m)
+	case resyncResult:
+		s.handleResync(m)
 	case leave:
 		s.leave(m)
 	case detach:
 		s.detach(m.conn)
-	case touch:
-		s.mark(m.conn)
+	case flushRequest:
+		s.scheduleFlush(m.conn)
 	case notifyAll:
 		s.notifyAll(m)
 	case notifyOne:
-		s.notify(m.conn)
+		s.notifyDegraded(m.conn)
 	case sweep:
 		s.sweep(m.now)
 	case stateQuery:
-		s.answerState(m)
+		s.reportState(m)
 	case *actor.Stopping:
-		s.finish()
+		s.finishPending()
 	case *actor.Stopped:
 		close(s.done)
 	}
-	s.system.relieve()
+	s.system.enforceBacklogLimit()
 }
 
-// survive keeps a defect from stopping the shard: its listeners would get nothing
-// more, without a sign. As the message was half done, all connections here are
-// closed, to resume on sound state.
-func (s *shard) survive(ctx actor.Context) {
+// recoverPanic keeps the shard running after a panic, because its subscribers would
+// otherwise silently stop receiving messages. The interrupted message may have left
+// inconsistent state, so it closes all of the shard's connections and lets the clients
+// resume.
+func (s *shard) recoverPanic(ctx actor.Context) {
 	reason := recover()
 	if reason == nil {
 		return
 	}
-	s.system.panicked(reason, ctx.Message())
+	s.system.recordPanic(reason, ctx.Message())
 	for _, c := range s.snapshot(nil) {
 		c.Kick(cause.Internal, s.system.config.RetryAfter)
 	}
@@ -186,14 +190,15 @@ func (s *shard) survive(ctx actor.Context) {
 func (s *shard) fanOut(d *delivery) {
 	t := tally{delivery: d}
 	for _, c := range d.topic.shards[s.number].conns {
-		s.pass(&t, c)
+		s.deliverTo(&t, c)
 	}
-	s.conclude(&t)
+	s.finishDelivery(&t)
 	s.countBurst(t.largest)
 }
 
-// conclude counts a delivery that all listeners of the shard have.
-func (s *shard) conclude(t *tally) {
+// finishDelivery records a delivery after it has been offered to every subscriber in the
+// shard.
+func (s *shard) finishDelivery(t *tally) {
 	s.markDone(t.delivery)
 	s.system.recorder.Delivered(t.delivered, t.bytes)
 	if t.notice {
@@ -203,29 +208,29 @@ func (s *shard) conclude(t *tally) {
 		t.item.Reached.Add(uint32(t.delivered))
 		t.item.Missed.Add(uint32(t.missed))
 	}
-	if s.system.follows.Load() != nil {
-		s.showDelivery(t)
+	if s.system.traces.Load() != nil {
+		s.traceDelivery(t)
 	}
 }
 
-// markDone notes that all listeners of the shard have the delivery.
+// markDone records that the shard has finished processing the delivery's item.
 func (s *shard) markDone(d *delivery) {
 	if d.item != nil {
-		d.topic.progress[s.number].done = d.item.Turn
+		d.topic.progress[s.number].done = d.item.Serial
 	}
 }
 
-// tally is a delivery and what came of it in this shard.
+// tally is a delivery together with its counters for this shard.
 type tally struct {
 	*delivery
 	delivered, missed, bytes, largest int
 }
 
-// pass queues the publication for one listener.
-func (s *shard) pass(t *tally, c *Conn) {
+// deliverTo queues a publication for one subscriber.
+func (s *shard) deliverTo(t *tally, c *Conn) {
 	f := t.frames[c.wire.Index()]
-	if f == nil || t.item != nil && s.has(c, t.topic, t.item) {
-		return // joined after the publication was encoded, or with it
+	if f == nil || t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
+		return // c joined after the publication was encoded, or received it while joining
 	}
 	if s.put(c, f) != nil {
 		t.missed++
@@ -236,19 +241,19 @@ func (s *shard) pass(t *tally, c *Conn) {
 	t.largest = max(t.largest, f.Len())
 }
 
-// put queues f for c and sees to the flush.
+// put queues f for c and schedules a flush if necessary.
 func (s *shard) put(c *Conn, f *outbox.Frame) error {
 	first, err := c.put(f)
 	if first {
-		s.mark(c)
+		s.scheduleFlush(c)
 	}
 	return err
 }
 
-// countBurst ends a burst early that would need a second write anyway, or that
-// would fill a quarter of an outbox: a transport whose writes block needs time
-// to empty it. Where more than a slice is dirty, the flush that is owed does
-// the rest.
+// countBurst adds a publication to the current burst. It flushes early if the burst fills
+// one write or a quarter of an outbox, because a transport with blocking writes needs time
+// to empty the outbox. It flushes only one slice and leaves the rest to the scheduled
+// flush.
 func (s *shard) countBurst(bytes int) {
 	s.burst++
 	s.burstBytes += bytes
@@ -257,20 +262,22 @@ func (s *shard) countBurst(bytes int) {
 	}
 }
 
-// mark puts c on the flush list. The flush goes behind what already waits.
-func (s *shard) mark(c *Conn) {
+// scheduleFlush adds c to the flush list. The flush runs after the messages that are
+// already in the mailbox.
+func (s *shard) scheduleFlush(c *Conn) {
 	if c.dirty {
 		return
 	}
 	c.dirty = true
 	s.dirty = append(s.dirty, c)
-	if !s.owed {
-		s.owed = true
+	if !s.flushScheduled {
+		s.flushScheduled = true
 		s.send(flush{})
 	}
 }
 
-// flushSlice flushes the outboxes that have waited longest.
+// flushSlice flushes one slice of outboxes, starting with those that have waited the
+// longest.
 func (s *shard) flushSlice() {
 	s.burst, s.burstBytes = 0, 0
 	n := min(len(s.dirty), s.slice)
@@ -279,90 +286,91 @@ func (s *shard) flushSlice() {
 		c.flush()
 	}
 	s.dirty = slices.Delete(s.dirty, 0, n)
-	if len(s.dirty) > 0 && !s.owed && !s.stopping {
-		s.owed = true
+	if len(s.dirty) > 0 && !s.flushScheduled && !s.stopping {
+		s.flushScheduled = true
 		s.send(flush{})
 	}
 }
 
-// answer queues m for c ahead of later publications.
-func (s *shard) answer(c *Conn, m *clientv1.ServerMessage) {
+// reply queues m for c, ahead of any later publications.
+func (s *shard) reply(c *Conn, m *clientv1.ServerMessage) {
 	if failed := m.GetError(); failed != nil {
 		s.system.recorder.CommandError(failed.Code)
 	}
-	_ = s.put(c, s.system.encoder.Message(c.wire, m)) // an overflow ends the connection
+	_ = s.put(c, s.system.encoder.Message(c.wire, m)) // an overflow closes the connection
 }
 
 func (s *shard) join(m join) {
 	if m.conn.stopped.Load() {
-		m.topic.count(m.conn, -1) // its detach is behind us in the mailbox
+		m.topic.adjustCount(m.conn, -1) // the connection has ended, so do not list it
 		return
 	}
 	if t := m.topic.tail.Load(); t != nil {
-		s.resume(m, t)
+		s.startRecovery(m, t)
 		return
 	}
-	s.enter(m.conn, m.topic)
-	s.answer(m.conn, &clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Subscribed{
+	s.addSubscriber(m.conn, m.topic)
+	s.reply(m.conn, &clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Subscribed{
 		Subscribed: &clientv1.Subscribed{Channel: m.topic.key.channel, Grant: m.grant}}})
-	s.watchIfAsked(m)
+	s.watchIfRequested(m)
 }
 
-// enter lists c behind the publications that are ahead of it in the mailbox.
-func (s *shard) enter(c *Conn, t *topic) {
-	s.showMember(c, t, "subscribed")
+// addSubscriber adds c to a topic. c does not receive the publications that preceded its
+// join in the mailbox.
+func (s *shard) addSubscriber(c *Conn, t *topic) {
+	s.traceMembership(c, t, "subscribed")
 	if f := s.fanouts[t]; f != nil {
-		f.admit(c)
+		f.addLateJoiner(c)
 	} else {
-		t.enter(c)
+		t.add(c)
 	}
 }
 
 func (s *shard) leave(m leave) {
-	if r := s.abandon(m.conn, m.channel); r != nil && !m.quiet {
-		s.answer(m.conn, session.Refusal(r.id, 409, session.UnsubscribedEarly, false))
+	if r := s.cancelRecovery(m.conn, m.channel); r != nil && !m.quiet {
+		s.reply(m.conn, session.ErrorMessage(r.id, 409, session.UnsubscribedEarly, false))
 	}
-	for i, h := range m.conn.hubs {
+	for i, h := range m.conn.slots {
 		if h.topic.key.channel == m.channel {
 			s.catchUp(m.conn, h)
-			s.showMember(m.conn, h.topic, "unsubscribed")
-			s.unhub(m.conn, i)
+			s.traceMembership(m.conn, h.topic, "unsubscribed")
+			s.removeSubscriber(m.conn, i)
 			break
 		}
 	}
 	if m.quiet {
 		return
 	}
-	s.answer(m.conn, &clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Unsubscribed{
-		Unsubscribed: &clientv1.Unsubscribed{Channel: m.channel, Error: m.why}}})
+	s.reply(m.conn, &clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Unsubscribed{
+		Unsubscribed: &clientv1.Unsubscribed{Channel: m.channel, Error: m.reason}}})
 }
 
-// unhub takes c out of its i-th topic.
-func (s *shard) unhub(c *Conn, i int) {
-	h := c.hubs[i]
+// removeSubscriber removes c from the topic in c.slots[i].
+func (s *shard) removeSubscriber(c *Conn, i int) {
+	h := c.slots[i]
 	if f := s.fanouts[h.topic]; f != nil {
 		f.remove(c, h.index)
 	} else {
 		h.topic.remove(s.number, h.index)
 	}
-	s.unwatch(h)
-	h.topic.count(c, -1)
+	s.unwatchPresence(h)
+	h.topic.adjustCount(c, -1)
 	if h.topic.tail.Load() != nil {
 		h.topic.progress[s.number].unmark(c)
 	}
-	end := len(c.hubs) - 1
-	c.hubs[i], c.hubs[end] = c.hubs[end], hubSlot{}
-	c.hubs = c.hubs[:end]
+	end := len(c.slots) - 1
+	c.slots[i], c.slots[end] = c.slots[end], topicSlot{}
+	c.slots = c.slots[:end]
 }
 
 func (s *shard) detach(c *Conn) {
-	for len(c.hubs) > 0 {
-		s.showMember(c, c.hubs[len(c.hubs)-1].topic, "left")
-		s.unhub(c, len(c.hubs)-1)
+	for len(c.slots) > 0 {
+		s.traceMembership(c, c.slots[len(c.slots)-1].topic, "left")
+		s.removeSubscriber(c, len(c.slots)-1)
 	}
-	c.hubs = nil
+	c.slots = nil
 	for _, r := range s.recoveries[c] {
-		r.topic.count(c, -1)
+		r.topic.adjustCount(c, -1)
 	}
 	delete(s.recoveries, c)
 	s.mu.Lock()
@@ -373,13 +381,13 @@ func (s *shard) detach(c *Conn) {
 	moved.slot = c.slot
 	s.table = s.table[:last]
 	s.mu.Unlock()
-	if s.system.pulse != nil {
-		s.system.pulse.Leave(c.session.Group())
+	if s.system.rtt != nil {
+		s.system.rtt.Leave(c.session.Group())
 	}
 	s.system.conns.Add(-1)
 }
 
-// attach lists c; any goroutine may call it.
+// attach adds c to the shard's connection table. It may be called from any goroutine.
 func (s *shard) attach(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -394,12 +402,14 @@ func (s *shard) snapshot(dst []*Conn) []*Conn {
 	return append(dst, s.table...)
 }
 
-// sweep finds silent connections: 20 to 60 ns each (BenchmarkSweep), against 155 bytes and a goroutine per firing for a timer each. It only
-// finds; the connection's actor decides.
+// sweep scans the shard's connections for timeouts and sends pings. It reports each timeout
+// to the connection's actor, which acts on it. A scan costs 20 to 60 ns per connection (see
+// BenchmarkSweep), whereas a timer would cost 155 bytes per connection and a goroutine each
+// time it fires.
 func (s *shard) sweep(now uint32) {
 	defer s.sweeping.Store(false)
-	s.inspectAll(now)
-	for i, v := range s.findings {
+	s.scanConns(now)
+	for i, v := range s.actions {
 		switch {
 		case v.move != nil:
 			v.conn.send(session.Move{Move: v.move, Stay: true})
@@ -408,78 +418,79 @@ func (s *shard) sweep(now uint32) {
 		default:
 			v.conn.send(session.Disconnect{Code: v.code, RetryAfter: s.system.config.RetryAfter, URL: v.url})
 		}
-		s.findings[i] = finding{}
+		s.actions[i] = sweepAction{}
 	}
-	s.findings = s.findings[:0]
+	s.actions = s.actions[:0]
 }
 
-func (s *shard) inspectAll(now uint32) {
+func (s *shard) scanConns(now uint32) {
 	millis := s.system.clockMillis()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pings = 0
 	for _, c := range s.table {
-		s.inspect(c, now, millis)
+		s.checkTimeouts(c, now, millis)
 	}
-	s.measure(now)
+	s.probeRTT(now)
 	s.findOverdue(millis)
 }
 
-func (s *shard) inspect(c *Conn, now uint32, millis int64) {
-	limits := &s.system.limits
+func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
+	limits := &s.system.timeouts
 	seen, expires := c.seen.Load(), c.expires.Load()
-	silent := int32(now - seen) // the difference is right across the wrap at 49 days
+	silent := int32(now - seen) // correct even when the clock wraps around after 49 days
 	switch {
-	case !c.greeted.Load():
+	case !c.established.Load():
 		if millis-c.opened > limits.connect {
-			s.findings = append(s.findings, finding{conn: c, code: cause.ConnectTimeout})
+			s.actions = append(s.actions, sweepAction{conn: c, code: cause.ConnectTimeout})
 		}
 	case expires != 0 && millis >= int64(expires)*1000:
-		s.findings = append(s.findings, finding{conn: c, code: cause.TokenExpired})
+		s.actions = append(s.actions, sweepAction{conn: c, code: cause.TokenExpired})
 	case silent > limits.ping+limits.pong:
-		s.findings = append(s.findings, finding{conn: c, code: cause.PongTimeout})
-	case silent >= limits.ping-s.spread(c.slot) && c.pinged.Load() != seen:
+		s.actions = append(s.actions, sweepAction{conn: c, code: cause.PongTimeout})
+	case silent >= limits.ping-s.pingOffset(c.slot) && c.pinged.Load() != seen:
 		s.ping(c, seen)
 	}
 }
 
-// ping pings a client that was seen last at seen.
+// ping sends a ping to a client whose last activity was at the time seen.
 func (s *shard) ping(c *Conn, seen uint32) {
-	if s.pings%pingsAlike == 0 && s.system.pulse != nil {
-		s.pingFrame = s.system.pulse.Ping()
+	if s.pings%pingsPerFrame == 0 && s.system.rtt != nil {
+		s.pingFrame = s.system.rtt.Ping()
 	}
 	s.pings++
 	c.pinged.Store(seen)
-	// Over the limit, by the 10 bytes of one ping: a full outbox is the
-	// usual state of a slow client whose channels may lose publications.
+	// A ping may exceed the outbox limit by its 10 bytes. A full outbox is normal for a
+	// slow client whose channels allow dropping publications.
 	if first, err := c.out.Put(s.pingFrame, math.MaxInt); err == nil && first {
-		s.mark(c)
+		s.scheduleFlush(c)
 	}
 }
 
-// measure pings clients that speak by themselves, and would never be pinged: else their
-// round trips were not known. Each gets one in a ping interval at most, and the node makes
-// measuredRate a second.
-func (s *shard) measure(now uint32) {
-	every, passed := int(s.system.limits.ping), int(now-s.swept)
-	s.swept = now
-	if s.system.pulse == nil || len(s.table) == 0 {
+// probeRTT pings active clients to measure their round-trip times, because they are never
+// idle long enough for a regular ping. Each client is probed at most once per ping
+// interval, and the node sends at most probeRate probes per second.
+func (s *shard) probeRTT(now uint32) {
+	interval, passed := int(s.system.timeouts.ping), int(now-s.lastSweep)
+	s.lastSweep = now
+	if s.system.rtt == nil || len(s.table) == 0 {
 		return
 	}
-	most := measuredRate * every / 1000 / len(s.system.shards)
-	for s.due += min(len(s.table), most) * min(passed, every); s.due >= every; s.due -= every {
-		s.measured = (s.measured + 1) % len(s.table)
-		c := s.table[s.measured]
-		if seen := c.seen.Load(); c.greeted.Load() && seen != now && c.pinged.Load() != seen {
+	limit := probeRate * interval / 1000 / len(s.system.shards)
+	for s.probeCredit += min(len(s.table), limit) * min(passed, interval); s.probeCredit >= interval; s.probeCredit -= interval {
+		s.lastProbed = (s.lastProbed + 1) % len(s.table)
+		c := s.table[s.lastProbed]
+		if seen := c.seen.Load(); c.established.Load() && seen != now && c.pinged.Load() != seen {
 			s.ping(c, seen)
 		}
 	}
 }
 
-// spread makes pings up to a fifth of the interval early, by slot, so that
-// clients that connected in one burst are not pinged in one.
-func (s *shard) spread(slot int32) int32 {
+// pingOffset returns how much earlier to ping the connection in a slot, up to a fifth of
+// the ping interval. This spreads out the pings for clients that connected at the same
+// time.
+func (s *shard) pingOffset(slot int32) int32 {
 	const phi = 2654435769 // 2^32 / golden ratio, Knuth's multiplicative hash
-	fifth := uint64(s.system.limits.ping / 5)
+	fifth := uint64(s.system.timeouts.ping / 5)
 	return int32(uint64(uint32(slot)*phi) * fifth >> 32)
 }

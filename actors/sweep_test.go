@@ -70,7 +70,7 @@ func TestPingAfterLongUptime(t *testing.T) {
 		t.Run(uptime.String(), func(t *testing.T) {
 			w := newWorld(t, nil)
 			w.clock.advance(uptime)
-			w.system.ran = uptime
+			w.system.runTime = uptime
 			w.system.Tick()
 			c := w.dial("ann")
 			c.take()
@@ -219,7 +219,7 @@ func (p *fakePulse) Pong(group uint16, payload []byte) {
 func TestRoundTripsAreMeasured(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	pulse := new(fakePulse)
-	w.system.pulse = pulse
+	w.system.rtt = pulse
 	c := w.dial("ann")
 	c.take()
 	pings := 0

@@ -25,8 +25,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Deps are the parts that a System needs from outside. All are required, but
-// for those that say what nil means.
+// Deps holds the dependencies of a System. Every field is required unless its comment
+// describes the meaning of nil.
 type Deps struct {
 	Broker        ports.Broker
 	Authenticator ports.Authenticator
@@ -34,49 +34,52 @@ type Deps struct {
 	Encoder       ports.Encoder
 	Recorder      ports.Recorder
 	Clock         ports.Clock
-	Random        io.Reader // session ids: crypto/rand.Reader, or a seeded one in tests
+	Random        io.Reader // source of session ids: crypto/rand.Reader, or a seeded reader in tests
 	Jitter        *rand.Rand
 	Logger        *slog.Logger
-	// Fence tells other nodes of sessions that came here. Nil: there are none.
+	// Fence notifies other nodes of takeovers. It is nil if there are no other nodes.
 	Fence ports.Fence
-	// Journal keeps the account of connections. Nil: there is none.
+	// Journal records when connections open and close. If it is nil, nothing is recorded.
 	Journal ports.Journal
-	// Home reports whether the ring gives a session id to this node; new ids
-	// are drawn until it does. Nil: any id will do. It must not block.
+	// Home reports whether the placement ring assigns a session id to this node. New
+	// session ids are generated until it returns true. It must not block. If it is nil, any
+	// id is accepted.
 	Home func(tenant, session string) bool
-	// RejectsResume reports whether a client that resumes a session must be sent away before it
-	// takes the session over. issuedHere says that this node issued its token, and connected
-	// that the session has a connection here. Nil: none is. It must not block.
+	// RejectsResume reports whether a resuming client must be disconnected before it takes
+	// over its session. issuedHere is true if this node issued the resume token, and
+	// connected is true if the session is currently connected to this node. It must not
+	// block. If it is nil, no client is rejected.
 	RejectsResume func(session string, issuedHere, connected bool) bool
-	// Presence keeps the members of channels. Nil: questions about them get 503.
+	// Presence tracks the members of channels. If it is nil, presence commands fail with
+	// error 503.
 	Presence ports.Presence
-	// Decider is the application, asked where a rule says ByApp and about connects
-	// with Config.ConnectByApp. Nil: such commands get 503.
+	// Decider authorizes commands on channels with ByApp access, and connections if
+	// Config.ConnectByApp is set. If it is nil, these requests fail with error 503.
 	Decider ports.Decider
-	// Router answers rpc whose method has a route. Nil: Broker answers all.
+	// Router handles RPCs whose method has a route. If it is nil, all RPCs go to the
+	// Broker.
 	Router ports.Router
-	// Grants keep the subscriptions that applications begin. Nil: they end with the
-	// connection.
+	// Grants lets server-side subscriptions survive reconnects. If it is nil, they end with
+	// the connection.
 	Grants ports.Grants
-	// Pulse measures how long clients take to answer pings. Nil: it is not measured.
+	// Pulse measures the round-trip time of pings. If it is nil, nothing is measured.
 	Pulse ports.Pulse
-	// Dispatch has turn called, once and after Dispatch has returned: a shard's
-	// actor has messages. The simulator puts turns in an order of its own. Nil:
-	// each turn has a goroutine.
+	// Dispatch schedules a shard's actor when it has messages. It must call turn exactly
+	// once, after Dispatch has returned. The simulator uses it to control the order of
+	// execution. If it is nil, each turn runs on a new goroutine.
 	Dispatch func(turn func())
-	// Beside is a System whose registry of actors this one uses too, so that a
-	// simulated node does not cost the 3 MB and 66,000 allocations of one. The
-	// same goroutine must then run both. Nil: it has its own.
+	// Beside is another System whose protoactor system this one shares. This saves 3 MB and
+	// 66,000 allocations for each simulated node. Both Systems must then run on the same
+	// goroutine. If it is nil, a new protoactor system is created.
 	Beside *System
 }
 
-// System holds the actors of one node: a shard actor per CPU and a connection
-// actor per client. Create it with NewSystem, drive it with Tick, end it with
-// Close.
+// System holds a node's actors: one per shard and one per connection. Create it with
+// NewSystem, call Tick periodically, and stop it with Close.
 type System struct {
 	// Immutable after NewSystem.
 	config         *settings
-	limits         limits
+	timeouts       timeouts
 	broker         ports.Broker
 	authenticator  ports.Authenticator
 	resumer        ports.Resumer
@@ -85,58 +88,58 @@ type System struct {
 	clock          ports.Clock
 	log            *slog.Logger
 	start          time.Time
-	shutdown       func() // ends the actor system, once
+	shutdown       func() // stops the protoactor system; idempotent
 	actors         *actor.ActorSystem
 	root           *actor.RootContext
 	shards         []*shard
 	topics         *topics
-	hot            *recent.Hot
+	hot            *recent.Cache
 	directory      *directory
-	fence          ports.Fence                                           // nil: no other nodes
-	unconfirmed    unconfirmedTakeovers                                  // takeovers that other nodes may not know of
-	home           func(tenant, session string) bool                     // nil: always true
-	rejectsResume  func(session string, issuedHere, connected bool) bool // nil: always false
-	presence       ports.Presence                                        // nil: none is kept
-	journal        ports.Journal                                         // nil: none
+	fence          ports.Fence                                           // nil if there are no other nodes
+	unconfirmed    unconfirmedTakeovers                                  // takeovers that other nodes have not confirmed
+	isHome         func(tenant, session string) bool                     // nil is equivalent to always true
+	rejectsResume  func(session string, issuedHere, connected bool) bool // nil is equivalent to always false
+	presence       ports.Presence                                        // may be nil
+	journal        ports.Journal                                         // may be nil
 	decider        ports.Decider
-	router         ports.Router // nil: no method has a route
-	grants         ports.Grants // nil: none
-	pulse          ports.Pulse  // nil: round trips are not measured
-	changes        changes
-	private        private
+	router         ports.Router // may be nil
+	grants         ports.Grants // may be nil
+	rtt            ports.Pulse  // may be nil
+	changes        pendingChanges
+	private        privateClaims
 	logins         logins
 	ping           *outbox.Frame // shared by all connections
 	degradeNotices degradeNotices
 
-	follows  atomic.Pointer[[]ports.Follow] // nil: nothing is followed
-	conns    atomic.Int64
-	alive    atomic.Int64  // connection actors that have not stopped
-	millis   atomic.Uint32 // that the node has run, as of the last Tick; wraps after 49 days
-	next     atomic.Uint32 // shard of the next connection
-	lastFail atomic.Int64  // unix second of the last logged panic
-	moving   atomic.Int64  // connections asked to move
-	stuck    atomic.Int64  // bytes behind full sockets: the meter of all outboxes
-	relief   relief
-	closing  sync.Once
+	traces         atomic.Pointer[[]ports.Follow] // nil if there are no live traces
+	conns          atomic.Int64
+	alive          atomic.Int64  // number of connection actors that have not stopped
+	millis         atomic.Uint32 // the node's running time at the last Tick; wraps around after 49 days
+	next           atomic.Uint32 // round-robin counter for assigning connections to shards
+	lastPanic      atomic.Int64  // Unix second of the last logged panic
+	moving         atomic.Int64  // number of connections that were asked to move
+	stuck          atomic.Int64  // total bytes waiting for full sockets across all outboxes
+	backlogLimiter backlogLimiter
+	closing        sync.Once
 
 	// Owned by the caller of Tick.
-	ran    time.Duration // since start, without pauses, as of the last Tick
-	paused time.Duration // not counted in ran
+	runTime time.Duration // time from start to the last Tick, excluding pauses
+	paused  time.Duration // total duration of the excluded pauses
 
 	mu     sync.Mutex
 	random io.Reader  // guarded by mu
 	jitter *rand.Rand // guarded by mu
 }
 
-// limits are the sweep's intervals in milliseconds.
-type limits struct {
+// timeouts holds the intervals that the sweep checks. The integer fields are in
+// milliseconds.
+type timeouts struct {
 	connect    int64
 	ping, pong int32
-	gap        time.Duration // longest time between ticks that counts as silence
+	maxTickGap time.Duration // the most that the coarse clock advances in one tick
 }
 
-// NewSystem starts the shard actors. It returns the error of
-// Config.Validate.
+// NewSystem validates the configuration and starts the shard actors.
 func NewSystem(config Config, deps Deps) (*System, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -147,22 +150,23 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	settings := newSettings(config)
 	s := &System{
 		config: settings, broker: deps.Broker, authenticator: deps.Authenticator, resumer: deps.Resumer,
-		encoder: formed{deps.Encoder, settings}, recorder: deps.Recorder, clock: deps.Clock, log: deps.Logger,
+		encoder: ruleEncoder{deps.Encoder, settings}, recorder: deps.Recorder, clock: deps.Clock, log: deps.Logger,
 		start: deps.Clock.Now(), random: deps.Random, jitter: deps.Jitter,
-		hot: &recent.Hot{Limit: config.HotTotalBytes}, directory: newDirectory(), fence: deps.Fence, home: deps.Home, rejectsResume: deps.RejectsResume, presence: deps.Presence,
-		journal: deps.Journal, pulse: deps.Pulse, router: deps.Router, grants: deps.Grants, ping: deps.Encoder.Ping(), degradeNotices: newDegradeNotices(deps.Encoder),
-		limits: limits{connect: config.ConnectTimeout.Milliseconds(),
+		hot: &recent.Cache{Limit: config.HotTotalBytes}, directory: newDirectory(), fence: deps.Fence, isHome: deps.Home, rejectsResume: deps.RejectsResume, presence: deps.Presence,
+		journal: deps.Journal, rtt: deps.Pulse, router: deps.Router, grants: deps.Grants, ping: deps.Encoder.Ping(), degradeNotices: newDegradeNotices(deps.Encoder),
+		timeouts: timeouts{connect: config.ConnectTimeout.Milliseconds(),
 			ping: int32(config.PingInterval.Milliseconds()), pong: int32(config.PongTimeout.Milliseconds()),
-			gap: config.PongTimeout / 2},
+			maxTickGap: config.PongTimeout / 2},
 	}
 	if s.decider = deps.Decider; s.decider == nil {
-		s.decider = undecided{}
+		s.decider = noDecider{}
 	}
 	s.topics = newTopics(deps.Broker, s.hot, settings)
 	if deps.Beside != nil {
 		s.actors, s.shutdown = deps.Beside.actors, func() {}
 	} else {
-		// protoactor logs each panic at Info before the guardian gets it.
+		// Discard protoactor's log, which would report each panic at Info level before the
+		// guardian sees it.
 		s.actors = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 			return slog.New(slog.DiscardHandler)
 		}))
@@ -171,149 +175,154 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	s.root = s.actors.Root.Copy().WithGuardian(guardian{s})
 	for i := range config.Shards {
 		sh := newShard(i, s)
-		sh.pid = s.root.Spawn(actor.PropsFromProducer(func() actor.Actor { return sh }, dispatchedBy(deps.Dispatch)...))
+		sh.pid = s.root.Spawn(actor.PropsFromProducer(func() actor.Actor { return sh }, dispatcherOptions(deps.Dispatch)...))
 		s.shards = append(s.shards, sh)
 	}
 	return s, nil
 }
 
-// dispatchedBy are the props of a shard's actor: none but with Deps.Dispatch.
-func dispatchedBy(dispatch func(turn func())) []actor.PropsOption {
+// dispatcherOptions returns the protoactor options that install Deps.Dispatch, or nil if it
+// is not set.
+func dispatcherOptions(dispatch func(turn func())) []actor.PropsOption {
 	if dispatch == nil {
 		return nil
 	}
 	return []actor.PropsOption{actor.WithDispatcher(dispatcher(dispatch))}
 }
 
-// dispatcher is Deps.Dispatch for protoactor.
+// dispatcher adapts Deps.Dispatch to actor.Dispatcher.
 type dispatcher func(turn func())
 
 // Schedule implements actor.Dispatcher.
 func (d dispatcher) Schedule(turn func()) { d(turn) }
 
-// Throughput implements actor.Dispatcher: how many messages may pass before
-// other goroutines get the CPU. There are none that wait.
+// Throughput implements actor.Dispatcher. It returns the number of messages to process
+// before yielding. The number is unlimited because no other goroutines are waiting in a
+// simulation.
 func (dispatcher) Throughput() int { return math.MaxInt }
 
-// AttachParams describes a connection whose WebSocket handshake is done.
+// AttachParams describes a connection that has completed its WebSocket handshake.
 type AttachParams struct {
 	Transport ports.Transport
-	Wire      ports.Wire // what the handshake agreed on
-	Tenant    string     // checked by names.CheckTenant
+	Wire      ports.Wire // the format negotiated in the handshake
+	Tenant    string     // must have passed names.CheckTenant
 	Handshake ports.Handshake
-	// KeepsURL removes the URL from each move, so that the client uses the URL that it knows.
+	// KeepsURL removes the URL from move requests, so that the client reconnects to its
+	// original URL.
 	KeepsURL bool
-	// Age is how long ago the handshake was: ConnectTimeout counts from there.
+	// Age is the time that has passed since the handshake. It counts toward ConnectTimeout.
 	Age time.Duration
-	// Bind is called with the connection before anything else can reach it: the
-	// Transport must be ready to work when it returns.
+	// Bind is called with the new connection before any other goroutine can access it. The
+	// Transport must be ready for use when Bind returns.
 	Bind func(*Conn)
 }
 
-// Attach starts the actor of a connection. The engine calls it before it reads
-// the first frame and owes one SocketEnded in the end.
+// Attach creates a connection and starts its actor. The engine must call it before reading
+// the first frame, and must eventually call SocketEnded exactly once.
 func (s *System) Attach(p AttachParams) *Conn {
 	sh := s.shards[int(s.next.Add(1))%len(s.shards)]
-	if s.pulse != nil {
-		p.Handshake.Group = s.pulse.Enter(p.Tenant, p.Handshake.Remote)
+	if s.rtt != nil {
+		p.Handshake.Group = s.rtt.Enter(p.Tenant, p.Handshake.Remote)
 	}
 	c := &Conn{system: s, shard: sh, transport: p.Transport, tenant: unique.Make(p.Tenant).Value(), wire: p.Wire, keepsURL: p.KeepsURL,
 		opened: s.clockMillis() - p.Age.Milliseconds(), session: session.New(s.config.sessions, p.Handshake)}
-	c.session.Stamp(uint32(c.opened))
+	c.session.SwapStateTime(uint32(c.opened))
 	c.seen.Store(s.millis.Load())
-	c.pinged.Store(c.seen.Load() - 1) // not equal: no ping is out
+	c.pinged.Store(c.seen.Load() - 1) // differs from seen, so no ping is outstanding
 	s.alive.Add(1)
 	p.Bind(c)
-	s.recorder.Opened() // before a sweep or a drain can find c and end it
+	s.recorder.Opened() // must precede attach, after which a sweep or a drain can close c
 	s.conns.Add(1)
 	sh.attach(c)
 	return c
 }
 
-// guardian supervises the shards, which survive their own panics. One that
-// fails even so is stopped: protoactor's default would start it anew ten times,
-// half-wrong as it is.
+// guardian supervises the shards. Shards normally recover from their own panics. If one
+// fails anyway, the guardian stops it, because protoactor's default strategy would restart
+// it up to ten times with inconsistent state.
 type guardian struct{ system *System }
 
 // HandleFailure implements actor.SupervisorStrategy.
 func (g guardian) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID,
 	_ *actor.RestartStatistics, reason, message any) {
-	g.system.panicked(reason, message)
+	g.system.recordPanic(reason, message)
 	supervisor.StopChildren(child)
 }
 
-// panicked counts and logs a panic that a shard survived.
-func (s *System) panicked(reason, message any) {
+// recordPanic counts and logs a panic in a shard.
+func (s *System) recordPanic(reason, message any) {
 	s.recorder.Dropped(ports.DropPanic, 1)
 	s.logPanic(reason, message)
 }
 
-// logPanic logs at most one panic a second: input that finds a defect must
-// not be able to fill the disk as well. DropPanic counts all. The function that
-// recovered it is running still, see mailbox.PanicStack.
+// logPanic logs at most one panic per second, so that input that triggers a bug cannot also
+// fill the disk. The DropPanic metric counts every panic. logPanic must be called from the
+// deferred function that recovered the panic (see mailbox.PanicStack).
 func (s *System) logPanic(reason, message any) {
 	now := s.clock.Now().Unix()
-	if s.lastFail.Swap(now) == now {
+	if s.lastPanic.Swap(now) == now {
 		return
 	}
 	s.log.Error("actor failed", "node", s.config.Node, "err", reason, "event", fmt.Sprintf("%T", message), "stack", mailbox.PanicStack())
 }
 
-// Tick advances the coarse clock and sweeps for silent connections. The node
-// calls it every TickInterval.
+// Tick advances the coarse clock, expires old state and starts a sweep in each shard. The
+// node calls it every TickInterval.
 func (s *System) Tick() {
 	t := s.clock.Now()
-	now := s.advance(t.Sub(s.start))
+	now := s.advanceClock(t.Sub(s.start))
 	s.millis.Store(now)
-	s.relief.futile.Store(false)
+	s.backlogLimiter.backoff.Store(false)
 	s.directory.expire(t.Add(-s.config.ResumeWindow))
-	s.repeatTakeovers(t)
+	s.resendTakeovers(t)
 	s.hot.Expire(now - uint32(s.config.HotAge.Milliseconds()))
 	s.topics.expire(now)
 	for _, sh := range s.shards {
-		if !sh.sweeping.Swap(true) { // else the last one still waits behind a backlog
+		if !sh.sweeping.Swap(true) { // skip the shard if its previous sweep is still queued
 			sh.send(sweep{now})
 		}
 	}
 }
 
-// advance returns how many milliseconds the node has run. A node that was
-// paused, by a migration of its VM or a debugger, has not heard its clients:
-// but for the first half of the pong timeout the pause does not count, or the
-// first sweep after it would close every connection.
-func (s *System) advance(sinceStart time.Duration) uint32 {
+// advanceClock returns the node's running time in milliseconds. A node cannot read from its
+// clients while it is paused, for example by a VM migration or a debugger. A pause
+// therefore counts as at most half of the pong timeout. Otherwise the next sweep would
+// close every connection.
+func (s *System) advanceClock(sinceStart time.Duration) uint32 {
 	ran := sinceStart - s.paused
-	if pause := ran - s.ran - s.limits.gap; pause > 0 {
+	if pause := ran - s.runTime - s.timeouts.maxTickGap; pause > 0 {
 		s.paused += pause
 		ran -= pause
 	}
-	s.ran = ran
+	s.runTime = ran
 	return uint32(ran / time.Millisecond)
 }
 
-// TickInterval is how often Tick wants to be called: an eighth of the shortest
-// limit, at most a second.
+// TickInterval returns how often Tick should be called. It is an eighth of the shortest
+// timeout, limited to between 5ms and 1s.
 func (c Config) TickInterval() time.Duration {
 	shortest := min(c.PingInterval, c.PongTimeout, c.ConnectTimeout)
 	return min(max(shortest/8, 5*time.Millisecond), time.Second)
 }
 
-// Deliver fans a message of a channel out to its local subscribers. It may
-// wait while a shard is maxBacklog messages behind; calls for one channel must
-// come from one goroutine, to keep their order. data must not change later.
-// Without history seq is 0. With it, seq grows from call to call, and what Lost did
-// not say is lost is all there; a message with another seq is dropped.
+// Deliver sends a publication to the channel's local subscribers. It blocks while a shard
+// has maxBacklog messages waiting. To preserve their order, all calls for one channel must
+// come from the same goroutine. data must not be modified afterward.
+//
+// seq is 0 if the channel has no history. Otherwise it must increase with each call, and
+// any missed publications must be reported through Lost. A publication whose seq does not
+// increase is dropped.
 func (s *System) Deliver(tenant, channel string, seq uint64, data []byte) {
 	s.DeliverPublication(tenant, &clientv1.Publication{Channel: channel, Seq: seq, Data: data})
 }
 
-// DeliverPublication is Deliver for a message that may have tags and a sender, which
-// subscribers see where the channel's rule says so, and a traceparent for them to go
-// on with. p must not change later.
+// DeliverPublication is like Deliver, but the publication may also have tags, a sender and
+// a traceparent. Subscribers see the sender only if the channel's rule allows it. p must
+// not be modified afterward.
 func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 	t := s.topics.find(channelKey{tenant, p.Channel})
 	if t == nil {
-		return // the last subscriber left while it was on its way
+		return // the last subscriber left while the publication was in transit
 	}
 	d := &delivery{topic: t}
 	slow := SlowPolicy(t.slow.Load())
@@ -321,14 +330,14 @@ func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 		if d.item = tail.Append(p, s.millis.Load()); d.item == nil {
 			return
 		}
-		slow = SlowDisconnect // with history, nothing goes missing without a word
+		slow = SlowDisconnect // channels with history never drop publications silently
 	}
-	s.fanOut(d, t.message(p), slow)
+	s.fanOut(d, t.publicationMessage(p), slow)
 }
 
-// Lost says that the publications of a channel with history up to p are lost
-// to this node and that it goes on after p: each subscriber gets that, in order
-// with the publications. It comes from the goroutine of Deliver.
+// Lost reports that this node missed publications on a channel with history, and that
+// delivery continues after p. Each subscriber is notified of the gap in order with the
+// publications. Lost must be called from the goroutine that calls Deliver for the channel.
 func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
@@ -338,23 +347,23 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	if tail == nil {
 		return
 	}
-	if it := tail.Lose(p, s.millis.Load()); it != nil {
+	if it := tail.RecordLoss(p, s.millis.Load()); it != nil {
 		s.fanOut(&delivery{topic: t, item: it, notice: true}, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{
 			Subscribed: &clientv1.Subscribed{Channel: channel, Recoverable: true, Position: p}}}, SlowDisconnect)
 	}
 }
 
-// fanOut encodes m once for each form that has listeners, and hands it to the
-// shards that have some.
+// fanOut encodes m once for each wire format in use, and sends it to the shards that have
+// subscribers.
 func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy) {
 	t, listeners := d.topic, false
-	t.pace.Count(s.millis.Load())
+	t.rate.Add(s.millis.Load())
 	var views []*topic
 	if t.views.Load() != nil {
 		views = s.viewsFor(d, m)
 	}
 	for i := range d.frames {
-		if !t.takes(i, views) {
+		if !t.usesWire(i, views) {
 			continue
 		}
 		f := s.encoder.Message(ports.WireAt(i), m)
@@ -362,70 +371,71 @@ func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy)
 		d.frames[i], listeners = f, true
 	}
 	if d.item != nil {
-		d.item.Tail.Keep(d.item, &d.frames)
-		s.note(d.item.Tail, true)
+		d.item.Tail.CacheFrames(d.item, &d.frames)
+		s.updateHotCache(d.item.Tail, true)
 		defer d.item.Tail.MarkSent(d.item)
 	}
 	if !listeners {
 		return
 	}
-	s.handOut(d)
+	s.sendToShards(d)
 	for _, v := range views {
-		s.handOut(&delivery{topic: v, item: d.item, frames: d.frames, notice: d.notice})
+		s.sendToShards(&delivery{topic: v, item: d.item, frames: d.frames, notice: d.notice})
 	}
 }
 
-// handOut gives a delivery to the shards that have listeners of its topic.
-func (s *System) handOut(d *delivery) {
+// sendToShards sends a delivery to each shard that has subscribers of its topic.
+func (s *System) sendToShards(d *delivery) {
 	t := d.topic
 	for i := range t.shards {
 		if t.shards[i].live.Load() > 0 {
 			if d.item != nil {
-				t.progress[i].sent.Store(d.item.Turn)
+				t.progress[i].sent.Store(d.item.Serial)
 			}
 			s.shards[i].deliver(d)
 		}
 	}
 }
 
-// DeliverUser sends data to every connection of a user on this node and
-// returns for how many it was queued.
+// DeliverUser sends data to all of a user's connections on this node. It returns the number
+// of connections for which the message was queued.
 func (s *System) DeliverUser(tenant, user string, data []byte) (sessions int) {
-	message := direct(data)
-	for _, c := range s.directory.ofUser(tenant, user) {
-		if s.direct(c, message) {
+	message := directMessage(data)
+	for _, c := range s.directory.userConns(tenant, user) {
+		if s.sendDirect(c, message) {
 			sessions++
 		}
 	}
 	return sessions
 }
 
-// DeliverSession sends data to one session and reports whether it was queued
-// for it: false when the session is not here, or on its way out.
+// DeliverSession sends data to one session and reports whether the message was queued. It
+// returns false if the session is not connected to this node or is closing.
 func (s *System) DeliverSession(tenant, session string, data []byte) bool {
 	c := s.directory.session(tenant, session)
-	return c != nil && s.direct(c, direct(data))
+	return c != nil && s.sendDirect(c, directMessage(data))
 }
 
-func direct(data []byte) *clientv1.ServerMessage {
+func directMessage(data []byte) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Direct{Direct: &clientv1.Direct{Data: data}}}
 }
 
-// direct leaves the flush to the shard, so that a burst is one write. A client
-// that has no connected yet cannot take the message.
-func (s *System) direct(c *Conn, m *clientv1.ServerMessage) bool {
-	if !c.greeted.Load() || c.out.Sealed() {
+// sendDirect queues a direct message and reports whether it succeeded. It fails if the
+// client has not been sent connected yet. The shard performs the flush, so that a burst
+// needs only one write.
+func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
+	if !c.established.Load() || c.out.Sealed() {
 		return false
 	}
 	first, err := c.put(s.encoder.Message(c.wire, m))
 	if first {
-		c.shard.send(touch{c})
+		c.shard.send(flushRequest{c})
 	}
 	return err == nil
 }
 
-// SetRules replaces the channel rules for commands and publications that come
-// from now on. Subscriptions that are up stay.
+// SetRules replaces the channel rules for future commands and publications. Existing
+// subscriptions are kept.
 func (s *System) SetRules(rules []Rule) error {
 	c := s.config.Config
 	if c.Rules = rules; c.Validate() != nil {
@@ -436,31 +446,31 @@ func (s *System) SetRules(rules []Rule) error {
 	return nil
 }
 
-// Conns is the number of connections.
+// Conns returns the number of connections.
 func (s *System) Conns() int { return int(s.conns.Load()) }
 
-// Stats are the sizes of a node.
+// Stats holds the current counts and queue sizes of a System.
 type Stats struct {
 	Conns, Sessions, Users, Channels int
-	Actors                           int // of connections; more than Conns only while some stop
+	Actors                           int // connection actors; exceeds Conns only while some are stopping
 	Backlog                          int // publications waiting for shards
-	StuckBytes                       int // behind full sockets; see Config.OutboxTotalBytes
-	HotBytes                         int // kept for clients that come back; see Config.HotTotalBytes
+	StuckBytes                       int // bytes waiting for full sockets; see Config.OutboxTotalBytes
+	HotBytes                         int // size of all hot buffers; see Config.HotTotalBytes
 	Moving                           int // connections that were asked to move
 }
 
-// Stats may be called at any time.
+// Stats returns the current statistics. It may be called at any time.
 func (s *System) Stats() Stats {
 	st := Stats{Conns: s.Conns(), Actors: int(s.alive.Load()), Channels: s.topics.count(), StuckBytes: int(s.stuck.Load()),
 		HotBytes: s.hot.Bytes(), Moving: int(s.moving.Load())}
-	st.Sessions, st.Users = s.directory.sizes()
+	st.Sessions, st.Users = s.directory.counts()
 	for _, sh := range s.shards {
 		st.Backlog += len(sh.credits)
 	}
 	return st
 }
 
-// Snapshot returns the connections of now, for a paced drain.
+// Snapshot returns a list of the current connections, for example for a gradual drain.
 func (s *System) Snapshot() []*Conn {
 	all := make([]*Conn, 0, s.Conns())
 	for _, sh := range s.shards {
@@ -469,9 +479,9 @@ func (s *System) Snapshot() []*Conn {
 	return all
 }
 
-// Close lets the shards finish what waits for them, stops them, and waits for
-// that; a second call waits too. The sockets must be gone and the broker
-// silent by then: what comes later is dropped.
+// Close stops the shards after they have processed their queued messages, and waits for
+// them to exit. A second call also waits. All sockets must be closed and the broker must
+// have stopped delivering before Close is called. Later messages are dropped.
 func (s *System) Close(ctx context.Context) error {
 	s.closing.Do(func() {
 		for _, sh := range s.shards {
@@ -482,7 +492,7 @@ func (s *System) Close(ctx context.Context) error {
 		select {
 		case <-sh.done:
 		case <-ctx.Done():
-			return fmt.Errorf("actors: close: %d connections left: %w", s.Conns(), context.Cause(ctx))
+			return fmt.Errorf("actors: shutdown interrupted with %d connections open: %w", s.Conns(), context.Cause(ctx))
 		}
 	}
 	s.topics.close()
@@ -490,31 +500,31 @@ func (s *System) Close(ctx context.Context) error {
 	return nil
 }
 
-// maxMints bounds the draws for an id whose home is this node: with fewer than
-// 1 of 700 keys, a node has no share worth the search.
-const maxMints = 4096
+// maxIDAttempts limits the attempts to generate a session id whose home is this node. It is
+// enough for any node that owns at least 1/700 of the keys.
+const maxIDAttempts = 4096
 
-// mint makes a session id, if it can one that is at home here, so that a new
-// session needs no way over another node.
-func (s *System) mint(tenant string) (id string) {
-	for range maxMints {
-		if id = s.draw(); s.home == nil || s.home(tenant, id) {
+// newSessionID generates a session id. If possible, it chooses an id whose home is this
+// node, so that the new session does not have to be relayed.
+func (s *System) newSessionID(tenant string) (id string) {
+	for range maxIDAttempts {
+		if id = s.randomID(); s.isHome == nil || s.isHome(tenant, id) {
 			break
 		}
 	}
 	return id
 }
 
-// draw makes a session id: 128 random bits as a subject token. It never begins
-// with '-', which commands would take for a flag. Another letter stands there
-// instead of another draw, so that a seed gives the same ids as before.
-func (s *System) draw() string {
+// randomID returns 128 random bits, encoded as a valid NATS subject token. A leading '-'
+// would be parsed as a command-line flag, so it is replaced with a letter. Generating
+// another id instead would change the ids that a simulator seed produces.
+func (s *System) randomID() string {
 	var id [16]byte
 	s.mu.Lock()
 	_, err := io.ReadFull(s.random, id[:])
 	s.mu.Unlock()
 	if err != nil {
-		panic(fmt.Sprintf("actors: no randomness for a session id: %v", err))
+		panic(fmt.Sprintf("actors: cannot read random bytes for a session id: %v", err))
 	}
 	text := base64.RawURLEncoding.EncodeToString(id[:])
 	if rest, dashed := strings.CutPrefix(text, "-"); dashed {
@@ -523,9 +533,9 @@ func (s *System) draw() string {
 	return text
 }
 
-// jittered spreads clients that are closed together: between half and one and
-// a half of mean.
-func (s *System) jittered(mean time.Duration) time.Duration {
+// addJitter returns a random duration between 0.5 and 1.5 times mean, so that clients that
+// are disconnected together do not reconnect together.
+func (s *System) addJitter(mean time.Duration) time.Duration {
 	if mean <= 0 {
 		return 0
 	}
@@ -534,6 +544,6 @@ func (s *System) jittered(mean time.Duration) time.Duration {
 	return mean/2 + time.Duration(s.jitter.Int64N(int64(mean)+1))
 }
 
-// clockMillis is the time since start, which a change of the wall clock does
-// not touch.
+// clockMillis returns the milliseconds since the System started. Changes to the wall clock
+// do not affect it.
 func (s *System) clockMillis() int64 { return s.clock.Now().Sub(s.start).Milliseconds() }

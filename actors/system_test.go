@@ -135,7 +135,7 @@ func TestBurstIsOneFlush(t *testing.T) {
 func (w *world) block(shard int) chan struct{} {
 	block, entered := make(chan struct{}), make(chan struct{})
 	sh := w.system.shards[shard]
-	sh.send(touch{&Conn{system: w.system, shard: sh, transport: blocker{entered, block}}})
+	sh.send(flushRequest{&Conn{system: w.system, shard: sh, transport: blocker{entered, block}}})
 	<-entered
 	return block
 }
@@ -535,7 +535,7 @@ func TestCloseGivesUp(t *testing.T) {
 	block := w.block(0)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("no time"))
-	if err := w.system.Close(ctx); err == nil || !strings.Contains(err.Error(), "0 connections left: no time") {
+	if err := w.system.Close(ctx); err == nil || !strings.Contains(err.Error(), "0 connections open: no time") {
 		t.Errorf("got %v, want how many are left and why", err)
 	}
 	close(block)
@@ -545,13 +545,13 @@ func TestJitterSpreads(t *testing.T) {
 	w := newWorld(t, nil)
 	low, high := time.Hour, time.Duration(0)
 	for range 1000 {
-		d := w.system.jittered(time.Second)
+		d := w.system.addJitter(time.Second)
 		low, high = min(low, d), max(high, d)
 	}
 	if low < 500*time.Millisecond || high > 1500*time.Millisecond || high-low < 900*time.Millisecond {
 		t.Errorf("between %v and %v, want 0.5s to 1.5s", low, high)
 	}
-	if d := w.system.jittered(0); d != 0 {
+	if d := w.system.addJitter(0); d != 0 {
 		t.Errorf("of nothing: got %v, want 0", d)
 	}
 }
@@ -608,7 +608,7 @@ func TestSessionIDIsNoFlag(t *testing.T) {
 	const draws = 1 << 12 // 64 of them would begin with a dash
 	seen := map[string]bool{}
 	for range draws {
-		id := w.system.draw()
+		id := w.system.randomID()
 		if len(id) != 22 || strings.HasPrefix(id, "-") {
 			t.Fatalf("got %q, want 22 characters that do not begin with a dash", id)
 		}

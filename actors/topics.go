@@ -11,54 +11,57 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// channelKey names a channel of a tenant.
+// channelKey identifies a channel within a tenant.
 type channelKey struct{ tenant, channel string }
 
-// topic is the hub entry of one channel: its listeners on this node, by shard.
+// topic is this node's entry for one channel. It lists the local subscribers by shard.
 type topic struct {
 	key    channelKey
-	shards []listeners // by shard number; listeners.conns is owned by that shard
+	shards []subscriberList // indexed by shard number; each shard owns its own conns list
 
-	// Of the channel's rule; changed under topics.mu, read by Deliver.
+	// Copied from the channel's rule. Written under topics.mu and read by Deliver.
 	slow   atomic.Uint32 // SlowPolicy
-	sender atomic.Bool   // publications carry their sender
+	sender atomic.Bool   // subscribers see the sender of each publication
 
-	// tail is nil for a channel without history. Until the broker has said
-	// which it is, there is one. Changed by finishSubscribe before the first join.
+	// tail is nil if the channel has no history. Every topic starts with a tail, and
+	// finishSubscribe removes it before the first join if the broker reports no history.
 	tail atomic.Pointer[recent.Tail]
-	// Made with the tail, before the first join; by shard number.
+	// progress is indexed by shard number. For a channel with history, it is allocated
+	// before the first join.
 	progress []progress
 
-	view  *view                    // nil: the listeners want the whole channel
-	views atomic.Pointer[[]*topic] // for those that want a part; changed under topics.mu
+	view  *view                    // nil for the channel's main topic
+	views atomic.Pointer[[]*topic] // the views of a main topic; written under topics.mu
 
-	// How many listeners take each wire form, so that a publication is encoded
-	// once for each that is used. Changed by count, read by Deliver.
+	// wires counts the subscribers that use each wire format, so that a publication is
+	// encoded only in the formats in use. It is written by adjustCount and read by Deliver.
 	wires [ports.WireCount]atomic.Int32
 
-	pace recent.Pace
+	rate recent.RateCounter
 
 	// Guarded by topics.mu.
-	refs    int  // connections that hold or await the interest
-	ready   bool // the NATS server has the interest
-	waiters []waiter
-	queued  bool   // in lingering.queue
-	idle    uint32 // System.millis when the last listener left
+	refs      int  // number of connections that have acquired the topic
+	ready     bool // the NATS server has registered the subscription
+	waiters   []waiter
+	queued    bool   // the topic is in the linger queue
+	idleSince uint32 // System.millis when the last subscriber left
 }
 
-// listeners are the listeners of one shard. live is len(conns) plus the joins
-// under way; changed by topic.count, read by Deliver.
-type listeners struct {
+// subscriberList holds a topic's subscribers in one shard. live is len(conns) plus the
+// number of joins in progress. It is written by topic.adjustCount and read by Deliver.
+type subscriberList struct {
 	conns []*Conn
 	live  atomic.Int32
 }
 
-// count counts a listener in (1) or out (-1) for Deliver: in before its join
-// is sent, out when the shard has let it go. So a listener that gets one
-// publication gets the next. Were it counted in by the shard, a publication behind the
-// join in the mailbox could be delivered, and the next one be dropped by a
-// Deliver that looked before the join was done: a hole.
-func (t *topic) count(c *Conn, by int32) {
+// adjustCount adds 1 or -1 to the subscriber counts that Deliver reads. A subscriber is
+// counted before its join is sent to the shard, and uncounted after the shard has removed
+// it.
+//
+// If the shard incremented the count, a subscriber could see a gap. It would receive a
+// publication that was queued after its join, but Deliver could skip the shard for the next
+// publication because the join had not been processed yet.
+func (t *topic) adjustCount(c *Conn, by int32) {
 	t.shards[c.shard.number].live.Add(by)
 	t.wires[c.wire.Index()].Add(by)
 	if by < 0 && t.view != nil {
@@ -66,62 +69,63 @@ func (t *topic) count(c *Conn, by int32) {
 	}
 }
 
-// enter lists c in its shard; the shard actor calls it.
-func (t *topic) enter(c *Conn) {
+// add appends c to its shard's subscriber list. Only the shard actor calls it.
+func (t *topic) add(c *Conn) {
 	here := &t.shards[c.shard.number]
-	c.hubs = append(c.hubs, hubSlot{topic: t, index: int32(len(here.conns))})
+	c.slots = append(c.slots, topicSlot{topic: t, index: int32(len(here.conns))})
 	here.conns = append(here.conns, c)
 }
 
-// remove takes the listener at index off a shard's list; the last one moves
-// into the gap. The shard actor calls it.
+// remove removes the subscriber at index from a shard's list and moves the last subscriber
+// into its place. Only the shard actor calls it.
 func (t *topic) remove(shard int, index int32) {
 	here := &t.shards[shard]
 	last := int32(len(here.conns) - 1)
-	if index != last { // the last may be listed a second time: see fanout.remove
-		t.move(shard, last, index)
+	if index != last { // the last entry may be a duplicate; see fanout.remove
+		t.copyEntry(shard, last, index)
 	}
 	here.conns[last] = nil
 	here.conns = here.conns[:last]
 }
 
-// move puts the listener at from in the place to as well.
-func (t *topic) move(shard int, from, to int32) {
+// copyEntry copies the subscriber at index from to index to, and updates the subscriber's
+// slot.
+func (t *topic) copyEntry(shard int, from, to int32) {
 	here := &t.shards[shard]
 	moved := here.conns[from]
 	here.conns[to] = moved
-	moved.place(t, to)
+	moved.setSlotIndex(t, to)
 }
 
-// waiter is a connection that waits for ready.
+// waiter is a connection that is waiting for a topic's broker subscription to become ready.
 type waiter struct {
 	conn *Conn
 	session.Acquire
 }
 
-// topics is the node's table of channels with local subscribers. It turns the
-// subscriptions of all sessions into one interest per channel. A topic whose
-// interest is under way stays in the table even when no session holds it any more,
-// so that the broker's late answer cannot be taken for that of a new one.
+// topics is the node's table of channels with local subscribers. All sessions on a channel
+// share one broker subscription. A topic stays in the table while its Broker.Subscribe is
+// pending, even if no session needs it anymore, so that the broker's late response cannot
+// be mistaken for the response to a newer request.
 type topics struct {
 	// Immutable after newTopics.
 	broker ports.Broker
-	hot    *recent.Hot
+	hot    *recent.Cache
 	config *settings
 
 	mu        sync.RWMutex
 	byKey     map[channelKey]*topic // guarded by mu
-	lingering lingering             // guarded by mu
+	lingering lingerQueue           // guarded by mu
 }
 
-func newTopics(broker ports.Broker, hot *recent.Hot, config *settings) *topics {
+func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics {
 	return &topics{broker: broker, hot: hot, config: config, byKey: make(map[channelKey]*topic),
-		lingering: lingering{wait: uint32(config.Linger.Milliseconds()), limit: maxLingering}}
+		lingering: lingerQueue{wait: uint32(config.Linger.Milliseconds()), limit: maxLingering}}
 }
 
-// acquire counts c in. c gets an Acquired event, maybe before acquire returns.
-// fresh reports that the interest is new: the caller notes down that it holds
-// the topic, and then calls subscribe.
+// acquire takes a reference to a channel's topic for c. c receives an Acquired event,
+// possibly before acquire returns. If fresh is true, the topic is new, and the caller must
+// record its reference and then call subscribe.
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
 	t = ts.byKey[key]
@@ -135,39 +139,40 @@ func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic,
 	}
 	ts.mu.Unlock()
 	if ready {
-		c.send(t.interest(e, nil))
+		c.send(t.acquiredEvent(e, nil))
 	}
 	return t, fresh
 }
 
-// create lists a topic. The caller has mu.
+// create adds a topic to the table. The caller must hold ts.mu.
 func (ts *topics) create(key channelKey) *topic {
-	t := &topic{key: key, shards: make([]listeners, ts.config.Shards)}
+	t := &topic{key: key, shards: make([]subscriberList, ts.config.Shards)}
 	t.applyRule(ts.config)
 	t.tail.Store(recent.NewTail(key.channel, ts.config.tailLimits()))
 	ts.byKey[key] = t
 	return t
 }
 
-func (t *topic) interest(e session.Acquire, err error) session.Acquired {
-	return session.Acquired{Channel: t.key.channel, Attempt: e.Attempt, Since: e.Since, Want: e.Want, Err: err}
+func (t *topic) acquiredEvent(e session.Acquire, err error) session.Acquired {
+	return session.Acquired{Channel: t.key.channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection, Err: err}
 }
 
-// subscribe asks the broker for the interest of a fresh topic.
+// subscribe starts the broker subscription for a new topic.
 func (ts *topics) subscribe(t *topic) {
 	ts.broker.Subscribe(t.key.tenant, t.key.channel, func(p *clientv1.Position, err error) { ts.finishSubscribe(t, p, err) })
 }
 
-// finishSubscribe answers all waiters. A failed interest is gone, so that the next
-// subscriber tries again; one that no session wants any more is given back.
+// finishSubscribe handles the result of Broker.Subscribe and notifies all waiters. On
+// failure it removes the topic, so that the next subscriber tries again. If no session
+// needs the topic anymore, it unsubscribes.
 func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 	if tail := t.tail.Load(); err == nil && p != nil {
-		tail.Anchor(p)
+		tail.SetStart(p)
 		t.progress = make([]progress, len(t.shards))
-		defer ts.hot.Note(tail, false, 0) // it may be less than before
+		defer ts.hot.Update(tail, false, 0) // the tail may have shrunk
 	} else {
 		t.tail.Store(nil)
-		ts.hot.Retire(tail)
+		ts.hot.Remove(tail)
 	}
 	ts.mu.Lock()
 	waiters := t.waiters
@@ -179,72 +184,74 @@ func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 	}
 	ts.mu.Unlock()
 	if unwanted {
-		ts.giveBack(t)
+		ts.unsubscribe(t)
 	}
 	for _, w := range waiters {
-		w.conn.send(t.interest(w.Acquire, err))
+		w.conn.send(t.acquiredEvent(w.Acquire, err))
 	}
 }
 
-// giveBack ends the interest of a topic that is out of the table.
-func (ts *topics) giveBack(t *topic) {
+// unsubscribe ends the broker subscription of a topic that has been removed from the table.
+func (ts *topics) unsubscribe(t *topic) {
 	if tail := t.tail.Load(); tail != nil {
-		ts.hot.Retire(tail)
+		ts.hot.Remove(tail)
 	}
 	ts.broker.Unsubscribe(t.key.tenant, t.key.channel)
 }
 
-// release counts c out again. The last one gives the interest back, or leaves
-// that to finishSubscribe; a channel with history lingers first.
+// release drops c's reference to a topic. Dropping the last reference ends the broker
+// subscription, although a channel with history lingers first. If the subscription is still
+// pending, finishSubscribe ends it.
 func (ts *topics) release(t *topic, c *Conn, now uint32) {
 	ts.mu.Lock()
 	t.waiters = slices.DeleteFunc(t.waiters, func(w waiter) bool { return w.conn == c })
 	t.refs--
 	var gone []*topic
 	switch {
-	case t.refs > 0 || !t.ready: // one that failed is not ready, and out of the table
+	case t.refs > 0 || !t.ready: // a failed topic is not ready and has already been removed
 	case t.tail.Load() == nil || ts.lingering.wait == 0:
 		gone = []*topic{t}
 	default:
-		gone = ts.lingering.admit(t, now)
+		gone = ts.lingering.add(t, now)
 	}
-	ts.drop(gone)
+	ts.removeAndUnlock(gone)
 }
 
-// expire gives back the interests that have lingered long enough. Tick calls
-// it.
+// expire releases the topics that have lingered long enough. Tick calls it.
 func (ts *topics) expire(now uint32) {
 	ts.mu.Lock()
-	gone := ts.lingering.due(now)
-	ts.drop(gone)
+	gone := ts.lingering.popExpired(now)
+	ts.removeAndUnlock(gone)
 }
 
-// close gives back all that linger; from then on none does.
+// close releases all lingering topics and disables lingering.
 func (ts *topics) close() {
 	ts.mu.Lock()
 	ts.lingering.wait = 0
-	ts.drop(ts.lingering.all())
+	ts.removeAndUnlock(ts.lingering.popAll())
 }
 
-// drop ends topics that no session holds. The caller has mu, which drop releases.
-func (ts *topics) drop(gone []*topic) {
+// removeAndUnlock removes unused topics from the table, releases ts.mu, and then ends their
+// broker subscriptions. The caller must hold ts.mu.
+func (ts *topics) removeAndUnlock(gone []*topic) {
 	for _, t := range gone {
 		delete(ts.byKey, t.key)
 	}
 	ts.mu.Unlock()
 	for _, t := range gone {
-		ts.giveBack(t)
+		ts.unsubscribe(t)
 	}
 }
 
-// applyRule takes over what the channel's rule says now. The caller has topics.mu.
+// applyRule copies the settings from the channel's current rule. The caller must hold
+// topics.mu.
 func (t *topic) applyRule(config *settings) {
-	rule, _ := config.rule(t.key.channel) // without one it has no subscribers left
+	rule, _ := config.rule(t.key.channel) // the zero Rule applies if no rule matches anymore
 	t.slow.Store(uint32(rule.Slow))
 	t.sender.Store(rule.Sender)
 }
 
-// applyRules has every channel follow its rule again.
+// applyRules updates every topic after the rules have changed.
 func (ts *topics) applyRules() {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -260,7 +267,7 @@ func (ts *topics) find(key channelKey) *topic {
 	return ts.byKey[key]
 }
 
-// count is the number of channels with local subscribers.
+// count returns the number of topics, including lingering ones.
 func (ts *topics) count() int {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()

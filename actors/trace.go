@@ -11,71 +11,71 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Debug lines, which those that follow a client or a channel get too: one for each connection that is accepted, that is refused
-// or that ends, and one for each command that is answered with an error. They
-// name channels and never data or tokens. What they cost while they are off is
-// a look at the level, and only where there is something to log.
-
-// tracing reports whether there are debug lines, or something is followed.
-func (s *System) tracing() bool {
-	return s.follows.Load() != nil || s.log.Enabled(context.Background(), slog.LevelDebug)
+// isTracing reports whether debug logging or a live trace is enabled. Callers check it
+// first, so tracing costs almost nothing while it is off.
+func (s *System) isTracing() bool {
+	return s.traces.Load() != nil || s.log.Enabled(context.Background(), slog.LevelDebug)
 }
 
-// trace writes a debug line about c. Its actor calls it.
+// trace writes a debug log line about c and sends it to the matching live traces. It is
+// used when a connection is accepted, rejected or closed, and when a command fails. The
+// lines may name channels, but never contain message data or tokens. Only the connection's
+// actor calls it.
 func (c *Conn) trace(msg string, args ...any) {
 	about := []any{"node", c.system.config.Node, "tenant", c.tenant, "session", c.sessionID, "user", c.user}
 	c.system.log.Debug(msg, append(about, args...)...)
-	if c.system.follows.Load() != nil {
-		text, channel := detail(args)
-		c.system.show(ports.Happening{Speaker: c.speaker(), Channel: channel, What: msg, Detail: text})
+	if c.system.traces.Load() != nil {
+		text, channel := formatAttrs(args)
+		c.system.emitTrace(ports.Happening{Speaker: c.sessionRef(), Channel: channel, What: msg, Detail: text})
 	}
 }
 
-// traceOpen logs a client that may have its session.
+// traceOpen logs that a client has been authenticated and assigned a session.
 func (c *Conn) traceOpen(e session.Open, resumed bool) {
-	if c.system.tracing() {
+	if c.system.isTracing() {
 		c.trace("client accepted", "remote", e.Remote, "client", e.ClientName, "resumed", resumed, "generation", c.generation)
 	}
 }
 
-// traceToken logs a client whose token is refused. It comes before the
-// session sees e, and forgets where the client is.
+// traceToken logs a rejected token. It must run before the session handles e, because the
+// session then discards the client's address.
 func (c *Conn) traceToken(e session.Verified) {
-	if e.Err == nil || !c.system.tracing() {
+	if e.Err == nil || !c.system.isTracing() {
 		return
 	}
 	c.trace("token refused", "remote", c.session.Handshake().Remote, "refresh", e.Refresh, "err", e.Err)
 }
 
-// asked returns an event that names the commands to which e may produce responses. Opened
-// and Decided complete commands that have been waiting, which the session then forgets.
-func (c *Conn) asked(e session.Event) session.Event {
+// commandSource returns an event that identifies the commands to which e may produce
+// replies. Opened and Decided complete queued commands, which the session discards while
+// handling them, so those commands are captured in advance.
+func (c *Conn) commandSource(e session.Event) session.Event {
 	switch e := e.(type) {
 	case session.Opened:
-		if e.Err == nil && c.system.tracing() {
-			return session.Received{Messages: c.session.Waiting()}
+		if e.Err == nil && c.system.isTracing() {
+			return session.Received{Messages: c.session.QueuedCommands()}
 		}
 	case session.Decided:
-		if c.system.tracing() {
-			return session.Received{Messages: c.session.AskedCommands()}
+		if c.system.isTracing() {
+			return session.Received{Messages: c.session.PendingDecisions()}
 		}
 	}
 	return e
 }
 
-// traceRefusal logs a command that e had answered with an error.
-func (c *Conn) traceRefusal(e session.Event, m *clientv1.ServerMessage) {
+// traceRejection logs m if it is an error reply. e identifies the command that failed.
+func (c *Conn) traceRejection(e session.Event, m *clientv1.ServerMessage) {
 	failed := m.GetError()
-	if _, logged := e.(session.Verified); failed == nil || logged || !c.system.tracing() {
+	if _, logged := e.(session.Verified); failed == nil || logged || !c.system.isTracing() {
 		return
 	}
-	command, channel := session.Subject(e, m.Id)
+	command, channel := session.DescribeCommand(e, m.Id)
 	c.trace("command refused", "command", command, "channel", channel, "code", failed.Code, "err", failed.Message)
 }
 
 // traceEnd logs the end of a connection.
 func (c *Conn) traceEnd(e session.Ended, lived time.Duration) {
-	if c.system.tracing() {
+	if c.system.isTracing() {
 		c.trace("connection closed", "cause", cause.Of(e.Code).Name, "ended_by", e.End.String(), "lived", lived)
 	}
 }

@@ -13,46 +13,48 @@ import (
 )
 
 const (
-	// maxViews bounds the views of a channel on this node: each publication is judged
-	// for each. Overflow: error 503 for the subscribe.
+	// maxViews limits the views of one channel on this node, because every publication is
+	// tested against every view. At the limit, a subscribe command that needs a new view
+	// fails with error 503.
 	maxViews = 1000
-	// After so many publications in a row that a view leaves out, or so many
-	// milliseconds of them, its listeners get the position that they stand at. What a
-	// client reads again when it comes back is no more than that.
+	// A view's subscribers receive a position update after their filter has excluded
+	// maxSkipped consecutive publications, or has excluded all publications for maxSkipTime
+	// milliseconds. This limits how much history must be read when they reconnect.
 	maxSkipped  = 100
 	maxSkipTime = 10_000
 )
 
-// view is what the listeners of a topic want of its channel, where that is not all.
-// Such a topic is beside the channel's own, which is in topics.byKey, and shares its
-// interest and its tail. So a filter is judged once for all that share it, and
-// listeners without one pay nothing.
+// view holds the state of a topic whose subscribers use a filter or start at the newest
+// publication. Such a topic shares the broker subscription and the tail of the channel's
+// main topic, which is the one in topics.byKey. A filter is evaluated once for all
+// subscribers that share it, and unfiltered subscribers are not slowed down.
 type view struct {
 	// Immutable.
-	of   *topic // the channel's own
-	want session.Want
+	main      *topic // the channel's main topic
+	selection session.Selection
 
-	// Owned by the goroutine of Deliver.
-	skipped  int    // publications since the last thing that went to the listeners
-	told     uint32 // System.millis of that
-	complete uint64 // during a renewal, the seq up to which the listeners lack no match
+	// Owned by the goroutine that calls Deliver.
+	skipped    int    // publications excluded since the last message to the subscribers
+	lastSent   uint32 // System.millis of that message
+	completeTo uint64 // during a resync, the subscribers have every match up to this seq
 
-	renewing atomic.Int32 // shards that a renewal has yet to reach
+	resyncing atomic.Int32 // number of shards that have not yet processed a resync
 }
 
-// viewOf counts a listener in that wants a part of t, and returns the topic for it: t
-// itself for who wants all. Each topic.count with -1 takes that back.
-func (ts *topics) viewOf(t *topic, want session.Want, now uint32) (*topic, error) {
+// acquireView returns the topic for a subscriber with the given selection, and takes a
+// reference to it. If the selection covers the whole channel, the result is t itself.
+// Calling adjustCount with -1 releases the reference.
+func (ts *topics) acquireView(t *topic, selection session.Selection, now uint32) (*topic, error) {
 	tail := t.tail.Load()
-	want.Latest = want.Latest && tail != nil
-	if want == (session.Want{}) {
+	selection.Latest = selection.Latest && tail != nil
+	if selection == (session.Selection{}) {
 		return t, nil
 	}
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	views := t.partial()
+	views := t.viewList()
 	for _, v := range views {
-		if v.view.want.Latest == want.Latest && v.view.want.Filter.Key() == want.Filter.Key() {
+		if v.view.selection.Latest == selection.Latest && v.view.selection.Filter.Key() == selection.Filter.Key() {
 			v.refs++
 			return v, nil
 		}
@@ -60,25 +62,25 @@ func (ts *topics) viewOf(t *topic, want session.Want, now uint32) (*topic, error
 	if len(views) == maxViews {
 		return nil, errTooManyViews
 	}
-	v := &topic{key: t.key, refs: 1, shards: make([]listeners, len(t.shards)), view: &view{of: t, want: want, told: now}}
+	v := &topic{key: t.key, refs: 1, shards: make([]subscriberList, len(t.shards)), view: &view{main: t, selection: selection, lastSent: now}}
 	if tail != nil {
 		v.tail.Store(tail)
 		v.progress = make([]progress, len(t.shards))
 	}
-	views = append(slices.Clip(views), v) // Deliver may read the old list
+	views = append(slices.Clip(views), v) // copy the slice, because Deliver may be reading it
 	t.views.Store(&views)
 	return v, nil
 }
 
-// releaseView takes viewOf back.
+// releaseView releases a reference taken by acquireView.
 func (ts *topics) releaseView(v *topic) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if v.refs--; v.refs > 0 {
 		return
 	}
-	t := v.view.of
-	views := slices.DeleteFunc(slices.Clone(t.partial()), func(other *topic) bool { return other == v })
+	t := v.view.main
+	views := slices.DeleteFunc(slices.Clone(t.viewList()), func(other *topic) bool { return other == v })
 	if len(views) == 0 {
 		t.views.Store(nil)
 		return
@@ -86,55 +88,58 @@ func (ts *topics) releaseView(v *topic) {
 	t.views.Store(&views)
 }
 
-// partial returns the views of a channel.
-func (t *topic) partial() []*topic {
+// viewList returns the views of a channel's main topic.
+func (t *topic) viewList() []*topic {
 	if views := t.views.Load(); views != nil {
 		return *views
 	}
 	return nil
 }
 
-// whole is the channel's own topic.
-func (t *topic) whole() *topic {
+// mainTopic returns the channel's main topic, which is t itself unless t is a view.
+func (t *topic) mainTopic() *topic {
 	if t.view != nil {
-		return t.view.of
+		return t.view.main
 	}
 	return t
 }
 
-// filter is nil where the listeners want every publication.
+// filter returns the topic's tag filter, or nil if it has none.
 func (t *topic) filter() *tags.Filter {
 	if t.view == nil {
 		return nil
 	}
-	return t.view.want.Filter
+	return t.view.selection.Filter
 }
 
-func (t *topic) isLatest() bool { return t.view != nil && t.view.want.Latest }
+func (t *topic) isLatest() bool { return t.view != nil && t.view.selection.Latest }
 
-// takes reports whether a listener takes the form i.
-func (t *topic) takes(i int, views []*topic) bool {
+// usesWire reports whether any subscriber of t or of the given views uses the wire format
+// with index i.
+func (t *topic) usesWire(i int, views []*topic) bool {
 	return t.wires[i].Load() > 0 || slices.ContainsFunc(views, func(v *topic) bool { return v.wires[i].Load() > 0 })
 }
 
-// listeners is how many there are in a shard, for any part of the channel.
-func (t *topic) listeners(shard int) int {
+// subscribersIn returns the number of the channel's subscribers in a shard, including the
+// subscribers of its views.
+func (t *topic) subscribersIn(shard int) int {
 	n := int(t.shards[shard].live.Load())
-	for _, v := range t.partial() {
+	for _, v := range t.viewList() {
 		n += int(v.shards[shard].live.Load())
 	}
 	return n
 }
 
-// viewsFor returns the views that get what d brings: a publication by its tags, and the
-// loss of some in any case, but where only the newest counts.
+// viewsFor returns the views that should receive d. A publication goes to the views whose
+// filters match its tags. A loss goes to all views except those with recover:latest, which
+// are resynced instead.
 func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topic) {
 	if m.GetPublication() != nil {
-		return s.fitting(d.topic, d.item, m.GetPublication().GetTags())
+		return s.matchingViews(d.topic, d.item, m.GetPublication().GetTags())
 	}
-	for _, v := range d.topic.partial() {
+	for _, v := range d.topic.viewList() {
 		if v.isLatest() {
-			s.renew(v, d.item)
+			s.resyncLatest(v, d.item)
 		} else {
 			views = append(views, v)
 		}
@@ -142,38 +147,40 @@ func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topi
 	return views
 }
 
-// fitting returns the views that a publication is for. To the others it may be time to
-// say where they stand.
-func (s *System) fitting(t *topic, it *recent.Item, all map[string]string) (fit []*topic) {
+// matchingViews returns the views whose filters match a publication. It also sends a
+// position update to each of the other views if one is due.
+func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string) (fit []*topic) {
 	now := s.millis.Load()
-	for _, v := range t.partial() {
+	for _, v := range t.viewList() {
 		if v.filter().Fits(all) {
 			fit = append(fit, v)
-			v.view.skipped, v.view.told = 0, now
+			v.view.skipped, v.view.lastSent = 0, now
 			if it != nil {
-				v.view.complete = it.Seq
+				v.view.completeTo = it.Seq
 			}
 			continue
 		}
 		if it != nil {
 			it.Filtered.Add(uint32(v.subscribers()))
 		}
-		// A position must not overtake the publication that a renewal is looking for.
-		if v.view.skipped++; it != nil && v.view.renewing.Load() == 0 && (v.view.skipped >= maxSkipped || now-v.view.told >= maxSkipTime) {
-			v.view.skipped, v.view.told = 0, now
-			s.tellPosition(v, it, &clientv1.Position{Incarnation: it.Tail.Look(nil).Position.GetIncarnation(), Seq: it.Seq})
+		// A position update must not overtake the publication that a resync is searching
+		// for.
+		if v.view.skipped++; it != nil && v.view.resyncing.Load() == 0 && (v.view.skipped >= maxSkipped || now-v.view.lastSent >= maxSkipTime) {
+			v.view.skipped, v.view.lastSent = 0, now
+			s.sendPosition(v, it, &clientv1.Position{Incarnation: it.Tail.SnapshotSince(nil).Position.GetIncarnation(), Seq: it.Seq})
 		}
 	}
 	return fit
 }
 
-// tellPosition moves the listeners of a view to p, in the turn of an item.
-func (s *System) tellPosition(v *topic, it *recent.Item, p *clientv1.Position) {
-	s.handOut(&delivery{topic: v, item: it, frames: s.positionFrames(v, p, true), notice: true})
+// sendPosition sends the position p to a view's subscribers, ordered as if it were the
+// given item.
+func (s *System) sendPosition(v *topic, it *recent.Item, p *clientv1.Position) {
+	s.sendToShards(&delivery{topic: v, item: it, frames: s.positionFrames(v, p, true), notice: true})
 }
 
-// positionFrames say where the listeners of v stand, and whether something was lost to
-// them.
+// positionFrames encodes a position update in each wire format that the view's subscribers
+// use. recovered is false if they have lost publications.
 func (s *System) positionFrames(v *topic, p *clientv1.Position, recovered bool) (frames [ports.WireCount]*outbox.Frame) {
 	for i := range frames {
 		if v.wires[i].Load() > 0 {
@@ -188,82 +195,83 @@ func (s *System) positionFrame(t *topic, w ports.Wire, p *clientv1.Position, rec
 		Subscribed: &clientv1.Subscribed{Channel: t.key.channel, Recoverable: true, Position: p, Recovered: recovered}}})
 }
 
-// A listener that wants the newest publication has it as the first one.
-
-// newestRead brings what the broker has as the newest publication of a channel.
-type newestRead struct {
+// newestResult carries the broker's response to a request for a channel's newest
+// publication.
+type newestResult struct {
 	tail    *recent.Tail
 	history *clientv1.History
 	err     error
 }
 
-// latest joins a listener that wants to begin with the newest publication. One that
-// has it already gets what follows.
-func (s *shard) latest(r *recovery) {
+// joinAtLatest starts a subscription with the channel's newest publication. A client that
+// already has that publication receives only later ones.
+func (s *shard) joinAtLatest(r *recovery) {
 	if r.topic.filter() != nil {
 		s.joinAtMatch(r)
 		return
 	}
-	now := r.tail.Newest(r.since)
-	if now.Reach == recent.Before {
+	now := r.tail.SnapshotNewest(r.since)
+	if now.Coverage == recent.TooOld {
 		s.recoveries[r.conn] = append(s.recoveries[r.conn], r)
-		s.askNewest(r)
+		s.fetchNewest(r)
 		return
 	}
-	s.beginLatest(r, now)
+	s.completeLatest(r, now)
 }
 
-// askNewest asks the broker once for all that wait.
-func (s *shard) askNewest(r *recovery) {
+// fetchNewest requests the channel's newest publication from the broker. Concurrent joins
+// in the shard share one request.
+func (s *shard) fetchNewest(r *recovery) {
 	r.fetches++
-	waiting := s.newest[r.tail]
-	if s.newest[r.tail] = append(waiting, r); len(waiting) > 0 {
+	waiting := s.newestWaiters[r.tail]
+	if s.newestWaiters[r.tail] = append(waiting, r); len(waiting) > 0 {
 		return
 	}
 	key := r.topic.key
-	s.system.broker.History(key.tenant, newestOf(key), func(h *clientv1.History, err error) { s.send(newestRead{r.tail, h, err}) })
+	s.system.broker.History(key.tenant, newestQuery(key), func(h *clientv1.History, err error) { s.send(newestResult{r.tail, h, err}) })
 }
 
-func newestOf(key channelKey) *clientv1.GetHistory {
+func newestQuery(key channelKey) *clientv1.GetHistory {
 	return &clientv1.GetHistory{Channel: key.channel, Newest: true, Limit: 1}
 }
 
-func (s *shard) newestRead(m newestRead) {
-	waiting := s.newest[m.tail]
-	delete(s.newest, m.tail)
+func (s *shard) handleNewestResult(m newestResult) {
+	waiting := s.newestWaiters[m.tail]
+	delete(s.newestWaiters, m.tail)
 	var it *recent.Item
 	coming := false
 	if m.err == nil {
-		it, coming = m.tail.Learn(m.history, s.system.millis.Load(), waiting[0].fetches == maxFetches)
-		s.system.note(m.tail, true)
+		it, coming = m.tail.SeedNewest(m.history, s.system.millis.Load(), waiting[0].fetches == maxFetches)
+		s.system.updateHotCache(m.tail, true)
 	}
 	for _, r := range waiting {
 		if !slices.Contains(s.recoveries[r.conn], r) {
-			continue // the client has unsubscribed, or gone
+			continue // the client has unsubscribed or disconnected
 		}
-		now := r.tail.Newest(r.since)
+		now := r.tail.SnapshotNewest(r.since)
 		switch {
 		case m.err != nil:
-			s.forget(r)
-			s.refuse(r, m.err)
+			s.removeRecovery(r)
+			s.failRecovery(r, m.err)
 			continue
-		case now.Reach == recent.Before && it != nil: // too large to be kept
-			now.Reach, now.Missed = recent.Within, []*recent.Item{it}
-		case now.Reach == recent.Before && coming:
-			now.Reach = recent.Within
-		case now.Reach == recent.Before && r.fetches < maxFetches: // a copy of the stream that lags
-			s.askNewest(r)
+		case now.Coverage == recent.TooOld && it != nil: // the publication is too large for the hot buffer
+			now.Coverage, now.Missed = recent.Buffered, []*recent.Item{it}
+		case now.Coverage == recent.TooOld && coming:
+			now.Coverage = recent.Buffered
+		case now.Coverage == recent.TooOld && r.fetches < maxFetches: // the response came from a lagging replica
+			s.fetchNewest(r)
 			continue
 		}
-		s.forget(r)
-		s.beginLatest(r, now)
+		s.removeRecovery(r)
+		s.completeLatest(r, now)
 	}
 }
 
-// beginLatest lists a client behind the newest publication.
-func (s *shard) beginLatest(r *recovery, now recent.Standing) {
-	if now.Reach != recent.Within {
-		s.restart(r, now)
+// completeLatest queues the newest publication, if the client needs it, and adds the client
+// to the subscribers.
+func (s *shard) completeLatest(r *recovery, now recent.Snapshot) {
+	if now.Coverage != recent.Buffered {
+		s.joinWithoutRecovery(r, now)
 		return
 	}
 	position, frames := now.Position, make([]*outbox.Frame, 1, 2)
@@ -271,57 +279,59 @@ func (s *shard) beginLatest(r *recovery, now recent.Standing) {
 		position = &clientv1.Position{Incarnation: position.GetIncarnation(), Seq: it.Seq - 1}
 		frames = append(frames, s.system.frameOf(r.topic, it, r.conn.wire))
 	}
-	frames[0] = s.subscribed(r, position, true)
+	frames[0] = s.subscribedFrame(r, position, true)
 	s.listRecovered(r, now, frames)
 }
 
-// listRecovered queues the first frames of a subscription and lists the client at now.
-func (s *shard) listRecovered(r *recovery, now recent.Standing, frames []*outbox.Frame) {
+// listRecovered queues the first frames of a subscription and adds the client to the
+// subscribers at the snapshot's position.
+func (s *shard) listRecovered(r *recovery, now recent.Snapshot, frames []*outbox.Frame) {
 	if !s.putExtra(r.conn, frames) {
-		s.restart(r, now)
+		s.joinWithoutRecovery(r, now)
 		return
 	}
 	s.countRecovered(r)
-	s.list(r, recent.Mark{Turn: now.Turn})
+	s.listWithMark(r, recent.Mark{Serial: now.Serial})
 }
 
-// renewal brings the newest publication to the listeners of a view, after a loss.
-type renewal struct{ *delivery }
+// resyncResult carries the newest publication to a view's subscribers after a loss.
+type resyncResult struct{ *delivery }
 
-// renew has the listeners of a view go on with the newest publication, as those before
-// a loss do not count for them.
-func (s *System) renew(v *topic, loss *recent.Item) {
+// resyncLatest sends the newest publication to the subscribers of a recover:latest view
+// after a loss. These subscribers do not need the older lost publications.
+func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 	if v.filter() != nil {
-		s.renewMatch(v, loss)
+		s.resyncMatch(v, loss)
 		return
 	}
 	position := &clientv1.Position{Incarnation: loss.Position.GetIncarnation(), Seq: max(loss.Seq, 1) - 1}
-	s.tellPosition(v, loss, position)
-	v.view.renewing.Add(int32(len(s.shards)))
-	s.broker.History(v.key.tenant, newestOf(v.key), func(h *clientv1.History, err error) {
+	s.sendPosition(v, loss, position)
+	v.view.resyncing.Add(int32(len(s.shards)))
+	s.broker.History(v.key.tenant, newestQuery(v.key), func(h *clientv1.History, err error) {
 		d := &delivery{topic: v, item: loss, notice: true}
-		if err != nil { // it may be long until the next one
+		if err != nil { // report the gap, because the next publication may not come soon
 			d.frames = s.positionFrames(v, loss.Position, false)
-		} else if it, _ := loss.Tail.Learn(h, s.millis.Load(), true); it != nil { // nil: none, or a later one
+		} else if it, _ := loss.Tail.SeedNewest(h, s.millis.Load(), true); it != nil { // nil if there is no publication or a newer one exists
 			d.item, d.notice = it, false
 			for i := range d.frames {
 				d.frames[i] = s.frameOf(v, it, ports.WireAt(i))
 			}
 		}
 		for _, sh := range s.shards {
-			sh.send(renewal{d})
+			sh.send(resyncResult{d})
 		}
 	})
 }
 
-// renewed hands on what renew has found, unless something later is there or on its way.
-func (s *shard) renewed(m renewal) {
+// handleResync delivers the result of a resync, unless a newer item has already been sent
+// to the shard.
+func (s *shard) handleResync(m resyncResult) {
 	if s.fanouts[m.topic] != nil {
-		s.send(m) // behind what the listeners get before it
+		s.send(m) // retry after the fan-out in progress, to preserve the order
 		return
 	}
-	if m.topic.progress[s.number].sent.Load() <= m.item.Turn {
+	if m.topic.progress[s.number].sent.Load() <= m.item.Serial {
 		s.fanOut(m.delivery)
 	}
-	m.topic.view.renewing.Add(-1)
+	m.topic.view.resyncing.Add(-1)
 }

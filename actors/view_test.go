@@ -100,7 +100,7 @@ func TestFilter(t *testing.T) {
 	all.hears("1 2 3 4 5")
 	eu.hears("1 4")
 	too.hears("1 4")
-	if n := len(w.system.topics.find(channelKey{"acme", "trades"}).partial()); n != 1 {
+	if n := len(w.system.topics.find(channelKey{"acme", "trades"}).viewList()); n != 1 {
 		t.Errorf("%d views, want one for equal filters", n)
 	}
 	w.dial("").asks(subscribeIn(2, "trades", "us", at(2)), "s2(a1/2 true) 3 5 s0(a1/5 true)")

@@ -5,17 +5,17 @@ import (
 	"sync/atomic"
 )
 
-// letter is one queued event; 24 bytes while in flight, with an interface as E.
-type letter[E any] struct {
-	next  *letter[E]
+// envelope holds one queued event. It takes 24 bytes if E is an interface type.
+type envelope[E any] struct {
+	next  *envelope[E]
 	event E
 }
 
-// stack is a lock-free LIFO; take empties it in the order of arrival.
-type stack[E any] struct{ top atomic.Pointer[letter[E]] }
+// stack is a lock-free stack of events.
+type stack[E any] struct{ top atomic.Pointer[envelope[E]] }
 
 func (s *stack[E]) push(e E) {
-	l := &letter[E]{event: e}
+	l := &envelope[E]{event: e}
 	for {
 		l.next = s.top.Load()
 		if s.top.CompareAndSwap(l.next, l) {
@@ -26,8 +26,8 @@ func (s *stack[E]) push(e E) {
 
 func (s *stack[E]) empty() bool { return s.top.Load() == nil }
 
-// take returns all events, oldest first.
-func (s *stack[E]) take() (oldest *letter[E]) {
+// popAll empties the stack and returns its events as a list, oldest first.
+func (s *stack[E]) popAll() (oldest *envelope[E]) {
 	for l := s.top.Swap(nil); l != nil; {
 		next := l.next
 		l.next, oldest = oldest, l
@@ -36,28 +36,30 @@ func (s *stack[E]) take() (oldest *letter[E]) {
 	return oldest
 }
 
-// Actor is what a mailbox is for.
+// Actor processes the events of a Mailbox.
 type Actor[E any] interface {
-	// Handle handles one event. It must not block.
+	// Handle processes one event. It must not block.
 	Handle(e E)
-	// Fail ends the actor, as Handle has panicked over e: PanicStack says where. What
-	// still waits is dropped.
+	// Fail is called if Handle panics while processing e, and must stop the actor. It can
+	// call PanicStack to locate the panic. The rest of the current batch of events is
+	// discarded.
 	Fail(reason any, e E)
 }
 
-// Mailbox is the queue of an actor, embedded in the actor's own struct. It runs the
-// actor on the sender's goroutine; a second sender only enqueues and returns, so an
-// actor with this mailbox must never block.
+// Mailbox is an actor's event queue, designed to be embedded in the actor's struct. It runs
+// the actor on the sender's goroutine. If the actor is already running, the sender enqueues
+// its event and returns. The actor must therefore never block.
 //
-// It has no limit of its own: its senders bound it.
+// The queue is unbounded, so senders must limit how many events they post.
 type Mailbox[E any] struct {
 	inbox   stack[E]
-	batch   *letter[E] // taken from inbox and not yet run; owned by the goroutine that runs the actor
+	batch   *envelope[E] // events removed from inbox but not yet handled; owned by the running goroutine
 	running atomic.Bool
 }
 
-// Post has the actor handle e: at once if it is idle, as mostly, which takes no
-// letter, and else behind all that waits.
+// Post sends an event to the actor. If the actor is idle, which is the common case, Post
+// handles the event immediately without allocating. Otherwise it adds the event to the end
+// of the queue.
 func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	if m.inbox.empty() && m.running.CompareAndSwap(false, true) {
 		m.run(e, true, actor)
@@ -65,7 +67,8 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	} else {
 		m.inbox.push(e)
 	}
-	// The loop catches an event that arrived between the last look and the release.
+	// Check again, because an event may have arrived after run found the inbox empty but
+	// before running was cleared.
 	for !m.inbox.empty() && m.running.CompareAndSwap(false, true) {
 		var none E
 		m.run(none, false, actor)
@@ -73,8 +76,8 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	}
 }
 
-// run handles first, where there is one, and then all that waits.
-func (m *Mailbox[E]) run(first E, has bool, actor Actor[E]) {
+// run handles first if hasFirst is true, and then handles all queued events.
+func (m *Mailbox[E]) run(first E, hasFirst bool, actor Actor[E]) {
 	current := first
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -82,16 +85,16 @@ func (m *Mailbox[E]) run(first E, has bool, actor Actor[E]) {
 			actor.Fail(reason, current)
 		}
 	}()
-	if has {
+	if hasFirst {
 		actor.Handle(first)
 	}
-	const fair = 300 // events before other goroutines get a turn; protoactor's default throughput
+	const yieldEvery = 300 // events between yields to other goroutines; protoactor's default throughput
 	for i := 1; ; i++ {
-		if i%fair == 0 {
+		if i%yieldEvery == 0 {
 			runtime.Gosched()
 		}
 		if m.batch == nil {
-			if m.batch = m.inbox.take(); m.batch == nil {
+			if m.batch = m.inbox.popAll(); m.batch == nil {
 				return
 			}
 		}

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// maxFrames bounds a stack in the log: what is further out is the same for
+// maxFrames limits the length of a logged stack trace. The outer frames are the same for
 // every panic.
 const maxFrames = 16
 
-// PanicStack is where the panic came from that a deferred function has just
-// recovered, innermost first: one line, and the same for the same defect. The
-// deferred function has to be running still.
+// PanicStack returns the stack trace of the panic that was just recovered, as a single line
+// with the innermost frame first. The same bug always produces the same line. It must be
+// called before the deferred function that recovered the panic returns.
 func PanicStack() string {
 	callers := make([]uintptr, 64)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers)])
@@ -24,7 +24,7 @@ func PanicStack() string {
 		switch {
 		case f.Function == "runtime.gopanic":
 			panicked = true
-		case panicked && !strings.HasPrefix(f.Function, "runtime."): // which has the fault's own handler
+		case panicked && !strings.HasPrefix(f.Function, "runtime."): // skip the runtime's own panic handling
 			stack = append(stack, fmt.Sprintf("%s %s:%d", path.Base(f.Function), path.Base(f.File), f.Line))
 		}
 	}

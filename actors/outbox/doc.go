@@ -1,3 +1,4 @@
-// Package outbox has the queue of frames towards one socket: its limit, what a slow client
-// may lose, and the writes. It starts no goroutine, and any may call it.
+// Package outbox implements the queue of outgoing frames for one socket. It enforces a size
+// limit, drops publications for slow clients if the channel's policy allows it, and writes
+// frames in batches. An Outbox is safe for concurrent use and starts no goroutines.
 package outbox

@@ -8,80 +8,81 @@ import (
 	"hawser/actors/session"
 )
 
-// Frame is one complete WebSocket frame, immutable, shared by all connections
-// it goes to.
+// Frame is a complete, encoded WebSocket frame. It is immutable and shared by all its
+// recipients.
 type Frame struct {
 	bytes []byte
-	// Slow is what may become of a publication in the outbox of a slow client, and Topic
-	// a key of its channel, for SlowConflate. They are set before the frame is shared.
+	// Slow is the policy that applies to this frame when an outbox overflows. Topic
+	// identifies the frame's channel for SlowConflate. Both must be set before the frame is
+	// shared.
 	Slow  session.SlowPolicy
 	Topic any
 }
 
-// NewFrame wraps encoded bytes; the caller gives them up.
+// NewFrame returns a frame that takes ownership of the encoded bytes.
 func NewFrame(encoded []byte) *Frame { return &Frame{bytes: encoded} }
 
-// Bytes is the encoded frame; do not change it.
+// Bytes returns the encoded frame. The caller must not modify it.
 func (f *Frame) Bytes() []byte { return f.bytes }
 
-// Len is the size on the wire in bytes.
+// Len returns the size of the encoded frame in bytes.
 func (f *Frame) Len() int { return len(f.bytes) }
 
-// Errors of Put and its like.
+// Errors returned by Put and its variants.
 var (
-	ErrOverflow = errors.New("actors: outbox over its limit")
-	ErrSealed   = errors.New("actors: outbox sealed by a close frame")
+	ErrOverflow = errors.New("outbox: size limit exceeded")
+	ErrSealed   = errors.New("outbox: close frame already queued")
 )
 
-// errDropped is how PutDropping says that the channel's policy dropped the frame.
-var errDropped = errors.New("actors: publication dropped for a slow client")
+// errDropped is returned by PutDropping if the channel's policy dropped the new frame
+// itself.
+var errDropped = errors.New("outbox: publication dropped for a slow client")
 
-// frameQueue holds frames with the first offset bytes of the head already
-// written. Pooled: an idle Outbox has none.
+// frameQueue holds the frames of a non-empty Outbox. The first offset bytes of the head
+// frame have already been written. Queues are pooled, and an idle Outbox has none.
 type frameQueue struct {
-	frames []*Frame
-	head   int // frames before it are written
-	offset int
-	flight int  // frames from head that DrainUnlocked is writing right now
-	lossy  int  // frames from head whose channel allows to lose them
-	full   bool // the last writer was left with something
+	frames  []*Frame
+	head    int // index of the first frame that is not fully written
+	offset  int
+	writing int  // number of frames that DrainUnlocked is currently writing
+	lossy   int  // number of queued frames whose policy allows dropping them
+	full    bool // a write was incomplete because the socket was full
 
-	meter   *atomic.Int64 // the node's; nil when bytes are not counted
-	metered int32         // bytes of this queue that are in meter
-	surplus int32         // bytes that do not count against the limit (PutExtra), until they are written
+	meter      *atomic.Int64 // the node's total of stuck bytes, or nil
+	metered    int32         // this queue's share of meter
+	extraBytes int32         // unwritten bytes from PutExtra, which are exempt from the limit
 }
 
 var queuePool = sync.Pool{New: func() any { return new(frameQueue) }}
 
-// maxPooledFrames keeps a queue that once was long out of the pool.
+// maxPooledFrames is the largest capacity at which a queue is returned to the pool.
 const maxPooledFrames = 256
 
-// Outbox is the bounded queue of frames towards one socket. Idle it costs 24
-// bytes. Put may come from any goroutine; the caller that makes it non-empty owes
-// the socket a flush. The zero Outbox is ready.
+// Outbox is a bounded queue of outgoing frames for one socket. It takes 24 bytes when idle,
+// and the zero value is ready to use. Any goroutine may call Put. The caller whose frame
+// makes the outbox non-empty must flush the socket.
 type Outbox struct {
 	mu        sync.Mutex
-	sealed    bool        // guarded by mu: a close frame is queued, nothing may follow
-	abandoned bool        // guarded by mu: the socket is gone
-	bytes     int32       // guarded by mu: queued and not yet written
+	sealed    bool        // guarded by mu; a close frame is queued and nothing may follow it
+	abandoned bool        // guarded by mu; the socket is closed
+	bytes     int32       // guarded by mu; bytes queued but not yet written
 	queue     *frameQueue // guarded by mu; nil when empty
 }
 
-// Put queues f. first reports that the outbox was empty, so that the caller
-// owes a flush. ErrOverflow: f would pass limitBytes; nothing was queued, and
-// the caller must see to the slow connection. A frame on an empty outbox
-// always fits, whatever its size.
+// Put queues f. If first is true, the outbox was empty and the caller must flush the
+// socket. If f would exceed limitBytes, Put queues nothing and returns ErrOverflow, and the
+// caller must deal with the slow client. An empty outbox accepts a frame of any size.
 func (o *Outbox) Put(f *Frame, limitBytes int) (first bool, err error) {
 	return o.TryPut(f, Bounds{Bytes: limitBytes})
 }
 
-// Bounds are what an outbox has to keep to, and to report.
+// Bounds holds the size limit of an outbox and the counter to which it reports stuck bytes.
 type Bounds struct {
-	Bytes int           // in one outbox
-	Meter *atomic.Int64 // bytes behind full sockets, all outboxes together; may be nil
+	Bytes int           // limit for one outbox
+	Meter *atomic.Int64 // total bytes waiting for full sockets across all outboxes; may be nil
 }
 
-// TryPut is Put with the node's meter.
+// TryPut is like Put, but also reports stuck bytes to b.Meter.
 func (o *Outbox) TryPut(f *Frame, b Bounds) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -95,41 +96,41 @@ func (o *Outbox) TryPut(f *Frame, b Bounds) (first bool, err error) {
 }
 
 func (o *Outbox) fits(f *Frame, limitBytes int) bool {
-	return o.queue == nil || o.bytes == 0 || o.over(f, limitBytes) <= 0
+	return o.queue == nil || o.bytes == 0 || o.excess(f, limitBytes) <= 0
 }
 
-// over is how many bytes too many there would be with f, on a queue that is
-// not empty.
-func (o *Outbox) over(f *Frame, limitBytes int) int {
-	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.surplus)
+// excess returns the number of bytes by which f would exceed the limit. The queue must not
+// be empty.
+func (o *Outbox) excess(f *Frame, limitBytes int) int {
+	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.extraBytes)
 }
 
-// PutExtra queues frames, all of them or none. They do not count against the
-// limit, as long as no more than extra bytes of such frames wait; else they
-// must fit like any others, or it is ErrOverflow.
+// PutExtra queues either all of the frames or none of them. Up to extra bytes of frames
+// queued this way are exempt from the limit. Beyond that, the frames must fit within the
+// normal limit, or PutExtra returns ErrOverflow.
 func (o *Outbox) PutExtra(frames []*Frame, b Bounds, extra int) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.sealed {
 		return false, ErrSealed
 	}
-	surplus, bytes := 0, 0
+	extraBytes, bytes := 0, 0
 	if o.queue != nil {
-		surplus = int(o.queue.surplus)
+		extraBytes = int(o.queue.extraBytes)
 	}
 	for _, f := range frames {
 		bytes += f.Len()
 	}
 	switch {
-	case surplus+bytes <= extra:
-		surplus += bytes
-	case int(o.bytes)+bytes > b.Bytes+surplus:
+	case extraBytes+bytes <= extra:
+		extraBytes += bytes
+	case int(o.bytes)+bytes > b.Bytes+extraBytes:
 		return false, ErrOverflow
 	}
 	for _, f := range frames {
 		first = o.put(f, b.Meter) || first
 	}
-	o.queue.surplus = int32(surplus)
+	o.queue.extraBytes = int32(extraBytes)
 	return first, nil
 }
 
@@ -145,14 +146,14 @@ func (o *Outbox) put(f *Frame, meter *atomic.Int64) (first bool) {
 	if f.Slow != session.SlowDisconnect {
 		q.lossy++
 	}
-	if q.full || q.metered > 0 || q.flight > 0 {
-		q.count(q.metered + int32(f.Len()))
+	if q.full || q.metered > 0 || q.writing > 0 {
+		q.reportStuck(q.metered + int32(f.Len()))
 	}
 	return first
 }
 
-// append moves the frames down before it would grow, so that a queue that is
-// never quite empty stays as short as its backlog.
+// append adds f to the queue. It compacts the slice before growing it, so that a queue that
+// never drains completely does not grow without bound.
 func (q *frameQueue) append(f *Frame) {
 	if len(q.frames) == cap(q.frames) && q.head > len(q.frames)/2 {
 		n := copy(q.frames, q.frames[q.head:])
@@ -162,10 +163,10 @@ func (q *frameQueue) append(f *Frame) {
 	q.frames = append(q.frames, f)
 }
 
-// Seal queues the last frames over any limit and refuses all later ones.
-// discard drops what was queued before, except a frame that is partly
-// written: a slow consumer would never see the close frame otherwise. It
-// returns how many frames it dropped. A second Seal does nothing.
+// Seal queues the final frames regardless of the limit, and makes the outbox reject all
+// later frames. If discard is true, Seal first drops the queued frames, except those that
+// are being written. Otherwise a slow client would never receive the close frame. Seal
+// returns the number of dropped frames. Later calls do nothing.
 func (o *Outbox) Seal(discard bool, last ...*Frame) (dropped int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -184,77 +185,78 @@ func (o *Outbox) Seal(discard bool, last ...*Frame) (dropped int) {
 
 func (o *Outbox) discard() (dropped int) {
 	q := o.queue
-	keep := q.begun()
+	keep := q.firstUnstarted()
 	for i := keep; i < len(q.frames); i++ {
-		o.uncount(q.frames[i])
+		o.subtractFrame(q.frames[i])
 		q.frames[i] = nil
 		dropped++
 	}
 	q.frames = q.frames[:keep]
-	o.shrunk()
+	o.finishRemoval()
 	return dropped
 }
 
-// begun is the end of the frames that the socket has seen something of, or is
-// about to: they cannot be dropped.
-func (q *frameQueue) begun() int {
-	if q.offset > 0 && q.flight == 0 {
+// firstUnstarted returns the index of the first frame that no writer has started on.
+// Earlier frames cannot be dropped.
+func (q *frameQueue) firstUnstarted() int {
+	if q.offset > 0 && q.writing == 0 {
 		return q.head + 1
 	}
-	return q.head + q.flight
+	return q.head + q.writing
 }
 
-// uncount subtracts a frame that is dropped.
-func (o *Outbox) uncount(f *Frame) {
+// subtractFrame updates the counters for a dropped frame.
+func (o *Outbox) subtractFrame(f *Frame) {
 	o.bytes -= int32(f.Len())
 	if f.Slow != session.SlowDisconnect {
 		o.queue.lossy--
 	}
 }
 
-// shrunk ends a removal of frames.
-func (o *Outbox) shrunk() {
+// finishRemoval must be called after frames are dropped. It releases an empty queue or
+// updates the meter.
+func (o *Outbox) finishRemoval() {
 	q := o.queue
 	if q.head == len(q.frames) {
-		o.release()
+		o.releaseQueue()
 		return
 	}
-	q.count(min(q.metered, o.bytes))
+	q.reportStuck(min(q.metered, o.bytes))
 }
 
-// Queued is the number of bytes waiting.
+// Queued returns the number of bytes waiting to be written.
 func (o *Outbox) Queued() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return int(o.bytes)
 }
 
-// Sealed reports whether a close frame is queued or was written.
+// Sealed reports whether a close frame has been queued or the outbox has been abandoned.
 func (o *Outbox) Sealed() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.sealed
 }
 
-// MaxBatch is the most frames one write gets: IOV_MAX is 1024, and beyond 64
-// a write is dominated by copying (BenchmarkOutbox).
+// MaxBatch is the maximum number of frames in one write. IOV_MAX would allow 1024, but
+// beyond 64 frames the cost of a write is dominated by copying (see BenchmarkOutbox).
 const MaxBatch = 64
 
 type batch struct{ bufs [MaxBatch][]byte }
 
 var batchPool = sync.Pool{New: func() any { return new(batch) }}
 
-// Writer takes the bytes of one batch. WriteBatch may be called under the
-// outbox's lock (Drain) and must not block then; it returns how many bytes it
-// took, fewer than offered when the socket is full.
+// Writer writes batches of frames to a socket. WriteBatch returns the number of bytes
+// written, which is less than the total if the socket is full. It must not block when
+// called by Drain, which holds the outbox's lock.
 type Writer interface {
 	WriteBatch(bufs [][]byte) (n int, err error)
 }
 
-// Drain writes with w until the outbox is empty or w takes less than it was
-// offered. blocked reports the latter: call again when the socket is
-// writable. Any goroutine may call it; w runs under the lock, so frames never
-// interleave.
+// Drain writes frames to w until the outbox is empty or a write is incomplete. In the
+// latter case blocked is true, and the caller must call Drain again when the socket becomes
+// writable. Any goroutine may call Drain. It holds the lock while writing, so frames are
+// never interleaved.
 func (o *Outbox) Drain(w Writer) (blocked bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -273,16 +275,16 @@ func (o *Outbox) Drain(w Writer) (blocked bool, err error) {
 		o.advance(n)
 		if n < offered {
 			o.queue.full = true
-			o.queue.count(o.bytes)
+			o.queue.reportStuck(o.bytes)
 			return true, nil
 		}
 	}
 	return false, nil
 }
 
-// DrainUnlocked is Drain for a writer that may block, as TLS: w runs without
-// the lock, and takes all it is offered or fails. Only one goroutine may be in
-// it at a time.
+// DrainUnlocked is like Drain, but for a writer that may block, such as a TLS connection.
+// It calls w without holding the lock, and w must either write the whole batch or return an
+// error. Calls to DrainUnlocked must not overlap.
 func (o *Outbox) DrainUnlocked(w Writer) error {
 	b := batchPool.Get().(*batch)
 	defer batchPool.Put(b)
@@ -300,7 +302,8 @@ func (o *Outbox) DrainUnlocked(w Writer) error {
 	}
 }
 
-// beginWrite marks a batch as being written, so that Seal leaves it alone.
+// beginWrite returns the next batch and marks it as being written, so that its frames are
+// not dropped.
 func (o *Outbox) beginWrite(bufs [][]byte) [][]byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -308,22 +311,22 @@ func (o *Outbox) beginWrite(bufs [][]byte) [][]byte {
 		return nil
 	}
 	bufs, _ = o.peek(bufs)
-	o.queue.flight = len(bufs)
+	o.queue.writing = len(bufs)
 	return bufs
 }
 
 func (o *Outbox) endWrite(n int, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.queue == nil { // Abandon came in between
+	if o.queue == nil { // Abandon was called during the write
 		return
 	}
-	o.queue.flight = 0
+	o.queue.writing = 0
 	if err != nil {
 		return
 	}
 	if o.advance(n); o.queue != nil {
-		o.queue.count(min(o.queue.metered, o.bytes))
+		o.queue.reportStuck(min(o.queue.metered, o.bytes))
 	}
 }
 
@@ -358,14 +361,14 @@ func (o *Outbox) advance(n int) {
 		q.head++
 		q.offset = 0
 	}
-	q.surplus = min(q.surplus, o.bytes)
+	q.extraBytes = min(q.extraBytes, o.bytes)
 	if q.head == len(q.frames) {
-		o.release()
+		o.releaseQueue()
 	}
 }
 
-// Abandon drops everything and seals: the socket is gone. It returns how many
-// frames never left.
+// Abandon discards all frames and seals the outbox. It is called when the socket has
+// closed, and returns the number of unsent frames.
 func (o *Outbox) Abandon() (dropped int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -376,13 +379,12 @@ func (o *Outbox) Abandon() (dropped int) {
 	dropped = len(o.queue.frames) - o.queue.head
 	clear(o.queue.frames)
 	o.bytes = 0
-	o.release()
+	o.releaseQueue()
 	return dropped
 }
 
-// WhileOpen runs f unless Abandon was called, and keeps Abandon waiting until
-// f is done: inside, the socket's descriptor cannot have been reused. f must
-// not block.
+// WhileOpen calls f unless the outbox has been abandoned. Abandon blocks until f returns,
+// so the socket's file descriptor cannot be reused while f runs. f must not block.
 func (o *Outbox) WhileOpen(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -391,20 +393,20 @@ func (o *Outbox) WhileOpen(f func()) {
 	}
 }
 
-// count reports to the node how much of this outbox waits behind a full socket.
-// Only a writer that was left with something makes it more than zero, so that
-// clients that read cost no atomic operation.
-func (q *frameQueue) count(bytes int32) {
+// reportStuck updates the node's meter with the number of bytes that this queue has waiting
+// for a full socket. The number is zero until a write stalls, so clients that keep up cause
+// no atomic operations.
+func (q *frameQueue) reportStuck(bytes int32) {
 	if q.meter != nil && bytes != q.metered {
 		q.meter.Add(int64(bytes - q.metered))
 		q.metered = bytes
 	}
 }
 
-// release gives an empty queue back.
-func (o *Outbox) release() {
+// releaseQueue returns the empty queue to the pool.
+func (o *Outbox) releaseQueue() {
 	q := o.queue
-	q.count(0)
+	q.reportStuck(0)
 	o.queue = nil
 	if cap(q.frames) <= maxPooledFrames {
 		*q = frameQueue{frames: q.frames[:0]}

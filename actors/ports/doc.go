@@ -1,9 +1,4 @@
-// Package ports has what the actors need of others: a broker, a journal, sockets, an
-// application and more. Package actors calls them, and has an alias for each type.
-//
-// # Vocabulary
-//
-// Wire: the form of a connection's data frames. Speaker: the session, user and
-// generation that a connection speaks for. Takeover: a connection got a session that
-// another node may have.
+// Package ports defines the interfaces that package actors depends on: the message broker,
+// the session journal, the socket transport, the backend's hooks and others. Other packages
+// implement them, so package actors contains no networking code.
 package ports

@@ -9,316 +9,325 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Broker is what the actors ask of the fabric. Every call returns at once;
-// none may block on the network. fabric.Fabric implements it.
+// Broker carries messages between the actors and the rest of the cluster. Every method
+// returns immediately and must not block on the network. fabric.Fabric implements it.
 type Broker interface {
-	// Subscribe asks for the live messages of a channel; they arrive through
-	// System.Deliver. ready is called exactly once, on any goroutine, maybe
-	// before Subscribe returns: without an error once the NATS server holds
-	// the interest, so that nothing published later is missed.
+	// Subscribe subscribes the node to a channel, whose publications then arrive through
+	// System.Deliver. ready is called exactly once, on any goroutine, possibly before
+	// Subscribe returns. A nil error means that the NATS server has registered the
+	// subscription, so no later publication will be missed.
 	//
-	// p is nil for a channel without history. Else the live messages start
-	// right after p: of those that Deliver brings for the channel, before or
-	// after ready, the ones up to p.Seq are of no interest, and the others are
-	// everything published after it, without a gap, or System.Lost comes
-	// first. ready must not change p later.
+	// p is nil if the channel has no history. Otherwise live delivery starts immediately
+	// after p. Publications up to p.Seq may still arrive, before or after ready is called,
+	// and can be ignored. Later publications arrive without gaps, unless System.Lost
+	// reports a gap first. ready must not modify p.
 	Subscribe(tenant, channel string, ready func(p *clientv1.Position, err error))
-	// Unsubscribe gives up one Subscribe of the channel that became ready; it
-	// is called exactly once for each.
+	// Unsubscribe releases a subscription. It is called exactly once for each Subscribe
+	// that succeeded.
 	Unsubscribe(tenant, channel string)
-	// Fetch asks for everything after since, in order, up to a publication
-	// that is recent: not necessarily the last, and at least the last one that
-	// System.Deliver had brought before the call. done is called exactly once,
-	// on any goroutine, maybe before Fetch returns, and pubs may be shared.
-	// recovered false: that nothing is missing cannot be proven, as since is
-	// trimmed, of another epoch, or beyond the end. An error is for what
-	// may be asked again later (see StatusError: 503).
+	// Fetch reads the publications after since, in order. The result may stop short of the
+	// newest publication, but it extends at least to the last publication that was passed
+	// to System.Deliver before the call. done is called exactly once, on any goroutine,
+	// possibly before Fetch returns. pubs may be shared with other callers.
+	//
+	// recovered is false if the broker cannot prove that the result is complete, because
+	// since has been trimmed, belongs to another epoch or lies past the end of the history.
+	// An error means that the request can be retried later (a StatusError with code 503).
 	Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error))
-	// History reads a page of what a channel keeps: q as the session checked it,
-	// with a limit of 1 to 1000. done is called exactly once, on any goroutine,
-	// maybe before History returns, and h may be shared. A channel without
-	// history is error 404; 503 is for what may be asked again later (see
-	// StatusError).
+	// History reads one page of a channel's history. The session has already validated q,
+	// whose limit is between 1 and 1000. done is called exactly once, on any goroutine,
+	// possibly before History returns. h may be shared with other callers. The error is a
+	// StatusError with code 404 if the channel has no history, or 503 if the request can be
+	// retried later.
 	History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error))
-	// PublishChannel sends a publication to all subscribers of its channel. Its
-	// sender is the client, for subscribers to see; nil: they do not see it.
-	// Its traceparent is "" without a trace, as below.
-	// done is called exactly once: for a channel with history when the stream
-	// has it, on any goroutine; for another before PublishChannel returns. The data
-	// is copied.
+	// PublishChannel sends a publication to all subscribers of its channel. The
+	// publication's sender is nil if subscribers may not see who published it. Its
+	// traceparent is empty if there is no trace. The data is copied.
+	//
+	// done is called exactly once. If the channel has history, done is called on any
+	// goroutine after the JetStream stream has stored the publication. Otherwise it is
+	// called before PublishChannel returns.
 	PublishChannel(tenant string, p *clientv1.Publication, done func(err error))
-	// PublishApp sends the publication of a client to the application. done is called exactly
-	// once, on any goroutine, with an error if no application is subscribed.
+	// PublishApp sends a client's publication to the backend. done is called exactly once,
+	// on any goroutine. It receives an error if no backend is subscribed.
 	PublishApp(tenant string, p *clientv1.Publication, session string, done func(err error))
-	// Request calls a service method. done is called exactly once, on any
-	// goroutine, with the answer or an error (see StatusError).
+	// Request calls a method of a backend service. done is called exactly once, on any
+	// goroutine, with the response or an error (see StatusError).
 	Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error))
 }
 
-// Fence tells other nodes which connection speaks for a session.
+// Fence coordinates session takeovers between nodes, so that only the newest connection of
+// a session stays open.
 type Fence interface {
-	// Takeover tells the node to which connection speaks for a session: it calls
-	// System.Fenced there, and then System.Heard here. It returns at once; a message
-	// that is lost is sent again, with a Tick 5 s later.
+	// Takeover notifies the node named to that a connection has taken over a session. The
+	// implementation calls System.HandleTakeover on that node and then
+	// System.ConfirmTakeover on this node. Takeover returns immediately. If no confirmation
+	// arrives within 5 seconds, System.Tick calls it again.
 	Takeover(to string, t Takeover)
-	// Knows asks a node whether it has a session, or had it within the resume window:
-	// System.Knows there. done is called exactly once, on any goroutine, maybe before
-	// Knows returns. If the node does not respond, the result is ifSilent.
+	// Knows checks whether a session is connected to another node, or was connected to it
+	// within the resume window. The implementation calls System.HasRecentSession on that
+	// node. done is called exactly once, on any goroutine, possibly before the method
+	// returns. If the node does not respond, the result is ifSilent.
 	Knows(node, tenant, session string, ifSilent bool, done func(known bool))
 }
 
-// Takeover says that a connection speaks for a session.
+// Takeover announces that a connection now owns a session.
 type Takeover struct {
 	Tenant, Session string
-	Generation      uint64 // of the connection
-	Since           int64  // when it came, in Unix milliseconds, and after those before it: the latest has the session
-	Node            string // where it is
+	Generation      uint64 // the connection's generation
+	Since           int64  // connect time in Unix milliseconds; the latest connection owns the session
+	Node            string // the node that has the connection
 }
 
-// Journal keeps an account of the connections that speak for a session.
+// Journal records when the connections of a session open and close.
 type Journal interface {
-	// Open begins the account of a connection. done is called exactly once, on
-	// any goroutine, maybe before Open returns: without an error when the client
-	// may get its connected, else with why it may not (see
-	// StatusError). It must not block. What it returns is for Closed; nil: there
-	// is no account.
+	// Open records a new connection. It must not block. done is called exactly once, on any
+	// goroutine, possibly before Open returns. A nil error allows the node to send
+	// connected to the client. Any other error rejects the connection (see StatusError).
+	// Open returns the handle to pass to Closed, or nil if there is nothing to close.
 	Open(o Opening, done func(err error)) Account
-	// Closed ends an account that is not nil, once. It returns the traceparent of what was
-	// recorded of the connection; "" without.
+	// Closed records the end of a connection. It is called once for each non-nil handle. It
+	// returns the traceparent of the connection's trace, or "" if there is none.
 	Closed(a Account, c Closing) (trace string)
 }
 
-// Account is one connection's in a Journal, which alone knows what it is.
+// Account is an opaque handle for a connection's record in a Journal.
 type Account any
 
-// Speaker is what a connection speaks for.
+// Speaker identifies a connection by its tenant, session, user and generation.
 type Speaker struct {
 	Tenant, Session, User string
 	Generation            uint64
 }
 
-// Key is what sessions are listed by: tenant/session.
+// Key returns "tenant/session", the sort key of session listings.
 func (s Speaker) Key() string { return s.Tenant + "/" + s.Session }
 
-// Closing is what a Journal gets of a connection that has ended.
+// Closing describes a closed connection to the Journal.
 type Closing struct {
 	Speaker
-	Claims []byte // as of Opening, by the last token
+	Claims []byte // as in OpenRecord, but from the most recent token
 	Code   cause.Code
 	End    cause.End
-	Socket uint64 // what the kernel called its socket (SO_COOKIE); 0: not known
+	Socket uint64 // the kernel's id for the socket (SO_COOKIE), or 0 if unknown
 	Lived  time.Duration
 }
 
-// Opening is what a Journal gets of a connection in front of connected.
+// Opening describes a new connection to the Journal, before the client receives connected.
 type Opening struct {
 	Speaker
-	Claims                    []byte // of the user, that applications hear of: one JSON object; nil: none
-	Remote                    string // the client's address, as of AttachParams
-	ClientName, ClientVersion string // what it says of itself
-	Trace                     string // traceparent that it came with; "" without
-	Resumed                   bool   // the session had a connection before
-	From                      string // of Resumed: the node that issued its token; "" when unknown
-	// Restores is the account of a connection that is open already, and that other nodes may
-	// have recorded as lost. The connection keeps that account. Nil for a new connection.
+	Claims                    []byte // JSON object with the user's claims for the backend, or nil
+	Remote                    string // the client's address, from the handshake
+	ClientName, ClientVersion string // as reported by the client
+	Trace                     string // the client's traceparent, if any
+	Resumed                   bool   // true if the session had an earlier connection
+	From                      string // if Resumed, the node that issued the resume token; empty if unknown
+	// Restores is the handle of a connection that is already open but that other nodes may
+	// have recorded as lost. The connection keeps this handle. It is nil for a new
+	// connection.
 	Restores Account
 }
 
-// Identity is what a verified token says of its bearer. StatusError is an error
-// that says how to answer a client: those of ports may implement it, and others
-// become code 500.
+// These types are part of the interfaces in this package, but are declared in package
+// session, which cannot import it. An error returned by a port should implement
+// StatusError. Any other error reaches the client as code 500.
 type (
 	Identity    = session.Identity
 	Handshake   = session.Handshake
 	StatusError = session.StatusError
 )
 
-// Authenticator verifies tokens. Verify calls done exactly once: inline when
-// it has the key, else later on its own goroutine. It never blocks.
+// Authenticator verifies tokens. Verify never blocks and calls done exactly once. It calls
+// done synchronously if the signing key is available, and otherwise later on another
+// goroutine.
 type Authenticator interface {
 	Verify(tenant, token string, done func(Identity, error))
 }
 
-// Decider has the application decide what the configuration leaves to it. done is
-// called exactly once, on any goroutine, maybe before the method returns; none blocks.
-// An error refuses the client or its command (see StatusError).
+// Decider delegates authorization decisions to the backend's hooks. Its methods must not
+// block. Each calls done exactly once, on any goroutine, possibly before it returns. An
+// error rejects the client or its command (see StatusError).
 type Decider interface {
-	// Connect decides about a client that connects, or that brings a new token.
+	// Connect authorizes a client that is connecting or has sent a new token.
 	Connect(l Login, done func(Identity, error))
-	// Decide decides about a command. data is to be published instead of what the
-	// client sent; nil: that.
+	// Decide authorizes a subscribe or publish command. If data is not nil, it replaces the
+	// data that the client published.
 	Decide(q Question, done func(data []byte, err error))
 }
 
-// Login is what is known of a client that wants to connect.
+// Login describes a connecting client to the Decider.
 type Login struct {
 	Tenant string
 	Handshake
 	ClientName, ClientVersion string
-	Trace                     string   // traceparent that it came with; "" without
-	Refresh                   bool     // a connected client brings a new token
-	Renewal                   bool     // the node repeats the request of a connected client whose login expires
-	Identity                  Identity // of the token; empty without one
+	Trace                     string   // the client's traceparent, if any
+	Refresh                   bool     // true if a connected client has sent a new token
+	Renewal                   bool     // true if the node is repeating the request because the login is about to expire
+	Identity                  Identity // the token's identity; zero if the client sent no token
 }
 
-// Question is a command that the application decides about.
+// Question describes a client command that the backend must authorize.
 type Question struct {
 	Tenant, Session, User string
-	Claims                []byte // what other clients may see of the user
-	Path                  string // of Handshake
-	Trace                 string // traceparent of a publication; "" without
-	Subscribe             bool   // else it is a publication
+	Claims                []byte // the user's public claims
+	Path                  string // Handshake.Path
+	Trace                 string // the publication's traceparent, if any
+	Subscribe             bool   // true for subscribe, false for publish
 	Channel               string
-	Data                  []byte // of a publication
-	Required              bool   // an outage must not approve it, because the hook is its destination
+	Data                  []byte // the publication's data
+	Required              bool   // true if the hook is the destination, so a hook outage must fail the command
 }
 
-// Transport is the socket side of one connection. The I/O engine implements
-// it; each call returns at once and may come from any goroutine.
+// Transport is the socket side of a connection. The I/O engine implements it. Its methods
+// return immediately and may be called from any goroutine.
 type Transport interface {
-	// Flush starts writing what the outbox holds.
+	// Flush starts writing the contents of the outbox.
 	Flush()
-	// Finish writes what the outbox still holds, which ends with a close
-	// frame, waits for the peer's close frame or a deadline, and then closes
-	// the socket. The engine then calls Conn.SocketClosed. A connection that
-	// fails while it closes calls it again.
+	// Finish writes the rest of the outbox, which ends with a close frame. It closes the
+	// socket when the peer's close frame arrives or a deadline passes. The engine then
+	// calls Conn.SocketClosed. Finish is called a second time if the connection's actor
+	// panics while closing.
 	Finish()
 }
 
-// Pulse measures how long clients take to answer pings, in groups of clients that are
-// alike. Calls are cheap, safe for concurrent use, and never block. pulse.Meter
-// implements it.
+// Pulse measures the round-trip time of pings for groups of similar clients. Its methods
+// are cheap, never block and are safe for concurrent use. rtt.Meter implements it.
 type Pulse interface {
-	// Enter returns the group of a client of a tenant and an address, until Leave.
+	// Enter assigns a client to a group by its tenant and address. The caller must call
+	// Leave when the client disconnects.
 	Enter(tenant, remote string) (group uint16)
 	Leave(group uint16)
-	// Ping returns a ping frame that carries the time.
+	// Ping returns a ping frame that contains the current time.
 	Ping() *outbox.Frame
-	// Pong takes the answer to a Ping; payload is valid during the call.
+	// Pong records the response to a ping. payload is valid only during the call.
 	Pong(group uint16, payload []byte)
 }
 
-// Encoder makes wire frames. edge implements it, as the actors know no
-// WebSocket. Frames are immutable and shared between connections.
+// Encoder builds WebSocket frames, so that the actors do not depend on the framing. Frames
+// are immutable and shared between connections.
 type Encoder interface {
-	// Message encodes one server message as a data frame in the form w, a new
-	// one each time: the actors mark it with its channel.
+	// Message encodes a server message as a data frame in the format w. It must return a
+	// new frame on every call, because the actors label the frame with its channel.
 	Message(w Wire, m *clientv1.ServerMessage) *outbox.Frame
-	// Ping, Pong and Close are control frames, RFC 6455 §5.5.
+	// Ping, Pong and Close return control frames (RFC 6455 §5.5).
 	Ping() *outbox.Frame
 	Pong(payload []byte) *outbox.Frame
 	Close(c cause.Code) *outbox.Frame
 }
 
-// Resumer signs and opens resume tokens. edge/auth implements it.
+// Resumer signs and verifies resume tokens. Package edge/auth implements it.
 type Resumer interface {
 	Issue(s ResumeState) string
-	// Open returns an error for a token that is forged or malformed. One that
-	// is older than the resume window comes back Stale: it is good only for a
-	// session that the node still knows.
+	// Open verifies a token and returns its contents. It returns an error if the token is
+	// forged or malformed. A token older than the resume window is returned with Stale set,
+	// and is valid only if a node still has a record of the session.
 	Open(token string) (ResumeState, error)
 }
 
-// ResumeState is what a resume token carries.
+// ResumeState is the content of a resume token.
 type ResumeState struct {
 	Session, Tenant, User string
-	Generation            uint64    // the next connection of the session has a higher one
-	Node                  string    // that issued it, and learns when another one takes over; empty: unknown
-	Issued                time.Time // when its connection came, to the millisecond: the next one counts as later
-	Stale                 bool      // set by Open
-	Ask                   bool      // set by Open, of a Stale one: Node may still know the session
-	MustConfirm           bool      // set by Open, with Ask: the token is rejected if Node does not respond
+	Generation            uint64    // the session's next connection gets a higher generation
+	Node                  string    // the issuing node, which is notified of a takeover; empty if unknown
+	Issued                time.Time // connect time, to the millisecond; the next connection is ordered after it
+	Stale                 bool      // set by Open if the token is older than the resume window
+	Ask                   bool      // set by Open if the token is stale but Node may still have the session
+	MustConfirm           bool      // set by Open with CheckIssuer: reject the token if Node does not respond
 }
 
-// Presence keeps the members of the channels whose rule says so, across all nodes. Every call returns at once; none may block on the network.
+// Presence tracks the members of channels across all nodes, for channels whose rule enables
+// presence. Every method returns immediately and must not block on the network.
 // presence.Service implements it.
 type Presence interface {
-	// Enter says that a connection of a session is subscribed to a channel;
-	// with an empty channel, that its user has the session. generation is
-	// that of the connection. claims is what other clients may see
-	// of the user, a JSON object or nil; another Enter with the same generation
-	// changes it.
+	// Enter adds a session to the members of a channel. If channel is empty, it adds the
+	// session to its user's sessions instead. generation identifies the connection. claims
+	// holds the user's public claims as a JSON object, or is nil. Calling Enter again with
+	// the same generation updates the claims.
 	Enter(tenant, channel, session, user string, claims []byte, generation uint64)
-	// Leave takes an Enter back; one that never was is ignored. forGood: it
-	// was left on purpose, and not lost with a connection that may come back.
+	// Leave undoes Enter, and does nothing if there was no matching Enter. forGood is true
+	// if the session left deliberately, and false if it lost its connection and may resume.
 	Leave(tenant, channel, session, user string, generation uint64, forGood bool)
-	// Watch has System.PresenceChanged called for a channel, until as many
-	// Unwatch.
+	// Watch starts calling System.PresenceChanged for a channel. The calls stop when every
+	// Watch has been matched by an Unwatch.
 	Watch(tenant, channel string)
 	Unwatch(tenant, channel string)
-	// Members reads the members of a channel: the first by session, and how many
-	// there are. done is called once. Calls of PresenceChanged and done for
-	// one channel come one after the other, and members is right between
-	// those. Errors may be a StatusError.
+	// Members reads the first members of a channel, ordered by session id, and the total
+	// number of members. done is called once, and its error may be a StatusError. For a
+	// given channel, done and PresenceChanged are never called concurrently, and members
+	// reflects exactly the changes reported before done.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 }
 
-// Grants proves to the next connection of a session, on whatever node, that an
-// application has subscribed it, and has not ended that since.
+// Grants issues and verifies grants. A grant proves that the backend subscribed a session
+// to a channel and has not revoked the subscription. The session's next connection can
+// present the grant to any node.
 type Grants interface {
 	Grant(g Given) string
 	IsGranted(g Given, grant string) bool
 }
 
-// Given is a subscription that an application begins.
+// Given identifies the server-side subscription that a grant covers.
 type Given struct {
 	Tenant, User, Session, Channel string
-	// ByLogin: it began the subscription as it let the connection in. Such a grant is good for
-	// connections about which it does not decide, as while it is down: to each other one it
-	// names the channels anew. IsGranted has it set for these.
+	// ByLogin is true if the connect hook created the subscription. Such a grant is honored
+	// only for connections that the hook did not approve, for example during a hook outage,
+	// because the hook lists the channels again on every approval. In a call to IsGranted,
+	// ByLogin is true if the hook approved the current connection.
 	ByLogin bool
 }
 
-// Clock is the time source. Now must be safe for concurrent use.
+// Clock provides the current time. Now must be safe for concurrent use.
 type Clock interface {
 	Now() time.Time
 }
 
-// Recorder counts; edge/observe/metrics implements it. Calls are cheap, safe for
-// concurrent use, and never block.
+// Recorder collects metrics. Its methods are cheap, never block and are safe for concurrent
+// use. Package edge/observe/metrics implements it.
 type Recorder interface {
 	Opened()
-	// Closed has the traceparent that Journal.Closed returned.
+	// Closed records the end of a connection. trace is the traceparent that Journal.Closed
+	// returned.
 	Closed(c cause.Code, end cause.End, lived time.Duration, trace string)
-	// Entered counts a connection that was in the state from, and now is in to.
+	// Entered records a state change and the time that the connection spent in the previous
+	// state.
 	Entered(from, to session.State, after time.Duration)
 	Command(kind string)
 	CommandError(code uint32)
-	// Delivered counts one fan-out of a message to conns outboxes.
+	// Delivered records that a message was queued for conns connections.
 	Delivered(conns, bytes int)
 	Dropped(reason DropReason, n int)
-	// Recovered counts a subscription that asked for what it had missed.
+	// Recovered records the outcome of a subscribe that requested missed publications.
 	Recovered(how Recovery)
-	// HotEvicted counts hot buffers that gave way to Config.HotTotalBytes.
+	// HotEvicted records that hot buffers were evicted to stay within Config.HotTotalBytes.
 	HotEvicted(channels int)
 }
 
-// Recovery names how a subscribe with since was answered.
+// Recovery is the outcome of a subscribe that requested missed publications.
 type Recovery string
 
-// The recoveries.
+// Recovery outcomes, used as metric label values.
 const (
-	RecoveredHot     Recovery = "hot"     // from the node's memory, with nothing asked
-	RecoveredFetched Recovery = "fetched" // with the broker's help
-	Unrecovered      Recovery = "lost"    // the client got recovered false
-	RecoveryRefused  Recovery = "refused" // the broker could not look: error 503
+	RecoveredHot     Recovery = "hot"     // served from the node's memory
+	RecoveredFetched Recovery = "fetched" // served by reading from the broker
+	Unrecovered      Recovery = "lost"    // the client received recovered:false
+	RecoveryRefused  Recovery = "refused" // the broker was unavailable; the client received error 503
 )
 
-// Recoveries lists all of them, for metrics.
+// Recoveries lists every Recovery value.
 var Recoveries = [...]Recovery{RecoveredHot, RecoveredFetched, Unrecovered, RecoveryRefused}
 
-// DropReason names why something was not delivered.
+// DropReason is the reason why a message was not delivered.
 type DropReason string
 
-// The drop reasons.
+// Drop reasons, used as metric label values.
 const (
-	DropSlow   DropReason = "slow_consumer" // outbox over its limit; the connection is closed
-	DropClosed DropReason = "closed"        // the connection was already ending
-	DropPanic  DropReason = "panic"         // a failed actor; a defect
+	DropSlow   DropReason = "slow_consumer" // the outbox overflowed and the connection was closed
+	DropClosed DropReason = "closed"        // the connection was already closing
+	DropPanic  DropReason = "panic"         // an actor panicked, which indicates a bug
 
-	DropOldest    DropReason = "drop_oldest" // for a slow client, by SlowDropOldest
-	DropConflated DropReason = "conflated"   // for a slow client, by SlowConflate
+	DropOldest    DropReason = "drop_oldest" // dropped for a slow client under SlowDropOldest
+	DropConflated DropReason = "conflated"   // dropped for a slow client under SlowConflate
 )
 
-// DropReasons lists all of them, for metrics.
+// DropReasons lists every DropReason value.
 var DropReasons = [...]DropReason{DropSlow, DropClosed, DropPanic, DropOldest, DropConflated}

@@ -2,56 +2,59 @@ package ports
 
 import "hawser/proto/cause"
 
-// Router answers the rpc of clients whose method has a route, in place of the Broker. Its
-// methods return at once, and may come from any goroutine.
+// Router forwards client RPCs to gRPC services. RPCs without a matching route go to the
+// Broker instead. The methods return immediately and may be called from any goroutine.
 type Router interface {
-	// Call begins an rpc. It reports false, and does nothing, for a method without a route.
+	// Call starts an RPC. If the method has no route, Call does nothing and returns false.
 	Call(c Call) bool
-	// Steer is for the answers to the rpc id of a connection: so many more may come, or,
-	// with end, only the last. An rpc that has ended is ignored.
+	// Steer applies flow control to a connection's streaming RPC. It allows the given
+	// number of additional responses. If end is true, it cancels the RPC and only the final
+	// response follows. It does nothing if the RPC has already ended.
 	Steer(conn any, id uint32, messages int, end bool)
-	// EndStreams ends the streaming rpc of a connection with the error why, a StatusError,
-	// and returns their ids. Unary calls continue.
+	// EndStreams ends all streaming RPCs of a connection with the StatusError why, and
+	// returns their ids. Unary calls continue.
 	EndStreams(conn any, why error) (ids []uint32)
-	// Authenticates reports whether a connection without a user must be accepted by a
-	// service before its session opens.
+	// Authenticates reports whether a service must authenticate an anonymous connection
+	// before its session opens.
 	Authenticates() bool
-	// Leave ends what is under way for a connection that has ended.
+	// Leave cancels all RPCs of a connection that has closed.
 	Leave(conn any)
 }
 
-// Call is an rpc of a client.
+// Call describes a client's RPC.
 type Call struct {
-	Conn                  any // names the connection; for Steer and Leave
+	Conn                  any // identifies the connection in ControlStream, EndStreams and Leave
 	ID                    uint32
 	Tenant, Session, User string
 	Method                string
-	Path                  string // of Handshake
-	Trace                 string // traceparent of the client; "" without
-	Claims                []byte // that applications hear of; nil: none
+	Path                  string // Handshake.Path
+	Trace                 string // the client's traceparent, if any
+	Claims                []byte // the user's claims for the backend, or nil
 	Data                  []byte
-	// Unauthenticated is true if no service has accepted the connection yet. The Router must
-	// reject such a call unless its route authenticates, also if the method has no route.
+	// Unauthenticated is true if no service has authenticated the connection yet. The
+	// Router must then reject the call unless it goes to an authenticating route. This also
+	// applies to methods without a route.
 	Unauthenticated bool
-	// Stream is how many answers may come at first; 0: the client takes one.
+	// Stream is the initial number of responses that the client will accept, or 0 for a
+	// unary call.
 	Stream int
-	// Answer is called with each answer, one after the other, on any goroutine: the last
-	// one is without More, and there is always one.
+	// Answer delivers the responses. It is called on any goroutine, but never concurrently.
+	// There is always a final response, in which More is false.
 	Answer func(Answer)
-	// Room reports whether the client has read enough of what waits for it to get so many
-	// bytes more. It is for answers of a stream, which can wait.
+	// Room reports whether the connection's outbox has room for the given number of bytes.
+	// A streaming RPC uses it to pause while the client is behind.
 	Room func(bytes int) bool
 }
 
-// Answer is what a service says to a Call.
+// Answer is a service's response to a Call.
 type Answer struct {
 	Data []byte
-	More bool // another one follows
+	More bool // true if another response follows
 	Err  error
-	// Authenticated is true if a service that authenticates has accepted the connection. User
-	// is the user that it named, if any.
+	// Authenticated is true if an authenticating service has accepted the connection. User
+	// is the user id that the service returned, if any.
 	Authenticated bool
 	User          string
-	// Close ends the connection with a cause, behind the answer; 0: it stays.
+	// Close, if not zero, closes the connection with this cause after the response is sent.
 	Close cause.Code
 }

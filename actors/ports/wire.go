@@ -2,22 +2,22 @@ package ports
 
 import "hawser/proto/codec"
 
-// Wire is the form of a connection's data frames, as its handshake agreed on.
-// Connections of equal Wire share the frames of a publication.
+// Wire is the format of a connection's data frames, as negotiated in the handshake.
+// Connections with the same Wire share the encoded frames of a publication.
 type Wire struct {
 	Protocol codec.Protocol
-	// Deflate allows compressed frames, RFC 7692, each on its own: with a
-	// compression context of the connection, no two could share a frame.
+	// Deflate enables compression (RFC 7692). Each message is compressed independently,
+	// because connections with their own compression contexts could not share frames.
 	Deflate bool
-	// Bytes has JSON carry the data of publications as bytes. It is the channel's,
-	// not the connection's: the actors set it, and it is not in Index.
+	// Bytes makes the JSON protocol encode publication data as bytes. The actors set it
+	// from the channel's rule. It is not a property of the connection, so Index ignores it.
 	Bytes bool
 }
 
-// WireCount is how many Wires there are: codec.Typed is never compressed.
+// WireCount is the number of distinct wire formats. codec.Typed has no compressed variant.
 const WireCount = 2*codec.Count + 1
 
-// Index numbers the Wires from 0.
+// Index returns the format's number, from 0 to WireCount-1.
 func (w Wire) Index() int {
 	if w.Protocol == codec.Typed {
 		return WireCount - 1
@@ -28,7 +28,7 @@ func (w Wire) Index() int {
 	return int(w.Protocol)
 }
 
-// WireAt is the Wire of an index.
+// WireAt returns the format with the given index.
 func WireAt(i int) Wire {
 	if i == WireCount-1 {
 		return Wire{Protocol: codec.Typed}

@@ -2,7 +2,7 @@ package session
 
 import clientv1 "hawser/proto/client/v1"
 
-// KindOf is the name of a command in metrics and logs.
+// KindOf returns the name of a command for use in metrics and logs.
 func KindOf(m *clientv1.ClientMessage) string {
 	switch m.Body.(type) {
 	case *clientv1.ClientMessage_Connect:
@@ -29,8 +29,9 @@ func KindOf(m *clientv1.ClientMessage) string {
 	return "unknown"
 }
 
-// Subject is what an event that refuses the command id is about.
-func Subject(e Event, id uint32) (command, channel string) {
+// DescribeCommand returns the name and channel of the command with the given id, which the
+// event e caused to fail. The results are empty if the event does not identify them.
+func DescribeCommand(e Event, id uint32) (command, channel string) {
 	switch e := e.(type) {
 	case Received:
 		for _, m := range e.Messages {
@@ -46,7 +47,7 @@ func Subject(e Event, id uint32) (command, channel string) {
 		return "connect", ""
 	case Published:
 		return "publish", e.Channel
-	case Answered:
+	case Responded:
 		return "rpc", ""
 	case HistoryRead:
 		return "history", ""
@@ -54,13 +55,13 @@ func Subject(e Event, id uint32) (command, channel string) {
 	return "", ""
 }
 
-// AskedCommands returns the id, the kind and the channel of each command that waits for
-// a decision of the application.
-func (s *Session) AskedCommands() (commands []*clientv1.ClientMessage) {
-	if s.extra == nil {
+// PendingDecisions returns the commands that are waiting for the backend's decision. Only
+// the id, the kind and the channel of each command are guaranteed to be set.
+func (s *Session) PendingDecisions() (commands []*clientv1.ClientMessage) {
+	if s.transient == nil {
 		return nil
 	}
-	for _, q := range s.extra.questions {
+	for _, q := range s.transient.decisions {
 		m := &clientv1.ClientMessage{Id: q.id, Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: q.channel}}}
 		if q.subscribe != nil {
 			m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: q.subscribe}
@@ -70,7 +71,7 @@ func (s *Session) AskedCommands() (commands []*clientv1.ClientMessage) {
 	return commands
 }
 
-// channelOf is the channel of a command, "" for one without.
+// channelOf returns the channel that a command refers to, or "" if there is none.
 func channelOf(m *clientv1.ClientMessage) string {
 	switch body := m.Body.(type) {
 	case *clientv1.ClientMessage_Subscribe:

@@ -7,61 +7,62 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultPingInterval   = 25 * time.Second
 	DefaultPongTimeout    = 10 * time.Second
-	DefaultResumeWindow   = 120 * time.Second // Ably's
+	DefaultResumeWindow   = 120 * time.Second // the same as Ably
 	DefaultRetryAfter     = time.Second
-	DefaultMaxChannels    = 128 // Centrifugo's channel_limit
+	DefaultMaxChannels    = 128 // the same as Centrifugo's channel_limit
 	DefaultMaxRPCInFlight = 16
 	DefaultRateMessages   = 100
 	DefaultRateBurst      = 200
 	DefaultRateBytes      = 1 << 20
 )
 
-// Config tunes the sessions of one node. It is the part of actors.Config that
-// the conversation depends on; Check has the ranges.
+// Config holds the protocol settings for all sessions of a node. It is embedded in
+// actors.Config. See Check for the valid ranges.
 type Config struct {
-	// Node is the name that clients and logs see. Required.
+	// Node is the node name shown to clients and in logs. It is required.
 	Node string
-	// PingInterval is how long a client may be silent before it is pinged.
-	// Default 25s: below the 30 s at which some mobile NATs forget a flow.
+	// PingInterval is how long a client may be idle before the node pings it. The default
+	// is 25s, because some mobile NATs drop a flow after 30s of inactivity.
 	PingInterval time.Duration
-	// PongTimeout is how long after a ping a client may stay silent before it
-	// is closed with cause.PongTimeout. Default 10s. Must be below
-	// PingInterval.
+	// PongTimeout is how long a client has to respond to a ping before it is closed with
+	// cause.PongTimeout. It must be less than PingInterval. The default is 10s.
 	PongTimeout time.Duration
-	// ResumeWindow is how long a resume token is good. Default 120s.
+	// ResumeWindow is how long a disconnected session can be resumed. The default is 120s.
 	ResumeWindow time.Duration
-	// RetryAfter is the mean delay advised to clients that are closed and
-	// should come back; each gets between half and one and a half of it.
-	// Default 1s.
+	// RetryAfter is the average reconnect delay recommended to clients that the node
+	// disconnects. Each client receives a random value between 0.5 and 1.5 times this
+	// delay. The default is 1s.
 	RetryAfter time.Duration
-	// MaxChannels bounds the subscriptions of one connection. Default 128.
+	// MaxChannels limits the number of subscriptions per connection. The default is 128.
 	MaxChannels int
-	// MaxMessageBytes is the largest message of a client, as the engine has it, for
-	// clients to know. 0: they do not get it.
+	// MaxMessageBytes is the message size limit that is advertised to clients. The I/O
+	// engine enforces it. If it is 0, no limit is advertised.
 	MaxMessageBytes int
-	// MaxRPCInFlight bounds the unanswered rpc and history requests of one
-	// connection, together. Default 16.
+	// MaxRPCInFlight limits the combined number of outstanding RPC and history requests per
+	// connection. The default is 16.
 	MaxRPCInFlight int
-	// RateMessages and RateBurst bound the messages, pings and pongs of one
-	// connection: a steady rate per second, and how many may come at once.
-	// Beyond it commands get error 429; a client that goes on for another
-	// burst is closed with cause.RateLimited. Defaults 100 and 200. Rate 0
-	// means no limit. Commands about subscriptions have an allowance of their
-	// own, of four for each of MaxChannels, which fills in a minute.
+	// RateMessages and RateBurst limit the commands, pings and pongs that a connection may
+	// send. RateMessages is the sustained rate per second (default 100, or 0 for no limit),
+	// and RateBurst is the burst size (default 200). Commands over the limit fail with
+	// error 429. A client that exceeds the limit by another full burst is closed with
+	// cause.RateLimited.
+	//
+	// Subscription-related commands have a separate allowance of 4*MaxChannels commands,
+	// which refills in one minute.
 	RateMessages, RateBurst int
-	// RateBytes bounds the message bytes per second of one connection, with a
-	// burst of two seconds' worth. Default 1 MiB. 0 means no limit.
+	// RateBytes limits the message bytes per second that a connection may send. The burst
+	// size is twice this value. The default is 1 MiB, and 0 means no limit.
 	RateBytes int
-	// Paths are for clients that connect to more than /ws/TENANT. The first that matches
-	// counts; where none does, there is no channel.
+	// Paths configures clients whose URL has a suffix after /ws/TENANT. The first matching
+	// entry applies. If no entry matches, the client cannot use any channel.
 	Paths []Path
 }
 
-// DefaultConfig has every default and no node name.
+// DefaultConfig returns the default settings. The caller must set Node.
 func DefaultConfig() Config {
 	return Config{
 		PingInterval:   DefaultPingInterval,
@@ -76,53 +77,54 @@ func DefaultConfig() Config {
 	}
 }
 
-// What intervals may be.
+// The valid range for intervals and timeouts.
 const (
-	MinInterval = 20 * time.Millisecond // below it the sweep tick is too coarse
+	MinInterval = 20 * time.Millisecond // the sweep is too coarse for shorter intervals
 	MaxInterval = time.Hour
 )
 
-// Check names the first field that cannot work, with its value and range; field is empty
-// when all can.
+// Check returns the name, the value and the valid range of the first invalid field. field
+// is empty if the configuration is valid.
 func (c Config) Check() (field string, value any, want string) {
 	switch {
 	case c.Node == "":
-		return "Node", `""`, "a name"
+		return "Node", `""`, "non-empty"
 	case c.PingInterval < MinInterval || c.PingInterval > MaxInterval:
-		return "PingInterval", c.PingInterval, "20ms to 1h"
+		return "PingInterval", c.PingInterval, "between 20ms and 1h"
 	case c.PongTimeout < MinInterval || c.PongTimeout >= c.PingInterval:
-		return "PongTimeout", c.PongTimeout, fmt.Sprintf("at least 20ms and below PingInterval %v", c.PingInterval)
+		return "PongTimeout", c.PongTimeout, fmt.Sprintf("at least 20ms and less than PingInterval (%v)", c.PingInterval)
 	case c.ResumeWindow < 0 || c.ResumeWindow > 24*time.Hour:
-		return "ResumeWindow", c.ResumeWindow, "0 to 24h"
+		return "ResumeWindow", c.ResumeWindow, "between 0 and 24h"
 	case c.RetryAfter < 0 || c.RetryAfter > MaxInterval:
-		return "RetryAfter", c.RetryAfter, "0 to 1h"
+		return "RetryAfter", c.RetryAfter, "between 0 and 1h"
 	case c.MaxChannels < 1 || c.MaxChannels > 10_000:
-		return "MaxChannels", c.MaxChannels, "1 to 10000"
+		return "MaxChannels", c.MaxChannels, "between 1 and 10000"
 	case c.MaxMessageBytes < 0 || c.MaxMessageBytes > 1<<30:
-		return "MaxMessageBytes", c.MaxMessageBytes, "0 to 1 GiB"
+		return "MaxMessageBytes", c.MaxMessageBytes, "between 0 and 1 GiB"
 	case c.MaxRPCInFlight < 1 || c.MaxRPCInFlight > 10_000:
-		return "MaxRPCInFlight", c.MaxRPCInFlight, "1 to 10000"
+		return "MaxRPCInFlight", c.MaxRPCInFlight, "between 1 and 10000"
 	case c.RateMessages < 0 || c.RateMessages > 1_000_000:
-		return "RateMessages", c.RateMessages, "0 to 1000000"
+		return "RateMessages", c.RateMessages, "between 0 and 1000000"
 	case c.RateBurst < 0 || c.RateBurst > 1_000_000 || c.RateMessages > 0 && c.RateBurst == 0:
-		return "RateBurst", c.RateBurst, "1 to 1000000, or 0 without RateMessages"
+		return "RateBurst", c.RateBurst, "between 1 and 1000000, or 0 if RateMessages is 0"
 	case c.RateBytes < 0 || c.RateBytes > 1<<30:
-		return "RateBytes", c.RateBytes, "0 to 1 GiB"
+		return "RateBytes", c.RateBytes, "between 0 and 1 GiB"
 	}
 	return "", nil, ""
 }
 
-// Settings are what the sessions of a node share. Create them with NewSettings.
+// Settings is the configuration shared by a node's sessions. Create it with NewSettings.
 type Settings struct {
 	Config
 	rule     func(channel string) (r Rule, known bool)
 	degraded func() (reason string)
-	limits   *clientv1.Limits // of Config, as clients get them
-	paths    []pathSettings   // of Config.Paths
+	limits   *clientv1.Limits // the limits advertised to clients
+	paths    []pathSettings   // one entry for each of Config.Paths
 }
 
-// NewSettings takes beside the Config what may change while sessions run: the
-// rule of a channel, and why the node cannot deliver, or "" while it can.
+// NewSettings combines a Config with two functions for values that can change at run time.
+// rule looks up a channel's rule. degraded returns the reason why the node is degraded, or
+// "" if it is healthy.
 func NewSettings(c Config, rule func(channel string) (r Rule, known bool), degraded func() (reason string)) *Settings {
 	s := &Settings{Config: c, rule: rule, degraded: degraded, limits: &clientv1.Limits{MessageBytes: uint64(c.MaxMessageBytes), Channels: uint32(c.MaxChannels)}}
 	if c.RateMessages > 0 {

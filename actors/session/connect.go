@@ -13,107 +13,107 @@ import (
 )
 
 const (
-	// maxClientName bounds what a client says of itself, in bytes.
+	// maxClientName is the maximum length of a client's name and of its version, in bytes.
 	maxClientName = 64
-	// maxWaiting bounds the commands that wait for a verification. Overflow: error
-	// 429 for the command.
-	maxWaiting = codec.MaxMessagesPerFrame
+	// maxWaiting limits the commands that are queued while the connect command is being
+	// processed. Further commands fail with error 429.
+	maxQueued = codec.MaxMessagesPerFrame
 )
 
-// extra is what a session keeps only for a while: until it is open, and when the
-// application decides about its commands.
-type extra struct {
-	// Until the session is open.
+// transient holds state that a session needs only while it is connecting or waiting for
+// backend decisions.
+type transient struct {
+	// Used until the session is open.
 	handshake Handshake
 	connect   *clientv1.Connect
-	trace     string // traceparent of connect, or of the handshake
-	waiting   []*clientv1.ClientMessage
-	login     *login   // nil unless a service authenticates the connection
-	opening   bool     // Open was asked for
-	channels  []string // that the client is subscribed to once it is open, whatever the rules say
+	trace     string // traceparent from the connect command or the handshake
+	queued    []*clientv1.ClientMessage
+	login     *login   // nil unless the connection logs in by RPC
+	opening   bool     // true once the Open effect has been emitted
+	channels  []string // channels to subscribe to on opening, regardless of channel rules
 
-	// While it is open.
-	questions []question // in the order of their commands
+	// Used while the session is open.
+	decisions []pendingDecision // in the order in which the commands arrived
 }
 
 func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {
 	id, c := m.Id, m.GetConnect()
 	if s.phase != phaseNew {
-		return append(out, refuse(id, 409, "already connected", false))
+		return append(out, errorReply(id, 409, "already connected", false))
 	}
 	if len(c.ClientName) > maxClientName || len(c.ClientVersion) > maxClientName {
-		return append(out, refuse(id, 400, "client_name or client_version over 64 bytes", false))
+		return append(out, errorReply(id, 400, "client_name and client_version must be at most 64 bytes", false))
 	}
 	if !isPlainText(c.ClientName) || !isPlainText(c.ClientVersion) {
-		return append(out, refuse(id, 400, "client_name or client_version has control characters", false))
+		return append(out, errorReply(id, 400, "client_name and client_version must not contain control characters", false))
 	}
-	s.phase, s.extra.connect = phaseVerifying, c
-	header := s.extra.handshake.Header
-	s.extra.trace = cmp.Or(trace.Join(m.Traceparent, m.Tracestate), trace.Join(header[trace.Header], header[trace.StateHeader]))
+	s.phase, s.transient.connect = phaseVerifying, c
+	header := s.transient.handshake.Header
+	s.transient.trace = cmp.Or(trace.Join(m.Traceparent, m.Tracestate), trace.Join(header[trace.Header], header[trace.StateHeader]))
 	token := c.Token
 	if token == "" {
-		token = s.extra.handshake.Token
+		token = s.transient.handshake.Token
 	}
-	return append(out, Authenticate{ID: id, Token: token, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.extra.trace})
+	return append(out, Authenticate{ID: id, Token: token, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace})
 }
 
-// isPlainText reports whether s can stand in a log and on a terminal.
+// isPlainText reports whether s is safe to write to a log or a terminal.
 func isPlainText(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return !names.IsPlain(r) })
 }
 
-func (s *Session) verified(e Verified, out []Effect) []Effect {
+func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 	if e.Refresh {
-		return s.refreshed(e, out)
+		return s.finishRefresh(e, out)
 	}
-	if s.phase != phaseVerifying || s.extra.opening {
-		return out // answered before
+	if s.phase != phaseVerifying || s.transient.opening {
+		return out // duplicate result
 	}
 	if e.Err != nil {
 		out = s.rejectConnect(cause.BadToken, e.ID, e.Err, out)
-		if s.ended == cause.Overload { // the client receives this code, but the node is not overloaded
-			s.ended = cause.AuthUnavailable
+		if s.closeCause == cause.Overload { // the client sees Overload, but the recorded cause is more specific
+			s.closeCause = cause.AuthUnavailable
 		}
 		return out
 	}
-	s.adopt(e.Identity)
-	s.extra.opening, s.extra.channels, s.byLogin = true, e.Identity.Channels, e.Identity.ByApp
-	c := s.extra.connect
+	s.setIdentity(e.Identity)
+	s.transient.opening, s.transient.channels, s.byLogin = true, e.Identity.Channels, e.Identity.ByApp
+	c := s.transient.connect
 	return append(out, Open{ID: e.ID, User: s.user, ResumeToken: c.ResumeToken,
-		Remote: s.extra.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.extra.trace, Expires: e.Identity.Expires, Epoch: e.Epoch})
+		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Epoch: e.Epoch})
 }
 
-// IsOpening reports whether the session still waits for Opened.
-func (s *Session) IsOpening() bool { return s.phase == phaseVerifying && s.extra.opening }
+// IsOpening reports whether the session is waiting for the Opened event.
+func (s *Session) IsOpening() bool { return s.phase == phaseVerifying && s.transient.opening }
 
-func (s *Session) opened(e Opened, out []Effect) []Effect {
+func (s *Session) handleOpened(e Opened, out []Effect) []Effect {
 	if !s.IsOpening() || s.awaitsLogin() {
-		return out // answered before
+		return out // duplicate result
 	}
 	if e.Err != nil {
 		return s.rejectConnect(cause.Overload, e.ID, e.Err, out)
 	}
 	s.phase = phaseOpen
-	out = s.welcome(e, out)
-	waiting, channels := s.extra.waiting, s.extra.channels
-	*s.extra = extra{channels: channels}
+	out = s.announceOpen(e, out)
+	waiting, channels := s.transient.queued, s.transient.channels
+	*s.transient = transient{channels: channels}
 	for _, m := range waiting {
-		if out = s.command(m, out); s.phase == phaseClosing {
+		if out = s.runCommand(m, out); s.phase == phaseClosing {
 			return out
 		}
 	}
-	if s.extra != nil {
-		s.extra.channels = nil
-		s.tidy()
+	if s.transient != nil {
+		s.transient.channels = nil
+		s.releaseTransient()
 	}
-	for _, channel := range channels { // but for those that the client subscribes to by itself
-		out = s.admit(Admit{Channel: channel}, out)
+	for _, channel := range channels { // no effect on channels that the client has just subscribed to itself
+		out = s.serverSubscribe(ServerSubscribe{Channel: channel}, out)
 	}
 	return out
 }
 
-// connected returns the response to connect.
-func (s *Session) connected(e Opened) *clientv1.ServerMessage {
+// connectedMessage returns the response to the connect command.
+func (s *Session) connectedMessage(e Opened) *clientv1.ServerMessage {
 	c := s.config
 	return &clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{
 		Session: e.Session, ResumeToken: e.ResumeToken, Resumed: e.Resumed, Node: c.Node, User: s.user,
@@ -123,46 +123,46 @@ func (s *Session) connected(e Opened) *clientv1.ServerMessage {
 	}}}
 }
 
-// rejectConnect answers connect with err and closes with code, or with Overload
-// when a retry may help.
+// rejectConnect fails the connect command with err and closes the connection. The close
+// cause is code, or cause.Overload if the error is temporary.
 func (s *Session) rejectConnect(code cause.Code, id uint32, err error, out []Effect) []Effect {
-	reply := failure(id, err)
+	reply := errorReplyFor(id, err)
 	if reply.Message.GetError().Temporary {
 		code = cause.Overload
 	}
 	return s.close(code, s.config.RetryAfter, append(out, reply))
 }
 
-// refresh allows one at a time: the answers of two could come in either order
-// and leave the older token in force.
+// refresh starts verifying a new token. Only one refresh may be in progress, because two
+// could complete out of order and leave the older token in effect.
 func (s *Session) refresh(id uint32, token string, out []Effect) []Effect {
-	if s.renewing {
-		return append(out, refuse(id, 429, "one refresh at a time", true))
+	if s.refreshing {
+		return append(out, errorReply(id, 429, "another refresh is already in progress", true))
 	}
-	s.renewing = true
+	s.refreshing = true
 	return append(out, Authenticate{ID: id, Token: token, Refresh: true})
 }
 
-func (s *Session) refreshed(e Verified, out []Effect) []Effect {
-	s.renewing = false
+func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
+	s.refreshing = false
 	switch {
-	case e.Err != nil: // the old token still counts, until it expires
-		return append(out, failure(e.ID, e.Err))
+	case e.Err != nil: // the old token remains valid until it expires
+		return append(out, errorReplyFor(e.ID, e.Err))
 	case e.Identity.User != s.user:
-		return append(out, refuse(e.ID, 403, "the token is for another user", false))
+		return append(out, errorReply(e.ID, 403, "the token belongs to a different user", false))
 	}
 	before := s.publicClaims()
-	s.adopt(e.Identity)
+	s.setIdentity(e.Identity)
 	if !bytes.Equal(before, s.publicClaims()) {
 		for i := range s.subs {
-			out = s.subs[i].enter(s.publicClaims(), out)
+			out = s.subs[i].enterPresence(s.publicClaims(), out)
 		}
 	}
-	return append(out, SetExpiry{e.Identity.Expires}, refreshed(e.ID, e.Identity.Expires, e.Now))
+	return append(out, SetExpiry{e.Identity.Expires}, refreshedReply(e.ID, e.Identity.Expires, e.Now))
 }
 
-// adopt takes over what a verified token says.
-func (s *Session) adopt(id Identity) {
+// setIdentity stores the user and the claims from a verified token.
+func (s *Session) setIdentity(id Identity) {
 	path := s.path()
 	s.user, s.claims = id.User, nil
 	if id.Subscribe != nil || id.Publish != nil || id.Claims != nil || path != "" {
@@ -170,13 +170,13 @@ func (s *Session) adopt(id Identity) {
 	}
 }
 
-// path is that of the handshake, for the application.
+// path returns the request path from the handshake, which is passed on to the backend.
 func (s *Session) path() string {
 	switch {
 	case s.claims != nil:
 		return s.claims.path
-	case s.extra != nil:
-		return s.extra.handshake.Path
+	case s.transient != nil:
+		return s.transient.handshake.Path
 	}
 	return ""
 }
@@ -195,7 +195,7 @@ func (s *Session) publishGrants() []string {
 	return s.claims.publish
 }
 
-// publicClaims is what other clients may see of the user.
+// publicClaims returns the user's claims that other clients may see.
 func (s *Session) publicClaims() []byte {
 	if s.claims == nil {
 		return nil
@@ -203,18 +203,19 @@ func (s *Session) publicClaims() []byte {
 	return s.claims.public
 }
 
-// Handshake is what the session began with, and empty once it is open.
+// Handshake returns the connection's handshake. It returns the zero value once the session
+// is open.
 func (s *Session) Handshake() Handshake {
-	if s.extra == nil {
+	if s.transient == nil {
 		return Handshake{}
 	}
-	return s.extra.handshake
+	return s.transient.handshake
 }
 
-// Waiting returns the commands that wait for Opened.
-func (s *Session) Waiting() []*clientv1.ClientMessage {
-	if s.extra == nil {
+// QueuedCommands returns the commands that are waiting for the session to open.
+func (s *Session) QueuedCommands() []*clientv1.ClientMessage {
+	if s.transient == nil {
 		return nil
 	}
-	return s.extra.waiting
+	return s.transient.queued
 }

@@ -1,17 +1,19 @@
-// Package session has every rule about the conversation with one client, as a
-// state machine: Step takes an event and returns the effects that it wants. It
-// has no clock, goroutine or I/O, so its rules are tested as stories
-// (testdata/stories) and by FuzzSession. Package actors does the effects, and
-// brings their answers back as events.
+// Package session implements the client protocol for one connection as a pure state
+// machine. Session.Step takes an Event and returns the Effects that the caller must
+// perform. Package actors performs them and passes the results back as new events.
 //
-// # Vocabulary
+// The package uses no clock, goroutines or I/O. It is tested by the scripts in
+// testdata/scripts and by FuzzSession.
 //
-// Event: what can happen to a session. Effect: what a session wants done.
-// Attempt: numbers the subscriptions of a session, so that a late answer about
-// an older one does not count for a newer one. Superseded: a moving session that
-// a newer connection has taken over; it only delivers. Strikes: commands over
-// the rate that the client has not made up for. Allowance: the separate budget
-// of commands about subscriptions. Rule: what clients may do on the channels of
-// a pattern. Claims: what of a token counts here; the public ones are for other
-// clients.
+// # Terms
+//
+//   - An attempt number distinguishes successive subscriptions to a channel, so that a late
+//     result for an old subscription is not applied to a new one.
+//   - A session is superseded when its client has moved and a newer connection has taken
+//     over. It still delivers publications but rejects commands.
+//   - Strikes count the commands that exceeded the rate limit. Too many strikes close the
+//     connection.
+//   - The setup allowance is a separate rate limit for subscription-related commands.
+//   - A Rule defines what clients may do on the channels that match a pattern.
+//   - Public claims are the token claims that other clients may see.
 package session

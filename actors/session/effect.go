@@ -8,177 +8,182 @@ import (
 	"hawser/proto/tags"
 )
 
-// Effect is what a session wants done. The shell (actors.Conn) does effects in
-// order and feeds the answers back as events.
+// Effect is an action that a session requests. actors.Conn performs effects in order and
+// passes their results back as events.
 type Effect interface{ effect() }
 
 type (
 	// Reply queues a message for the client.
 	Reply struct{ Message *clientv1.ServerMessage }
-	// LargeReply is a Reply that may need more room than the outbox has: it gets
-	// that of a recovery, or is answered with an error instead.
+	// LargeReply queues a message that may exceed the outbox limit. It may use the extra
+	// space reserved for recovery. If it still does not fit, the client receives an error
+	// instead.
 	LargeReply struct{ Message *clientv1.ServerMessage }
-	// Pong answers a ping frame.
+	// Pong responds to a ping frame.
 	Pong struct{ Payload []byte }
-	// Authenticate verifies a token; empty means that the client sent none.
+	// Authenticate verifies a token. Token is empty if the client sent none. The result is
+	// a Verified event.
 	Authenticate struct {
 		ID      uint32
 		Token   string
 		Refresh bool
-		// What the client says of itself, and the traceparent that it came with; empty with
-		// Refresh.
+		// The name, version and traceparent that the client sent. They are empty for a
+		// refresh.
 		ClientName, ClientVersion, Trace string
 	}
-	// Open finds or makes the session of the connection, has the journal accept
-	// the connection, and then fences an older one.
+	// Open resumes or creates the connection's session, records the connection in the
+	// journal, and then fences any older connection of the session. The result is an Opened
+	// event.
 	Open struct {
 		ID            uint32
 		User          string
 		ResumeToken   string
-		Remote        string // address, as of New
+		Remote        string // the client's address, from the handshake
 		ClientName    string
 		ClientVersion string
-		Trace         string // traceparent of the client; "" without
+		Trace         string // the client's traceparent, if any
 		Expires       time.Time
-		Epoch         uint64 // of Verified
+		Epoch         uint64 // copied from Verified
 	}
-	// SetExpiry sets a new token expiry.
+	// SetExpiry changes the time at which the connection's token expires.
 	SetExpiry struct{ Expires time.Time }
-	// Ask has the application decide about a command: Decided follows.
-	Ask struct {
+	// RequestDecision asks the backend to authorize a command. The result is a Decided
+	// event.
+	RequestDecision struct {
 		Ticket    uint32
-		Subscribe bool // else it is a publication
+		Subscribe bool // true for subscribe, false for publish
 		Channel   string
 		User      string
-		Claims    []byte // what other clients may see of the user
-		Path      string // of Handshake
-		Trace     string // traceparent of a publication; "" without
-		Data      []byte // of a publication
-		Grant     string // of an application that has subscribed the session before; empty: none
-		GrantOnly bool   // the application is not asked where Grant is not good
-		Required  bool   // the hook is the destination of the publication, so nothing can replace its response
-		ByLogin   bool   // it has let the connection in, and named channels that a grant need not
+		Claims    []byte // the user's public claims
+		Path      string // Handshake.Path
+		Trace     string // the publication's traceparent, if any
+		Data      []byte // the publication's data
+		Grant     string // grant from an earlier server-side subscription, if any
+		GrantOnly bool   // reject an invalid grant without calling the backend
+		Required  bool   // the hook is the publication's destination, so it must respond
+		ByLogin   bool   // the connect hook approved this connection; see ports.GrantScope
 	}
-	// Acquire asks for the node's interest in a channel.
+	// Acquire takes a reference to the node's broker subscription for a channel. The result
+	// is an Acquired event.
 	Acquire struct {
-		Channel string
-		Attempt uint32
-		Since   *clientv1.Position // nil: from now on; comes back with Acquired, as Want
-		Want    Want
+		Channel   string
+		Attempt   uint32
+		Since     *clientv1.Position // nil for no recovery; Acquired returns it along with Selection
+		Selection Selection
 	}
-	// Release gives one Acquire back, also one that failed.
+	// Release undoes an Acquire, even if the Acquire failed.
 	Release struct{ Channel string }
-	// Join enters the hub; the shard answers subscribed with the id, ahead of
-	// any publication. Or JoinFailed comes back.
+	// Join adds the connection to a channel's subscribers. The shard replies to the command
+	// with subscribed before it sends any publication. On failure, the result is a
+	// JoinFailed event.
 	Join struct {
-		Channel string
-		Attempt uint32
-		ID      uint32
-		Since   *clientv1.Position
-		Want    Want
-		Watch   bool // push joins and leaves, too
-		// Admitted: the application began it, and the client gets a grant. ByLogin: when it let
-		// the client in.
-		Admitted, ByLogin bool
+		Channel   string
+		Attempt   uint32
+		ID        uint32
+		Since     *clientv1.Position
+		Selection Selection
+		Watch     bool // also send presence join and leave events
+		// ByServer is true for a server-side subscription, for which the client receives a
+		// grant. ByLogin is true if the subscription was created as part of the login.
+		ByServer, ByLogin bool
 	}
-	// Leave leaves the hub; the shard answers unsubscribed with the id, after
-	// the last publication.
+	// Leave removes the connection from a channel's subscribers. The shard replies to the
+	// command with unsubscribed after the last publication.
 	Leave struct {
 		Channel string
 		ID      uint32
-		Error   *clientv1.Error // why; nil where the client wanted it
-		Quiet   bool            // the client is not told: a Join follows
+		Error   *clientv1.Error // the reason; nil if the client unsubscribed
+		Quiet   bool            // do not notify the client, because a Join follows
 	}
-	// EnterPresence lists the session among the members of a channel, or changes
-	// its claims there; LeavePresence takes that back.
+	// EnterPresence adds the session to a channel's members, or updates its claims if it is
+	// already a member. LeavePresence removes it.
 	EnterPresence struct {
 		Channel string
-		Claims  []byte // what other clients may see of the user
+		Claims  []byte // the user's public claims
 	}
 	LeavePresence struct{ Channel string }
-	// ReadPresence reads the members of a channel; the shard answers with the id,
-	// in order with joins and leaves.
+	// ReadPresence reads the members of a channel. The shard sends the reply, so that it is
+	// ordered with the join and leave events.
 	ReadPresence struct {
 		ID      uint32
 		Channel string
 	}
-	// ReadHistory reads a page of what a channel keeps.
+	// ReadHistory reads one page of a channel's history. The result is a HistoryRead event.
 	ReadHistory struct {
 		ID     uint32
-		Query  *clientv1.GetHistory // with a limit of 1 to maxPage
-		Filter *tags.Filter         // comes back with HistoryRead
+		Query  *clientv1.GetHistory // the limit is between 1 and maxPage
+		Filter *tags.Filter         // returned in HistoryRead
 	}
-	// Publish hands a publication to the broker.
+	// Publish sends a publication to its destination. The result is a Published event.
 	Publish struct {
 		ID          uint32
 		Destination Destination
 		Channel     string
-		From        *clientv1.Sender // nil: subscribers do not see the sender
+		From        *clientv1.Sender // nil if subscribers may not see the sender
 		Tags        map[string]string
-		Trace       string // traceparent of the client; "" without
+		Trace       string // the client's traceparent, if any
 		Data        []byte
 	}
-	// Request calls a service method.
+	// Request starts an RPC. Each response arrives as a Responded event.
 	Request struct {
 		ID     uint32
 		Method string
-		Path   string // of Handshake
-		Trace  string // traceparent of the client; "" without
+		Path   string // Handshake.Path
+		Trace  string // the client's traceparent, if any
 		Data   []byte
-		Stream uint32 // so many answers may come at first; 0: one, and no more
+		Stream uint32 // initial number of responses allowed; 0 for a unary call
 		// Unauthenticated restricts the request to methods that authenticate.
 		Unauthenticated bool
 	}
-	// Steer is for the answers to a Request that has Stream.
-	Steer struct {
+	// ControlStream applies flow control to a streaming RPC.
+	ControlStream struct {
 		ID       uint32
-		Messages uint32 // so many more may come
-		End      bool   // none is wanted: the last Answered follows
+		Messages uint32 // number of additional responses allowed
+		End      bool   // cancel the RPC; a final Responded event follows
 	}
-	// AwaitMove sets the time by which a moving connection must have ended: then
-	// a Disconnect with cause.Moved and the URL comes. Until then the Move event
-	// is repeated, unless Move is nil.
+	// AwaitMove sets the deadline for a moving connection. If the connection is still open
+	// at the deadline, the session receives a Disconnect event with cause.Moved and URL.
+	// Until then, Move is resent periodically unless it is nil.
 	AwaitMove struct {
 		Within time.Duration
 		URL    string
 		Move   *clientv1.Move
 	}
-	// Close sends a disconnect message and a close frame. Nothing is sent
-	// after it.
+	// Close sends a disconnect message and a close frame. Nothing is sent after them.
 	Close struct {
 		Code       cause.Code
 		RetryAfter time.Duration
 		URL        string
 	}
-	// Ended is the last effect: leave every hub, give all interest back,
-	// record the one cause.
+	// Ended is the final effect. The caller must leave all channels, release all broker
+	// subscriptions and record the close cause.
 	Ended struct {
 		Code     cause.Code
 		End      cause.End
-		Socket   uint64   // of SocketClosed
-		Channels []string // acquired and not yet released
-		Present  []string // of these, where the session is among the members
+		Socket   uint64   // copied from SocketClosed
+		Channels []string // channels that were acquired and not yet released
+		Present  []string // the subset of Channels in which the session is a presence member
 	}
 )
 
-func (Reply) effect()         {}
-func (LargeReply) effect()    {}
-func (Pong) effect()          {}
-func (Authenticate) effect()  {}
-func (Open) effect()          {}
-func (SetExpiry) effect()     {}
-func (Ask) effect()           {}
-func (Acquire) effect()       {}
-func (Release) effect()       {}
-func (Join) effect()          {}
-func (Leave) effect()         {}
-func (EnterPresence) effect() {}
-func (LeavePresence) effect() {}
-func (ReadPresence) effect()  {}
-func (ReadHistory) effect()   {}
-func (Publish) effect()       {}
-func (Request) effect()       {}
-func (Steer) effect()         {}
-func (AwaitMove) effect()     {}
-func (Close) effect()         {}
-func (Ended) effect()         {}
+func (Reply) effect()           {}
+func (LargeReply) effect()      {}
+func (Pong) effect()            {}
+func (Authenticate) effect()    {}
+func (Open) effect()            {}
+func (SetExpiry) effect()       {}
+func (RequestDecision) effect() {}
+func (Acquire) effect()         {}
+func (Release) effect()         {}
+func (Join) effect()            {}
+func (Leave) effect()           {}
+func (EnterPresence) effect()   {}
+func (LeavePresence) effect()   {}
+func (ReadPresence) effect()    {}
+func (ReadHistory) effect()     {}
+func (Publish) effect()         {}
+func (Request) effect()         {}
+func (ControlStream) effect()   {}
+func (AwaitMove) effect()       {}
+func (Close) effect()           {}
+func (Ended) effect()           {}

@@ -9,106 +9,109 @@ import (
 	"hawser/proto/tags"
 )
 
-// Event is what can happen to a session. The types below are all there are.
+// Event is an input to the session state machine.
 type Event interface{ event() }
 
 type (
-	// Received is one data frame of the client, decoded.
+	// Received carries the decoded commands from one data frame.
 	Received struct {
 		Messages []*clientv1.ClientMessage
-		Invalid  codec.Invalid // the messages that have a value of the wrong type
-		Bytes    int           // on the wire, for the byte rate
+		Invalid  codec.Invalid // the messages that contain a value of the wrong type
+		Bytes    int           // frame size, counted against the byte rate limit
 		Now      time.Time
 	}
-	// PingFrame is a WebSocket ping of the client. Payload is at most 125
-	// bytes and belongs to the event.
+	// PingFrame is a WebSocket ping from the client. The event owns Payload, which is at
+	// most 125 bytes long.
 	PingFrame struct {
 		Payload []byte
 		Now     time.Time
 	}
-	// PongFrame is a WebSocket pong of the client that came right behind another
-	// frame. See actors.Conn.Pong.
+	// PongFrame is a WebSocket pong that arrived in the same tick as another frame, and so
+	// counts against the rate limit. See actors.Conn.Pong.
 	PongFrame struct{ Now time.Time }
-	// Verified answers Authenticate.
+	// Verified is the result of Authenticate.
 	Verified struct {
-		ID       uint32 // command that asked
+		ID       uint32 // id of the client's command
 		Refresh  bool
 		Identity Identity
-		Epoch    uint64 // in which the application was asked; 0 if it was not
+		Epoch    uint64 // invalidation epoch of the hook request; 0 if no hook was called
 		Err      error
 		Now      time.Time
 	}
-	// Opened answers Open: the session is the connection's.
+	// Opened is the result of Open. Unless Err is set, the connection now owns the session.
 	Opened struct {
-		ID          uint32 // command that asked
+		ID          uint32 // id of the client's command
 		Session     string
 		ResumeToken string
 		Resumed     bool
-		ExpiresIn   time.Duration // of the token; 0: never
-		Err         error         // the journal refuses the connection: it has no session
+		ExpiresIn   time.Duration // time until the token expires; 0 if it never expires
+		Err         error         // set if the connection was rejected and has no session
 	}
-	// Decided answers Ask.
+	// Decided is the result of RequestDecision.
 	Decided struct {
 		Ticket uint32
-		Data   []byte // instead of what the client published; nil: that
-		Err    error  // the application refuses the command, or did not answer
+		Data   []byte // if not nil, replaces the data that the client published
+		Err    error  // set if the backend denied the command or did not respond
 	}
-	// Acquired answers Acquire.
+	// Acquired is the result of Acquire.
 	Acquired struct {
-		Channel string
-		Attempt uint32
-		Since   *clientv1.Position // of Acquire, as Want
-		Want    Want
-		Err     error
+		Channel   string
+		Attempt   uint32
+		Since     *clientv1.Position // copied from Acquire, as is Selection
+		Selection Selection
+		Err       error
 	}
-	// JoinFailed answers Join when the client could not be listed, because it
-	// cannot be found out now what it has missed.
+	// JoinFailed reports that a Join failed, for example because the missed publications
+	// could not be read.
 	JoinFailed struct {
-		ID      uint32 // command that asked
+		ID      uint32 // id of the client's command
 		Channel string
 		Attempt uint32
 		Err     error
 	}
-	// Published answers Publish.
+	// Published is the result of Publish.
 	Published struct {
 		ID      uint32
-		Channel string // of Publish, for traces
+		Channel string // copied from Publish, for tracing
 		Err     error
 	}
-	// Answered answers Request.
-	Answered struct {
+	// Responded carries a response to a Request.
+	Responded struct {
 		ID   uint32
 		Data []byte
-		More bool // another one follows
+		More bool // true if another response follows
 		Err  error
 	}
-	// HistoryRead answers ReadHistory.
+	// HistoryRead is the result of ReadHistory.
 	HistoryRead struct {
 		ID      uint32
 		History *clientv1.History
-		Filter  *tags.Filter // of ReadHistory
+		Filter  *tags.Filter // copied from ReadHistory
 		Err     error
 	}
-	// PresenceRead answers ReadPresence: the client has the members.
+	// PresenceRead reports that a ReadPresence has completed. The shard sends the reply to
+	// the client.
 	PresenceRead struct{}
-	// Disconnect ends the connection for a cause outside the session: silence, a
-	// slow consumer, a protocol violation, a kick, a drain, a move that is over.
+	// Disconnect closes the connection for an external reason, such as a timeout, a slow
+	// consumer, a protocol violation, a kick, a drain or a move deadline.
 	Disconnect struct {
 		Code       cause.Code
-		RetryAfter time.Duration // advice; 0 lets the client choose
-		URL        string        // where to go instead; empty: to the usual one
+		RetryAfter time.Duration // recommended reconnect delay; 0 lets the client choose
+		URL        string        // URL to reconnect to; empty for the client's usual URL
 	}
-	// Move asks the client to change to another node. With Stay it may decline.
+	// Move asks the client to reconnect to another node. If Stay is true, the client may
+	// decline.
 	Move struct {
 		Move *clientv1.Move
 		Stay bool
 	}
-	// Fenced says that a newer connection has taken the session over, here or on
-	// another node.
+	// Fenced reports that a newer connection, on this node or another, has taken over the
+	// session.
 	Fenced struct{}
-	// SocketClosed is the last event: the engine is done with the socket.
-	// Code is the client's close code, or cause.PeerLost; End is then how the socket
-	// ended. Socket is what the kernel calls it, or 0.
+	// SocketClosed is the final event, sent when the engine has finished with the socket.
+	// Code is the client's close code, or cause.PeerLost if the client sent no close frame.
+	// In that case End describes how the socket ended. Socket is the kernel's id for the
+	// socket, or 0.
 	SocketClosed struct {
 		Code   cause.Code
 		End    cause.End
@@ -125,7 +128,7 @@ func (Decided) event()      {}
 func (Acquired) event()     {}
 func (JoinFailed) event()   {}
 func (Published) event()    {}
-func (Answered) event()     {}
+func (Responded) event()    {}
 func (HistoryRead) event()  {}
 func (PresenceRead) event() {}
 func (Disconnect) event()   {}
@@ -133,53 +136,54 @@ func (Move) event()         {}
 func (Fenced) event()       {}
 func (SocketClosed) event() {}
 
-// Want is which publications of a channel a subscription is for. The zero value is
-// all of them.
-type Want struct {
-	Filter *tags.Filter // of what comes; nil: all
-	Latest bool         // begin with the newest, and skip what was missed before it
+// Selection specifies which of a channel's publications a subscription receives. The zero
+// value selects all of them.
+type Selection struct {
+	Filter *tags.Filter // nil matches every publication
+	Latest bool         // start with the newest publication and skip older missed ones
 }
 
-// Identity is what a verified token says of its bearer.
+// Identity describes the bearer of a verified token.
 type Identity struct {
 	User    string    // empty for an anonymous client
-	Expires time.Time // zero: never
-	// Subscribe and Publish are patterns (names.Match) that the token grants
-	// on top of the channel rules. Nil grants nothing beyond the rules.
+	Expires time.Time // zero if the token never expires
+	// Subscribe and Publish list the channel patterns (see names.Match) that the token
+	// grants. They apply to channels whose rule is ByToken.
 	Subscribe, Publish []string
-	// Channels are those that the client is subscribed to at once. ByApp: the application
-	// has said so, or that there are none.
+	// Channels lists the channels that the client is subscribed to as soon as it connects.
+	// ByApp is true if the connect hook supplied the list, even an empty one.
 	Channels []string
 	ByApp    bool
-	// Claims is what other clients may see of the bearer: one JSON object without
-	// white space around it, at most 1 KiB. Nil: nothing.
+	// Claims holds the claims that other clients may see, or nil. It is a JSON object of at
+	// most 1 KiB with no surrounding whitespace.
 	Claims []byte
-	// Private is what applications hear of the bearer, beside Claims: as that.
+	// Private holds the claims that are passed to the backend, in the same format as
+	// Claims.
 	Private []byte
 }
 
-// StatusError is an error that says how to answer a client. The errors of
-// events may implement it; others become code 500.
+// StatusError is an error that specifies the error reply for the client. Any other error in
+// an event is reported to the client as code 500.
 type StatusError interface {
 	error
 	Status() (code uint32, message string, temporary bool)
 }
 
-// Refused returns an error that answers a client with just this.
+// Refused returns a StatusError with the given code, message and temporary flag.
 func Refused(code uint32, message string, temporary bool) StatusError {
-	return refused{code, message, temporary}
+	return clientError{code, message, temporary}
 }
 
-type refused struct {
+type clientError struct {
 	code      uint32
 	message   string
 	temporary bool
 }
 
 // Error implements error.
-func (r refused) Error() string { return r.message }
+func (r clientError) Error() string { return r.message }
 
 // Status implements StatusError.
-func (r refused) Status() (code uint32, message string, temporary bool) {
+func (r clientError) Status() (code uint32, message string, temporary bool) {
 	return r.code, r.message, r.temporary
 }

@@ -125,7 +125,7 @@ func (s *sessionFuzz) event(kind byte, arg int) Event {
 	case 24: // what nobody asked for, or not any more
 		return Acquired{Channel: channel, Attempt: uint32(arg + 100), Err: statusError(503)}
 	case 25:
-		return Answered{ID: 1}
+		return Responded{ID: 1}
 	case 26:
 		return Verified{ID: 1, Identity: Identity{User: "eve"}}
 	case 27:
@@ -152,20 +152,20 @@ func (s *sessionFuzz) event(kind byte, arg int) Event {
 		return JoinFailed{ID: 9, Channel: channel, Attempt: uint32(arg + 100), Err: statusError(503)}
 	case 36:
 		s.wanted++
-		return Admit{Ticket: 1, Channel: channel}
+		return ServerSubscribe{Ticket: 1, Channel: channel}
 	case 37:
 		s.wanted++
-		return Dismiss{Ticket: 2, Channel: channel}
+		return ServerUnsubscribe{Ticket: 2, Channel: channel}
 	case 38:
 		s.wanted++
-		return Renew{Ticket: 3, Claims: []byte(`{"a":1}`), Now: s.now}
+		return ServerRefresh{Ticket: 3, Claims: []byte(`{"a":1}`), Now: s.now}
 	}
 	return nil
 }
 
 // refusal answers a join of a channel, if there was one, with an error.
 func (s *sessionFuzz) refusal(channel string, arg int) Event {
-	i := s.session.find(channel)
+	i := s.session.findSubscription(channel)
 	if i < 0 || !s.session.subs[i].joined || arg%2 == 0 {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (s *sessionFuzz) owed(i int, fail bool) Event {
 	case Opened:
 		e.Err = statusError(503)
 		return e
-	case Answered:
+	case Responded:
 		e.Err = statusError(503)
 		return e
 	}
@@ -202,7 +202,7 @@ func (s *sessionFuzz) owed(i int, fail bool) Event {
 func (s *sessionFuzz) step(e Event) {
 	before, superseded := s.session.phase, s.session.superseded
 	for _, effect := range s.session.Step(e, nil) {
-		if _, ok := effect.(Settled); ok {
+		if _, ok := effect.(ChangeDone); ok {
 			s.wanted--
 			continue
 		}
@@ -240,13 +240,13 @@ func (s *sessionFuzz) note(effect Effect) {
 			s.t.Error("opened twice")
 		}
 		s.answers = append(s.answers, Opened{ID: e.ID, Session: "s"})
-	case Ask:
+	case RequestDecision:
 		s.answers = append(s.answers, Decided{Ticket: e.Ticket})
 	case Acquire:
 		if s.holding[e.Channel]++; s.holding[e.Channel] > 1 {
 			s.t.Errorf("%s acquired twice", e.Channel)
 		}
-		s.answers = append(s.answers, Acquired{Channel: e.Channel, Attempt: e.Attempt, Since: e.Since, Want: e.Want})
+		s.answers = append(s.answers, Acquired{Channel: e.Channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection})
 	case Release:
 		s.release(e.Channel)
 		delete(s.joined, e.Channel)
@@ -264,7 +264,7 @@ func (s *sessionFuzz) note(effect Effect) {
 	case Publish:
 		s.answers = append(s.answers, Published{ID: e.ID})
 	case Request:
-		s.answers = append(s.answers, Answered{ID: e.ID})
+		s.answers = append(s.answers, Responded{ID: e.ID})
 	case Close:
 		s.closed++
 		if s.closed > 1 {

@@ -9,22 +9,22 @@ import (
 	"hawser/proto/names"
 )
 
-// Path says what clients may do that connect to /ws/TENANT/ and more.
+// Path restricts the clients whose URL has a suffix after /ws/TENANT/.
 type Path struct {
-	Pattern  string   // names.MatchPath, of what follows the tenant
-	Channels []string // patterns of the only channels that there are; empty: all
-	// As in Config; 0: as there.
+	Pattern  string   // matched against the suffix with names.MatchPath
+	Channels []string // patterns of the channels that these clients may use; empty allows all
+	// Nonzero values override the Config fields of the same names.
 	MaxChannels, RateMessages, RateBurst, RateBytes int
 }
 
-// pathSettings are what the sessions of a Path share.
+// pathSettings holds the settings shared by the sessions that match one Path.
 type pathSettings struct {
 	pattern string
 	*Settings
 }
 
-// withPaths makes the settings of Config.Paths. Sessions have one or the other, so a
-// connection costs nothing more.
+// withPaths builds the settings for each of Config.Paths. A session points either to these
+// or to the default settings, so paths need no extra memory per connection.
 func (s *Settings) withPaths() *Settings {
 	for _, p := range s.Paths {
 		c := s.Config
@@ -45,8 +45,9 @@ func (s *Settings) withPaths() *Settings {
 	return s
 }
 
-// of returns the settings for a client that connected to a path, "" for /ws/TENANT alone.
-func (s *Settings) of(path string) *Settings {
+// forPath returns the settings for a request path. The path is "" if the client connected
+// to /ws/TENANT without a suffix.
+func (s *Settings) forPath(path string) *Settings {
 	if path == "" {
 		return s
 	}
@@ -58,7 +59,8 @@ func (s *Settings) of(path string) *Settings {
 			}
 		}
 	}
-	// Another node let the client in, by rules that this one does not have.
+	// The entry node accepted this path, but this node has no entry for it. Allow no
+	// channels.
 	c := s.Config
 	c.Paths = nil
 	return NewSettings(c, func(string) (Rule, bool) { return Rule{}, false }, s.degraded)

@@ -25,9 +25,9 @@ func TestPaths(t *testing.T) {
 		}
 	}
 	s := New(settings, Handshake{Path: "/ws/demo/x"})
-	s.adopt(Identity{User: "ann"})
-	s.extra = nil // as of an open session
-	if s.adopt(Identity{User: "ann"}); s.path() != "/ws/demo/x" {
+	s.setIdentity(Identity{User: "ann"})
+	s.transient = nil // as of an open session
+	if s.setIdentity(Identity{User: "ann"}); s.path() != "/ws/demo/x" {
 		t.Errorf("got path %q after a refresh, want that of the handshake", s.path())
 	}
 }

@@ -7,118 +7,122 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// byteBurst is how many seconds of RateBytes may come at once.
+// byteBurst is the burst size of the byte rate limit, in seconds of RateBytes.
 const byteBurst = 2
 
 func (s *Session) spendBytes(now time.Time, bytes int) bool {
-	return s.bytes.take(now, bytes, s.config.RateBytes, byteBurst*s.config.RateBytes)
+	return s.bytes.spend(now, bytes, s.config.RateBytes, byteBurst*s.config.RateBytes)
 }
 
-// setupCommands is how many commands about one channel do not count for the rate:
-// a client that comes back sends them for all of its channels at once. They are
-// subscribe, presence and history, and unsubscribe for one that changes them all.
+// setupCommands is the number of commands per channel that are exempt from the message rate
+// limit. A reconnecting client sends subscribe, presence and history for all its channels
+// at once. The fourth command allows it to unsubscribe from all of them.
 const setupCommands = 4
 
-// spendSetup pays for a command about subscriptions with an allowance of its
-// own, which holds enough for MaxChannels and fills in a minute. So it is no way
-// to flood the node for long.
+// spendSetup charges a subscription-related command to the setup allowance, and reports
+// whether the allowance covered it. The allowance is sized for MaxChannels and takes a
+// minute to refill, so it cannot sustain a flood.
 func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	switch m.Body.(type) {
 	case *clientv1.ClientMessage_Subscribe, *clientv1.ClientMessage_Unsubscribe, *clientv1.ClientMessage_Presence, *clientv1.ClientMessage_History:
-		return s.setup.take(now, setupCommands*s.config.MaxChannels)
+		return s.setup.spend(now, setupCommands*s.config.MaxChannels)
 	}
 	return false
 }
 
-// spendMessage forgives all once there was a pause. In a flood some messages
-// are always within the rate, and each makes up for one that was not.
+// spendMessage charges one message to the rate limit and reports whether it is allowed. If
+// the client has paused long enough to refill its bucket, all strikes are cleared.
+// Otherwise each allowed message cancels the strikes of one rejected message.
 func (s *Session) spendMessage(now time.Time) bool {
 	paused := s.messages.isFull(now)
-	ok := s.messages.take(now, 1, s.config.RateMessages, s.config.RateBurst)
+	ok := s.messages.spend(now, 1, s.config.RateMessages, s.config.RateBurst)
 	switch {
 	case ok && paused:
-		s.strikes, s.warned = 0, 0
+		s.strikes, s.warnedAt = 0, 0
 	case ok:
-		s.strikes -= min(s.strikes, s.weight(now))
+		s.strikes -= min(s.strikes, s.strikeWeight(now))
 	}
 	return ok
 }
 
 const (
-	// noticeTime is how long a client may take to read its first error 429: until
-	// then it cannot heed it.
+	// noticeTime is how long a client is given to receive its first error 429 and slow
+	// down.
 	noticeTime = 2 // seconds
-	// earlyWeight and fullWeight are the strikes of a command over the rate, within
-	// noticeTime and after it.
+	// earlyWeight and fullWeight are the strikes added for each command over the rate
+	// limit, during and after noticeTime respectively.
 	earlyWeight, fullWeight = 1, 3
 )
 
-// weight is the number of strikes that a command over the rate counts now.
-func (s *Session) weight(now time.Time) uint32 {
-	if s.warned == 0 || uint16(now.Unix())-s.warned <= noticeTime {
+// strikeWeight returns the number of strikes that a command over the rate limit adds at the
+// given time.
+func (s *Session) strikeWeight(now time.Time) uint32 {
+	if s.warnedAt == 0 || uint16(now.Unix())-s.warnedAt <= noticeTime {
 		return earlyWeight
 	}
 	return fullWeight
 }
 
-// overRate refuses a command. A client that goes on for a whole burst after its
-// notice is closed. Before that it may send three times as much: all that an
-// application published while the client was away comes at once.
-func (s *Session) overRate(now time.Time, id uint32, out []Effect) []Effect {
-	if s.warned == 0 {
-		if s.warned = uint16(now.Unix()); s.warned == 0 {
-			s.warned-- // 0 says that there was none
+// rejectOverRate rejects a command that exceeds the rate limit. It closes the connection if
+// the client exceeds the limit by a full burst after noticeTime. During noticeTime it
+// tolerates three times as much, because a reconnecting client sends everything that it
+// queued while offline at once.
+func (s *Session) rejectOverRate(now time.Time, id uint32, out []Effect) []Effect {
+	if s.warnedAt == 0 {
+		if s.warnedAt = uint16(now.Unix()); s.warnedAt == 0 {
+			s.warnedAt-- // 0 is reserved for "never warned"
 		}
 	}
-	if s.strikes += s.weight(now); int(s.strikes) > fullWeight*max(s.config.RateBurst, 1) {
+	if s.strikes += s.strikeWeight(now); int(s.strikes) > fullWeight*max(s.config.RateBurst, 1) {
 		return s.close(cause.RateLimited, s.config.RetryAfter, out)
 	}
-	return append(out, refuse(id, 429, "too many messages: slow down", true))
+	return append(out, errorReply(id, 429, "too many messages: slow down", true))
 }
 
-// bucket is a token bucket as one number, the generic cell rate algorithm
-// (ITU-T I.371): the time at which the bucket would be full again. 8 bytes a
-// connection instead of a rate.Limiter's 72.
-type bucket struct{ full int64 } // unix nanoseconds
+// bucket is a token bucket that uses the generic cell rate algorithm (ITU-T I.371). Its
+// only state is the time at which it will be full again, so it takes 8 bytes per connection
+// instead of the 72 bytes of a rate.Limiter.
+type bucket struct{ fullAt int64 } // Unix nanoseconds
 
-// take spends n tokens of perSecond with the given burst, and reports whether
-// they were there. A refused take spends nothing.
-func (b *bucket) take(now time.Time, n, perSecond, burst int) bool {
+// spend removes n tokens and reports whether they were available. perSecond is the refill
+// rate and burst is the capacity. A call that returns false removes nothing.
+func (b *bucket) spend(now time.Time, n, perSecond, burst int) bool {
 	if perSecond <= 0 {
 		return true
 	}
 	t := now.UnixNano()
 	cost := int64(n) * int64(time.Second) / int64(perSecond)
 	depth := int64(burst) * int64(time.Second) / int64(perSecond)
-	next := max(b.full, t) + cost
-	// What no burst could hold is let through by an idle bucket, which then
-	// stays in debt: else a message larger than the burst could never pass.
-	if next-t > depth && b.full > t {
+	next := max(b.fullAt, t) + cost
+	// A full bucket accepts any cost and goes into debt. Otherwise a message larger than
+	// the burst size could never be sent.
+	if next-t > depth && b.fullAt > t {
 		return false
 	}
-	b.full = next
+	b.fullAt = next
 	return true
 }
 
-// isFull reports whether a whole burst may come.
-func (b *bucket) isFull(now time.Time) bool { return b.full <= now.UnixNano() }
+// isFull reports whether the bucket has refilled completely.
+func (b *bucket) isFull(now time.Time) bool { return b.fullAt <= now.UnixNano() }
 
-// allowance is a bucket in 4 bytes, for what is rarely used: the time at which
-// it would be full again, in Unix milliseconds cut to 32 bits. It holds some
-// 60,000 commands at most.
+// allowance is a 4-byte token bucket for infrequent commands. It stores the time at which
+// it will be full again, in Unix milliseconds truncated to 32 bits. Its capacity is at most
+// 60,000 commands.
 type allowance uint32
 
-// allowanceTime is how long an empty allowance takes to fill.
+// allowanceTime is how long an empty allowance takes to refill.
 const allowanceTime = time.Minute
 
-// take spends one of size, and reports whether it was there.
-func (a *allowance) take(now time.Time, size int) bool {
+// spend removes one token from an allowance of the given size, and reports whether a token
+// was available.
+func (a *allowance) spend(now time.Time, size int) bool {
 	const span = uint32(allowanceTime / time.Millisecond)
 	t := uint32(now.UnixMilli())
 	cost := max(span/uint32(max(size, 1)), 1)
-	debt := uint32(*a) - t // until it is full
+	debt := uint32(*a) - t // milliseconds until the allowance is full
 	if *a == 0 || debt > span {
-		debt = 0 // unused, or full for long
+		debt = 0 // never used, or already full
 	}
 	if debt+cost > span {
 		return false

@@ -15,46 +15,46 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	id, p := m.Id, m.GetPublish()
 	channel := p.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	rule, known := s.config.rule(channel)
 	switch {
 	case !known:
-		return append(out, refuse(id, 404, "unknown channel", false))
-	case rule.Publish != ByApp && !rule.Publish.grants(s.publishGrants(), channel):
-		return append(out, rule.Publish.deny(id, "publish to"))
+		return append(out, errorReply(id, 404, "unknown channel", false))
+	case rule.Publish != ByApp && !rule.Publish.permits(s.publishGrants(), channel):
+		return append(out, rule.Publish.deny(id, "publishing to"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
-		return append(out, refuse(id, 403, "tags on this channel are not allowed: its rule lets no client set them", false))
+		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))
 	case codec.IsTooDeep(p.GetData()):
 		return append(out, tooDeep(id))
 	}
 	if err := tags.Check(p.GetTags()); err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
-	if answer, refused := s.refusesDegraded(id, rule); refused {
-		return append(out, answer)
+	if reply, rejected := s.rejectIfDegraded(id, rule); rejected {
+		return append(out, reply)
 	}
 	publish := Publish{ID: id, Destination: rule.Destination, Channel: channel, Tags: p.GetTags(), Trace: trace.Join(m.Traceparent, m.Tracestate), Data: p.GetData()}
 	if rule.Sender || rule.Destination == ToApp {
 		publish.From = &clientv1.Sender{User: s.user, Claims: s.publicClaims()}
 	}
 	if rule.Publish == ByApp {
-		return s.ask(question{id: id, channel: channel, publish: publish, byApp: true}, out)
+		return s.requestDecision(pendingDecision{id: id, channel: channel, publish: publish, byApp: true}, out)
 	}
 	return append(out, publish)
 }
 
-// tooDeep refuses data that not every JSON parser can read.
+// tooDeep rejects data that is nested too deeply for some JSON parsers.
 func tooDeep(id uint32) Reply {
-	return refuse(id, 400, fmt.Sprintf("data is nested deeper than %d levels", codec.MaxDataDepth), false)
+	return errorReply(id, 400, fmt.Sprintf("data is nested deeper than %d levels", codec.MaxDataDepth), false)
 }
 
-func (s *Session) published(e Published, out []Effect) []Effect {
+func (s *Session) handlePublished(e Published, out []Effect) []Effect {
 	switch {
 	case e.Err != nil:
-		return append(out, failure(e.ID, e.Err))
+		return append(out, errorReplyFor(e.ID, e.Err))
 	case e.ID == 0:
-		return out // the client wants no answer
+		return out // the client did not request a reply
 	}
 	return append(out, Reply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Published{Published: &clientv1.Published{}}}})
 }
@@ -62,10 +62,10 @@ func (s *Session) published(e Published, out []Effect) []Effect {
 func (s *Session) rpc(m *clientv1.ClientMessage, out []Effect) []Effect {
 	id, r := m.Id, m.GetRpc()
 	if err := names.CheckMethod(r.GetMethod()); err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	if s.isBusy() {
-		return append(out, s.refuseBusy(id))
+		return append(out, s.rejectBusy(id))
 	}
 	if codec.IsTooDeep(r.GetData()) {
 		return append(out, tooDeep(id))
@@ -75,64 +75,65 @@ func (s *Session) rpc(m *clientv1.ClientMessage, out []Effect) []Effect {
 		Unauthenticated: s.awaitsLogin()})
 }
 
-func (s *Session) answered(e Answered, out []Effect) []Effect {
+func (s *Session) handleResponded(e Responded, out []Effect) []Effect {
 	if s.inFlight == 0 {
-		return out // answered before
+		return out // duplicate result
 	}
-	answer := &clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: e.Data, More: e.More}}}
+	reply := &clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: e.Data, More: e.More}}}
 	if e.More {
-		return append(out, LargeReply{answer})
+		return append(out, LargeReply{reply})
 	}
 	s.inFlight--
 	if e.Err != nil {
-		return append(out, failure(e.ID, e.Err))
+		return append(out, errorReplyFor(e.ID, e.Err))
 	}
-	return append(out, Reply{answer})
+	return append(out, Reply{reply})
 }
 
-// isBusy reports whether the limit that rpc and history share is reached: both
-// are work that waits for another program.
+// isBusy reports whether the connection has reached MaxRPCInFlight. RPC and history
+// requests share this limit because both wait for another process.
 func (s *Session) isBusy() bool { return int(s.inFlight) >= s.config.MaxRPCInFlight }
 
-func (s *Session) refuseBusy(id uint32) Reply {
-	return refuse(id, 429, fmt.Sprintf("at most %d rpc and history requests in flight", s.config.MaxRPCInFlight), true)
+func (s *Session) rejectBusy(id uint32) Reply {
+	return errorReply(id, 429, fmt.Sprintf("too many RPC and history requests in flight (limit %d)", s.config.MaxRPCInFlight), true)
 }
 
-// Limits of one page of history, in publications.
+// Page sizes for history requests, in publications.
 const (
-	defaultPage = 100 // when the client names no limit
+	defaultPage = 100 // used if the client specifies no limit
 	maxPage     = 1000
 )
 
-// history reads a page, for clients that may subscribe.
+// history handles a history command. The client must be subscribed to the channel or be
+// allowed to subscribe to it.
 func (s *Session) history(id uint32, q *clientv1.GetHistory, out []Effect) []Effect {
 	channel := q.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	filter, err := tags.Compile(q.GetFilter())
 	if err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	rule, known := s.config.rule(channel)
 	switch {
 	case len(q.GetSince().GetIncarnation()) > maxEpoch:
-		return append(out, refuse(id, 400, "since.incarnation over 64 bytes", false))
+		return append(out, errorReply(id, 400, "since.incarnation must be at most 64 bytes", false))
 	case len(q.GetBefore().GetIncarnation()) > maxEpoch:
-		return append(out, refuse(id, 400, "before.incarnation is longer than 64 bytes", false))
+		return append(out, errorReply(id, 400, "before.incarnation must be at most 64 bytes", false))
 	case q.GetSince() != nil && q.GetBefore() != nil:
-		return append(out, refuse(id, 400, "since and before cannot be combined", false))
+		return append(out, errorReply(id, 400, "since and before cannot be combined", false))
 	case q.GetSince() != nil && q.GetNewest():
-		return append(out, refuse(id, 400, "since and newest exclude each other", false))
+		return append(out, errorReply(id, 400, "since and newest cannot be combined", false))
 	case !known:
-		return append(out, refuse(id, 404, "unknown channel", false))
-	case !s.maySee(rule, channel):
-		return append(out, rule.Subscribe.deny(id, "history of"))
+		return append(out, errorReply(id, 404, "unknown channel", false))
+	case !s.mayRead(rule, channel):
+		return append(out, rule.Subscribe.deny(id, "reading the history of"))
 	case s.isBusy():
-		return append(out, s.refuseBusy(id))
+		return append(out, s.rejectBusy(id))
 	}
-	if answer, refused := s.refusesDegraded(id, rule); refused {
-		return append(out, answer)
+	if reply, rejected := s.rejectIfDegraded(id, rule); rejected {
+		return append(out, reply)
 	}
 	s.inFlight++
 	limit := min(q.GetLimit(), maxPage)
@@ -143,13 +144,13 @@ func (s *Session) history(id uint32, q *clientv1.GetHistory, out []Effect) []Eff
 		Newest: q.GetNewest() || q.GetBefore() != nil}})
 }
 
-func (s *Session) historyRead(e HistoryRead, out []Effect) []Effect {
+func (s *Session) handleHistoryRead(e HistoryRead, out []Effect) []Effect {
 	if s.inFlight == 0 {
-		return out // answered before
+		return out // duplicate result
 	}
 	s.inFlight--
 	if e.Err != nil {
-		return append(out, failure(e.ID, e.Err))
+		return append(out, errorReplyFor(e.ID, e.Err))
 	}
 	h := e.History
 	if rule, _ := s.config.rule(h.GetChannel()); !rule.Sender {
@@ -162,8 +163,8 @@ func (s *Session) historyRead(e HistoryRead, out []Effect) []Effect {
 	return append(out, LargeReply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_History{History: h}}})
 }
 
-// withoutSenders is h without the senders of its publications, which not every
-// reader may see.
+// withoutSenders returns h with the sender removed from each publication. It does not
+// modify h.
 func withoutSenders(h *clientv1.History) *clientv1.History {
 	if !slices.ContainsFunc(h.GetPublications(), func(p *clientv1.Publication) bool { return p.GetSender() != nil }) {
 		return h

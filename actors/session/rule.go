@@ -2,23 +2,23 @@ package session
 
 import "hawser/proto/names"
 
-// Rule gives the channels that match Pattern their class. The first rule that
-// matches decides; a channel that no rule matches is unknown (error 404).
+// Rule defines the permissions and features of the channels that match Pattern. The first
+// matching rule applies. Commands for a channel that matches no rule fail with error 404.
 type Rule struct {
-	Pattern     string // names.Match
+	Pattern     string // see names.Match
 	Subscribe   Access
 	Publish     Access
-	Destination Destination // of publications, where Publish is not Refuse
-	Slow        SlowPolicy  // for clients that read the channel too slowly
-	Degraded    Degraded    // what commands get while the node cannot deliver
-	History     bool        // publications are kept, so DegradedHistory applies
-	Presence    bool        // the members are kept, for clients that may subscribe
-	Sender      bool        // subscribers see which client published
-	Tags        bool        // clients may tag what they publish
-	Bytes       bool        // clients of the JSON form get data as bytes, whatever it looks like
+	Destination Destination // where client publications go, unless Publish is Refuse
+	Slow        SlowPolicy  // how to treat clients that read too slowly
+	Degraded    Degraded    // how to treat commands while the node is degraded
+	History     bool        // publications are stored, so DegradedHistory applies
+	Presence    bool        // members are tracked and visible to clients that may subscribe
+	Sender      bool        // subscribers see who sent each publication
+	Tags        bool        // clients may attach tags to their publications
+	Bytes       bool        // JSON clients always receive the data as bytes
 }
 
-// FindRule returns the first of rules that matches a channel.
+// FindRule returns the first rule that matches a channel.
 func FindRule(rules []Rule, channel string) (r Rule, known bool) {
 	for _, r := range rules {
 		if names.Match(r.Pattern, channel) {
@@ -28,56 +28,59 @@ func FindRule(rules []Rule, channel string) (r Rule, known bool) {
 	return Rule{}, false
 }
 
-// Access says which clients may do something on a channel.
+// Access specifies which clients may perform an operation on a channel.
 type Access uint8
 
-// The accesses.
+// Access levels.
 const (
-	Refuse  Access = iota // none
-	Allow                 // all that are connected
-	ByToken               // those whose token grants the channel
-	ByApp                 // those that the application allows, asked for each command
+	Refuse  Access = iota // no client
+	Allow                 // every connected client
+	ByToken               // clients whose token grants the channel
+	ByApp                 // clients that the backend authorizes, for each command
 )
 
-// Destination is where a client's publication goes.
+// Destination specifies where a client's publication is sent.
 type Destination uint8
 
-// The destinations.
+// Destinations for client publications.
 const (
-	ToApp     Destination = iota // hw.in.<tenant>.<channel>
+	ToApp     Destination = iota // the backend, on the NATS subject hw.in.<tenant>.<channel>
 	ToChannel                    // all subscribers of the channel
-	ToHook                       // only the hook that approves it; for ByApp
+	ToHook                       // only the hook that authorizes it; requires ByApp
 )
 
-// SlowPolicy is what becomes of a channel's publications that a client reads
-// too slowly.
+// SlowPolicy specifies how a channel's publications are handled when a client's outbox
+// overflows.
 type SlowPolicy uint8
 
-// The policies.
+// Policies for slow clients.
 const (
-	SlowDisconnect SlowPolicy = iota // nothing may be lost: the client is closed with cause.SlowConsumer
-	SlowDropOldest                   // the oldest that wait are dropped
-	SlowConflate                     // of each channel only the newest that waits is kept
+	SlowDisconnect SlowPolicy = iota // drop nothing; close the connection with cause.SlowConsumer
+	SlowDropOldest                   // drop the oldest queued publications
+	SlowConflate                     // keep only the newest queued publication of each channel
 )
 
-// DegradedHistory is the reason of a degradation that affects only channels with history.
+// DegradedHistory is the degradation reason for a failure that affects only channels with
+// history.
 const DegradedHistory = "history"
 
-// Degraded is what the channels of a rule do while the node cannot deliver.
+// Degraded specifies how a channel handles commands while the node is degraded, that is,
+// unable to deliver messages.
 type Degraded uint8
 
-// The behaviours.
+// Policies for a degraded node.
 const (
-	// ServeDegraded tries each command, and answers as the try ends: from
-	// memory where that is enough, else with the broker's 503.
+	// ServeDegraded attempts every command. A command succeeds if it can be served from
+	// memory, and otherwise fails with the broker's error 503.
 	ServeDegraded Degraded = iota
-	// RefuseDegraded answers subscribe, publish and history with 503 at once.
-	// Subscriptions that are up stay.
+	// RefuseDegraded immediately rejects subscribe, publish and history commands with error
+	// 503. Existing subscriptions are kept.
 	RefuseDegraded
 )
 
-// grants reports whether a lets the bearer of a token with patterns through.
-func (a Access) grants(patterns []string, channel string) bool {
+// permits reports whether a client whose token grants the given patterns may access the
+// channel.
+func (a Access) permits(patterns []string, channel string) bool {
 	switch a {
 	case Allow:
 		return true
@@ -91,15 +94,16 @@ func (a Access) grants(patterns []string, channel string) bool {
 	return false
 }
 
-// deny answers a command that a does not grant. It says what decided, so that the
-// right thing is changed.
+// deny returns the error reply for a command that the access level does not permit. The
+// message names the reason, so that the developer knows whether to change the rule or the
+// token.
 func (a Access) deny(id uint32, command string) Reply {
-	why := "its rule lets no client do it"
+	reason := "the channel's rule denies it to all clients"
 	switch a {
 	case ByToken:
-		why = "the token does not grant it"
+		reason = "the token does not grant it"
 	case ByApp:
-		why = "the application decides who subscribes to it: subscribe first"
+		reason = "you must subscribe first, because the backend authorizes access"
 	}
-	return refuse(id, 403, command+" this channel is not allowed: "+why, false)
+	return errorReply(id, 403, command+" this channel is not allowed: "+reason, false)
 }

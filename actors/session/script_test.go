@@ -20,7 +20,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write what happens into testdata instead of comparing")
 
-// TestSessionStories plays testdata/stories/*.txt. One line is one thing:
+// TestSessionScripts plays testdata/scripts/*.txt. One line is one thing:
 //
 //	# a comment
 //	= max_channels 2            a setting; rules are "= rule PATTERN SUBSCRIBE PUBLISH [app|strict|sender|tags]"
@@ -31,9 +31,9 @@ var rewrite = flag.Bool("rewrite", false, "write what happens into testdata inst
 //	                            wait
 //	< authenticate#1 token=t    an effect of the event above
 //
-// go test ./actors/session -run Stories -rewrite writes the effects anew.
-func TestSessionStories(t *testing.T) {
-	files, err := filepath.Glob("testdata/stories/*.txt")
+// go test ./actors/session -run Scripts -rewrite writes the effects anew.
+func TestSessionScripts(t *testing.T) {
+	files, err := filepath.Glob("testdata/scripts/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("stories: %d files, %v", len(files), err)
 	}
@@ -63,7 +63,7 @@ type story struct {
 	degraded string
 	session  *Session
 	now      time.Time
-	want     Want // of the last Acquire: the next Acquired has it
+	want     Selection // of the last Acquire: the next Acquired has it
 }
 
 // play returns the script with the effects that really happen.
@@ -161,7 +161,7 @@ func (s *story) step(line string) []Effect {
 	effects := s.session.Step(s.frame(line), nil)
 	for _, effect := range effects {
 		if a, ok := effect.(Acquire); ok {
-			s.want = a.Want
+			s.want = a.Selection
 		}
 	}
 	return effects
@@ -242,7 +242,7 @@ func (w words) tags() map[string]string {
 }
 
 // wants writes what is not all of a channel.
-func wants(w Want) (text string) {
+func wants(w Selection) (text string) {
 	if w.Latest {
 		text = " latest"
 	}
@@ -298,7 +298,7 @@ func (s *story) event(w words) Event {
 		}
 		return e
 	case "acquired":
-		return Acquired{Channel: w.bare, Attempt: uint32(s.number(w.values["attempt"])), Since: s.position(w), Want: s.want, Err: w.err()}
+		return Acquired{Channel: w.bare, Attempt: uint32(s.number(w.values["attempt"])), Since: s.position(w), Selection: s.want, Err: w.err()}
 	case "join-failed":
 		return JoinFailed{ID: w.id, Channel: w.bare, Attempt: uint32(s.number(w.values["attempt"])), Err: w.err()}
 	case "move":
@@ -310,13 +310,13 @@ func (s *story) event(w words) Event {
 	case "history-read":
 		return HistoryRead{ID: w.id, History: &clientv1.History{Channel: w.bare, Position: s.position(w)}, Err: w.err()}
 	case "answered":
-		return Answered{ID: w.id, Data: []byte(w.bare), More: w.values["more"] != "", Err: w.err()}
+		return Responded{ID: w.id, Data: []byte(w.bare), More: w.values["more"] != "", Err: w.err()}
 	case "admit":
-		return Admit{Ticket: w.id, Channel: w.bare}
+		return ServerSubscribe{Ticket: w.id, Channel: w.bare}
 	case "dismiss":
-		return Dismiss{Ticket: w.id, Channel: w.bare}
+		return ServerUnsubscribe{Ticket: w.id, Channel: w.bare}
 	case "renew":
-		e := Renew{Ticket: w.id, Now: s.now}
+		e := ServerRefresh{Ticket: w.id, Now: s.now}
 		if claims := w.values["claims"]; claims != "" {
 			e.Claims = []byte(claims)
 		}
@@ -414,7 +414,7 @@ func describe(effect Effect, now time.Time) string {
 		return fmt.Sprintf("open#%d user=%s resume=%s name=%s expires=%s", e.ID, e.User, e.ResumeToken, e.ClientName, expires(e.Expires))
 	case SetExpiry:
 		return "set-expiry expires=" + expires(e.Expires)
-	case Ask:
+	case RequestDecision:
 		what := "publish"
 		if e.Subscribe {
 			what = "subscribe"
@@ -425,15 +425,15 @@ func describe(effect Effect, now time.Time) string {
 		}
 		return fmt.Sprintf("ask ticket=%d %s %s user=%s claims=%s data=%s%s", e.Ticket, what, e.Channel, e.User, e.Claims, e.Data, grant)
 	case Acquire:
-		return fmt.Sprintf("acquire %s attempt=%d%s%s", e.Channel, e.Attempt, since(e.Since), wants(e.Want))
+		return fmt.Sprintf("acquire %s attempt=%d%s%s", e.Channel, e.Attempt, since(e.Since), wants(e.Selection))
 	case Release:
 		return "release " + e.Channel
 	case Join:
 		admitted := ""
-		if e.Admitted {
+		if e.ByServer {
 			admitted = " admitted"
 		}
-		return fmt.Sprintf("join#%d %s attempt=%d%s%s%s", e.ID, e.Channel, e.Attempt, since(e.Since), wants(e.Want), admitted)
+		return fmt.Sprintf("join#%d %s attempt=%d%s%s%s", e.ID, e.Channel, e.Attempt, since(e.Since), wants(e.Selection), admitted)
 	case Leave:
 		why := ""
 		if e.Quiet {
@@ -443,7 +443,7 @@ func describe(effect Effect, now time.Time) string {
 			why = " error=" + e.Error.Message
 		}
 		return fmt.Sprintf("leave#%d %s%s", e.ID, e.Channel, why)
-	case Settled:
+	case ChangeDone:
 		if e.Err != nil {
 			return fmt.Sprintf("settled#%d error=%v", e.Ticket, e.Err)
 		}
@@ -472,7 +472,7 @@ func describe(effect Effect, now time.Time) string {
 			stream = fmt.Sprintf(" stream=%d", e.Stream)
 		}
 		return fmt.Sprintf("request#%d %s data=%s%s", e.ID, e.Method, e.Data, stream)
-	case Steer:
+	case ControlStream:
 		return fmt.Sprintf("steer#%d messages=%d end=%v", e.ID, e.Messages, e.End)
 	case Close:
 		return strings.TrimRight(fmt.Sprintf("close %s retry=%v %s", e.Code, e.RetryAfter, e.URL), " ")

@@ -9,73 +9,74 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// phase is where a session stands. It only goes forward.
+// phase is a stage in the life of a session. A session never returns to an earlier phase.
 type phase uint8
 
 const (
-	phaseNew       phase = iota // waiting for connect
-	phaseVerifying              // token or session id under way; commands wait
+	phaseNew       phase = iota // waiting for the connect command
+	phaseVerifying              // verifying the token or opening the session; commands are queued
 	phaseOpen
-	phaseClosing // a close frame is queued; waiting for the socket to end
+	phaseClosing // a close frame is queued; waiting for the socket to close
 	phaseEnded
 )
 
-// Session is the protocol state of one connection and every rule about it. It is
-// not safe for concurrent use; its actor is the only caller.
+// Session is the protocol state machine for one connection. It is not safe for concurrent
+// use. Only the connection's actor calls it.
 type Session struct {
-	config *Settings // shared by all sessions
+	config *Settings // shared between sessions
 
-	phase    phase
-	renewing bool       // a refresh is under way
-	ended    cause.Code // set with phaseClosing
-	attempts uint32     // subscriptions tried so far
-	strikes  uint32     // see overRate
-	inFlight uint16     // rpc and history
-	reading  uint16     // presence
+	phase            phase
+	refreshing       bool       // a refresh is in progress
+	closeCause       cause.Code // set on entering phaseClosing
+	attempts         uint32     // source of attempt numbers and decision tickets
+	strikes          uint32     // see rejectOverRate
+	inFlight         uint16     // outstanding RPC and history requests
+	presenceInFlight uint16     // outstanding presence requests
 
-	moving     bool      // the client was asked to change to another node
-	invited    bool      // the same, but it may stay
-	superseded bool      // it has: only what is under way is still done here
-	byLogin    bool      // the application has let the client in
-	warned     uint16    // Unix second, cut, of the first 429 since the last pause; 0: none
+	moving     bool      // the client must move to another node
+	invited    bool      // the client was invited to move but may stay
+	superseded bool      // the client has moved; only work in progress is completed
+	byLogin    bool      // the connect hook approved this connection
+	warnedAt   uint16    // truncated Unix second of the first 429 since the last pause, or 0
 	group      uint16    // see Handshake.Group
-	setup      allowance // for commands about subscriptions
-	stamp      uint32    // see Stamp
+	setup      allowance // rate limit for subscription-related commands
+	stateTime  uint32    // see SwapStateTime
 
-	user   string
-	claims *claims // nil when the token has none that count here
-	subs   []subscription
-	extra  *extra // nil while there is none: an idle session does not keep it
+	user      string
+	claims    *claims // nil if there are no claims and no path
+	subs      []subscription
+	transient *transient // nil when unused, to keep idle sessions small
 
 	messages, bytes bucket
 }
 
-// claims are what counts of a token beside its user, and what else few sessions have.
+// claims holds the token's permissions and other values that most sessions do not have.
 type claims struct {
-	subscribe, publish []string // patterns that it grants
-	public             []byte   // what other clients may see: a JSON object
-	path               string   // of Handshake
+	subscribe, publish []string // channel patterns that the token grants
+	public             []byte   // JSON object that other clients may see
+	path               string   // Handshake.Path
 }
 
-// Handshake is what a client said before its first command.
+// Handshake holds the information from the client's HTTP request.
 type Handshake struct {
-	Token  string            // of the Authorization header; "" without
-	Remote string            // the client's address; "" when unknown
-	Header map[string]string // that the application wants to see; nil: none
-	Path   string            // of the request, where more follows the tenant; else ""
-	Group  uint16            // of ports.Pulse; the actors set it
+	Token  string            // token from the Authorization header, if any
+	Remote string            // the client's address; empty if unknown
+	Header map[string]string // the request headers to pass to the backend, or nil
+	Path   string            // the request path if it has a suffix after the tenant, otherwise empty
+	Group  uint16            // the client's group in ports.RTTMeter; set by package actors
 }
 
-// New starts a session in front of its connect command.
+// New returns a session that is waiting for its connect command.
 func New(config *Settings, h Handshake) Session {
-	return Session{config: config.of(h.Path), group: h.Group, extra: &extra{handshake: h}}
+	return Session{config: config.forPath(h.Path), group: h.Group, transient: &transient{handshake: h}}
 }
 
-// Step takes one event and appends what is to be done about it to out.
+// Step processes one event, appends the resulting effects to out, and returns the extended
+// slice.
 func (s *Session) Step(e Event, out []Effect) []Effect {
 	if s.phase >= phaseClosing {
 		if ticket, ok := TicketOf(e); ok {
-			return append(out, Settled{ticket, ErrLeft})
+			return append(out, ChangeDone{ticket, ErrSessionGone})
 		}
 	}
 	if s.phase == phaseEnded {
@@ -94,67 +95,67 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 		if s.spendBytes(e.Now, len(e.Payload)) && s.spendMessage(e.Now) {
 			return append(out, Pong{e.Payload})
 		}
-		return s.overRate(e.Now, 0, out)
+		return s.rejectOverRate(e.Now, 0, out)
 	case PongFrame:
 		if s.spendMessage(e.Now) {
 			return out
 		}
-		return s.overRate(e.Now, 0, out)
+		return s.rejectOverRate(e.Now, 0, out)
 	case Verified:
-		return s.verified(e, out)
+		return s.handleVerified(e, out)
 	case Reserved:
-		return s.reserved(e, out)
+		return s.handleReserved(e, out)
 	case Accepted:
-		return s.accepted(e, out)
+		return s.handleAccepted(e, out)
 	case Opened:
-		return s.opened(e, out)
+		return s.handleOpened(e, out)
 	case Acquired:
-		return s.acquired(e, out)
+		return s.handleAcquired(e, out)
 	case JoinFailed:
-		return s.joinFailed(e, out)
+		return s.handleJoinFailed(e, out)
 	case HistoryRead:
-		return s.historyRead(e, out)
+		return s.handleHistoryRead(e, out)
 	case Decided:
-		return s.decided(e, out)
+		return s.handleDecided(e, out)
 	case Published:
-		return s.published(e, out)
-	case Answered:
-		return s.answered(e, out)
+		return s.handlePublished(e, out)
+	case Responded:
+		return s.handleResponded(e, out)
 	case PresenceRead:
-		s.reading -= min(s.reading, 1)
+		s.presenceInFlight -= min(s.presenceInFlight, 1)
 		return out
-	case Admit:
-		return s.admit(e, out)
-	case Dismiss:
-		return s.dismiss(e, out)
-	case Renew:
-		return s.renew(e, out)
+	case ServerSubscribe:
+		return s.serverSubscribe(e, out)
+	case ServerUnsubscribe:
+		return s.serverUnsubscribe(e, out)
+	case ServerRefresh:
+		return s.serverRefresh(e, out)
 	case Move:
 		return s.move(e, out)
 	case Fenced:
-		return s.fenced(out)
+		return s.handleFenced(out)
 	case Disconnect:
 		return s.disconnect(e, out)
 	}
 	panic(fmt.Sprintf("session: unknown event %T", e))
 }
 
-// receive runs the commands of a frame. A frame over the byte rate is refused
-// with all its commands, and an empty one counts as a command: else it would
-// be free.
+// receive executes the commands in a frame. If the frame exceeds the byte rate limit, all
+// its commands are rejected. An empty frame counts as one command, so that it cannot bypass
+// the message rate limit.
 func (s *Session) receive(e Received, out []Effect) []Effect {
 	paid := s.spendBytes(e.Now, e.Bytes)
 	if len(e.Messages) == 0 && !(paid && s.spendMessage(e.Now)) {
-		return s.overRate(e.Now, 0, out)
+		return s.rejectOverRate(e.Now, 0, out)
 	}
 	for _, m := range e.Messages {
 		switch {
 		case !paid || !s.spendSetup(e.Now, m) && !s.spendMessage(e.Now):
-			out = s.overRate(e.Now, m.Id, out)
+			out = s.rejectOverRate(e.Now, m.Id, out)
 		case e.Invalid[m] != nil:
 			out = s.rejectInvalid(m.Id, e.Invalid[m], out)
 		default:
-			out = s.command(m, out)
+			out = s.runCommand(m, out)
 		}
 		if s.phase == phaseClosing {
 			return out
@@ -163,35 +164,36 @@ func (s *Session) receive(e Received, out []Effect) []Effect {
 	return out
 }
 
-// rejectInvalid fails one command. It closes the connection only if there was no valid connect yet.
+// rejectInvalid fails a malformed command. It closes the connection only if no valid
+// connect command has been received yet.
 func (s *Session) rejectInvalid(id uint32, reason error, out []Effect) []Effect {
-	out = append(out, refuse(id, 400, reason.Error(), false))
+	out = append(out, errorReply(id, 400, reason.Error(), false))
 	if s.phase == phaseNew {
 		return s.close(cause.BadRequest, 0, out)
 	}
 	return out
 }
 
-func (s *Session) command(m *clientv1.ClientMessage, out []Effect) []Effect {
+func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 	if m.GetConnect() != nil {
 		return s.connect(m, out)
 	}
 	switch {
 	case s.phase == phaseNew:
-		return s.close(cause.BadRequest, 0, append(out, refuse(m.Id, 400, "connect must be the first command", false)))
+		return s.close(cause.BadRequest, 0, append(out, errorReply(m.Id, 400, "connect must be the first command", false)))
 	case s.awaitsLogin():
 		if !allowedBeforeLogin(m) {
-			return append(out, failure(m.Id, ErrUnauthenticated))
+			return append(out, errorReplyFor(m.Id, ErrUnauthenticated))
 		}
 	case s.phase == phaseVerifying:
-		if len(s.extra.waiting) == maxWaiting {
-			return append(out, refuse(m.Id, 429, "too many commands before connected", true))
+		if len(s.transient.queued) == maxQueued {
+			return append(out, errorReply(m.Id, 429, "too many commands sent before the connection was established", true))
 		}
-		s.extra.waiting = append(s.extra.waiting, m)
+		s.transient.queued = append(s.transient.queued, m)
 		return out
 	}
 	if s.superseded && m.GetPing() == nil && m.GetStream() == nil {
-		return append(out, refuseSuperseded(m.Id))
+		return append(out, rejectSuperseded(m.Id))
 	}
 	switch body := m.Body.(type) {
 	case *clientv1.ClientMessage_Subscribe:
@@ -203,7 +205,7 @@ func (s *Session) command(m *clientv1.ClientMessage, out []Effect) []Effect {
 	case *clientv1.ClientMessage_Rpc:
 		return s.rpc(m, out)
 	case *clientv1.ClientMessage_Stream:
-		return append(out, Steer{ID: m.Id, Messages: body.Stream.GetMessages(), End: body.Stream.GetEnd()})
+		return append(out, ControlStream{ID: m.Id, Messages: body.Stream.GetMessages(), End: body.Stream.GetEnd()})
 	case *clientv1.ClientMessage_History:
 		return s.history(m.Id, body.History, out)
 	case *clientv1.ClientMessage_Refresh:
@@ -213,17 +215,18 @@ func (s *Session) command(m *clientv1.ClientMessage, out []Effect) []Effect {
 	case *clientv1.ClientMessage_Ping:
 		return append(out, Reply{&clientv1.ServerMessage{Id: m.Id, Body: &clientv1.ServerMessage_Pong{Pong: &clientv1.Pong{}}}})
 	}
-	return append(out, refuse(m.Id, 400, "unknown command", false))
+	return append(out, errorReply(m.Id, 400, "unknown command", false))
 }
 
-// refuseSuperseded is temporary, unlike a service's own 409: the client's newer
-// connection sends the command again, as it was not done.
-func refuseSuperseded(id uint32) Reply {
-	return refuse(id, 409, "this session has moved to its newer connection", true)
+// rejectSuperseded rejects a command on a superseded connection. Unlike a 409 from a
+// service, the error is temporary. The command was not executed, so the client resends it
+// on its newer connection.
+func rejectSuperseded(id uint32) Reply {
+	return errorReply(id, 409, "this session has moved to its newer connection", true)
 }
 
-// move passes the request on; a second one replaces the first. A client that has
-// not connected yet cannot move.
+// move forwards a move request to the client, replacing any earlier request. It does
+// nothing if the session is not open.
 func (s *Session) move(e Move, out []Effect) []Effect {
 	if s.phase != phaseOpen || s.superseded {
 		return out
@@ -237,17 +240,17 @@ func (s *Session) move(e Move, out []Effect) []Effect {
 	return append(out, AwaitMove{Within: time.Duration(e.Move.GetWithinMs()) * time.Millisecond, URL: e.Move.GetUrl(), Move: e.Move})
 }
 
-// FarewellTime is how long a connection goes on delivering whose client has
-// accepted an invitation.
-const FarewellTime = 10 * time.Second
+// InviteGracePeriod is how long a connection keeps delivering publications after its client
+// has accepted an invitation to move.
+const InviteGracePeriod = 10 * time.Second
 
-// fenced gives way to a newer connection. One that moves goes on delivering,
-// until the client closes it or its time is over: the newer one may not be
-// subscribed yet.
-func (s *Session) fenced(out []Effect) []Effect {
+// handleFenced handles a takeover by a newer connection. A moving connection keeps
+// delivering publications until the client closes it or its deadline passes, because the
+// newer connection may not have subscribed yet. Any other connection is closed.
+func (s *Session) handleFenced(out []Effect) []Effect {
 	if s.invited && !s.moving {
 		s.moving = true
-		out = append(out, AwaitMove{Within: FarewellTime})
+		out = append(out, AwaitMove{Within: InviteGracePeriod})
 	}
 	if s.moving {
 		s.superseded = true
@@ -261,8 +264,8 @@ func (s *Session) close(code cause.Code, retryAfter time.Duration, out []Effect)
 }
 
 func (s *Session) disconnect(e Disconnect, out []Effect) []Effect {
-	s.phase, s.ended = phaseClosing, e.Code
-	s.extra = nil
+	s.phase, s.closeCause = phaseClosing, e.Code
+	s.transient = nil
 	return append(out, Close(e))
 }
 
@@ -273,57 +276,58 @@ func (s *Session) end(e SocketClosed, out []Effect) []Effect {
 	}
 	switch {
 	case s.phase == phaseClosing:
-		code = s.ended
+		code = s.closeCause
 		end = code.ClosedBy(end)
-	case s.moving: // whichever side was first to close
+	case s.moving: // regardless of which side closed first
 		code = cause.Moved
 	}
-	s.phase, s.ended = phaseEnded, code
+	s.phase, s.closeCause = phaseEnded, code
 	channels := make([]string, len(s.subs))
 	var present []string
 	for i, sub := range s.subs {
 		channels[i] = sub.channel
-		if sub.admitted && !sub.joined {
-			out = append(out, sub.refuse(ErrLeft))
+		if sub.byServer && !sub.joined {
+			out = append(out, sub.fail(ErrSessionGone))
 		}
 		if sub.present && sub.joined {
 			present = append(present, sub.channel)
 		}
 	}
-	s.subs, s.extra, s.claims = nil, nil, nil
+	s.subs, s.transient, s.claims = nil, nil, nil
 	return append(out, Ended{Code: code, End: end, Socket: e.Socket, Channels: channels, Present: present})
 }
 
-// Abort ends the session without effects, for an actor that has failed. It returns
-// the cause: the one that the client has got already, or cause.Internal.
+// Abort ends the session without emitting effects. It is called when the actor has
+// panicked. It returns the close cause that was already sent to the client, or
+// cause.Internal if there was none.
 func (s *Session) Abort() cause.Code {
 	code := cause.Internal
 	if s.phase == phaseClosing {
-		code = s.ended
+		code = s.closeCause
 	}
 	s.phase = phaseEnded
 	return code
 }
 
-func refuse(id, code uint32, message string, temporary bool) Reply {
-	return Reply{Refusal(id, code, message, temporary)}
+func errorReply(id, code uint32, message string, temporary bool) Reply {
+	return Reply{ErrorMessage(id, code, message, temporary)}
 }
 
-func failure(id uint32, err error) Reply { return Reply{Failure(id, err)} }
+func errorReplyFor(id uint32, err error) Reply { return Reply{ErrorMessageFor(id, err)} }
 
-// Refusal answers a command with an error.
-func Refusal(id, code uint32, message string, temporary bool) *clientv1.ServerMessage {
+// ErrorMessage returns an error reply to the command with the given id.
+func ErrorMessage(id, code uint32, message string, temporary bool) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Error{
 		Error: &clientv1.Error{Code: code, Message: message, Temporary: temporary}}}
 }
 
-// Failure answers a command with what a StatusError says, or 500 without
-// details: an internal error's text is for the log.
-func Failure(id uint32, err error) *clientv1.ServerMessage {
+// ErrorMessageFor returns the error reply for err. If err is not a StatusError, the reply
+// is a generic error 500, because internal error text must not reach clients.
+func ErrorMessageFor(id uint32, err error) *clientv1.ServerMessage {
 	var status StatusError
 	if errors.As(err, &status) {
 		code, message, temporary := status.Status()
-		return Refusal(id, code, message, temporary)
+		return ErrorMessage(id, code, message, temporary)
 	}
-	return Refusal(id, 500, "internal error", true)
+	return ErrorMessage(id, 500, "internal error", true)
 }

@@ -1,31 +1,35 @@
 package session
 
-// State is where a connection stands, for people.
+import "hawser/proto/cause"
+
+// State is the connection state that is reported in metrics.
 type State uint8
 
-// The states. A connection begins in Connecting and ends in Disconnected.
+// Connection states. A connection starts in Connecting and ends in Disconnected.
 const (
-	Connecting    State = iota // its connect command is not answered yet
-	Connected                  //
-	Draining                   // it was asked to change to another node, by a time
-	Disconnecting              // a close frame is on its way
-	Disconnected               //
+	Connecting State = iota // the connect command has not completed
+	Connected
+	Draining      // the client must move to another node before a deadline
+	Disconnecting // a close frame has been queued
+	Disconnected
 )
 
-// States are their names, by State.
+// States holds the name of each State.
 var States = [...]string{"CONNECTING", "CONNECTED", "DRAINING", "DISCONNECTING", "DISCONNECTED"}
 
-// Stamp notes when the session came to its state, by the clock of its shell, and returns
-// what it has noted before. It is kept here as there is room.
-func (s *Session) Stamp(at uint32) (before uint32) {
-	before, s.stamp = s.stamp, at
+// SwapStateTime stores the time at which the session entered its current state, and returns
+// the previous value. The caller chooses the clock. The value is stored in Session because
+// the struct has spare padding.
+func (s *Session) SwapStateTime(at uint32) (before uint32) {
+	before, s.stateTime = s.stateTime, at
 	return before
 }
 
-// Group is Handshake.Group, from any goroutine. It is kept here as there is room.
+// Group returns Handshake.Group, which is stored in Session because the struct has spare
+// padding. It may be called from any goroutine.
 func (s *Session) Group() uint16 { return s.group }
 
-// State returns where the session stands.
+// State returns the current state of the connection.
 func (s *Session) State() State {
 	switch {
 	case s.phase == phaseEnded:
@@ -39,3 +43,10 @@ func (s *Session) State() State {
 	}
 	return Connecting
 }
+
+// Cause returns the reason why the session was closed, or 0 if it has not been closed.
+func (s *Session) Cause() cause.Code { return s.closeCause }
+
+// IsOpen reports whether the client is connected and has not been superseded by a newer
+// connection.
+func (s *Session) IsOpen() bool { return s.phase == phaseOpen && !s.superseded }

@@ -9,154 +9,157 @@ import (
 	"hawser/proto/tags"
 )
 
-// subscription is one channel of a session.
+// subscription is a session's subscription to one channel.
 type subscription struct {
 	channel string
-	attempt uint32 // of Acquire; a late Acquired has an older one
-	id      uint32 // command to answer
-	joined  bool   // false while the interest is under way
-	present bool   // the rule wants the members to be known
-	watch   bool   // the client wants joins and leaves
-	// admitted: the application began it, and id is the ticket of Admit.
-	admitted bool
+	attempt uint32 // matches an Acquired event to its Acquire
+	id      uint32 // id of the client's command
+	joined  bool   // false until the broker subscription is ready
+	present bool   // the channel's rule enables presence
+	watch   bool   // the client requested join and leave events
+	// byServer is true if the backend created the subscription. In that case id is the
+	// ticket of the ServerSubscribe event.
+	byServer bool
 }
 
 const (
-	// maxEpoch bounds the epoch of a position that a client sends, in bytes.
+	// maxEpoch is the maximum length of the epoch in a client's position, in bytes.
 	maxEpoch = 64
-	// latest is Subscribe.recover for who wants the newest publication only.
+	// latest is the value of Subscribe.recover that requests only the newest publication.
 	latest = "latest"
-	// UnsubscribedEarly answers a subscribe that an unsubscribe has overtaken.
+	// UnsubscribedEarly is the error message for a subscribe command that was canceled by
+	// an unsubscribe before it completed.
 	UnsubscribedEarly = "unsubscribed before the subscription began"
 )
 
 func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Effect {
 	channel := m.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	if len(m.GetSince().GetIncarnation()) > maxEpoch {
-		return append(out, refuse(id, 400, "since.incarnation over 64 bytes", false))
+		return append(out, errorReply(id, 400, "since.incarnation must be at most 64 bytes", false))
 	}
-	want, err := wantOf(m)
+	selection, err := parseSelection(m)
 	if err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	rule, known := s.config.rule(channel)
 	if !known {
-		return append(out, refuse(id, 404, "unknown channel", false))
+		return append(out, errorReply(id, 404, "unknown channel", false))
 	}
-	if i := s.find(channel); i >= 0 && s.subs[i].admitted {
-		return s.adoptSubscription(i, id, m, want, rule, out)
+	if i := s.findSubscription(channel); i >= 0 && s.subs[i].byServer {
+		return s.adoptSubscription(i, id, m, selection, rule, out)
 	}
-	granted := rule.Subscribe.grants(s.subscribeGrants(), channel) || s.extra != nil && slices.Contains(s.extra.channels, channel)
+	granted := rule.Subscribe.permits(s.subscribeGrants(), channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
 	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" {
-		return append(out, rule.Subscribe.deny(id, "subscribe to"))
+		return append(out, rule.Subscribe.deny(id, "subscribing to"))
 	}
-	if answer, refused := s.refusesMore(id, channel, rule); refused {
-		return append(out, answer)
+	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
+		return append(out, reply)
 	}
 	if !granted {
-		return s.ask(question{id: id, channel: channel, subscribe: m, want: want, byApp: rule.Subscribe == ByApp}, out)
+		return s.requestDecision(pendingDecision{id: id, channel: channel, subscribe: m, selection: selection, byApp: rule.Subscribe == ByApp}, out)
 	}
-	return s.follow(id, m, want, rule, out)
+	return s.startSubscription(id, m, selection, rule, out)
 }
 
-// refusesMore is the answer to a subscribe that cannot be now, whatever the rule grants; ok is
-// false when it can.
-func (s *Session) refusesMore(id uint32, channel string, rule Rule) (answer Reply, ok bool) {
+// rejectSubscribe checks for the conditions other than permissions that prevent a
+// subscription. If it finds one, it returns the error reply and true.
+func (s *Session) rejectSubscribe(id uint32, channel string, rule Rule) (reply Reply, ok bool) {
 	switch {
-	case s.find(channel) >= 0 || s.asksFor(channel) >= 0:
-		return refuse(id, 409, "already subscribed", false), true
+	case s.findSubscription(channel) >= 0 || s.findPendingSubscribe(channel) >= 0:
+		return errorReply(id, 409, "already subscribed", false), true
 	case len(s.subs) >= s.config.MaxChannels:
-		return refuse(id, 429, fmt.Sprintf("at most %d channels per connection", s.config.MaxChannels), false), true
+		return errorReply(id, 429, fmt.Sprintf("too many subscriptions (limit %d per connection)", s.config.MaxChannels), false), true
 	}
-	return s.refusesDegraded(id, rule)
+	return s.rejectIfDegraded(id, rule)
 }
 
-// wantOf is which publications a subscribe asks for, or why it cannot be.
-func wantOf(m *clientv1.Subscribe) (w Want, err error) {
+// parseSelection validates the filter and the recovery mode of a subscribe command and
+// returns them as a Selection.
+func parseSelection(m *clientv1.Subscribe) (w Selection, err error) {
 	if how := m.GetRecover(); how != "" && how != latest {
-		return w, fmt.Errorf("recover: %s: want %s, or none", names.Clip(how), latest)
+		return w, fmt.Errorf("invalid recover value %s: must be %s or empty", names.Clip(how), latest)
 	}
 	w.Latest = m.GetRecover() == latest
 	w.Filter, err = tags.Compile(m.GetFilter())
 	return w, err
 }
 
-// follow begins a subscription that the client may have.
-func (s *Session) follow(id uint32, m *clientv1.Subscribe, want Want, rule Rule, out []Effect) []Effect {
+// startSubscription starts a subscription that has been authorized.
+func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection Selection, rule Rule, out []Effect) []Effect {
 	channel := m.GetChannel()
 	s.attempts++
 	s.subs = append(s.subs, subscription{channel: channel, attempt: s.attempts, id: id,
 		present: rule.Presence, watch: rule.Presence && m.GetPresence()})
-	return append(out, Acquire{Channel: channel, Attempt: s.attempts, Since: m.GetSince(), Want: want})
+	return append(out, Acquire{Channel: channel, Attempt: s.attempts, Since: m.GetSince(), Selection: selection})
 }
 
-// refusesDegraded is the answer to a command on a channel that is not served
-// now; ok is false when it is.
-func (s *Session) refusesDegraded(id uint32, rule Rule) (answer Reply, ok bool) {
+// rejectIfDegraded returns an error reply and true if the node is degraded and the
+// channel's rule rejects commands in that state.
+func (s *Session) rejectIfDegraded(id uint32, rule Rule) (reply Reply, ok bool) {
 	reason := s.config.degraded()
 	if reason == "" || rule.Degraded != RefuseDegraded || reason == DegradedHistory && !rule.History {
 		return Reply{}, false
 	}
-	return refuse(id, 503, "this node is degraded ("+reason+") and does not serve the channel now: try again later", true), true
+	return errorReply(id, 503, "this node is degraded ("+reason+") and the channel is unavailable; try again later", true), true
 }
 
-func (s *Session) acquired(e Acquired, out []Effect) []Effect {
+func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	i := s.findAttempt(e.Channel, e.Attempt)
 	if i < 0 {
-		return out // unsubscribed in the meantime, and released then
+		return out // the client has unsubscribed, which released the channel
 	}
 	sub := &s.subs[i]
 	if e.Err != nil {
-		out = append(out, sub.refuse(e.Err), Release{sub.channel})
-		s.remove(i)
+		out = append(out, sub.fail(e.Err), Release{sub.channel})
+		s.removeSubscription(i)
 		return out
 	}
 	sub.joined = true
-	sub.channel = e.Channel // the topic's own text, so that each subscriber does not keep a copy
-	if sub.admitted {
-		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, Admitted: true, ByLogin: sub.id == 0}, Settled{Ticket: sub.id})
+	sub.channel = e.Channel // share the topic's string instead of keeping a copy per subscriber
+	if sub.byServer {
+		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0}, ChangeDone{Ticket: sub.id})
 	} else {
-		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ID: sub.id, Since: e.Since, Want: e.Want, Watch: sub.watch})
+		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ID: sub.id, Since: e.Since, Selection: e.Selection, Watch: sub.watch})
 	}
-	return sub.enter(s.publicClaims(), out)
+	return sub.enterPresence(s.publicClaims(), out)
 }
 
-// joinFailed ends a subscription that had its interest but could not begin.
-func (s *Session) joinFailed(e JoinFailed, out []Effect) []Effect {
-	out = append(out, failure(e.ID, e.Err))
+// handleJoinFailed removes a subscription that failed after its channel was acquired.
+func (s *Session) handleJoinFailed(e JoinFailed, out []Effect) []Effect {
+	out = append(out, errorReplyFor(e.ID, e.Err))
 	i := s.findAttempt(e.Channel, e.Attempt)
 	if i < 0 {
-		return out // unsubscribed in the meantime, and released then
+		return out // the client has unsubscribed, which released the channel
 	}
-	out = s.subs[i].exit(append(out, Release{e.Channel}))
-	s.remove(i)
+	out = s.subs[i].leavePresence(append(out, Release{e.Channel}))
+	s.removeSubscription(i)
 	return out
 }
 
 func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect {
-	i := s.find(channel)
+	i := s.findSubscription(channel)
 	if i < 0 {
-		return s.withdraw(id, channel, out)
+		return s.withdrawSubscribe(id, channel, out)
 	}
 	sub := s.subs[i]
-	s.remove(i)
+	s.removeSubscription(i)
 	if !sub.joined {
-		out = append(out, sub.refuse(errEarly))
+		out = append(out, sub.fail(errUnsubscribedEarly))
 	}
-	return sub.exit(append(out, Leave{Channel: sub.channel, ID: id}, Release{sub.channel}))
+	return sub.leavePresence(append(out, Leave{Channel: sub.channel, ID: id}, Release{sub.channel}))
 }
 
-// maySee reports whether the client may read what a channel has: where it may
-// subscribe, or has been subscribed.
-func (s *Session) maySee(rule Rule, channel string) bool {
-	return rule.Subscribe.grants(s.subscribeGrants(), channel) || s.find(channel) >= 0
+// mayRead reports whether the client may read a channel's history and presence. It may if
+// it is subscribed, or if the rule or its token allows it to subscribe.
+func (s *Session) mayRead(rule Rule, channel string) bool {
+	return rule.Subscribe.permits(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
 }
 
-// find is the place of a channel in subs, or -1.
-func (s *Session) find(channel string) int {
+// findSubscription returns the index of a channel in s.subs, or -1.
+func (s *Session) findSubscription(channel string) int {
 	for i := range s.subs {
 		if s.subs[i].channel == channel {
 			return i
@@ -165,16 +168,17 @@ func (s *Session) find(channel string) int {
 	return -1
 }
 
-// findAttempt is find for a late answer, which may be about an older subscription.
+// findAttempt is like findSubscription, but also returns -1 if the subscription belongs to
+// a different attempt.
 func (s *Session) findAttempt(channel string, attempt uint32) int {
-	i := s.find(channel)
+	i := s.findSubscription(channel)
 	if i >= 0 && s.subs[i].attempt != attempt {
 		return -1
 	}
 	return i
 }
 
-func (s *Session) remove(i int) {
+func (s *Session) removeSubscription(i int) {
 	last := len(s.subs) - 1
 	s.subs[i] = s.subs[last]
 	s.subs[last] = subscription{}
@@ -183,40 +187,40 @@ func (s *Session) remove(i int) {
 	}
 }
 
-// enter lists the session among the members of the channel, where the rule wants
-// them to be known.
-func (sub *subscription) enter(claims []byte, out []Effect) []Effect {
+// enterPresence adds the session to the channel's members if the rule enables presence.
+func (sub *subscription) enterPresence(claims []byte, out []Effect) []Effect {
 	if sub.present && sub.joined {
 		return append(out, EnterPresence{sub.channel, claims})
 	}
 	return out
 }
 
-// exit takes enter back.
-func (sub *subscription) exit(out []Effect) []Effect {
+// leavePresence undoes enterPresence.
+func (sub *subscription) leavePresence(out []Effect) []Effect {
 	if sub.present && sub.joined {
 		return append(out, LeavePresence{sub.channel})
 	}
 	return out
 }
 
-// presence reads the members of a channel, for clients that may subscribe to it.
+// presence handles a presence command. The client must be subscribed to the channel or be
+// allowed to subscribe to it.
 func (s *Session) presence(id uint32, m *clientv1.GetPresence, out []Effect) []Effect {
 	channel := m.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
-		return append(out, refuse(id, 400, err.Error(), false))
+		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	rule, known := s.config.rule(channel)
 	switch {
 	case !known:
-		return append(out, refuse(id, 404, "unknown channel", false))
+		return append(out, errorReply(id, 404, "unknown channel", false))
 	case !rule.Presence:
-		return append(out, refuse(id, 403, "this channel has no presence", false))
-	case !s.maySee(rule, channel):
-		return append(out, rule.Subscribe.deny(id, "presence of"))
-	case int(s.reading) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a client that comes back asks for all its channels at once
-		return append(out, refuse(id, 429, "too many presence commands in flight", true))
+		return append(out, errorReply(id, 403, "presence is not enabled for this channel", false))
+	case !s.mayRead(rule, channel):
+		return append(out, rule.Subscribe.deny(id, "reading the presence of"))
+	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client queries all its channels at once
+		return append(out, errorReply(id, 429, "too many presence commands in flight", true))
 	}
-	s.reading++
+	s.presenceInFlight++
 	return append(out, ReadPresence{ID: id, Channel: channel})
 }

@@ -1,11 +1,12 @@
-// Package recent has what a node remembers of its channels' last publications, so that
-// most clients that come back are served from memory. Times are the caller's, in
-// milliseconds that may wrap.
+// Package recent caches the latest publications of channels with history, so that most
+// reconnecting clients can recover from memory. The caller supplies all times as
+// millisecond counts, which may wrap around.
 //
-// # Vocabulary
+// # Terms
 //
-// Tail: the end of a channel with history as this node knows it. Hot buffer: its last
-// publications, in memory. Turn: numbers what happened to a channel, publications and
-// losses. Mark: what a listener has of what is still on its way. Pace: the publications
-// of a channel by time.
+//   - A Tail holds a channel's current position on this node and its hot buffer.
+//   - The hot buffer holds the channel's most recent publications.
+//   - An Item is a publication or a loss of publications. Each item has a serial number,
+//     which keeps increasing when the channel's epoch changes.
+//   - A Mark records which in-flight items a new subscriber has already received.
 package recent

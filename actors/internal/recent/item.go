@@ -8,34 +8,35 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Item is one thing that happened to a channel with history: a publication,
-// or the loss of some. It is shared by the hot buffer and the shards.
+// Item is an event on a channel with history: either a publication or a loss of
+// publications. The hot buffer and the shards share it.
 type Item struct {
-	// Immutable after Tail.Append or Tail.Lose, but for Reached, Missed and Filtered.
+	// These fields are immutable after Tail.Append or Tail.RecordLoss, except for the
+	// counters Reached, Missed and Filtered.
 	Tail     *Tail
-	Turn     uint64 // counts the items of the tail
-	Seq      uint64 // of the publication, or where it goes on after the loss
-	from     *clientv1.Sender
+	Serial   uint64 // position in the tail's sequence of items
+	Seq      uint64 // the publication's seq, or the channel's seq after a loss
+	sender   *clientv1.Sender
 	Tags     map[string]string
 	data     []byte
-	at       uint32             // milliseconds
-	Reached  atomic.Uint32      // connections that got it as it came; see actors.Fate
-	Position *clientv1.Position // of a loss; nil for a publication
-	// LostAfter is the seq at which the channel stood before a loss, or 0 if the epoch has changed.
+	at       uint32             // arrival time in milliseconds
+	Reached  atomic.Uint32      // connections that received it live; see actors.DeliveryStats
+	Position *clientv1.Position // the position after a loss; nil for a publication
+	// LostAfter is the channel's seq before a loss, or 0 if the epoch changed.
 	LostAfter uint64
 
-	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // by Wire.Index; nil until a client needs the form
+	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // indexed by Wire.Index; nil until a client needs the format
 
-	Missed atomic.Uint32 // connections that did not, though they were subscribed
-	cost   int32         // guarded by tail.mu; bytes on the books, 0 once it is trimmed
+	Missed atomic.Uint32 // subscribed connections that did not receive it
+	cost   int32         // guarded by Tail.mu; bytes charged to the tail, or 0 once trimmed
 
-	Filtered atomic.Uint32 // connections whose filter left it out
+	Filtered atomic.Uint32 // connections whose filter excluded it
 }
 
-// itemCost is what an item takes beside its data and frames, in bytes.
+// itemCost is the size of an item in bytes, excluding its data and frames.
 const itemCost = 160
 
-// senderCost is what a sender adds, in bytes.
+// senderCost returns the estimated size of a sender in bytes.
 func senderCost(from *clientv1.Sender) int {
 	if from == nil {
 		return 0
@@ -43,7 +44,7 @@ func senderCost(from *clientv1.Sender) int {
 	return 96 + len(from.User) + len(from.Claims)
 }
 
-// tagCost is what tags add, in bytes.
+// tagCost returns the estimated size of a set of tags in bytes.
 func tagCost(all map[string]string) (bytes int) {
 	for name, value := range all {
 		bytes += 48 + len(name) + len(value)
@@ -51,25 +52,26 @@ func tagCost(all map[string]string) (bytes int) {
 	return bytes
 }
 
-// Publication is the item as clients get it.
+// Publication returns the item as a protocol message.
 func (it *Item) Publication() *clientv1.Publication {
-	return &clientv1.Publication{Channel: it.Tail.channel, Seq: it.Seq, Sender: it.from, Tags: it.Tags, Data: it.data}
+	return &clientv1.Publication{Channel: it.Tail.channel, Seq: it.Seq, Sender: it.sender, Tags: it.Tags, Data: it.data}
 }
 
-// Frame is the item in the form w; nil until it is kept.
+// Frame returns the item's cached encoding in the format w, or nil if there is none.
 func (it *Item) Frame(w ports.Wire) *outbox.Frame { return it.frames[w.Index()].Load() }
 
-// Mark says what a listener has already, though the shard has not passed it.
+// Mark records the items that a subscriber has already received but that its shard may not
+// have processed yet.
 type Mark struct {
-	Turn  uint64 // items up to it
-	Epoch string
-	Seq   uint64 // publications up to it: the client was on a node that is ahead of this one
+	Serial uint64 // the subscriber has all items up to this serial number
+	Epoch  string
+	Seq    uint64 // it also has all publications up to this seq, from a node that is further ahead
 }
 
-// Covers reports whether the listener has what it brings.
+// Covers reports whether the subscriber has already received the item.
 func (m Mark) Covers(it *Item) bool {
 	switch {
-	case it.Turn <= m.Turn:
+	case it.Serial <= m.Serial:
 		return true
 	case it.Position != nil && it.Position.Incarnation != m.Epoch:
 		return false

@@ -12,54 +12,54 @@ import (
 	"hawser/proto/tags"
 )
 
-// Limits bound the hot buffer of one channel.
+// Limits holds the limits for one channel's hot buffer.
 type Limits struct {
 	Messages, Bytes int
 	Age             int32 // milliseconds
 }
 
-// Tail is the end of a channel with history as this node knows it: where it
-// stands, and the last publications (the hot buffer), so that most clients
-// that come back are served from memory.
+// Tail is this node's view of the end of a channel's history. It holds the channel's
+// current position and the hot buffer of recent publications.
 //
-// Its order is the one thing that joins, shards and Deliver agree on: an item
-// gets its turn before Deliver looks for listeners, and a listener is counted
-// before its join takes the present turn. So a delivery of a later turn finds
-// the listener, and one of an earlier turn is in what the join has seen.
+// The tail orders joins relative to deliveries. An item receives its serial number before
+// Deliver checks for subscribers, and a subscriber is counted before its join reads the
+// current serial number. An item with a higher serial number is therefore delivered to the
+// subscriber, and every other item is covered by the join's snapshot.
 type Tail struct {
 	// Immutable after NewTail.
 	channel string
 	limits  Limits
 
-	settled atomic.Uint64 // turn up to which all shards have been sent what they need
+	sentSerial atomic.Uint64 // all items up to this serial number have been sent to the shards
 
-	mu     sync.Mutex
-	epoch  string  // guarded by mu, as all down to closed
-	turn   uint64  // of the last item
-	seq    uint64  // where the channel stands
-	from   uint64  // every publication after it, up to seq, is in items
-	items  []*Item // oldest first
-	bytes  int     // cost of items
-	void   bool    // the channel has no publication
-	closed bool    // the topic is gone
+	mu         sync.Mutex
+	epoch      string  // guarded by mu, as are all fields down to closed
+	serial     uint64  // serial number of the last item
+	seq        uint64  // the channel's current seq
+	from       uint64  // items holds every publication after this seq
+	items      []*Item // oldest first
+	bytes      int     // total cost of items
+	knownEmpty bool    // the channel's history is known to be empty
+	closed     bool    // the topic has been removed
 
-	// Guarded by hot.mu.
-	counted      int    // bytes, as of the last hot.note
-	touched      uint32 // milliseconds; of the last item
-	listed       bool   // here, as it takes no room
+	// Guarded by Cache.mu.
+	countedBytes int    // size in bytes at the last Cache.Update
+	lastItemAt   uint32 // time of the last item, in milliseconds
+	listed       bool   // the tail is in the cache's list; placed here to use padding
 	older, newer *Tail
 }
 
-// NewTail begins with nothing.
+// NewTail returns an empty tail.
 func NewTail(channel string, limits Limits) *Tail { return &Tail{channel: channel, limits: limits} }
 
-// Anchor makes p the start of the live publications. What came before the
-// broker answered is sorted into before and after.
-func (t *Tail) Anchor(p *clientv1.Position) {
+// SetStart sets the position at which live delivery starts. Publications may have arrived
+// before the broker confirmed the subscription. Those up to p are discarded, and later ones
+// are kept.
+func (t *Tail) SetStart(p *clientv1.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.epoch != "" && t.epoch != p.GetIncarnation() {
-		return // a loss came first, in the order of the deliveries: p is older
+		return // a loss has already moved the tail to a newer epoch
 	}
 	t.epoch = p.GetIncarnation()
 	for len(t.items) > 0 && t.items[0].Seq <= p.GetSeq() {
@@ -68,33 +68,36 @@ func (t *Tail) Anchor(p *clientv1.Position) {
 	t.seq, t.from = max(t.seq, p.GetSeq()), max(t.from, p.GetSeq())
 }
 
-// Append takes the next publication. It returns nil for one that is not after
-// the last, and when the topic is gone.
+// Append adds the next publication and returns its item. It returns nil if the publication
+// is not newer than the current position, or if the tail is closed.
 func (t *Tail) Append(p *clientv1.Publication, now uint32) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || p.Seq <= t.seq {
 		return nil
 	}
-	t.turn++
+	t.serial++
 	t.seq = p.Seq
 	return t.add(p, now)
 }
 
-// add keeps a publication as the newest item.
+// add appends a publication to the hot buffer.
 func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
-	it := &Item{Tail: t, Turn: t.turn, Seq: p.Seq, from: p.Sender, Tags: p.Tags, data: p.Data, at: now}
+	it := &Item{Tail: t, Serial: t.serial, Seq: p.Seq, sender: p.Sender, Tags: p.Tags, data: p.Data, at: now}
 	t.items = append(t.items, it)
-	t.void = false
+	t.knownEmpty = false
 	t.charge(it, itemCost+len(p.Data)+senderCost(p.Sender)+tagCost(p.Tags))
 	return it
 }
 
-// Learn takes the newest publication from the broker, for a tail without any, and
-// returns it; coming: it is on its way here. One that is older than where the channel
-// stands is of a copy that lags, or what is left where the newest was removed: then it
-// comes the same when asked again, and final is set.
-func (t *Tail) Learn(h *clientv1.History, now uint32, final bool) (it *Item, coming bool) {
+// SeedNewest stores the newest publication from a history response in an empty tail, and
+// returns its item. If the publication is ahead of the tail, live delivery will bring it,
+// so SeedNewest stores nothing and sets coming.
+//
+// If the publication is behind the tail, either a lagging replica served it or newer
+// publications were deleted. It is then stored only if final is true, which the caller sets
+// on its last attempt.
+func (t *Tail) SeedNewest(h *clientv1.History, now uint32, final bool) (it *Item, coming bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || len(t.items) > 0 || h.GetPosition().GetIncarnation() != t.epoch {
@@ -102,7 +105,7 @@ func (t *Tail) Learn(h *clientv1.History, now uint32, final bool) (it *Item, com
 	}
 	n := len(h.GetPublications())
 	if n == 0 {
-		t.void = true
+		t.knownEmpty = true
 		return nil, false
 	}
 	p := h.Publications[n-1]
@@ -112,35 +115,35 @@ func (t *Tail) Learn(h *clientv1.History, now uint32, final bool) (it *Item, com
 	return t.add(p, now), false
 }
 
-// Lose empties the hot buffer: what was published up to p is lost to this
-// node. It returns nil when the topic is gone.
-func (t *Tail) Lose(p *clientv1.Position, now uint32) *Item {
+// RecordLoss records that this node missed publications up to p. It empties the hot buffer
+// and returns an item for the loss, or nil if the tail is closed.
+func (t *Tail) RecordLoss(p *clientv1.Position, now uint32) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
 		return nil
 	}
 	t.clear()
-	t.void = false
-	t.turn++
+	t.knownEmpty = false
+	t.serial++
 	after := uint64(0)
 	if t.epoch == p.GetIncarnation() {
 		after = min(t.seq, p.GetSeq())
 	}
 	t.epoch, t.seq, t.from = p.GetIncarnation(), p.GetSeq(), p.GetSeq()
-	return &Item{Tail: t, Turn: t.turn, Seq: t.seq, at: now, Position: t.present(), LostAfter: after}
+	return &Item{Tail: t, Serial: t.serial, Seq: t.seq, at: now, Position: t.position(), LostAfter: after}
 }
 
-// charge puts bytes of an item on the books and keeps to the limits.
+// charge adds bytes to an item's cost and trims the buffer to its limits.
 func (t *Tail) charge(it *Item, bytes int) {
 	it.cost += int32(bytes)
 	t.bytes += bytes
-	for len(t.items) > 0 && t.over(it.at) {
+	for len(t.items) > 0 && t.exceedsLimits(it.at) {
 		t.trim()
 	}
 }
 
-func (t *Tail) over(now uint32) bool {
+func (t *Tail) exceedsLimits(now uint32) bool {
 	return len(t.items) > t.limits.Messages || t.bytes > t.limits.Bytes || int32(now-t.items[0].at) > t.limits.Age
 }
 
@@ -150,7 +153,7 @@ func (t *Tail) trim() {
 	t.bytes -= int(it.cost)
 	it.cost = 0
 	t.from = max(t.from, it.Seq)
-	t.items[0] = nil // the array lives on until append needs a larger one
+	t.items[0] = nil // the backing array stays alive until append replaces it
 	t.items = t.items[1:]
 }
 
@@ -161,14 +164,14 @@ func (t *Tail) clear() {
 	t.items, t.bytes, t.from = nil, 0, t.seq
 }
 
-// forget empties the hot buffer; the channel goes on.
-func (t *Tail) forget() {
+// evict empties the hot buffer but keeps the channel's position.
+func (t *Tail) evict() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clear()
 }
 
-// close is forget for a topic that is gone: nothing may come in any more.
+// close empties the hot buffer and makes the tail reject further items.
 func (t *Tail) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -176,15 +179,16 @@ func (t *Tail) close() {
 	t.closed = true
 }
 
-// size is the bytes of the hot buffer.
+// size returns the size of the hot buffer in bytes.
 func (t *Tail) size() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.bytes
 }
 
-// Keep remembers the encodings of an item, as long as it is kept itself.
-func (t *Tail) Keep(it *Item, frames *[ports.WireCount]*outbox.Frame) {
+// CacheFrames stores the encodings of an item. They count toward the buffer's size until
+// the item is trimmed.
+func (t *Tail) CacheFrames(it *Item, frames *[ports.WireCount]*outbox.Frame) {
 	bytes := 0
 	for i, f := range frames {
 		if f != nil && it.frames[i].CompareAndSwap(nil, f) {
@@ -198,84 +202,86 @@ func (t *Tail) Keep(it *Item, frames *[ports.WireCount]*outbox.Frame) {
 	}
 }
 
-// MarkSent notes that the shards have been sent what they need of an item.
-func (t *Tail) MarkSent(it *Item) { t.settled.Store(it.Turn) }
+// MarkSent records that an item has been sent to every shard that needs it.
+func (t *Tail) MarkSent(it *Item) { t.sentSerial.Store(it.Serial) }
 
-// IsSent reports whether that holds for all items up to turn.
-func (t *Tail) IsSent(turn uint64) bool { return t.settled.Load() >= turn }
+// IsSent reports whether all items up to the given serial number have been sent to the
+// shards.
+func (t *Tail) IsSent(serial uint64) bool { return t.sentSerial.Load() >= serial }
 
-// present is where the channel stands. The caller has mu.
-func (t *Tail) present() *clientv1.Position {
+// position returns the channel's current position. The caller must hold t.mu.
+func (t *Tail) position() *clientv1.Position {
 	return &clientv1.Position{Incarnation: t.epoch, Seq: t.seq}
 }
 
-// Standing is what a join sees of a tail at one moment.
-type Standing struct {
-	Turn     uint64
-	Position *clientv1.Position // the present
-	Reach    Reach
-	Missed   []*Item // after since, when Reach is Within
+// Snapshot is a consistent view of a tail, taken for a joining subscriber.
+type Snapshot struct {
+	Serial   uint64
+	Position *clientv1.Position // the channel's current position
+	Coverage Coverage
+	Missed   []*Item // the items after the client's position, if Coverage is Buffered
 }
 
-// Reach says what the hot buffer knows of a position.
-type Reach uint8
+// Coverage describes how a client's position relates to the hot buffer.
+type Coverage uint8
 
-// What there is to know of one.
+// Coverage values.
 const (
-	Within    Reach = iota // everything after it is here
-	Before                 // something after it is not here any more, or never was
-	Beyond                 // the node has not got there yet
-	Elsewhere              // it is of another epoch
+	Buffered   Coverage = iota // the buffer holds every publication after the position
+	TooOld                     // the buffer lacks some publications after the position
+	Ahead                      // the position is ahead of this node
+	OtherEpoch                 // the position belongs to another epoch
 )
 
-// Look takes the present, and what came after since. since may be nil: then
-// there is nothing to catch up with.
-func (t *Tail) Look(since *clientv1.Position) Standing {
+// SnapshotSince returns the current position and the items after since. If since is nil,
+// the snapshot contains no items.
+func (t *Tail) SnapshotSince(since *clientv1.Position) Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := Standing{Turn: t.turn, Position: t.present()}
+	now := Snapshot{Serial: t.serial, Position: t.position()}
 	switch {
 	case since == nil:
 	case since.Incarnation != t.epoch:
-		now.Reach = Elsewhere
+		now.Coverage = OtherEpoch
 	case since.Seq > t.seq:
-		now.Reach = Beyond
+		now.Coverage = Ahead
 	case since.Seq < t.from:
-		now.Reach = Before
+		now.Coverage = TooOld
 	default:
-		now.Missed = t.after(since.Seq)
+		now.Missed = t.itemsAfter(since.Seq)
 	}
 	return now
 }
 
-// Newest is Look for a client that wants the newest publication only.
-func (t *Tail) Newest(since *clientv1.Position) Standing {
+// SnapshotNewest is like SnapshotSince, but returns at most the newest publication.
+func (t *Tail) SnapshotNewest(since *clientv1.Position) Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := Standing{Turn: t.turn, Position: t.present()}
+	now := Snapshot{Serial: t.serial, Position: t.position()}
 	switch known := since != nil && since.Incarnation == t.epoch; {
 	case known && since.Seq > t.seq:
-		now.Reach = Beyond
-	case known && since.Seq == t.seq || t.void:
+		now.Coverage = Ahead
+	case known && since.Seq == t.seq || t.knownEmpty:
 	case len(t.items) == 0:
-		now.Reach = Before
+		now.Coverage = TooOld
 	case !known || since.Seq < t.items[len(t.items)-1].Seq:
 		now.Missed = []*Item{t.items[len(t.items)-1]}
 	}
 	return now
 }
 
-// NewestMatch is Newest for a client with a filter. Missed has the newest buffered publication after
-// since that matches, if there is one. The buffer has every publication with a seq above buffered.
-func (t *Tail) NewestMatch(since *clientv1.Position, filter *tags.Filter) (now Standing, buffered uint64) {
+// SnapshotNewestMatch is like SnapshotNewest, but for a client with a filter. Missed holds
+// the newest buffered publication after since that matches the filter, if any. The buffer
+// contains every publication whose seq is greater than buffered.
+func (t *Tail) SnapshotNewestMatch(since *clientv1.Position, filter *tags.Filter) (now Snapshot, buffered uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now, after := Standing{Turn: t.turn, Position: t.present()}, uint64(0)
+	now, after := Snapshot{Serial: t.serial, Position: t.position()}, uint64(0)
 	if since.GetIncarnation() == t.epoch {
 		after = since.GetSeq()
 	}
 	if after > t.seq {
-		now.Reach = Beyond
+		now.Coverage = Ahead
 	}
 	for i := len(t.items) - 1; i >= 0 && t.items[i].Seq > after; i-- {
 		if filter.Fits(t.items[i].Tags) {
@@ -286,8 +292,8 @@ func (t *Tail) NewestMatch(since *clientv1.Position, filter *tags.Filter) (now S
 	return now, t.from
 }
 
-// after copies the items behind seq.
-func (t *Tail) after(seq uint64) []*Item {
+// itemsAfter returns a copy of the list of items after seq.
+func (t *Tail) itemsAfter(seq uint64) []*Item {
 	i := len(t.items)
 	for i > 0 && t.items[i-1].Seq > seq {
 		i--
@@ -295,7 +301,7 @@ func (t *Tail) after(seq uint64) []*Item {
 	return append([]*Item(nil), t.items[i:]...)
 }
 
-// Find returns a publication while the hot buffer has it.
+// Find returns the publication with the given seq, or nil if it is not in the hot buffer.
 func (t *Tail) Find(seq uint64) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -306,15 +312,16 @@ func (t *Tail) Find(seq uint64) *Item {
 	return t.items[i]
 }
 
-// maxPageBytes bounds a page of history that comes from memory, as fabric bounds
-// others: half of the default outbox, whatever the encoding adds.
+// maxPageBytes limits the data in a history page that is served from memory. It matches the
+// fabric's limit and is half of the default outbox size, which leaves room for encoding
+// overhead.
 const maxPageBytes = 128 << 10
 
-// Page is what the hot buffer has of a query with a position; nil when it does not have
-// all of it.
+// Page serves a history query from the hot buffer. The query must have a Since position.
+// Page returns nil if the buffer does not cover that position.
 func (t *Tail) Page(q *clientv1.GetHistory) *clientv1.History {
-	now := t.Look(q.Since)
-	if now.Reach != Within {
+	now := t.SnapshotSince(q.Since)
+	if now.Coverage != Buffered {
 		return nil
 	}
 	h := &clientv1.History{Channel: t.channel, Position: q.Since}

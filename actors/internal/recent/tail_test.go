@@ -11,7 +11,7 @@ func at(seq uint64) *clientv1.Position { return &clientv1.Position{Incarnation: 
 // filled is a tail that has the last 3 of the publications 11 to 15.
 func filled() *Tail {
 	t := NewTail("news", Limits{Messages: 3, Bytes: 1 << 20, Age: 1000})
-	t.Anchor(at(10))
+	t.SetStart(at(10))
 	for seq := uint64(11); seq <= 15; seq++ {
 		t.Append(&clientv1.Publication{Channel: "news", Seq: seq, Data: []byte("1")}, 0)
 	}
@@ -23,14 +23,14 @@ func TestLook(t *testing.T) {
 	tail := filled()
 	for _, c := range []struct {
 		since  *clientv1.Position
-		reach  Reach
+		reach  Coverage
 		missed int
 	}{
-		{nil, Within, 0}, {at(15), Within, 0}, {at(13), Within, 2}, {at(12), Within, 3},
-		{at(11), Before, 0}, {at(16), Beyond, 0}, {&clientv1.Position{Incarnation: "b", Seq: 13}, Elsewhere, 0},
+		{nil, Buffered, 0}, {at(15), Buffered, 0}, {at(13), Buffered, 2}, {at(12), Buffered, 3},
+		{at(11), TooOld, 0}, {at(16), Ahead, 0}, {&clientv1.Position{Incarnation: "b", Seq: 13}, OtherEpoch, 0},
 	} {
-		if got := tail.Look(c.since); got.Reach != c.reach || len(got.Missed) != c.missed || got.Position.Seq != 15 {
-			t.Errorf("since %v: got reach %d with %d missed at %v, want %d with %d at 15", c.since, got.Reach, len(got.Missed), got.Position, c.reach, c.missed)
+		if got := tail.SnapshotSince(c.since); got.Coverage != c.reach || len(got.Missed) != c.missed || got.Position.Seq != 15 {
+			t.Errorf("since %v: got reach %d with %d missed at %v, want %d with %d at 15", c.since, got.Coverage, len(got.Missed), got.Position, c.reach, c.missed)
 		}
 	}
 }
@@ -50,20 +50,20 @@ func TestPage(t *testing.T) {
 // TestLoss: what comes after a loss is in another turn, and covered by no older mark.
 func TestLoss(t *testing.T) {
 	tail := filled()
-	seen := Mark{Turn: tail.Look(nil).Turn, Epoch: "a", Seq: 20}
-	loss := tail.Lose(&clientv1.Position{Incarnation: "b", Seq: 3}, 0)
-	if seen.Covers(loss) || tail.Find(15) != nil || tail.Look(at(15)).Reach != Elsewhere {
+	seen := Mark{Serial: tail.SnapshotSince(nil).Serial, Epoch: "a", Seq: 20}
+	loss := tail.RecordLoss(&clientv1.Position{Incarnation: "b", Seq: 3}, 0)
+	if seen.Covers(loss) || tail.Find(15) != nil || tail.SnapshotSince(at(15)).Coverage != OtherEpoch {
 		t.Error("the loss left something of what was before")
 	}
 }
 
 // TestPace: the last whole window counts.
 func TestPace(t *testing.T) {
-	var p Pace
+	var p RateCounter
 	for range 30 {
-		p.Count(paceWindow)
+		p.Add(rateWindow)
 	}
-	for millis, want := range map[uint32]float64{paceWindow: 0, 2 * paceWindow: 3, 3 * paceWindow: 0} {
+	for millis, want := range map[uint32]float64{rateWindow: 0, 2 * rateWindow: 3, 3 * rateWindow: 0} {
 		if got := p.PerSecond(millis); got != want {
 			t.Errorf("at %d ms: got %v a second, want %v", millis, got, want)
 		}

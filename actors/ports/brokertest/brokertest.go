@@ -1,6 +1,6 @@
-// Package brokertest has the tests that each ports.Broker passes: the fabric with a
-// real NATS server, and the one in memory that the tests of the actors run on. So these
-// assume nothing of a broker that a node's does not do.
+// Package brokertest is a conformance suite for ports.Broker. It runs against both the real
+// fabric, with a NATS server, and the in-memory broker that the actor tests use. This keeps
+// the actor tests from relying on behavior that the real broker lacks.
 package brokertest
 
 import (
@@ -16,49 +16,51 @@ import (
 
 const tenant = "acme"
 
-// Subject is a broker under test, in which no channel was used yet.
+// Subject is a broker under test. None of its channels may have been used yet.
 type Subject struct {
 	Broker ports.Broker
-	// Kept is a channel with history that holds all of a test, Live one without.
+	// Kept names a channel with enough history for a whole test. Live names a channel
+	// without history.
 	Kept, Live string
-	// Publish has an application publish to Kept, which is subscribed to, and returns
-	// when the node has got it.
+	// Publish publishes to Kept as a backend would, and returns once the node has received
+	// the publications. It is called only after the test has subscribed to Kept.
 	Publish func(texts ...string)
 }
 
-// Run plays each test with a broker of its own.
+// Run runs the suite. It calls open to create a new broker for each test.
 func Run(t *testing.T, open func(t *testing.T) Subject) {
 	for name, test := range map[string]func(*testing.T, Subject){"Live": testLive, "Fetch": testFetch, "History": testHistory} {
 		t.Run(name, func(t *testing.T) { test(t, open(t)) })
 	}
 }
 
-// answer is what a callback was called with.
-type answer struct {
+// result holds the arguments of a broker callback.
+type result struct {
 	texts    []string
 	position *clientv1.Position
-	// recovered is of Fetch; more and gap are of History.
+	// Fetch sets recovered. History sets more and gap.
 	recovered, more, gap bool
 	err                  error
 }
 
-// take waits for the answer to one call, which calls done once.
-func take(t *testing.T, what string, call func(done func(answer))) answer {
+// awaitResult makes a call and waits for its callback. The test fails if the callback runs
+// more than once.
+func awaitResult(t *testing.T, what string, call func(done func(result))) result {
 	t.Helper()
-	answers := make(chan answer, 1)
-	call(func(a answer) {
+	answers := make(chan result, 1)
+	call(func(a result) {
 		select {
 		case answers <- a:
 		default:
-			t.Errorf("%s: a second answer: %+v", what, a)
+			t.Errorf("%s: callback ran twice: %+v", what, a)
 		}
 	})
 	select {
 	case a := <-answers:
-		answers <- a // the next one is too many
+		answers <- a // keep the channel full to detect a second callback
 		return a
 	case <-testkit.Context(t).Done():
-		t.Fatalf("%s: no answer", what)
+		t.Fatalf("%s: callback never ran", what)
 		panic("unreachable")
 	}
 }
@@ -72,8 +74,8 @@ func textsOf(pubs []*clientv1.Publication) (texts []string) {
 
 func (s Subject) subscribe(t *testing.T, channel string) *clientv1.Position {
 	t.Helper()
-	a := take(t, "Subscribe", func(done func(answer)) {
-		s.Broker.Subscribe(tenant, channel, func(p *clientv1.Position, err error) { done(answer{position: p, err: err}) })
+	a := awaitResult(t, "Subscribe", func(done func(result)) {
+		s.Broker.Subscribe(tenant, channel, func(p *clientv1.Position, err error) { done(result{position: p, err: err}) })
 	})
 	if a.err != nil {
 		t.Fatalf("subscribe to %s: %v", channel, a.err)
@@ -82,35 +84,36 @@ func (s Subject) subscribe(t *testing.T, channel string) *clientv1.Position {
 	return a.position
 }
 
-func (s Subject) fetch(t *testing.T, since *clientv1.Position) answer {
+func (s Subject) fetch(t *testing.T, since *clientv1.Position) result {
 	t.Helper()
-	return take(t, "Fetch", func(done func(answer)) {
+	return awaitResult(t, "Fetch", func(done func(result)) {
 		s.Broker.Fetch(tenant, s.Kept, since, func(pubs []*clientv1.Publication, recovered bool, err error) {
 			rising := slices.IsSortedFunc(pubs, func(a, b *clientv1.Publication) int { return int(a.Seq) - int(b.Seq) })
 			if !rising || len(pubs) > 0 && pubs[0].Seq <= since.Seq {
 				t.Errorf("after %v: got %v, want higher numbers, in order", since, pubs)
 			}
-			done(answer{texts: textsOf(pubs), recovered: recovered, err: err})
+			done(result{texts: textsOf(pubs), recovered: recovered, err: err})
 		})
 	})
 }
 
-func (s Subject) history(t *testing.T, q *clientv1.GetHistory) answer {
+func (s Subject) history(t *testing.T, q *clientv1.GetHistory) result {
 	t.Helper()
-	return take(t, "History", func(done func(answer)) {
+	return awaitResult(t, "History", func(done func(result)) {
 		s.Broker.History(tenant, q, func(h *clientv1.History, err error) {
-			done(answer{texts: textsOf(h.GetPublications()), position: h.GetPosition(), more: h.GetMore(), gap: h.GetGap(), err: err})
+			done(result{texts: textsOf(h.GetPublications()), position: h.GetPosition(), more: h.GetMore(), gap: h.GetGap(), err: err})
 		})
 	})
 }
 
-// testLive: a channel without history has no position, and no page.
+// testLive checks that a channel without history has no position and rejects history
+// requests.
 func testLive(t *testing.T, s Subject) {
 	if p := s.subscribe(t, s.Live); p != nil {
 		t.Errorf("got position %v, want none", p)
 	}
-	sent := take(t, "PublishChannel", func(done func(answer)) {
-		s.Broker.PublishChannel(tenant, &clientv1.Publication{Channel: s.Live, Data: []byte("1")}, func(err error) { done(answer{err: err}) })
+	sent := awaitResult(t, "PublishChannel", func(done func(result)) {
+		s.Broker.PublishChannel(tenant, &clientv1.Publication{Channel: s.Live, Data: []byte("1")}, func(err error) { done(result{err: err}) })
 	})
 	if sent.err != nil {
 		t.Errorf("publish: %v", sent.err)
@@ -121,11 +124,12 @@ func testLive(t *testing.T, s Subject) {
 		t.Fatalf("history: got %v, want a StatusError", page.err)
 	}
 	if code, _, temporary := status.Status(); code != 404 || temporary {
-		t.Errorf("history: got code %d, temporary %v, want 404 for good", code, temporary)
+		t.Errorf("history: got code %d, temporary %v, want a permanent 404", code, temporary)
 	}
 }
 
-// testFetch: what came after a position is all there, or it is said that it is not.
+// testFetch checks that Fetch either returns every publication after a position or reports
+// that it cannot.
 func testFetch(t *testing.T, s Subject) {
 	begin := s.subscribe(t, s.Kept)
 	s.Publish("1", "2", "3")
@@ -150,14 +154,14 @@ func testFetch(t *testing.T, s Subject) {
 	}
 }
 
-// testHistory turns the pages of a channel.
+// testHistory checks paging through a channel's history.
 func testHistory(t *testing.T, s Subject) {
 	s.subscribe(t, s.Kept)
 	s.Publish("1", "2", "3")
 	first := s.history(t, &clientv1.GetHistory{Channel: s.Kept, Limit: 2})
 	for _, c := range []struct {
 		name      string
-		got       answer
+		got       result
 		more, gap bool
 		want      string
 	}{

@@ -1,0 +1,50 @@
+package actors
+
+import (
+	"hawser/actors/ports"
+	"hawser/actors/session"
+)
+
+// requestDecision asks the backend to authorize a command. A subscribe command with a valid
+// grant is allowed without calling the backend.
+func (c *Conn) requestDecision(e session.RequestDecision) {
+	if e.Grant != "" && c.system.grants != nil && c.system.grants.IsGranted(c.grantScope(e.Channel, e.ByLogin), e.Grant) {
+		c.send(session.Decided{Ticket: e.Ticket})
+		return
+	}
+	if e.GrantOnly {
+		c.send(session.Decided{Ticket: e.Ticket, Err: errInvalidGrant})
+		return
+	}
+	q := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Required: e.Required}
+	c.system.decider.Decide(q, func(data []byte, err error) {
+		c.send(session.Decided{Ticket: e.Ticket, Data: data, Err: err})
+	})
+}
+
+// noDecider is the Decider that is used if no hooks are configured. It rejects every
+// request.
+type noDecider struct{}
+
+// Connect implements ports.Decider.
+func (noDecider) Connect(_ ports.Login, done func(ports.Identity, error)) {
+	done(ports.Identity{}, errNoDecider)
+}
+
+// Decide implements ports.Decider.
+func (noDecider) Decide(_ ports.Question, done func([]byte, error)) { done(nil, errNoDecider) }
+
+// Errors that originate in this package.
+var (
+	errNoDecider = session.Refused(503, "no hook is configured to authorize this request", true)
+	// errInvalidGrant rejects a subscribe command that depends on a grant that is no longer
+	// valid.
+	errInvalidGrant = session.Refused(403, "the grant is no longer valid: the subscription was revoked or its session has ended", false)
+	// errRefreshNeedsToken rejects a refresh without a token. The backend identified such a
+	// client by its handshake, which is not sent again.
+	errRefreshNeedsToken = session.Refused(401, "refresh requires a token; reconnect to authenticate without one", false)
+	errNoPresence        = session.Refused(503, "presence is not available on this node", false)
+	errChangeTimeout     = session.Refused(504, "timed out applying the change; try again", false)
+	// errTooManyViews rejects a subscription that would exceed maxViews.
+	errTooManyViews = session.Refused(503, "too many distinct filters for this channel on this node; use the same filter for more clients", true)
+)

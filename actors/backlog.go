@@ -1,0 +1,84 @@
+package actors
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"hawser/actors/outbox"
+	"hawser/actors/ports"
+	"hawser/proto/cause"
+)
+
+// backlogLimiter holds the state for enforcing Config.OutboxTotalBytes.
+type backlogLimiter struct {
+	running atomic.Bool
+	backoff atomic.Bool // the last attempt freed too little, so wait for the next Tick
+}
+
+// outboxBounds returns the per-connection outbox limit and the node's meter of stuck bytes.
+func (s *System) outboxBounds() outbox.Bounds {
+	return outbox.Bounds{Bytes: s.config.OutboxBytes, Meter: &s.stuck}
+}
+
+// recordDrops adds an outbox's dropped publications to the metrics.
+func (s *System) recordDrops(l outbox.Losses) {
+	if l.Conflated > 0 {
+		s.recorder.Dropped(ports.DropConflated, l.Conflated)
+	}
+	if l.Oldest > 0 {
+		s.recorder.Dropped(ports.DropOldest, l.Oldest)
+	}
+}
+
+// enforceBacklogLimit shrinks the backlogs of the slowest clients if more than
+// OutboxTotalBytes are waiting for full sockets. It aims for seven eighths of the limit, so
+// that it does not have to scan all connections for every publication. It may be called
+// from any goroutine, and costs one atomic load while the node is under the limit.
+func (s *System) enforceBacklogLimit() {
+	limit := int64(s.config.OutboxTotalBytes)
+	if s.stuck.Load() <= limit || s.backlogLimiter.backoff.Load() || !s.backlogLimiter.running.CompareAndSwap(false, true) {
+		return
+	}
+	defer s.backlogLimiter.running.Store(false)
+	over := int(s.stuck.Load() - (limit - limit/8))
+	slowest := s.slowestConns()
+	shrunk := 0
+	for ; over > 0 && shrunk < len(slowest); shrunk++ {
+		over -= slowest[shrunk].conn.shrinkBacklog()
+	}
+	s.backlogLimiter.backoff.Store(over > 0)
+	if shrunk == 0 {
+		return // the clients have caught up in the meantime
+	}
+	s.log.Warn("total outbox limit exceeded; dropping messages or disconnecting the slowest clients", "node", s.config.Node, "limit_bytes", limit, "connections", shrunk)
+}
+
+// slowConn is a connection with its number of stuck bytes.
+type slowConn struct {
+	conn  *Conn
+	bytes int
+}
+
+// slowestConns returns the connections that have stuck bytes, largest backlog first.
+func (s *System) slowestConns() (all []slowConn) {
+	for _, c := range s.Snapshot() {
+		if bytes := c.out.Stuck(); bytes > 0 {
+			all = append(all, slowConn{c, bytes})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b slowConn) int { return cmp.Compare(b.bytes, a.bytes) })
+	return all
+}
+
+// shrinkBacklog drops a slow client's droppable publications. If that frees less than half
+// of the backlog, it closes the connection. It returns the number of bytes freed.
+func (c *Conn) shrinkBacklog() (freed int) {
+	lost, freed, left := c.out.DropLossy()
+	c.recordDrops(lost)
+	if left > freed {
+		c.Kick(cause.SlowConsumer, c.system.config.RetryAfter)
+		freed += left
+	}
+	return freed
+}

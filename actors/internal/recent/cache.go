@@ -1,0 +1,95 @@
+package recent
+
+import "sync"
+
+// Cache limits the total size of all hot buffers. When the limit is exceeded, it evicts the
+// buffer of the channel that has been idle the longest. Clients of that channel then
+// recover through Broker.Fetch. Cache.mu must be acquired before Tail.mu.
+type Cache struct {
+	Limit int // in bytes; immutable
+
+	mu             sync.Mutex
+	total          int   // guarded by mu
+	oldest, newest *Tail // guarded by mu; list of non-empty tails, by time of last publication
+}
+
+// Update records the current size of t and enforces the limit. fresh is true if t received
+// a publication at the time now. Update returns the number of buffers that it evicted.
+func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.recount(t)
+	if fresh && t.countedBytes > 0 {
+		t.lastItemAt = now
+		h.unlink(t)
+		h.push(t)
+	}
+	for ; h.total > h.Limit && h.oldest != nil; evicted++ {
+		h.evict(h.oldest)
+	}
+	return evicted
+}
+
+// Expire evicts the buffers of channels whose last publication is older than before.
+func (h *Cache) Expire(before uint32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.oldest != nil && int32(h.oldest.lastItemAt-before) < 0 {
+		h.evict(h.oldest)
+	}
+}
+
+// Remove closes a tail and permanently removes it from the cache.
+func (h *Cache) Remove(t *Tail) {
+	t.close()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.recount(t)
+	h.unlink(t)
+}
+
+// Bytes returns the total size of all hot buffers.
+func (h *Cache) Bytes() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.total
+}
+
+func (h *Cache) evict(t *Tail) {
+	t.evict()
+	h.recount(t)
+	h.unlink(t)
+}
+
+func (h *Cache) recount(t *Tail) {
+	size := t.size()
+	h.total += size - t.countedBytes
+	t.countedBytes = size
+}
+
+func (h *Cache) push(t *Tail) {
+	t.older, t.newer, t.listed = h.newest, nil, true
+	if h.newest != nil {
+		h.newest.newer = t
+	} else {
+		h.oldest = t
+	}
+	h.newest = t
+}
+
+func (h *Cache) unlink(t *Tail) {
+	if !t.listed {
+		return
+	}
+	if t.older != nil {
+		t.older.newer = t.newer
+	} else {
+		h.oldest = t.newer
+	}
+	if t.newer != nil {
+		t.newer.older = t.older
+	} else {
+		h.newest = t.older
+	}
+	t.older, t.newer, t.listed = nil, nil, false
+}

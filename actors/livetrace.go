@@ -1,0 +1,144 @@
+package actors
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"hawser/actors/ports"
+	"hawser/actors/session"
+)
+
+// Follow replaces the set of live traces. While the set is empty, tracing costs one pointer
+// load per event.
+func (s *System) Follow(all []ports.Follow) {
+	if len(all) == 0 {
+		s.traces.Store(nil)
+		return
+	}
+	s.traces.Store(&all)
+}
+
+// activeTraces returns the current live traces. Usually there are none.
+func (s *System) activeTraces() []ports.Follow {
+	if all := s.traces.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// emitTrace sends an event to every live trace whose target matches it.
+func (s *System) emitTrace(h ports.Happening) {
+	for _, f := range s.activeTraces() {
+		if f.Concerns(&h) {
+			f.Take(h)
+		}
+	}
+}
+
+// formatAttrs formats log attributes as text such as "remote 192.0.2.1, resumed true". The
+// channel attribute is returned separately.
+func formatAttrs(args []any) (text, channel string) {
+	var parts []string
+	for i := 0; i+1 < len(args); i += 2 {
+		value := fmt.Sprint(args[i+1])
+		switch {
+		case args[i] == "channel":
+			channel = value
+		case value != "":
+			parts = append(parts, fmt.Sprintf("%v %s", args[i], value))
+		}
+	}
+	return strings.Join(parts, ", "), channel
+}
+
+// describePublish returns the trace event to emit if the broker accepts a publication. It
+// returns nil if there are no live traces.
+func (c *Conn) describePublish(e session.Publish) *ports.Happening {
+	if c.system.traces.Load() == nil {
+		return nil
+	}
+	to := "to the application"
+	if e.Destination == ToChannel {
+		to = "to the subscribers"
+	}
+	return &ports.Happening{Speaker: c.sessionRef(), Channel: e.Channel, What: "published", Detail: fmt.Sprintf("%d bytes, %s", len(e.Data), to)}
+}
+
+// traceMembership emits a trace event when a client joins or leaves a channel.
+func (s *shard) traceMembership(c *Conn, t *topic, what string) {
+	if s.system.traces.Load() == nil {
+		return
+	}
+	speaker, _ := s.system.directory.sessionRef(c)
+	s.system.emitTrace(ports.Happening{Speaker: speaker, Channel: t.key.channel, What: what})
+}
+
+// traceDelivery emits trace events for a publication that this shard has delivered. A
+// channel trace receives one event with the totals. A user or session trace receives one
+// event for each subscribed connection.
+func (s *shard) traceDelivery(t *tally) {
+	h := ports.Happening{Speaker: ports.Speaker{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, What: "delivered", Reached: t.delivered, Missed: t.missed}
+	if t.item != nil {
+		h.Seq = t.item.Seq
+	}
+	for _, f := range s.system.activeTraces() {
+		switch {
+		case f.Tenant != h.Tenant:
+		case f.Channel == h.Channel:
+			f.Take(h)
+		case f.Channel == "":
+			for _, c := range s.system.directory.connsOf(f.Target) {
+				if c.shard == s && slices.ContainsFunc(c.slots, func(slot topicSlot) bool { return slot.topic == t.topic }) {
+					f.Take(s.deliveryEventFor(c, h))
+				}
+			}
+		}
+	}
+}
+
+// deliveryEventFor adapts the delivery event h to a single subscriber.
+func (s *shard) deliveryEventFor(c *Conn, h ports.Happening) ports.Happening {
+	h.Speaker, _ = s.system.directory.sessionRef(c)
+	h.Reached, h.Missed = 1, 0
+	if c.out.Sealed() {
+		h.What, h.Reached, h.Missed, h.Detail = "not delivered", 0, 1, "the connection is closing"
+	} else if waiting := c.out.Queued(); waiting > 0 {
+		h.Detail = fmt.Sprintf("%d bytes queued for the client", waiting)
+	}
+	return h
+}
+
+// connsOf returns the connections of the user or session that t selects.
+func (d *directory) connsOf(t ports.Target) []*Conn {
+	if t.User != "" {
+		return d.userConns(t.Tenant, t.User)
+	}
+	if c := d.session(t.Tenant, t.Session); c != nil {
+		return []*Conn{c}
+	}
+	return nil
+}
+
+// Fate describes how one publication was delivered on this node.
+type Fate struct {
+	// Known is true if the publication is still in the hot buffer. Otherwise the counts are
+	// meaningless.
+	Known           bool
+	Reached, Missed int // numbers of subscribers that did and did not receive it live
+	Filtered        int // number of subscribers whose filter excluded it
+}
+
+// FateOf returns this node's delivery counts for a publication on a channel with history.
+func (s *System) FateOf(tenant, channel string, seq uint64) (f Fate) {
+	t := s.topics.find(channelKey{tenant, channel})
+	if t == nil {
+		return f
+	}
+	if tail := t.tail.Load(); tail != nil {
+		if it := tail.Find(seq); it != nil {
+			return Fate{true, int(it.Reached.Load()), int(it.Missed.Load()), int(it.Filtered.Load())}
+		}
+	}
+	return f
+}

@@ -1,0 +1,106 @@
+package actors
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"hawser/actors/ports"
+	"hawser/proto/cause"
+	"hawser/proto/codec"
+)
+
+// shown collects happenings.
+type shown struct {
+	mu  sync.Mutex
+	all []string
+}
+
+func (s *shown) take(h ports.Happening) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	line := h.What
+	if h.Channel != "" {
+		line += " " + h.Channel
+	}
+	if h.User != "" {
+		line += " by " + h.User
+	}
+	s.all = append(s.all, line)
+}
+
+func (s *shown) lines() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(slices.Values(s.all)) // a shard and an actor have no order
+}
+
+// TestFollow: a user and a channel show what happens to them, and nothing of others.
+func TestFollow(t *testing.T) {
+	w := newWorld(t, func(c *Config) { c.Shards = 1 })
+	ann, room := new(shown), new(shown)
+	w.system.Follow([]ports.Follow{{Target: ports.Target{Tenant: "acme", User: "ann"}, Take: ann.take}, {Target: ports.Target{Tenant: "acme", Channel: "room"}, Take: room.take},
+		{Target: ports.Target{Tenant: "rival", User: "ann"}, Take: func(h ports.Happening) { t.Errorf("another tenant sees %+v", h) }}})
+	c := w.dial("ann").subscribe("room")
+	other := w.dial("bob").subscribe("room").subscribe("side")
+	w.deliver("room", 1, 1)
+	w.deliver("side", 1, 1)
+	c.conn.Kick(cause.Kicked, 0)
+	w.settle()
+	if got, want := strings.Join(ann.lines(), ", "), "client accepted by ann, connection closed by ann, delivered room by ann, left room by ann, subscribed room by ann"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got, want := strings.Join(room.lines(), ", "), "delivered room, left room by ann, subscribed room by ann, subscribed room by bob"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	w.system.Follow(nil)
+	w.attach(codec.JSON)
+	other.conn.Kick(cause.Kicked, 0)
+	w.settle()
+	if got := len(ann.lines()) + len(room.lines()); got != 9 {
+		t.Errorf("got %d happenings, want none after the end", got)
+	}
+}
+
+// TestFollowShowsRefusals: the trace of a channel shows a publication as published only if
+// it was accepted, and shows refusals by the broker and by the application.
+func TestFollowShowsRefusals(t *testing.T) {
+	w := newWorld(t, func(c *Config) {
+		c.Rules = []Rule{{Pattern: "room", Subscribe: ByApp, Publish: ByApp, Destination: ToChannel}}
+	})
+	w.system.decider = fakeApp{}
+	room := new(shown)
+	w.system.Follow([]ports.Follow{{Target: ports.Target{Tenant: "acme", Channel: "room"}, Take: room.take}})
+	w.dial("ann").say(publishMessage(2, "room", "1"))
+	w.settle()
+	w.broker.publishErr = errFake503
+	w.dial("bob").say(publishMessage(2, "room", "2"))
+	w.settle()
+	w.system.decider = noDecider{}
+	w.dial("eve").say(publishMessage(2, "room", "3"))
+	w.settle()
+	if got, want := strings.Join(room.lines(), ", "), "command refused room by bob, command refused room by eve, published room by ann"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestFate: a node knows how many got a publication, as long as it has it in memory.
+func TestFate(t *testing.T) {
+	w := newWorld(t, nil)
+	stream := w.stream("room")
+	w.dial("ann").subscribe("room")
+	w.dial("bob").subscribe("room")
+	w.publish("room", 1)
+	w.settle()
+	last := stream.position().Seq
+	if f := w.system.FateOf("acme", "room", last); !f.Known || f.Reached != 2 || f.Missed != 0 {
+		t.Errorf("got %+v, want that both got it", f)
+	}
+	if f := w.system.FateOf("acme", "room", last+1); f.Known {
+		t.Errorf("got %+v of a publication that never was", f)
+	}
+	if f := w.system.FateOf("acme", "other", last); f.Known {
+		t.Errorf("got %+v of a channel without subscribers", f)
+	}
+}

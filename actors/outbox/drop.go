@@ -1,0 +1,130 @@
+package outbox
+
+import "hawser/actors/session"
+
+// Losses counts the frames that an outbox dropped, by policy.
+type Losses struct{ Conflated, Oldest int }
+
+// PutDropping is like TryPut, but drops publications to make room for f. It first drops
+// conflatable publications that have a newer successor on the same channel. It then drops
+// as many of the oldest SlowDropOldest publications as necessary, but only if that frees
+// enough space. If f still does not fit, the error is errDropped if f itself may be
+// dropped, and ErrOverflow otherwise.
+func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.sealed {
+		return false, lost, ErrSealed
+	}
+	if !o.fits(f, b.Bytes) && o.queue.lossy > 0 {
+		lost.Conflated = o.conflate(f)
+	}
+	if !o.fits(f, b.Bytes) && o.queue.lossy > 0 {
+		lost.Oldest = o.dropOldest(min(o.excess(f, b.Bytes), int(o.bytes)))
+	}
+	switch {
+	case o.fits(f, b.Bytes):
+		return o.put(f, b.Meter), lost, nil
+	case f.Slow == session.SlowDropOldest:
+		lost.Oldest++
+		return false, lost, errDropped
+	}
+	return false, lost, ErrOverflow
+}
+
+// DropLossy drops every frame that its policy allows to be dropped and that is not being
+// written. It returns the number of bytes freed and the number of bytes still queued.
+func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.queue == nil || o.sealed {
+		return lost, 0, 0
+	}
+	before := int(o.bytes)
+	if o.queue.lossy > 0 {
+		lost.Conflated = o.conflate(nil)
+		lost.Oldest = o.dropOldest(o.droppableBytes())
+		o.finishRemoval()
+	}
+	return lost, before - int(o.bytes), int(o.bytes)
+}
+
+// Stuck returns the number of bytes that are waiting for a full socket, as reported to the
+// node's meter. It returns 0 for a sealed outbox, whose connection is already closing.
+func (o *Outbox) Stuck() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.queue == nil || o.sealed {
+		return 0
+	}
+	return int(o.queue.metered)
+}
+
+// conflate drops each SlowConflate publication that is followed by a newer publication on
+// the same channel. next, if not nil, counts as the newest frame. The queue may end up
+// empty, so the caller must either add a frame or call finishRemoval.
+func (o *Outbox) conflate(next *Frame) (dropped int) {
+	newest := make(map[any]bool)
+	if next != nil && next.Slow == session.SlowConflate {
+		newest[next.Topic] = true
+	}
+	return o.dropFrames(len(o.queue.frames), func(f *Frame) bool {
+		if f.Slow != session.SlowConflate {
+			return false
+		}
+		superseded := newest[f.Topic]
+		newest[f.Topic] = true
+		return superseded
+	})
+}
+
+// dropOldest drops SlowDropOldest publications, oldest first, until it has freed the given
+// number of bytes. It drops nothing if it cannot free that many.
+func (o *Outbox) dropOldest(bytes int) (dropped int) {
+	q := o.queue
+	end, freed := q.firstUnstarted(), 0
+	for ; end < len(q.frames) && freed < bytes; end++ {
+		if f := q.frames[end]; f.Slow == session.SlowDropOldest {
+			freed += f.Len()
+		}
+	}
+	if freed < bytes {
+		return 0
+	}
+	return o.dropFrames(end, func(f *Frame) bool { return f.Slow == session.SlowDropOldest })
+}
+
+// droppableBytes returns the maximum number of bytes that dropOldest could free.
+func (o *Outbox) droppableBytes() (bytes int) {
+	q := o.queue
+	for _, f := range q.frames[q.firstUnstarted():] {
+		if f.Slow == session.SlowDropOldest {
+			bytes += f.Len()
+		}
+	}
+	return bytes
+}
+
+// dropFrames removes the unstarted frames before index end for which shouldDrop returns
+// true. It visits them from newest to oldest. The remaining frames are shifted toward end,
+// so the cost does not depend on the frames after end.
+func (o *Outbox) dropFrames(end int, shouldDrop func(*Frame) bool) (dropped int) {
+	q := o.queue
+	unstarted, to := q.firstUnstarted(), end
+	for i := end - 1; i >= unstarted; i-- {
+		f := q.frames[i]
+		if shouldDrop(f) {
+			o.subtractFrame(f)
+			dropped++
+			continue
+		}
+		to--
+		q.frames[to] = f
+	}
+	head := to - (unstarted - q.head)
+	copy(q.frames[head:to], q.frames[q.head:unstarted])
+	clear(q.frames[q.head:head])
+	q.head = head
+	q.reportStuck(min(q.metered, o.bytes))
+	return dropped
+}

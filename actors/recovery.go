@@ -1,0 +1,304 @@
+package actors
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"hawser/actors/internal/recent"
+	"hawser/actors/outbox"
+	"hawser/actors/ports"
+	"hawser/actors/session"
+	clientv1 "hawser/proto/client/v1"
+)
+
+// maxFetches limits the broker requests for one join. On a very busy channel, the hot
+// buffer may have moved past the fetched range by the time each response arrives. At the
+// limit, the client receives recovered:false.
+const maxFetches = 3
+
+// recovery is the state of a join to a channel with history. While it waits for the broker,
+// the connection is not in the subscriber list. Publications that arrive during that time
+// are taken from the tail or fetched with another request.
+type recovery struct {
+	// Immutable.
+	join
+	tail *recent.Tail
+
+	// Owned by the shard actor.
+	at            *clientv1.Position // the position that frames extends to
+	frames        []*outbox.Frame
+	bytes         int
+	fetches       int
+	fetchedTo     *clientv1.Position    // the channel's position at the last fetch, which the result covers
+	match         *clientv1.Publication // see joinAtMatch
+	unrecoverable bool                  // the broker could not recover from the client's position
+}
+
+// fetchResult carries the result of Broker.Fetch to the shard.
+type fetchResult struct {
+	recovery  *recovery
+	pubs      []*clientv1.Publication
+	recovered bool
+	err       error
+}
+
+// startRecovery subscribes a connection to a channel with history. The client first
+// receives the publications that it missed, from the hot buffer if possible, and then live
+// publications.
+func (s *shard) startRecovery(m join, t *recent.Tail) {
+	r := &recovery{join: m, tail: t, at: m.since}
+	if m.topic.isLatest() {
+		s.joinAtLatest(r)
+		return
+	}
+	now := t.SnapshotSince(m.since)
+	switch {
+	case m.since == nil || now.Coverage == recent.OtherEpoch:
+		s.joinWithoutRecovery(r, now)
+	case now.Coverage == recent.Buffered:
+		s.completeRecovery(r, now)
+	default:
+		s.recoveries[m.conn] = append(s.recoveries[m.conn], r)
+		s.fetch(r)
+	}
+}
+
+func (s *shard) fetch(r *recovery) {
+	r.fetches++
+	r.fetchedTo = r.tail.SnapshotSince(nil).Position
+	key := r.topic.key
+	s.system.broker.Fetch(key.tenant, key.channel, r.at, func(pubs []*clientv1.Publication, recovered bool, err error) {
+		s.send(fetchResult{r, pubs, recovered, err})
+	})
+}
+
+// handleFetchResult continues a recovery after a fetch, unless the join has been canceled.
+func (s *shard) handleFetchResult(m fetchResult) {
+	r := m.recovery
+	if !slices.Contains(s.recoveries[r.conn], r) {
+		return // the client has unsubscribed or disconnected
+	}
+	if m.err == nil && m.recovered && s.encodeFetched(r, m.pubs) {
+		now := r.tail.SnapshotSince(r.at)
+		if now.Coverage == recent.TooOld && r.fetches < maxFetches {
+			s.fetch(r)
+			return
+		}
+		if s.removeRecovery(r); now.Coverage == recent.Buffered || now.Coverage == recent.Ahead { // the broker has confirmed a position ahead of this node
+			s.completeRecovery(r, now)
+		} else {
+			s.joinWithoutRecovery(r, now)
+		}
+		return
+	}
+	s.removeRecovery(r)
+	if m.err == nil {
+		r.at, r.frames, r.unrecoverable = r.since, nil, !m.recovered
+		if now := r.tail.SnapshotSince(r.since); now.Coverage == recent.Buffered { // the hot buffer now covers the position
+			s.completeRecovery(r, now)
+		} else {
+			s.joinWithoutRecovery(r, now)
+		}
+		return
+	}
+	s.failRecovery(r, m.err)
+}
+
+// failRecovery fails a join because of a broker error.
+func (s *shard) failRecovery(r *recovery, err error) {
+	r.topic.adjustCount(r.conn, -1)
+	s.system.recorder.Recovered(ports.RecoveryRefused)
+	r.conn.send(session.JoinFailed{ID: r.id, Channel: r.topic.key.channel, Attempt: r.attempt, Err: err})
+}
+
+// removeRecovery removes r from the recoveries that are waiting for the broker.
+func (s *shard) removeRecovery(r *recovery) {
+	left := slices.DeleteFunc(s.recoveries[r.conn], func(other *recovery) bool { return other == r })
+	if s.recoveries[r.conn] = left; len(left) == 0 {
+		delete(s.recoveries, r.conn)
+	}
+}
+
+// cancelRecovery cancels c's pending recovery for a channel and returns it. It returns nil
+// if there is none.
+func (s *shard) cancelRecovery(c *Conn, channel string) *recovery {
+	for _, r := range s.recoveries[c] {
+		if r.topic.key.channel == channel {
+			s.removeRecovery(r)
+			r.topic.adjustCount(c, -1)
+			return r
+		}
+	}
+	return nil
+}
+
+// encodeFetched encodes the fetched publications and appends them to r.frames. It returns
+// false if they are too large for an outbox.
+func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
+	for _, p := range pubs {
+		if p.Seq <= r.at.Seq {
+			continue
+		}
+		r.at = &clientv1.Position{Incarnation: r.at.Incarnation, Seq: p.Seq}
+		if !r.topic.filter().Fits(p.Tags) {
+			continue
+		}
+		f := s.system.encoder.Message(r.conn.wire, r.topic.mainTopic().publicationMessage(p))
+		r.frames, r.bytes = append(r.frames, f), r.bytes+f.Len()
+		if r.bytes > max(s.system.config.OutboxBytes, s.system.config.RecoveryBytes) {
+			return false
+		}
+	}
+	if r.fetchedTo.Incarnation == r.at.Incarnation && r.fetchedTo.Seq > r.at.Seq {
+		r.at = r.fetchedTo // an empty channel's position is that of its JetStream stream, not of a publication
+	}
+	return true
+}
+
+// completeRecovery queues the missed publications from r.frames and now.Missed, and adds
+// the client to the subscribers. If the publications do not all fit in the outbox, none of
+// them are sent.
+func (s *shard) completeRecovery(r *recovery, now recent.Snapshot) {
+	requested := r.grant == "" // a new server-side subscription has nothing to recover
+	frames := append(make([]*outbox.Frame, 0, 2+len(r.frames)+len(now.Missed)), s.subscribedFrame(r, r.since, requested))
+	frames = append(frames, r.frames...)
+	for _, it := range now.Missed {
+		if r.topic.filter().Fits(it.Tags) {
+			frames = append(frames, s.system.frameOf(r.topic, it, r.conn.wire))
+		}
+	}
+	if r.topic.filter() != nil && now.Coverage == recent.Buffered && now.Position.GetSeq() > r.since.GetSeq() {
+		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true)) // advance past the filtered publications so that they are not read again
+	}
+	if !s.putExtra(r.conn, frames) {
+		s.joinWithoutRecovery(r, now)
+		return
+	}
+	if requested {
+		s.countRecovered(r)
+	}
+	m := recent.Mark{Serial: now.Serial}
+	if now.Coverage == recent.Ahead {
+		m.Epoch, m.Seq = r.at.Incarnation, r.at.Seq
+	}
+	s.listWithMark(r, m)
+}
+
+func (s *shard) countRecovered(r *recovery) {
+	how := ports.RecoveredHot
+	if r.fetches > 0 {
+		how = ports.RecoveredFetched
+	}
+	s.system.recorder.Recovered(how)
+}
+
+// joinWithoutRecovery adds a subscriber at the channel's current position, and reports a
+// gap if the client requested recovery. A client that is ahead of this node keeps its own
+// position, because live delivery will bring the publications after it.
+func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
+	position, m := now.Position, recent.Mark{Serial: now.Serial}
+	ahead := !r.unrecoverable && r.since.GetIncarnation() == position.Incarnation && r.since.GetSeq() > position.Seq
+	switch {
+	case ahead:
+		position, m.Epoch, m.Seq = r.since, r.since.Incarnation, r.since.Seq
+		s.system.recorder.Recovered(ports.RecoveredFetched)
+	case r.since != nil:
+		s.system.recorder.Recovered(ports.Unrecovered)
+	}
+	_ = s.put(r.conn, s.subscribedFrame(r, position, ahead)) // an overflow closes the connection
+	s.listWithMark(r, m)
+}
+
+// progress tracks which of a topic's items one shard has received and processed.
+type progress struct {
+	sent  atomic.Uint64         // serial number of the last item sent to the shard; written by Deliver
+	done  uint64                // serial number of the last item processed; owned by the shard actor
+	marks map[*Conn]recent.Mark // marks of new subscribers; owned by the shard actor; nil if empty
+}
+
+// inFlight reports whether the shard may still receive items up to the given serial number.
+func (t *topic) inFlight(shard int, serial uint64) bool {
+	p := &t.progress[shard]
+	return !t.tail.Load().IsSent(serial) || p.sent.Load() > p.done
+}
+
+// listWithMark adds the client to the topic's subscribers. If items that the client already
+// has may still reach this shard, it stores m so that they are skipped.
+func (s *shard) listWithMark(r *recovery, m recent.Mark) {
+	if r.topic.inFlight(s.number, m.Serial) || m.Seq > 0 || r.topic.isLatest() && r.topic.view.resyncing.Load() > 0 {
+		p := &r.topic.progress[s.number]
+		if p.marks == nil {
+			p.marks = make(map[*Conn]recent.Mark)
+		}
+		p.marks[r.conn] = m
+	}
+	s.addSubscriber(r.conn, r.topic)
+	s.watchIfRequested(r.join)
+}
+
+// alreadyReceived reports whether c received an item when it joined. It removes c's mark at
+// the first item that the mark does not cover.
+func (s *shard) alreadyReceived(c *Conn, t *topic, it *recent.Item) bool {
+	p := &t.progress[s.number]
+	m, marked := p.marks[c]
+	if !marked || m.Covers(it) {
+		return marked
+	}
+	p.unmark(c)
+	return false
+}
+
+func (p *progress) unmark(c *Conn) {
+	if delete(p.marks, c); len(p.marks) == 0 {
+		p.marks = nil
+	}
+}
+
+func (s *shard) subscribedFrame(r *recovery, at *clientv1.Position, recovered bool) *outbox.Frame {
+	return s.system.encoder.Message(r.conn.wire, &clientv1.ServerMessage{Id: r.id, Body: &clientv1.ServerMessage_Subscribed{
+		Subscribed: &clientv1.Subscribed{Channel: r.topic.key.channel, Recoverable: true, Position: at, Recovered: recovered, Grant: r.grant}}})
+}
+
+// putExtra queues either all of a recovery's frames or none of them. They may use
+// Config.RecoveryBytes in addition to the outbox limit.
+func (s *shard) putExtra(c *Conn, frames []*outbox.Frame) (fits bool) {
+	first, err := c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
+	if err == outbox.ErrOverflow {
+		c.flush() // the outbox may be full only because it has not been flushed yet
+		first, err = c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
+	}
+	if first {
+		s.scheduleFlush(c)
+	}
+	return err != outbox.ErrOverflow // a sealed outbox discards these frames like any others
+}
+
+// frameOf returns a buffered publication encoded in the format w. The encoding is cached
+// for other clients.
+func (s *System) frameOf(t *topic, it *recent.Item, w ports.Wire) *outbox.Frame {
+	if f := it.Frame(w); f != nil {
+		return f
+	}
+	var frames [ports.WireCount]*outbox.Frame
+	f := s.encoder.Message(w, t.mainTopic().publicationMessage(it.Publication()))
+	frames[w.Index()] = f
+	it.Tail.CacheFrames(it, &frames)
+	s.updateHotCache(it.Tail, false)
+	return f
+}
+
+// updateHotCache records the size of a tail and enforces the limit on all hot buffers.
+func (s *System) updateHotCache(t *recent.Tail, fresh bool) {
+	if evicted := s.hot.Update(t, fresh, s.millis.Load()); evicted > 0 {
+		s.recorder.HotEvicted(evicted)
+	}
+}
+
+// publicationMessage wraps a publication in a server message. It omits the sender unless
+// the channel's rule exposes it.
+func (t *topic) publicationMessage(p *clientv1.Publication) *clientv1.ServerMessage {
+	if p.Sender != nil && !t.sender.Load() {
+		p = &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate, Data: p.Data}
+	}
+	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: p}}
+}

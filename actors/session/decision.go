@@ -1,0 +1,128 @@
+package session
+
+import (
+	"slices"
+
+	clientv1 "hawser/proto/client/v1"
+)
+
+// pendingDecision is a command that is waiting for the backend's authorization.
+type pendingDecision struct {
+	ticket    uint32
+	id        uint32 // id of the client's command
+	channel   string
+	subscribe *clientv1.Subscribe // nil for a publish command
+	selection Selection           // set for a subscribe command
+	byApp     bool                // false if only a grant can authorize the command
+	publish   Publish
+	decision  *Decided // nil until the decision arrives
+	// withdrawn is set if the client received a reply before the decision arrived. The
+	// backend is still processing the request, so it counts against the limit until then.
+	withdrawn bool
+}
+
+// requestDecision asks the backend to authorize a command. A client's commands are
+// authorized concurrently but executed in their original order, so its publications are
+// never reordered.
+func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
+	if s.transient == nil {
+		s.transient = new(transient)
+	}
+	if len(s.transient.decisions) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels) { // a reconnecting client subscribes to all its channels at once
+		return append(out, errorReply(q.id, 429, "too many commands are waiting for authorization", true))
+	}
+	s.attempts++
+	q.ticket = s.attempts
+	s.transient.decisions = append(s.transient.decisions, q)
+	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.Data,
+		Grant: q.subscribe.GetGrant(), GrantOnly: !q.byApp, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
+}
+
+func (s *Session) handleDecided(e Decided, out []Effect) []Effect {
+	if s.transient == nil {
+		return out
+	}
+	i := slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return q.ticket == e.Ticket })
+	switch {
+	case i < 0:
+		return out
+	case s.transient.decisions[i].withdrawn:
+		s.transient.decisions = slices.Delete(s.transient.decisions, i, i+1)
+	case s.transient.decisions[i].decision == nil: // already set if the backend has unsubscribed the client
+		s.transient.decisions[i].decision = &e
+	}
+	return s.runDecided(out)
+}
+
+// runDecided executes pending commands in order, and stops at the first one that has no
+// decision yet.
+func (s *Session) runDecided(out []Effect) []Effect {
+	for {
+		i := slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return !q.withdrawn })
+		if i < 0 || s.transient.decisions[i].decision == nil {
+			break
+		}
+		q := s.transient.decisions[i]
+		s.transient.decisions = slices.Delete(s.transient.decisions, i, i+1)
+		out = s.applyDecision(q, out)
+	}
+	s.releaseTransient()
+	return out
+}
+
+// releaseTransient frees the transient state if it is empty.
+func (s *Session) releaseTransient() {
+	if len(s.transient.decisions)+len(s.transient.channels) == 0 {
+		s.transient = nil
+	}
+}
+
+// applyDecision executes or rejects a command according to the backend's decision. It
+// repeats the checks whose results may have changed in the meantime, such as the channel
+// limit.
+func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
+	if s.superseded {
+		return append(out, rejectSuperseded(q.id))
+	}
+	if q.decision.Err != nil {
+		return append(out, errorReplyFor(q.id, q.decision.Err))
+	}
+	if q.subscribe == nil {
+		if data := q.decision.Data; data != nil {
+			q.publish.Data = data
+		}
+		return append(out, q.publish)
+	}
+	rule, known := s.config.rule(q.channel)
+	if !known {
+		return append(out, errorReply(q.id, 404, "unknown channel", false))
+	}
+	if reply, rejected := s.rejectSubscribe(q.id, q.channel, rule); rejected {
+		return append(out, reply)
+	}
+	return s.startSubscription(q.id, q.subscribe, q.selection, rule, out)
+}
+
+// findPendingSubscribe returns the index of the pending subscribe command for a channel, or
+// -1.
+func (s *Session) findPendingSubscribe(channel string) int {
+	if s.transient == nil {
+		return -1
+	}
+	return slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return q.subscribe != nil && q.channel == channel && !q.withdrawn })
+}
+
+// withdrawSubscribe handles an unsubscribe for a channel whose subscribe command is still
+// waiting for the backend's decision.
+func (s *Session) withdrawSubscribe(id uint32, channel string, out []Effect) []Effect {
+	i := s.findPendingSubscribe(channel)
+	if i < 0 {
+		return append(out, errorReply(id, 404, "not subscribed", false))
+	}
+	out = append(out, errorReply(s.transient.decisions[i].id, 409, UnsubscribedEarly, false),
+		Reply{&clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: channel}}}})
+	if s.transient.decisions[i].withdrawn = true; s.transient.decisions[i].decision != nil {
+		s.transient.decisions = slices.Delete(s.transient.decisions, i, i+1)
+	}
+	return s.runDecided(out)
+}

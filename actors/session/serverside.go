@@ -1,0 +1,168 @@
+package session
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	clientv1 "hawser/proto/client/v1"
+)
+
+// These events carry changes that the backend requests through its API. Each produces a
+// ChangeDone effect with the same ticket.
+type (
+	// ServerSubscribe subscribes the client to a channel, even if the channel rule or the
+	// token would not allow it.
+	ServerSubscribe struct {
+		Ticket  uint32
+		Channel string
+	}
+	// ServerUnsubscribe unsubscribes the client from a channel.
+	ServerUnsubscribe struct {
+		Ticket  uint32
+		Channel string
+	}
+	// ServerRefresh overrides the expiry time or the claims of the client's token.
+	ServerRefresh struct {
+		Ticket  uint32
+		Expires time.Time // zero keeps the current expiry time
+		Claims  []byte    // new public claims; nil keeps the current claims
+		Now     time.Time
+	}
+	// ChangeDone reports the result of a change that the backend requested.
+	ChangeDone struct {
+		Ticket uint32
+		Err    error
+	}
+)
+
+func (ServerSubscribe) event()   {}
+func (ServerUnsubscribe) event() {}
+func (ServerRefresh) event()     {}
+func (ChangeDone) effect()       {}
+
+// ErrSessionGone is the result of a change to a session that has ended or moved to another
+// connection.
+var ErrSessionGone = Refused(404, "the session is no longer connected to this node", false)
+
+var (
+	errNotSubscribed = Refused(404, "the session is not subscribed", false)
+	errSubscribing   = Refused(409, "the client's own subscribe request for this channel is in progress; try again", true)
+	// errUnsubscribedEarly and errUnsubscribedByServer are sent to clients.
+	errUnsubscribedEarly    = Refused(409, UnsubscribedEarly, false)
+	errUnsubscribedByServer = Refused(403, "the application has ended the subscription", false)
+)
+
+// TicketOf returns the ticket of a backend change. ok is false for any other event.
+func TicketOf(e Event) (ticket uint32, ok bool) {
+	switch e := e.(type) {
+	case ServerSubscribe:
+		return e.Ticket, true
+	case ServerUnsubscribe:
+		return e.Ticket, true
+	case ServerRefresh:
+		return e.Ticket, true
+	}
+	return 0, false
+}
+
+func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
+	settle := func(err error) []Effect { return append(out, ChangeDone{e.Ticket, err}) }
+	rule, known := s.config.rule(e.Channel)
+	i := s.findSubscription(e.Channel)
+	switch {
+	case s.phase != phaseOpen || s.superseded:
+		return settle(ErrSessionGone)
+	case !known:
+		return settle(Refused(404, "unknown channel: no channel rule matches it", false))
+	case i >= 0 && s.subs[i].joined:
+		return settle(nil)
+	case i >= 0:
+		return settle(errSubscribing)
+	case len(s.subs) >= s.config.MaxChannels:
+		return settle(Refused(429, fmt.Sprintf("the session has reached the limit of %d channels (edge.max_channels)", len(s.subs)), false))
+	}
+	if reply, rejected := s.rejectIfDegraded(0, rule); rejected {
+		return settle(Refused(503, reply.Message.GetError().GetMessage(), true))
+	}
+	s.attempts++
+	s.subs = append(s.subs, subscription{channel: e.Channel, attempt: s.attempts, id: e.Ticket, byServer: true, present: rule.Presence})
+	return append(out, Acquire{Channel: e.Channel, Attempt: s.attempts})
+}
+
+// adoptSubscription replaces a server-side subscription with the client's own subscription
+// to the same channel. The client may not have been notified of the first one yet.
+func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, selection Selection, rule Rule, out []Effect) []Effect {
+	sub := &s.subs[i]
+	if !sub.joined {
+		out = append(out, sub.fail(errSubscribing), Release{sub.channel})
+		s.removeSubscription(i)
+		return s.startSubscription(id, m, selection, rule, out)
+	}
+	sub.byServer, sub.watch = false, rule.Presence && m.GetPresence()
+	return append(out, Leave{Channel: sub.channel, Quiet: true}, Join{Channel: sub.channel, Attempt: sub.attempt, ID: id, Since: m.GetSince(), Selection: selection, Watch: sub.watch})
+}
+
+// fail reports that a subscription could not start, either to the client or to the backend
+// that requested it.
+func (sub *subscription) fail(err error) Effect {
+	if sub.byServer {
+		return ChangeDone{sub.id, err}
+	}
+	return errorReplyFor(sub.id, err)
+}
+
+func (s *Session) serverUnsubscribe(e ServerUnsubscribe, out []Effect) []Effect {
+	i := s.findSubscription(e.Channel)
+	if i < 0 {
+		return s.cancelPendingSubscribe(e, out)
+	}
+	sub := s.subs[i]
+	s.removeSubscription(i)
+	if sub.joined {
+		out = append(out, Leave{Channel: sub.channel, Error: ErrorMessageFor(0, errUnsubscribedByServer).GetError()})
+	} else {
+		out = append(out, sub.fail(errUnsubscribedByServer))
+	}
+	return append(sub.leavePresence(append(out, Release{sub.channel})), ChangeDone{Ticket: e.Ticket})
+}
+
+// cancelPendingSubscribe rejects a subscribe command that is still waiting for the
+// backend's decision.
+func (s *Session) cancelPendingSubscribe(e ServerUnsubscribe, out []Effect) []Effect {
+	i := s.findPendingSubscribe(e.Channel)
+	if i < 0 {
+		return append(out, ChangeDone{e.Ticket, errNotSubscribed})
+	}
+	s.transient.decisions[i].decision = &Decided{Err: errUnsubscribedByServer}
+	return append(s.runDecided(out), ChangeDone{Ticket: e.Ticket})
+}
+
+func (s *Session) serverRefresh(e ServerRefresh, out []Effect) []Effect {
+	if s.phase != phaseOpen || s.superseded {
+		return append(out, ChangeDone{e.Ticket, ErrSessionGone})
+	}
+	if e.Claims != nil && !bytes.Equal(e.Claims, s.publicClaims()) {
+		if s.claims == nil {
+			s.claims = new(claims)
+		}
+		s.claims.public = e.Claims
+		for i := range s.subs {
+			out = s.subs[i].enterPresence(e.Claims, out)
+		}
+	}
+	if !e.Expires.IsZero() {
+		out = append(out, SetExpiry{e.Expires}, refreshedReply(0, e.Expires, e.Now))
+	}
+	return append(out, ChangeDone{Ticket: e.Ticket})
+}
+
+// refreshedReply returns the message that tells the client how long its login remains
+// valid.
+func refreshedReply(id uint32, expires, now time.Time) Reply {
+	var left uint64
+	if !expires.IsZero() {
+		left = uint64(max(expires.Sub(now).Milliseconds(), 0))
+	}
+	return Reply{&clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Refreshed{Refreshed: &clientv1.Refreshed{ExpiresMs: left}}}}
+}

@@ -1,0 +1,166 @@
+package actors
+
+import (
+	"time"
+
+	"hawser/actors/ports"
+	"hawser/actors/session"
+	"hawser/proto/names"
+)
+
+// Fenced processes a notification that a connection on another node has taken over a
+// session. If this node has an older connection, that connection is closed with
+// cause.Replaced. If it was asked to move, it is superseded instead and keeps delivering.
+//
+// If the local connection is newer, or a third node is known to have a connection, the node
+// with the older connection is notified through Deps.Fence. Exactly one connection
+// eventually remains, regardless of the order of the messages. The method may be called
+// from any goroutine.
+func (s *System) Fenced(t ports.Takeover) {
+	if t.Node == s.config.Node || names.CheckTenant(t.Tenant) != nil {
+		return // our own notification, or an invalid tenant
+	}
+	key := sessionKey{t.Tenant, t.Session}
+	ours, to, owner := s.directory.resolveTakeover(key, takeoverRankOf(t), s.config.Node, s.clock.Now())
+	if ours != nil {
+		ours.send(session.Fenced{})
+	}
+	s.sendTakeover(to, key, owner)
+}
+
+// Heard records that another node has acknowledged a takeover, which stops the retries. It
+// may be called from any goroutine.
+func (s *System) Heard(by string, t ports.Takeover) { s.unconfirmed.confirm(by, t) }
+
+// sendTakeover notifies another node that the connection with the given rank owns a
+// session. It does nothing if to is empty or names this node.
+func (s *System) sendTakeover(to string, key sessionKey, owner takeoverRank) {
+	if to == "" || to == s.config.Node || s.fence == nil {
+		return
+	}
+	t := ports.Takeover{Tenant: key.tenant, Session: key.session, Generation: owner.Generation, Since: owner.Since, Node: owner.Node}
+	s.unconfirmed.add(to, t, s.clock.Now())
+	s.fence.Takeover(to, t)
+}
+
+// resendTakeovers retries the takeovers that other nodes have not confirmed.
+func (s *System) resendTakeovers(now time.Time) {
+	for _, t := range s.unconfirmed.dueRetries(now) {
+		s.fence.Takeover(t.to, t.Takeover)
+	}
+}
+
+// resolveTakeover compares a remote connection, theirs, with the owner of the session that
+// this node has on record. If the remote connection is newer, it becomes the recorded
+// owner. conn is the local connection to fence, or nil. If to is not empty, it names a node
+// that must be notified that the session belongs to owner.
+func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self string, now time.Time) (conn *Conn, to string, owner takeoverRank) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c := d.sessions[key.session]; c != nil && c.tenant == key.tenant {
+		ours := c.rank(self)
+		if !ours.isBelow(theirs) {
+			return nil, theirs.Node, ours
+		}
+		d.markAbsent(key, &theirs, now)
+		d.unlink(c)
+		return c, "", takeoverRank{}
+	}
+	absent := d.absent[key] // may be zero after a restart; record the takeover anyway, because our token may be used twice
+	switch {
+	case absent.holder == kicked:
+		return nil, "", takeoverRank{}
+	case absent.holder == nil:
+		d.markAbsent(key, &theirs, now)
+		return nil, "", takeoverRank{}
+	case absent.holder.isBelow(theirs):
+		third := *absent.holder
+		d.markAbsent(key, &theirs, now)
+		if third.Node == theirs.Node {
+			return nil, "", takeoverRank{}
+		}
+		return nil, third.Node, theirs
+	case absent.holder.Node == theirs.Node:
+		return nil, "", takeoverRank{}
+	}
+	return nil, theirs.Node, *absent.holder
+}
+
+// rank returns the takeover rank of a local connection. The caller must be the connection's
+// actor or hold directory.mu.
+func (c *Conn) rank(node string) takeoverRank {
+	return takeoverRank{Generation: c.generation, Since: c.since, Node: node}
+}
+
+// announceTakeover notifies another node that c now owns its session.
+func (s *System) announceTakeover(c *Conn, node string) {
+	s.sendTakeover(node, c.key(), c.rank(s.config.Node))
+}
+
+// HasSession reports whether a session is connected to this node.
+func (s *System) HasSession(tenant, session string) bool {
+	return s.directory.session(tenant, session) != nil
+}
+
+// NodeOf returns the node that a session is connected to. This is either the local node or
+// the node that took the session over within the resume window. NodeOf returns "" if the
+// node is unknown.
+func (s *System) NodeOf(tenant, session string) string {
+	d := s.directory
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c := d.sessions[session]; c != nil && c.tenant == tenant {
+		return s.config.Node
+	}
+	if holder := d.absent[sessionKey{tenant, session}].holder; holder != nil {
+		return holder.Node
+	}
+	return ""
+}
+
+// UserOf returns the user of a session that is connected to this node or disconnected from
+// it within the resume window. It returns "" for any other session.
+func (s *System) UserOf(tenant, session string) string {
+	s.directory.mu.Lock()
+	defer s.directory.mu.Unlock()
+	return s.directory.userOf(sessionKey{tenant, session})
+}
+
+// Knows reports whether a session is connected to this node or disconnected from it within
+// the resume window. It may be called from any goroutine.
+func (s *System) Knows(tenant, session string) bool { return s.directory.hasRecent(tenant, session) }
+
+// Session returns the connection's tenant, session id and user. ok is false before the
+// session opens and after a newer connection has taken it over. It may be called from any
+// goroutine.
+func (c *Conn) Session() (tenant, session, user string, ok bool) {
+	if !c.established.Load() {
+		return c.tenant, "", "", false
+	}
+	s, ok := c.system.directory.sessionRef(c)
+	return c.tenant, s.Session, s.User, ok
+}
+
+// takeoverRank orders the connections of a session across nodes. The latest connection owns
+// the session.
+//
+// The generation alone cannot order them. A client that missed the reply to its connect
+// command retries with the same resume token, so both connections have the same generation,
+// and the first node may not have noticed that its connection is dead. Ranks therefore
+// compare connect times. A connect time is always later than the time in the resume token,
+// so clock skew matters only between connections that used the same token.
+type takeoverRank struct {
+	Generation uint64
+	Since      int64 // Unix milliseconds
+	Node       string
+}
+
+// takeoverRankOf returns the rank of the connection that a takeover announces.
+func takeoverRankOf(t ports.Takeover) takeoverRank {
+	return takeoverRank{t.Generation, t.Since, t.Node}
+}
+
+// isBelow reports whether other takes precedence over r.
+func (r takeoverRank) isBelow(other takeoverRank) bool {
+	return r.Since < other.Since || r.Since == other.Since && r.Node < other.Node
+}

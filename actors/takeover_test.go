@@ -1,0 +1,362 @@
+package actors
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/actors/ports"
+	"hawser/actors/session"
+	"hawser/proto/cause"
+	"hawser/proto/codec"
+	"hawser/tests/testkit"
+)
+
+// message is a Takeover under way.
+type message struct {
+	from, to string
+	ports.Takeover
+}
+
+// mesh keeps the messages between nodes until somebody delivers them.
+type mesh struct {
+	waiting []message
+	all     map[string]*world
+}
+
+// port is a node's side of a mesh.
+type port struct {
+	*mesh
+	node string
+}
+
+// Takeover implements Fence.
+func (p port) Takeover(to string, t ports.Takeover) {
+	p.waiting = append(p.waiting, message{p.node, to, t})
+}
+
+// Knows implements Fence.
+func (p port) Knows(node, tenant, session string, _ bool, done func(bool)) {
+	done(p.all[node].system.Knows(tenant, session))
+}
+
+// nodes are worlds that fence each other through a mesh.
+func nodes(t *testing.T, names ...string) (*mesh, map[string]*world) {
+	all := map[string]*world{}
+	m := &mesh{all: all}
+	for _, name := range names {
+		w := newWorld(t, func(c *Config) { c.Node = name })
+		w.system.fence = port{m, name}
+		all[name] = w
+	}
+	return m, all
+}
+
+func (m *mesh) lose(i int) message {
+	msg := m.waiting[i]
+	m.waiting = append(m.waiting[:i:i], m.waiting[i+1:]...)
+	return msg
+}
+
+// owing reports whether a node has yet to hear of a takeover.
+func (m *mesh) owing(all map[string]*world) bool {
+	for _, w := range all {
+		if w.system.unconfirmed.count() > 0 {
+			return true
+		}
+	}
+	return len(m.waiting) > 0
+}
+
+func (m *mesh) deliver(all map[string]*world, i int) {
+	msg := m.lose(i)
+	all[msg.to].system.Fenced(msg.Takeover)
+	all[msg.from].system.Heard(msg.to, msg.Takeover)
+}
+
+// TestFencedByAnotherNode: the client resumes elsewhere; here it is replaced.
+func TestFencedByAnotherNode(t *testing.T) {
+	m, all := nodes(t, "a", "b")
+	one := all["a"].dial("ann")
+	first := one.connected()
+	two := all["b"].resume("ann", first.ResumeToken)
+	if c := two.connected(); !c.Resumed || c.Session != first.Session {
+		t.Fatalf("got %v, want the session of before", c)
+	}
+	if len(m.waiting) != 1 || m.waiting[0] != (message{"b", "a", two.claims("b")}) {
+		t.Fatalf("sent %v", m.waiting)
+	}
+	m.deliver(all, 0)
+	one.wants(`{"disconnect":{"code":4409,"reason":"replaced","reconnect":false,"retry_after_ms":0}}`, "close replaced")
+	if all["a"].system.HasSession("acme", first.Session) || !all["b"].system.HasSession("acme", first.Session) {
+		t.Error("want the session on b only")
+	}
+	// Back with the first token: it counts on from what b has, and b hears.
+	three := all["a"].resume("ann", first.ResumeToken)
+	if three.connected(); three.conn.generation != 3 || len(m.waiting) != 1 || m.waiting[0].to != "b" {
+		t.Fatalf("generation %d, sent %v", three.conn.generation, m.waiting)
+	}
+	m.deliver(all, 0)
+	if !strings.Contains(two.got(), "close replaced") || len(m.waiting) != 0 {
+		t.Errorf("b: got %s, sent %v", two.got(), m.waiting)
+	}
+}
+
+// TestFencedWhileMoving: the connection that was asked to move keeps
+// delivering after the other node has the session.
+func TestFencedWhileMoving(t *testing.T) {
+	m, all := nodes(t, "a", "b")
+	one := all["a"].dial("ann")
+	token := one.connected().ResumeToken
+	one.subscribe("news").take()
+	one.conn.Move(moveTo("wss://b", 5*time.Second))
+	one.take()
+	all["b"].resume("ann", token)
+	m.deliver(all, 0)
+	all["a"].system.Deliver("acme", "news", 1, []byte("1"))
+	all["a"].settle()
+	one.say(unsubscribeMessage(3, "news"))
+	one.hears("1 e3(409)")
+	if users := all["a"].system.DeliverUser("acme", "ann", []byte("1")); users != 0 {
+		t.Error("a direct message went to the old connection")
+	}
+	all["a"].tick(6 * time.Second)
+	if got := all["a"].recorder.closedBy(cause.Moved); got != 1 {
+		t.Errorf("closed as moved: %d, want 1", got)
+	}
+}
+
+// TestInvited: a client that may as well stay is not closed when it does, and when
+// it goes its old connection delivers until it has gone.
+func TestInvited(t *testing.T) {
+	m, all := nodes(t, "a", "b")
+	one, two := all["a"].dial("ann"), all["a"].dial("bob")
+	token := one.connected().ResumeToken
+	one.subscribe("news").take()
+	two.connected()
+	for _, c := range []*client{one, two} {
+		c.conn.Invite(moveTo("wss://b", 5*time.Second))
+		c.wants(`{"move":{"url":"wss://b","node":"n2","within_ms":5000,"reason":"drain"}}`)
+	}
+	all["a"].tick(6 * time.Second)
+	if two.conn.Moving() || all["a"].recorder.closedBy(cause.Moved) != 0 {
+		t.Error("a client that stays is closed")
+	}
+	all["b"].resume("ann", token)
+	m.deliver(all, 0)
+	all["a"].system.Deliver("acme", "news", 1, []byte("1"))
+	all["a"].settle()
+	one.hears("1")
+	all["a"].tick(session.InviteGracePeriod + time.Second)
+	if got := all["a"].recorder.closedBy(cause.Moved); got != 1 {
+		t.Errorf("closed as moved: %d, want 1", got)
+	}
+}
+
+// TestOldTokenElsewhere: a connection that lasted for days has a token of its first
+// day. Another node resumes its session when the node that had it says so.
+func TestOldTokenElsewhere(t *testing.T) {
+	_, all := nodes(t, "a", "b")
+	one := all["a"].dial("ann")
+	token := one.connected().ResumeToken
+	for _, w := range all {
+		w.resumer.stale.Store(true)
+		w.resumer.ask.Store(true)
+	}
+	one.conn.SocketClosed(cause.PeerLost)
+	all["a"].settle()
+	two := all["b"].resume("ann", token)
+	if c := two.connected(); !c.Resumed {
+		t.Errorf("got %v a moment after its end, want the session of before", c)
+	}
+	two.conn.SocketClosed(cause.PeerLost)
+	all["b"].settle()
+	for _, w := range all {
+		w.tick(DefaultConfig().ResumeWindow + time.Second)
+		w.tick(time.Second)
+	}
+	if c := all["b"].resume("ann", token).connected(); c.Resumed {
+		t.Errorf("got %v after the window, want a new session", c)
+	}
+}
+
+// silentFence is a Fence whose requests time out.
+type silentFence struct{}
+
+func (silentFence) Takeover(string, ports.Takeover)                      {}
+func (silentFence) Knows(_, _, _ string, ifSilent bool, done func(bool)) { done(ifSilent) }
+
+// TestSilentIssuer: if the issuing node does not respond, a stale token is accepted unless it
+// must be confirmed.
+func TestSilentIssuer(t *testing.T) {
+	for _, mustConfirm := range []bool{false, true} {
+		w := newWorld(t, nil)
+		w.system.fence = silentFence{}
+		w.resumer.stale.Store(true)
+		w.resumer.ask.Store(true)
+		token := w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2", MustConfirm: mustConfirm})
+		if resumed := w.resume("ann", token).connected().Resumed; resumed == mustConfirm {
+			t.Errorf("MustConfirm %v: resumed is %v", mustConfirm, resumed)
+		}
+	}
+}
+
+// claims is what the client's connection to a node makes of its session.
+func (c *client) claims(node string) ports.Takeover {
+	return ports.Takeover{Tenant: c.conn.tenant, Session: c.conn.sessionID, Generation: c.conn.generation, Since: c.conn.since, Node: node}
+}
+
+// TestLostAnswer: a client that did not hear the answer to its connect comes back
+// with the token of before, and has the session, wherever the first one went to.
+// The simulator found it (anything, seed 575 of tier S0).
+func TestLostAnswer(t *testing.T) {
+	for _, names := range [][]string{{"b", "c"}, {"c", "b"}} {
+		m, all := nodes(t, "a", "b", "c")
+		token := all["a"].dial("ann").connected().ResumeToken
+		unheard := all[names[0]].resume("ann", token)
+		for _, w := range all {
+			w.clock.advance(time.Second)
+		}
+		second := all[names[1]].resume("ann", token)
+		for len(m.waiting) > 0 {
+			m.deliver(all, len(m.waiting)-1)
+		}
+		if got := second.got(); strings.Contains(got, "close") || !strings.Contains(unheard.got(), "close replaced") {
+			t.Errorf("%s, then %s: the second got %s, want only the first replaced", names[0], names[1], got)
+		}
+	}
+}
+
+// TestFenceOrder: of two that came at the same moment, the higher name wins,
+// whoever hears first; an echo and a stranger change nothing.
+func TestFenceOrder(t *testing.T) {
+	m, all := nodes(t, "a", "b", "c")
+	token := all["a"].dial("ann").connected().ResumeToken
+	b, c := all["b"].resume("ann", token), all["c"].resume("ann", token)
+	session := b.connected().Session
+	for _, t := range []ports.Takeover{b.claims("b"), c.claims("c"), {Tenant: "rival", Session: session, Since: c.conn.since + 1, Node: "b"}} {
+		all["c"].system.Fenced(t)
+	}
+	if strings.Contains(c.got(), "close") {
+		t.Errorf("c gave way: %s", c.got())
+	}
+	if last := m.waiting[len(m.waiting)-1]; last != (message{"c", "b", c.claims("c")}) {
+		t.Errorf("the last message is %v, want b to hear of c", last)
+	}
+	for len(m.waiting) > 0 {
+		m.deliver(all, 0)
+	}
+	if !strings.Contains(b.got(), "close replaced") || strings.Contains(c.got(), "close") {
+		t.Errorf("b got %s, c got %s: want only b replaced", b.got(), c.got())
+	}
+}
+
+// TestOneHomeAgainstModel resumes sessions on random nodes with random tokens
+// of theirs, old ones too, and delivers the messages between nodes in any
+// order, or loses them. When all that is told again has arrived, one connection
+// is left for each session.
+func TestOneHomeAgainstModel(t *testing.T) {
+	r := testkit.Random(t)
+	names := []string{"a", "b", "c", "d"}
+	for round := range 15 {
+		m, all := nodes(t, names...)
+		tokens, conns := map[string][]string{}, map[string][]*client{}
+		for i := range 3 {
+			c := all["a"].dial(fmt.Sprint("u", i))
+			user := fmt.Sprint("u", i)
+			tokens[user], conns[user] = []string{c.connected().ResumeToken}, []*client{c}
+		}
+		for range 60 {
+			homeStep(r, m, all, names, tokens, conns)
+		}
+		for later := time.Duration(0); m.owing(all); later += takeoverRetryInterval { // without Tick, which would miss pongs
+			for len(m.waiting) > 0 {
+				m.deliver(all, r.IntN(len(m.waiting)))
+			}
+			for _, name := range names {
+				all[name].system.resendTakeovers(all[name].clock.Now().Add(later))
+			}
+		}
+		for user, list := range conns {
+			up := 0
+			for _, c := range list {
+				if !c.conn.stopped.Load() {
+					up++
+				}
+			}
+			if up != 1 {
+				t.Fatalf("round %d: %d connections for the session of %s, want 1", round, up, user)
+			}
+		}
+		for _, w := range all {
+			w.close()
+		}
+	}
+}
+
+func homeStep(r *rand.Rand, m *mesh, all map[string]*world, names []string, tokens map[string][]string, conns map[string][]*client) {
+	switch chance := r.IntN(6); {
+	case len(m.waiting) == 0 || chance < 2:
+	case chance == 2:
+		m.lose(r.IntN(len(m.waiting)))
+		return
+	default:
+		m.deliver(all, r.IntN(len(m.waiting)))
+		return
+	}
+	user := fmt.Sprint("u", r.IntN(3))
+	w := all[names[r.IntN(len(names))]]
+	c := w.attach(codec.JSON)
+	c.say(connectMessage(1, user, tokens[user][r.IntN(len(tokens[user]))]))
+	tokens[user] = append(tokens[user], c.connected().ResumeToken)
+	conns[user] = append(conns[user], c)
+}
+
+// TestKickedSessionStaysOut: its tokens are worthless on this node while they
+// would be good, from the moment of the kick.
+func TestKickedSessionStaysOut(t *testing.T) {
+	w := newWorld(t, nil)
+	one := w.dial("ann")
+	token, session := one.connected().ResumeToken, one.conn.sessionID
+	one.set(&one.stays, true) // the socket is still there when the client comes back
+	one.conn.Kick(cause.Kicked, 0)
+	for range 2 {
+		if c := w.resume("ann", token).connected(); c.Resumed || c.Session == session {
+			t.Errorf("resumed %v as %s, want a new session", c.Resumed, c.Session)
+		}
+		one.conn.SocketClosed(cause.PeerLost)
+		w.settle()
+	}
+	w.clock.advance(DefaultConfig().ResumeWindow / 2)
+	w.system.Tick()
+	if w.resume("ann", token).connected().Resumed {
+		t.Error("resumed within the window")
+	}
+	w.resumer.stale.Store(true) // as it is when the window has passed
+	w.clock.advance(DefaultConfig().ResumeWindow)
+	w.system.Tick()
+	if w.resume("ann", token).connected().Resumed {
+		t.Error("resumed after the window")
+	}
+}
+
+// TestMintFindsHome: new ids are drawn until the ring gives one to this node,
+// or for so long.
+func TestMintFindsHome(t *testing.T) {
+	w := newWorld(t, nil)
+	asked := 0
+	w.system.isHome = func(tenant, session string) bool {
+		asked++
+		return tenant == "acme" && strings.HasPrefix(session, "A")
+	}
+	if c := w.dial("ann").connected(); !strings.HasPrefix(c.Session, "A") || asked < 2 {
+		t.Errorf("session %s after %d draws, want one that begins with A", c.Session, asked)
+	}
+	asked = 0
+	w.system.isHome = func(string, string) bool { asked++; return false }
+	if c := w.dial("ann").connected(); c.Session == "" || asked != maxIDAttempts {
+		t.Errorf("session %q after %d draws, want the last of %d", c.Session, asked, maxIDAttempts)
+	}
+}
