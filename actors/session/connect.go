@@ -15,7 +15,7 @@ import (
 const (
 	// maxClientName is the maximum length of a client's name and of its version, in bytes.
 	maxClientName = 64
-	// maxWaiting limits the commands that are queued while the connect command is being
+	// maxQueued limits the commands that are queued while the connect command is being
 	// processed. Further commands fail with error 429.
 	maxQueued = codec.MaxMessagesPerFrame
 )
