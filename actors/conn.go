@@ -45,7 +45,7 @@ type Conn struct {
 	seen        atomic.Uint32 // System.millis when data last arrived from the client
 	expires     atomic.Uint32 // token expiry in seconds since System.start; 0 if it never expires
 	frames      atomic.Int32  // number of client frames waiting in the mailbox
-	established atomic.Bool   // the session is open and connected has been queued
+	established atomic.Bool   // the session is open and the connected message is queued
 	stopped     atomic.Bool   // the actor has stopped and discards further events
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
 

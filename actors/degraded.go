@@ -100,7 +100,7 @@ func (s *shard) notifyAll(m notifyAll) {
 // shard actor sends these notices, so a client receives them in order.
 func (s *shard) notifyDegraded(c *Conn) {
 	if !c.established.Load() {
-		return // the notice must not precede connected
+		return // the notice must not precede the connected message
 	}
 	d, currentID, frames := s.system.config.degraded.Load(), uint16(0), &s.system.degradeNotices.recovered
 	if d != nil {

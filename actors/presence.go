@@ -89,7 +89,7 @@ func (s *shard) watchIfRequested(m join) {
 }
 
 // watchPresence adds c to the subscribers that receive join and leave events. It must be
-// called after subscribed has been queued.
+// called after the subscribed message has been queued.
 func (s *shard) watchPresence(c *Conn, t *topic) {
 	h := c.slotOf(t)
 	t = t.mainTopic()

@@ -150,7 +150,7 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 		}
 	}
 	if r.fetchedTo.Incarnation == r.at.Incarnation && r.fetchedTo.Seq > r.at.Seq {
-		r.at = r.fetchedTo // an empty channel's position is that of its JetStream stream, not of a publication
+		r.at = r.fetchedTo // the position may be past the last publication, as in an empty channel
 	}
 	return true
 }

@@ -16,7 +16,7 @@ func (c *Conn) needsLogin() bool {
 	return c.user == "" && c.system.router != nil && c.system.router.Authenticates()
 }
 
-// sendChallenge sends connected without marking the connection as established.
+// sendChallenge sends the connected message without marking the connection as established.
 func (c *Conn) sendChallenge(e session.Challenge) (flush bool) {
 	flush, _ = c.put(c.system.encoder.Message(c.wire, e.Message))
 	return flush

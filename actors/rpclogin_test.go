@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -25,7 +26,7 @@ func (r *loginRouter) Call(c ports.Call) bool {
 	case isLogin:
 		c.Answer(ports.Answer{Authenticated: true, User: strings.TrimPrefix(user, "nobody")})
 	case c.Unauthenticated:
-		c.Answer(ports.Answer{Err: ErrUnauthenticated})
+		c.Answer(ports.Answer{Err: session.ErrUnauthenticated})
 	case c.Method == "feed.prices":
 		r.streams = append(r.streams, c)
 	default:

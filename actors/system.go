@@ -421,8 +421,8 @@ func directMessage(data []byte) *clientv1.ServerMessage {
 }
 
 // sendDirect queues a direct message and reports whether it succeeded. It fails if the
-// client has not been sent connected yet. The shard performs the flush, so that a burst
-// needs only one write.
+// client has not been sent the connected message yet. The shard performs the flush, so that
+// a burst needs only one write.
 func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
 	if !c.established.Load() || c.out.Sealed() {
 		return false

@@ -82,9 +82,10 @@ type Takeover struct {
 // Journal records when the connections of a session open and close.
 type Journal interface {
 	// Open records a new connection. It must not block. done is called exactly once, on any
-	// goroutine, possibly before Open returns. A nil error allows the node to send
-	// connected to the client. Any other error rejects the connection (see StatusError).
-	// Open returns the handle to pass to Closed, or nil if there is nothing to close.
+	// goroutine, possibly before Open returns. A nil error allows the node to send the
+	// connected message to the client. Any other error rejects the connection (see
+	// StatusError). Open returns the handle to pass to Closed, or nil if there is nothing
+	// to close.
 	Open(o Opening, done func(err error)) Account
 	// Closed records the end of a connection. It is called once for each non-nil handle. It
 	// returns the traceparent of the connection's trace, or "" if there is none.
@@ -113,7 +114,8 @@ type Closing struct {
 	Lived  time.Duration
 }
 
-// Opening describes a new connection to the Journal, before the client receives connected.
+// Opening describes a new connection to the Journal, before the client receives the
+// connected message.
 type Opening struct {
 	Speaker
 	Claims                    []byte // JSON object with the user's claims for the backend, or nil

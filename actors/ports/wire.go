@@ -9,8 +9,9 @@ type Wire struct {
 	// Deflate enables compression (RFC 7692). Each message is compressed independently,
 	// because connections with their own compression contexts could not share frames.
 	Deflate bool
-	// Bytes makes the JSON protocol encode publication data as bytes. The actors set it
-	// from the channel's rule. It is not a property of the connection, so Index ignores it.
+	// Bytes makes the JSON protocol send publication data as binary instead of JSON.
+	// Package actors sets it from the channel's rule. It is not a property of the
+	// connection, so Index ignores it.
 	Bytes bool
 }
 

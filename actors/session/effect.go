@@ -74,8 +74,8 @@ type (
 	// Release undoes an Acquire, even if the Acquire failed.
 	Release struct{ Channel string }
 	// Join adds the connection to a channel's subscribers. The shard replies to the command
-	// with subscribed before it sends any publication. On failure, the result is a
-	// JoinFailed event.
+	// with a subscribed message before it sends any publication. On failure, the result is
+	// a JoinFailed event.
 	Join struct {
 		Channel   string
 		Attempt   uint32
@@ -88,7 +88,7 @@ type (
 		ByServer, ByLogin bool
 	}
 	// Leave removes the connection from a channel's subscribers. The shard replies to the
-	// command with unsubscribed after the last publication.
+	// command with an unsubscribed message after the last publication.
 	Leave struct {
 		Channel string
 		ID      uint32

@@ -7,9 +7,10 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// These events and effects implement login by RPC. The client must receive connected before
-// it can send the RPC, but the session must stay invisible to everyone else until a service
-// has authenticated it. Extra steps are therefore inserted between Open and Opened:
+// These events and effects implement login by RPC. The client must receive the connected
+// message before it can send the RPC, but the session must stay invisible to everyone else
+// until a service has authenticated it. Extra steps are therefore inserted between Open and
+// Opened:
 //
 //	Open → Reserved → Challenge … Request → Accepted → Register → Opened → CompleteLogin
 //
@@ -29,7 +30,7 @@ type (
 		Response Responded
 		User     string // empty if the service returned no user id
 	}
-	// Challenge sends connected to a client that has not logged in yet.
+	// Challenge sends the connected message to a client that has not logged in yet.
 	Challenge struct{ Message *clientv1.ServerMessage }
 	// Register completes an Open with the user id that the service returned. The result is
 	// an Opened event.
