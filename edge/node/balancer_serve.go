@@ -86,7 +86,7 @@ func (n *Node) endUndrain(ctx context.Context, dataDir string) {
 		return
 	}
 	if err := balancer.RecordUndrained(dataDir, n.version); err != nil {
-		n.log.Warn("cannot write to the data directory; the next start will cancel a drain set in HAProxy", "node", n.member.Self, "err", err)
+		n.log.Warn("cannot write to the data directory; the next restart will clear any drain state set for this node in HAProxy", "node", n.member.Self, "err", err)
 	}
 }
 

@@ -54,7 +54,7 @@ func (n *Node) catchUpLoop(ctx context.Context) {
 func (n *Node) reauthorize(ctx context.Context, within time.Duration) {
 	const spread = 5 // seconds
 	conns := n.system.Snapshot()
-	n.log.Info("this node was out of the cluster for longer than auth.resume_window; its clients are moved so that they are authorized again",
+	n.log.Info("this node was out of the cluster for longer than auth.resume_window; reconnecting its clients to authorize them again",
 		"node", n.member.Self, "connections", len(conns))
 	move := &clientv1.Move{WithinMs: uint32(within.Milliseconds()), Reason: home.MoveDegraded}
 	forEachPaced(ctx, conns, max(minDrainRate, float64(len(conns))/spread), func(c *actors.Conn) { c.Move(move) })

@@ -24,7 +24,7 @@ func TestRollCallOfApplications(t *testing.T) {
 	})
 	for channel, want := range map[string]string{
 		"room.1": `{"members":[],"total":0}`,
-		"news":   `{"error":"presence is not enabled for this channel: set presence in its channel rule","code":403}`,
+		"news":   `{"error":"presence is not enabled for this channel; set presence in its channel rule","code":403}`,
 		"other":  `{"error":"unknown channel: no channel rule matches it","code":404}`,
 	} {
 		answer, err := app.Request("hw.presence.demo."+channel, nil, 30*time.Second)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// connectTimeout allows for one retransmission of the SYN, which follows after a second (RFC 6298).
+	// connectTimeout allows for one retransmission of the SYN, which is sent after one second (RFC 6298).
 	connectTimeout = 1500 * time.Millisecond
 	// maxPortProbes limits both the running probes and the queued probes. A node normally
 	// probes two ports on each of two nodes. Further requests get no response, which does

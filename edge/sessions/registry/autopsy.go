@@ -67,7 +67,7 @@ func entryOf(h journal.Happening) api.AutopsyEntry {
 		}
 		e.Text = closedText(e, row, end, h.Break)
 		if h.Corrected {
-			e.Text += " The cluster first recorded it as lost; the node corrected the record after it rejoined."
+			e.Text += " The cluster first recorded the connection as lost; the node corrected the record after it rejoined."
 		}
 		return e
 	}

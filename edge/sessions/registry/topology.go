@@ -93,7 +93,7 @@ func (t *topology) addNode(n *clusterv1.Node) {
 		return
 	}
 	t.addLink(api.Link{From: clientsPart, To: part.ID, Kind: "clients", State: part.State, Count: a.GetSockets()})
-	nats := api.Link{From: part.ID, To: natsPart, Kind: "messages", State: api.StateOK, Text: fmt.Sprintf("%d of %d connections", a.GetNatsUp(), a.GetNats())}
+	nats := api.Link{From: part.ID, To: natsPart, Kind: "messages", State: api.StateOK, Text: fmt.Sprintf("%d of %d connections are up", a.GetNatsUp(), a.GetNats())}
 	switch {
 	case a.GetNatsUp() == 0:
 		nats.State = api.StateFailed
