@@ -1,10 +1,8 @@
-// Command tutorial is the application that README.md beside it builds: a chat
-// with rooms, private reminders and a list of members. It signs tokens,
-// answers the page's calls and publishes; hawser holds the connections.
+// Command chat is the example application of the Go tutorial in
+// deploy/manual/start/tutorial-go.md. It serves a chat with rooms, a member list and private
+// reminders. The program signs tokens, handles RPC calls and publishes reminders, while hawser
+// holds the WebSocket connections.
 //
-// Goroutines: those of net/http and nats.go, and one timer for each reminder,
-// which ends with the process.
-//
-// It refuses to be more than an example: there is no login, and reminders are
-// lost with the process.
+// This is only an example. It trusts the user name in the URL, and it loses pending reminders
+// when it exits.
 package main

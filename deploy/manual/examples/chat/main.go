@@ -20,24 +20,24 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// tenant is the last part of the address that clients connect to: /ws/demo.
+// tenant is the last part of the URL that clients connect to: /ws/demo.
 const tenant = "demo"
 
 //go:embed page
 var page embed.FS
 
-// chat is the application behind the page.
+// chat is the backend of the web page.
 type chat struct {
-	hawser string // host:port of a node, as browsers reach it
-	secret []byte // signs the tokens of users
+	hawser string // host:port that browsers connect to
+	secret []byte // key for signing client tokens
 	nats   *nats.Conn
 }
 
 func main() {
-	listen := flag.String("listen", "127.0.0.1:3000", "where the page is served")
-	hawser := flag.String("hawser", "127.0.0.1:8080", "where browsers reach hawser")
-	natsURL := flag.String("nats", nats.DefaultURL, "where this application reaches hawser")
-	secretFile := flag.String("secret", "secret", "the file that auth.hmac_secret_file names")
+	listen := flag.String("listen", "127.0.0.1:3000", "address on which to serve the page")
+	hawser := flag.String("hawser", "127.0.0.1:8080", "address of hawser that browsers connect to")
+	natsURL := flag.String("nats", nats.DefaultURL, "URL of hawser's NATS server")
+	secretFile := flag.String("secret", "secret", "file with the token signing secret (auth.hmac_secret_file)")
 	flag.Parse()
 
 	secret, err := os.ReadFile(*secretFile)
@@ -46,15 +46,15 @@ func main() {
 	}
 	connection, err := nats.Connect(*natsURL)
 	if err != nil {
-		log.Fatalf("%s: %v: is hawser running?", *natsURL, err)
+		log.Fatalf("cannot connect to NATS at %s: %v (is hawser running?)", *natsURL, err)
 	}
 	c := &chat{hawser: *hawser, secret: bytes.TrimSpace(secret), nats: connection}
 
-	for subject, answer := range map[string]nats.MsgHandler{
+	for subject, handler := range map[string]nats.MsgHandler{
 		"hw.rpc." + tenant + ".chat.rooms":  c.rooms,
 		"hw.rpc." + tenant + ".chat.remind": c.remind,
 	} {
-		if _, err := connection.QueueSubscribe(subject, "chat", answer); err != nil {
+		if _, err := connection.QueueSubscribe(subject, "chat", handler); err != nil {
 			log.Fatal(err)
 		}
 	}
@@ -72,7 +72,7 @@ func main() {
 	log.Fatal(http.Serve(listener, nil))
 }
 
-// simpleID matches the user ids that can be part of a channel name as they are.
+// simpleID matches the user ids that are valid in a channel name without hashing.
 var simpleID = regexp.MustCompile(`^[\w-]{1,64}$`)
 
 // privateChannel returns the channel that only one user may read. Channel names allow only
@@ -84,7 +84,8 @@ func privateChannel(user string) string {
 	return fmt.Sprintf("private.sha256.%x", sha256.Sum256([]byte(user)))
 }
 
-// userID matches the user ids of this example: no spaces and no control characters.
+// userID matches the user ids that this example accepts. They cannot contain spaces or
+// control characters.
 var userID = regexp.MustCompile(`^[^\pC\pZ]+$`)
 
 // login responds with hawser's address, a token and the user's private channel. A real
@@ -92,7 +93,7 @@ var userID = regexp.MustCompile(`^[^\pC\pZ]+$`)
 func (c *chat) login(w http.ResponseWriter, r *http.Request) {
 	user := r.URL.Query().Get("user")
 	if len(user) > 255 || !utf8.ValidString(user) || !userID.MatchString(user) {
-		http.Error(w, "user: want 1 to 255 bytes of text without spaces", http.StatusBadRequest)
+		http.Error(w, "user must be 1 to 255 bytes of text without spaces", http.StatusBadRequest)
 		return
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
@@ -106,51 +107,52 @@ func (c *chat) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"hawser": c.hawser, "token": token, "channel": privateChannel(user)}) // the page asks again
+	_ = json.NewEncoder(w).Encode(map[string]string{"hawser": c.hawser, "token": token, "channel": privateChannel(user)}) // a write error means that the client disconnected
 }
 
-// rooms answers hw.rpc("chat.rooms").
+// rooms handles the RPC chat.rooms. It responds with the names of the rooms.
 func (c *chat) rooms(m *nats.Msg) {
 	reply(m, []string{"lobby", "support"})
 }
 
-// remind answers hw.rpc("chat.remind", {text, seconds}), and publishes the text
-// later to a channel that only this user may read.
+// remind handles the RPC chat.remind, whose data is {text, seconds}. After the delay, it
+// publishes the text to the caller's private channel.
 func (c *chat) remind(m *nats.Msg) {
-	user := m.Header.Get("Hw-User") // from the verified token: the page cannot choose it
+	user := m.Header.Get("Hw-User") // set by hawser from the verified token
 	var call struct {
 		Text    string
 		Seconds int
 	}
 	if err := json.Unmarshal(m.Data, &call); err != nil || user == "" || call.Seconds < 0 || call.Seconds > 3600 {
-		refuse(m, 400, "want text, and seconds from 0 to 3600")
+		replyError(m, 400, "a reminder needs a text and a number of seconds from 0 to 3600")
 		return
 	}
 	time.AfterFunc(time.Duration(call.Seconds)*time.Second, func() {
-		text, _ := json.Marshal(call.Text) // a string always works
+		text, _ := json.Marshal(call.Text) // encoding a string cannot fail
 		if err := c.nats.Publish("hw.pub."+tenant+"."+privateChannel(user), text); err != nil {
-			log.Printf("remind %s: %v", user, err)
+			log.Printf("cannot publish the reminder for %s: %v", user, err)
 		}
 	})
 	reply(m, "ok")
 }
 
+// reply responds to an RPC with value, encoded as JSON.
 func reply(m *nats.Msg, value any) {
 	data, err := json.Marshal(value)
 	if err == nil {
 		err = m.Respond(data)
 	}
 	if err != nil {
-		log.Printf("%s: %v", m.Subject, err)
+		log.Printf("cannot respond to %s: %v", m.Subject, err)
 	}
 }
 
-// refuse makes the page's call reject with a code and a message.
-func refuse(m *nats.Msg, code int, message string) {
-	answer := nats.NewMsg(m.Reply)
-	answer.Header.Set("Nats-Service-Error-Code", fmt.Sprint(code))
-	answer.Header.Set("Nats-Service-Error", message)
-	if err := m.RespondMsg(answer); err != nil {
-		log.Printf("%s: %v", m.Subject, err)
+// replyError responds to an RPC with an error. The client receives the code and the message.
+func replyError(m *nats.Msg, code int, message string) {
+	response := nats.NewMsg(m.Reply)
+	response.Header.Set("Nats-Service-Error-Code", fmt.Sprint(code))
+	response.Header.Set("Nats-Service-Error", message)
+	if err := m.RespondMsg(response); err != nil {
+		log.Printf("cannot respond to %s: %v", m.Subject, err)
 	}
 }

@@ -1,13 +1,13 @@
 <?php
-// A shop in one file: its customers see at once what is sold, and hear of their own orders.
-// PHP.md beside this folder explains it.
+// A single-file shop. Customers see each sale live and get private updates about their orders.
+// See deploy/manual/start/tutorial-php.md.
 
-$hawser = getenv("HAWSER") ?: "127.0.0.1:8080"; // where browsers reach it
-$api = getenv("HAWSER_API") ?: "127.0.0.1:8060"; // where this program does
+$hawser = getenv("HAWSER") ?: "127.0.0.1:8080"; // address that browsers connect to
+$api = getenv("HAWSER_API") ?: "127.0.0.1:8060"; // address of the HTTP API
 $key = getenv("API_KEY") ?: "dev"; // "dev" works only with hawser dev
 $path = parse_url($_SERVER["REQUEST_URI"], PHP_URL_PATH);
 
-// hawser asks who a client is, and sends the cookies of its browser along.
+// The connect hook identifies a client by the session cookie that hawser forwards.
 if ($path === "/hawser/connect") {
     $question = json_decode(file_get_contents("php://input"), true);
     $cookies = array_column($question["headers"] ?? [], "value", "name")["Cookie"] ?? "";
@@ -45,7 +45,7 @@ function call(string $method, array $request): array
     $answer = file_get_contents("http://$api/v1/$method", false, stream_context_create(["http" => [
         "method" => "POST", "header" => "Authorization: Bearer $key\r\nContent-Type: application/json",
         "content" => json_encode(["tenant" => "demo"] + $request), "timeout" => 3, "ignore_errors" => true]]));
-    if ($answer === false) throw new Exception("hawser does not answer at $api: is it running?");
+    if ($answer === false) throw new Exception("cannot reach the hawser API at $api (is hawser running?)");
     $answer = json_decode($answer, true);
     if (isset($answer["code"])) throw new Exception("$method: $answer[message]");
     return $answer;
