@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// connectionsPerCall sizes each of the two connection pools. It is above 1 because programs keep
-	// connections open between calls, and so that a full pool always has an idle connection.
+	// connectionsPerCall is the size of each of the two connection pools, as a multiple of
+	// MaxCalls. It is greater than 1 because callers keep connections open between calls.
+	// It also guarantees that a full pool contains an idle connection to evict.
 	connectionsPerCall = 4
-	// minConnections is the smallest size of a pool.
+	// minConnections is the minimum size of a connection pool.
 	minConnections = 64
 
-	// An HTTP/2 connection can have many requests that hold no call slot: rejected calls, health
-	// checks and reflection. Each connection may have streamsPerConnection of them, and more while
-	// all connections together have fewer than sharedStreams.
+	// An HTTP/2 connection can carry many requests that hold no call slot, such as rejected
+	// calls, health checks and reflection. Each connection is always allowed
+	// streamsPerConnection such requests. It is allowed more as long as the total across
+	// all connections is below sharedStreams.
 	streamsPerConnection = 4
 	sharedStreams        = 1024
 )
@@ -26,33 +28,35 @@ const (
 // Eviction is the reason why a connection was closed to make room for a new one.
 type Eviction string
 
-// The reasons for an eviction, which are metric labels.
+// Eviction reasons. The values are used as metric labels.
 const (
-	EvictedUnauthenticated Eviction = "unauthenticated" // it had not presented a valid key
-	EvictedIdle            Eviction = "idle"            // it had no call in progress
+	EvictedUnauthenticated Eviction = "unauthenticated" // the connection had not presented a valid key
+	EvictedIdle            Eviction = "idle"            // the connection had no call in progress
 )
 
 // Evictions lists all reasons for an eviction.
 var Evictions = []Eviction{EvictedUnauthenticated, EvictedIdle}
 
-// connections limits the open connections without ever refusing a new one. A connection starts in the
-// unauthenticated pool and moves to the authenticated pool when it presents a valid key. A full pool
-// closes its least recently used connection that has no call in progress, so connections without a
-// key cannot displace connections with one.
+// connections limits the number of open connections without ever rejecting a new
+// connection. A connection starts in the unauthenticated pool and moves to the
+// authenticated pool when it presents a valid key. When a pool is full, its least recently
+// used idle connection is closed. Because the pools are separate, unauthenticated
+// connections cannot displace authenticated connections.
 type connections struct {
 	// Immutable after newConnections.
-	limit   int // of each pool
+	limit   int // maximum size of each pool
 	evicted func(Eviction, net.Addr)
 
 	mu              sync.Mutex
 	open            map[net.Conn]*connection
-	unauthenticated list.List // of *connection, oldest first
-	idle            list.List // of authenticated *connection without calls, least recently used first
-	authenticated   int       // idle or not
+	unauthenticated list.List // holds *connection, oldest first
+	idle            list.List // holds authenticated, idle *connection, least recently used first
+	authenticated   int       // number of authenticated connections, idle or busy
 	streams         int
 }
 
-// connection is the state of one accepted connection. connections.mu guards all fields but conn.
+// connection is the state of one accepted connection. All fields except conn are guarded by
+// connections.mu.
 type connection struct {
 	conn           net.Conn
 	element        *list.Element // in unauthenticated or idle; nil during a call and after removal
@@ -70,7 +74,8 @@ func newConnections(limit int, evicted func(Eviction, net.Addr)) *connections {
 // connectionOf returns the connection on which a request arrived.
 func connectionOf(ctx context.Context) *connection { return ctx.Value(connectionKey{}).(*connection) }
 
-// accept is the ConnContext of the HTTP server.
+// accept adds a new connection to the unauthenticated pool. It is the HTTP server's
+// ConnContext hook.
 func (cs *connections) accept(ctx context.Context, conn net.Conn) context.Context {
 	c := &connection{conn: conn}
 	var victim *connection
@@ -85,7 +90,8 @@ func (cs *connections) accept(ctx context.Context, conn net.Conn) context.Contex
 	return context.WithValue(ctx, connectionKey{}, c)
 }
 
-// observeState is the ConnState of the HTTP server.
+// observeState removes a connection from its pool when the connection is closed. It is the
+// HTTP server's ConnState hook.
 func (cs *connections) observeState(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed && state != http.StateHijacked {
 		return
@@ -133,7 +139,8 @@ func (cs *connections) beginCall(c *connection) (end func()) {
 	}
 }
 
-// beginStream counts a request that holds no call slot until end is called, unless there are too many.
+// beginStream counts a request that holds no call slot, until end is called. It returns
+// false if too many such requests are in progress.
 func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -150,7 +157,7 @@ func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	}, true
 }
 
-// unlink takes c out of its list. The caller holds mu.
+// unlink removes c from its list. The caller must hold mu.
 func (cs *connections) unlink(c *connection) {
 	switch {
 	case c.element == nil:
@@ -162,7 +169,7 @@ func (cs *connections) unlink(c *connection) {
 	c.element = nil
 }
 
-// remove takes c out of its pool. The caller holds mu.
+// remove removes c from its pool. The caller must hold mu.
 func (cs *connections) remove(c *connection) {
 	cs.unlink(c)
 	delete(cs.open, c.conn)
@@ -171,7 +178,8 @@ func (cs *connections) remove(c *connection) {
 	}
 }
 
-// evict closes a connection that was removed. It does nothing for nil.
+// evict closes a connection that has been removed from its pool. It does nothing if c is
+// nil.
 func (cs *connections) evict(c *connection, reason Eviction) {
 	if c == nil {
 		return

@@ -18,12 +18,12 @@ import (
 	"hawser/proto/names"
 )
 
-// encoding is a serialization of the API's messages.
+// encoding identifies a serialization format for API messages.
 type encoding int
 
 const (
-	plainJSON    encoding = iota // the JSON of PROTOCOL.md: snake_case, and data is any JSON value
-	protobufJSON                 // protobuf's JSON mapping: lowerCamelCase, and data is base64
+	plainJSON    encoding = iota // hawser's JSON format: snake_case names, and data is any JSON value
+	protobufJSON                 // the protobuf JSON mapping: lowerCamelCase names, and data is base64
 	protobuf
 )
 
@@ -32,9 +32,10 @@ const (
 	protoType = "application/proto"
 )
 
-// normalizeContentType replaces the Content-Type of r by the exact spelling that package connect
-// expects. Parameters are ignored, because JSON is always UTF-8 (RFC 8259 §8.1). An unsupported type
-// is an error, and is replaced by JSON so that the error is sent as JSON.
+// normalizeContentType rewrites the Content-Type of r to the exact spelling that package
+// connect expects. Parameters are ignored, because JSON is always UTF-8 (RFC 8259 §8.1). If
+// the type is not supported, it returns an error and sets the type to JSON, so that the
+// error response is sent as JSON.
 func normalizeContentType(r *http.Request, streaming bool) error {
 	kind := r.Header.Get("Content-Type")
 	if i := strings.IndexAny(kind, ";,"); i >= 0 { // fetch joins a repeated header with commas
@@ -47,9 +48,9 @@ func normalizeContentType(r *http.Request, streaming bool) error {
 	case normal != "":
 		return nil
 	case streaming:
-		return refusal(415, fmt.Sprintf("Content-Type %q is not supported for a stream: send application/grpc", names.Clip(kind)))
+		return newError(415, fmt.Sprintf("Content-Type %q is not supported for a streaming method; use application/grpc", names.Clip(kind)))
 	}
-	return refusal(415, fmt.Sprintf("Content-Type %q is not supported: send JSON, with Content-Type: application/json", names.Clip(kind)))
+	return newError(415, fmt.Sprintf("Content-Type %q is not supported; send JSON with Content-Type: application/json", names.Clip(kind)))
 }
 
 // supportedType returns the canonical name of a media type, or "" if it is not supported.
@@ -80,28 +81,29 @@ func supportedType(kind string, streaming bool) string {
 	return ""
 }
 
-// speaksRPC reports whether r comes from a gRPC, gRPC-Web or Connect client. Connect clients send
-// Connect-Protocol-Version with every POST.
-func speaksRPC(r *http.Request) bool {
+// isRPCClient reports whether r comes from a gRPC, gRPC-Web or Connect client. Connect
+// clients send the Connect-Protocol-Version header with every POST.
+func isRPCClient(r *http.Request) bool {
 	return r.Header.Get("Content-Type") != jsonType || r.Header.Get("Connect-Protocol-Version") != ""
 }
 
-// encodingsOf returns the encodings that the body of r may have, the expected one first. The path of
-// the gRPC service accepts both forms of JSON, because earlier releases accepted only plainJSON there.
+// encodingsOf returns the possible encodings of r's body, most likely first. The gRPC
+// service path accepts both JSON formats, because earlier releases accepted only plainJSON
+// on that path.
 func encodingsOf(r *http.Request) []encoding {
 	switch {
 	case !strings.HasSuffix(r.Header.Get("Content-Type"), "json"):
 		return []encoding{protobuf}
 	case strings.HasPrefix(r.URL.Path, shortPath):
 		return []encoding{plainJSON}
-	case speaksRPC(r):
+	case isRPCClient(r):
 		return []encoding{protobufJSON, plainJSON}
 	}
 	return []encoding{plainJSON, protobufJSON}
 }
 
-// decodeRequest decodes raw into q with the first encoding in which it is valid. The error is that
-// of the first encoding.
+// decodeRequest tries each encoding in turn to decode raw into q, and returns the first
+// encoding that succeeds. If all fail, it returns the error from the first encoding.
 func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding, error) {
 	err := encodings[0].unmarshal(raw, q)
 	if err == nil {
@@ -109,7 +111,8 @@ func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding,
 	}
 	for _, e := range encodings[1:] {
 		proto.Reset(q)
-		// The string of a Connect client is base64 and must not be published as text.
+		// A Connect client sends data as a base64 string, which must not be published as
+		// literal text.
 		if e.unmarshal(raw, q) == nil && (e != plainJSON || !hasStringData(q)) {
 			return e, nil
 		}
@@ -128,8 +131,9 @@ func hasStringData(q proto.Message) bool {
 	return false
 }
 
-// unmarshal decodes raw into the empty message m. An empty body is a request without members, and
-// in JSON an unknown member is an error. The error has status 400.
+// unmarshal decodes raw into the empty message m. An empty body is treated as a request
+// with no fields set. In JSON, an unknown field is an error. The returned error has status
+// 400.
 func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 	var err error
 	switch {
@@ -151,9 +155,9 @@ func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 	}
 	var unknown *codec.UnknownError
 	if errors.As(err, &unknown) {
-		text += cmp.Or(didYouMean(names.Clip(unknown.Name), unknown.Known), ": want "+strings.Join(unknown.Known, ", "))
+		text += cmp.Or(didYouMean(names.Clip(unknown.Name), unknown.Known), "; the valid fields are "+strings.Join(unknown.Known, ", "))
 	}
-	return refusal(400, text)
+	return newError(400, text)
 }
 
 func (e encoding) appendMessage(b []byte, m proto.Message) ([]byte, error) {
@@ -166,16 +170,18 @@ func (e encoding) appendMessage(b []byte, m proto.Message) ([]byte, error) {
 	return codec.AppendMessage(b, m), nil
 }
 
-// payload is the request and response type that package connect sees. A connect.Codec cannot depend
-// on the request, so the handler decodes the request and chooses the encoding of the response.
+// payload is the request and response type that is passed to package connect. A
+// connect.Codec cannot vary by request, so the handler itself decodes the request and
+// chooses the encoding of the response.
 type payload struct {
-	raw []byte // of a request
+	raw []byte // set in a request
 
-	message  proto.Message // of a response
+	message  proto.Message // set in a response
 	encoding encoding
 }
 
-// payloadCodec is the codec of payloads. Its value is the name under which it is registered.
+// payloadCodec is the connect.Codec for payload values. The string is the name under which
+// the codec is registered.
 type payloadCodec string
 
 var _ connect.Codec = payloadCodec("")

@@ -10,39 +10,41 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// statusError is an error that says how to answer, as those of the fabric do.
+// statusError is an error that carries the status to return to the caller. The fabric's
+// errors implement it.
 type statusError interface {
 	error
 	Status() (code uint32, message string, temporary bool)
 }
 
-// failure is an error with a code of PROTOCOL.md, "Errors".
-type failure struct {
+// apiError is an error with one of the codes that are listed under "Errors" in
+// proto/PROTOCOL.md.
+type apiError struct {
 	code    uint32
 	message string
 }
 
-var _ statusError = (*failure)(nil)
+var _ statusError = (*apiError)(nil)
 
-// Error makes f an error.
-func (f *failure) Error() string { return f.message }
+// Error implements the error interface.
+func (f *apiError) Error() string { return f.message }
 
 // Status implements statusError.
-func (f *failure) Status() (code uint32, message string, temporary bool) {
+func (f *apiError) Status() (code uint32, message string, temporary bool) {
 	return f.code, f.message, f.code == 429 || f.code >= 503
 }
 
-func refusal(code uint32, message string) error { return &failure{code, message} }
+func newError(code uint32, message string) error { return &apiError{code, message} }
 
 var (
-	errBusy       = refusal(503, "too many calls are in progress on this node (applications.max_calls): retry, or call another node")
-	errOverShare  = refusal(503, "too many calls of this key or tenant are in progress on this node (its share of applications.max_calls): retry, or call another node")
-	errTimeout    = refusal(504, "the call timed out; the operation had started and may still take effect")
-	errNotStarted = refusal(504, "the call timed out before this operation started; it had no effect")
+	errBusy       = newError(503, "too many calls are in progress on this node (applications.max_calls); retry, or call another node")
+	errOverShare  = newError(503, "this key or tenant has used its share of applications.max_calls on this node; retry, or call another node")
+	errTimeout    = newError(504, "the call timed out; the operation had started and may still take effect")
+	errNotStarted = newError(504, "the call timed out before this operation started; it had no effect")
 )
 
-// statusOf is err as the answer to one item of a call. An error without a status
-// is a defect, and says nothing to callers.
+// statusOf converts err to the error that the caller receives. An error without a status
+// indicates a bug, so its text is not revealed to the caller.
 func statusOf(err error) *clientv1.Error {
 	var status statusError
 	switch {
@@ -54,11 +56,11 @@ func statusOf(err error) *clientv1.Error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return statusOf(errTimeout)
 	}
-	return &clientv1.Error{Code: 500, Message: "hawser failed; the log of the node has the reason"}
+	return &clientv1.Error{Code: 500, Message: "internal error; see the node's log for details"}
 }
 
-// codes are those of gRPC and Connect. What is not here is invalid_argument below
-// 500, and internal from there on.
+// codes maps hawser's error codes to gRPC and Connect codes. Any other code maps to
+// invalid_argument if it is below 500, and to internal otherwise.
 var codes = map[uint32]connect.Code{
 	401: connect.CodeUnauthenticated,
 	403: connect.CodePermissionDenied,
@@ -69,7 +71,7 @@ var codes = map[uint32]connect.Code{
 	504: connect.CodeDeadlineExceeded,
 }
 
-// wireError is e as the answer to a whole call.
+// wireError converts e to the error response for an entire call.
 func wireError(e *clientv1.Error) *connect.Error {
 	code, known := codes[e.GetCode()]
 	switch {

@@ -8,25 +8,26 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Failure is a kind of failure that needs an operator if it continues. An invalid request is none,
-// because the response tells the application what to correct.
+// Failure is a kind of failure that needs an operator's attention if it persists. An
+// invalid request is not a Failure, because the response already describes how to correct
+// the request.
 type Failure int
 
-// The kinds of failures.
+// Failure kinds.
 const (
 	FailureUnauthenticated Failure = iota // 401: the key is missing or unknown
 	FailureForbidden                      // 403: the key or the channel's rule does not allow the call
 	FailureOverloaded                     // 503: no call slot was available
 	FailureUnavailable                    // 503 or 504 from NATS or other nodes, or a timeout
-	FailureInternal                       // 500: a defect
-	FailureEvicted                        // a connection was closed to make room for another
+	FailureInternal                       // 500: a bug in hawser
+	FailureEvicted                        // a connection was closed to make room for a new connection
 )
 
 // caller describes a call in failure reports.
 type caller struct {
 	method string
-	source string // an IP address, or NATS
-	key    *Key   // nil without a valid key
+	source string // an IP address, or "NATS"
+	key    *Key   // nil if the caller presented no valid key
 }
 
 type callerKey struct{}
@@ -35,7 +36,8 @@ func withCaller(ctx context.Context, c *caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// recordFailure reports the error of a call or of one of its items, if it may need an operator.
+// recordFailure reports the error of a call, or of one item in a call, if the error may
+// need an operator's attention.
 func (s *Server) recordFailure(c *caller, err error) {
 	var kind Failure
 	switch code := statusOf(err).GetCode(); {
@@ -63,8 +65,9 @@ func (s *Server) recordFailure(c *caller, err error) {
 	s.report(kind, fmt.Errorf("%s from %s%s: %w", c.method, c.source, key, err))
 }
 
-// recordItem records the result of one item of a broadcast, batch or count, and returns its status,
-// which is nil for success. The call itself succeeds, so the item would otherwise fail unnoticed.
+// recordItem records the result of one item in a broadcast, batch or count. It returns the
+// item's error status, or nil if the item succeeded. The call as a whole succeeds, so a
+// failed item would otherwise go unnoticed.
 func (s *Server) recordItem(ctx context.Context, err error) *clientv1.Error {
 	status := statusOf(err)
 	if status != nil {
@@ -77,5 +80,5 @@ func (s *Server) recordItem(ctx context.Context, err error) *clientv1.Error {
 func (s *Server) recordEviction(reason Eviction, remote net.Addr) {
 	s.recorder.AppConnectionEvicted(reason)
 	host, _, _ := net.SplitHostPort(remote.String())
-	s.report(FailureEvicted, fmt.Errorf("closed an %s connection from %s, because the limit of %d such connections was reached", reason, host, s.conns.limit))
+	s.report(FailureEvicted, fmt.Errorf("closed an %s connection from %s because the limit of %d such connections was reached", reason, host, s.conns.limit))
 }

@@ -28,7 +28,8 @@ var errShuttingDown = errors.New("the node is shutting down")
 
 type controllerKey struct{}
 
-// addHealth serves grpc.health.v1. It needs no key, because probes send none.
+// addHealth registers the grpc.health.v1 service. The service requires no API key, because
+// health probes do not send a key.
 func (s *Server) addHealth() {
 	const check, watch = "/" + healthService + "/Check", "/" + healthService + "/Watch"
 	options := standardOptions("grpc.health.v1.HealthCheckRequest")
@@ -59,12 +60,13 @@ func newHealthResponse(status protoreflect.EnumNumber) *dynamicpb.Message {
 func (s *Server) checkHealth(_ context.Context, request *dynamicpb.Message) (*dynamicpb.Message, error) {
 	status := s.healthStatus(request)
 	if status == statusServiceUnknown {
-		return nil, connect.NewError(connect.CodeNotFound, errors.New(`unknown service: want "" or hawser.app.v1.App`))
+		return nil, connect.NewError(connect.CodeNotFound, errors.New(`unknown service; the service name must be "" or hawser.app.v1.App`))
 	}
 	return newHealthResponse(status), nil
 }
 
-// watchHealth sends the status and every change of it, until the client leaves or the server closes.
+// watchHealth sends the current health status and then every change, until the client
+// disconnects or the server closes.
 func (s *Server) watchHealth(ctx context.Context, request *dynamicpb.Message, stream *connect.ServerStream[dynamicpb.Message]) error {
 	control := ctx.Value(controllerKey{}).(*http.ResponseController)
 	ticker := time.NewTicker(healthInterval)
@@ -73,7 +75,7 @@ func (s *Server) watchHealth(ctx context.Context, request *dynamicpb.Message, st
 		closing := s.serving.Err() != nil
 		if status := s.healthStatus(request); status != sent {
 			// The stream outlives the server's WriteTimeout, so each message has its own deadline.
-			_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // HTTP/2 supports it
+			_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // always supported on HTTP/2
 			if err := stream.Send(newHealthResponse(status)); err != nil {
 				return err
 			}

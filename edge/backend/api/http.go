@@ -18,33 +18,34 @@ import (
 	"hawser/proto/trace"
 )
 
-// unknownMethod is the metric label of requests for a method that does not exist.
+// unknownMethod is the metric label for requests that name a nonexistent method.
 const unknownMethod = "unknown"
 
-// shortWriteTimeout limits the time to write a message that is not the response to a call.
+// shortWriteTimeout is the write timeout for health updates and for responses to requests
+// that hold no call slot.
 const shortWriteTimeout = 5 * time.Second
 
-// route is the target of a path.
+// route describes the handler for one URL path.
 type route struct {
-	method    string // name in the short path; empty for health and reflection, which need no key
+	method    string // method name as in /v1/NAME; empty for health and reflection, which require no key
 	streaming bool
 	handler   http.Handler
 }
 
-// exchange is one call over HTTP with its response.
+// exchange holds the state of one HTTP call and wraps its ResponseWriter.
 type exchange struct {
 	http.ResponseWriter
 	caller
-	encodings []encoding // that the request may have, the expected one first
+	encodings []encoding // possible encodings of the request, most likely first
 	slot      *callSlot
 	received  bool // the request was read completely
-	status    int  // of the response, also where HTTP says 200, as gRPC does
+	status    int  // hawser's status code, even if the HTTP status is 200, as in gRPC
 }
 
 type exchangeKey struct{}
 
-// WriteHeader sends the status of PROTOCOL.md, which is more exact than that of the Connect
-// protocol.
+// WriteHeader sends hawser's status code, which is more specific than the status that the
+// Connect protocol would choose.
 func (x *exchange) WriteHeader(status int) {
 	switch {
 	case x.status == 0 && !x.received && status != http.StatusOK:
@@ -58,11 +59,11 @@ func (x *exchange) WriteHeader(status int) {
 	x.ResponseWriter.WriteHeader(status)
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap gives http.ResponseController access to the underlying ResponseWriter.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
-// readFailureStatus translates the status that package connect sends if it cannot read a request.
-// Such a failure is never the node's, so the result is below 500.
+// readFailureStatus translates the status that package connect sends when it cannot read a
+// request. Such a failure is never the node's fault, so the result is always below 500.
 func readFailureStatus(status int) int {
 	switch status {
 	case http.StatusTooManyRequests:
@@ -133,39 +134,41 @@ func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respon
 	defer end()
 	respond()
 	if r.ProtoMajor == 2 {
-		// A peer that does not read blocks the write. This must happen while the request is counted.
+		// The write blocks if the peer is not reading, so flush now, while the request
+		// still counts against the limit.
 		control := http.NewResponseController(w)
-		_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // HTTP/2 supports it
-		_ = control.Flush()                                             // fails if the peer has gone
+		_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // always supported on HTTP/2
+		_ = control.Flush()                                             // fails if the peer has disconnected
 	}
 }
 
-// serveStandardService serves health and reflection.
+// serveStandardService serves a gRPC health or reflection request.
 func (s *Server) serveStandardService(x *exchange, r *http.Request, target route, typeErr error) {
 	if err := checkRequest(x, r, typeErr); err != nil {
 		s.reject(x, r, err)
 		return
 	}
 	if target.streaming && r.ProtoMajor < 2 {
-		s.reject(x, r, refusal(400, "this method is a stream and requires HTTP/2"))
+		s.reject(x, r, newError(400, "streaming methods require HTTP/2"))
 		return
 	}
 	target.handler.ServeHTTP(x.ResponseWriter, r)
 }
 
-// rejectUnknownMethod needs no key, because the schema is public. gRPC and Connect require the
-// code unimplemented.
+// rejectUnknownMethod responds to a request for a nonexistent method. It requires no API
+// key, because the schema is public. gRPC and Connect clients receive the code
+// unimplemented, as those protocols require.
 func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
 	name, short := strings.CutPrefix(r.URL.Path, shortPath)
 	code := connect.CodeNotFound
-	if !short && (speaksRPC(r) || strings.HasPrefix(r.URL.Path, longPath)) {
+	if !short && (isRPCClient(r) || strings.HasPrefix(r.URL.Path, longPath)) {
 		code = connect.CodeUnimplemented
 	}
-	text := fmt.Sprintf("no method %q: see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), Methods()))
-	_ = s.errors.Write(x, r, connect.NewError(code, errors.New(text))) // fails if the caller has gone
+	text := fmt.Sprintf("unknown method %q; see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), Methods()))
+	_ = s.errors.Write(x, r, connect.NewError(code, errors.New(text))) // fails if the caller has disconnected
 }
 
-// reject responds with err in the protocol of the request.
+// reject sends err as the response, using the protocol of the request.
 func (s *Server) reject(x *exchange, r *http.Request, err error) {
 	e := statusOf(err)
 	x.status = int(e.GetCode())
@@ -175,20 +178,20 @@ func (s *Server) reject(x *exchange, r *http.Request, err error) {
 			x.Header().Set("Connection", "close")
 		}
 	}
-	_ = s.errors.Write(x, r, wireError(e)) // fails if the caller has gone
+	_ = s.errors.Write(x, r, wireError(e)) // fails if the caller has disconnected
 }
 
-// admit checks the headers of a call. If it returns nil, x has a key and a slot.
+// admit checks the headers of a call. On success, it sets x.key and acquires x.slot.
 func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) {
 	if r.Header.Get("Origin") != "" {
-		return refusal(403, "this is for applications: a page that has the key shows it to its visitors")
+		return newError(403, "requests from browsers are not allowed, because a web page would expose the API key to its visitors; call the API from your backend")
 	}
 	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
-		return refusal(401, "no key: send Authorization: Bearer KEY; hawser token app makes one")
+		return newError(401, "missing API key; send the header Authorization: Bearer KEY (create a key with hawser token app)")
 	}
-	if x.key = find(s.access.Load().Keys, strings.TrimSpace(bearer)); x.key == nil {
-		return refusal(401, "no such key: check it, and that this node has its line in applications.keys")
+	if x.key = findKey(s.access.Load().Keys, strings.TrimSpace(bearer)); x.key == nil {
+		return newError(401, "unknown API key; check that the key is correct and is listed in applications.keys on this node")
 	}
 	s.conns.authenticate(connectionOf(r.Context()))
 	if err := checkRequest(x, r, typeErr); err != nil {
@@ -198,14 +201,15 @@ func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) 
 	return err
 }
 
-// checkRequest checks the HTTP method and the declared length, and then returns typeErr.
+// checkRequest checks the HTTP method and the Content-Length. If both are valid, it returns
+// typeErr.
 func checkRequest(w http.ResponseWriter, r *http.Request, typeErr error) error {
 	switch {
 	case r.Method != http.MethodPost:
 		w.Header().Set("Allow", http.MethodPost)
-		return refusal(405, "use POST")
+		return newError(405, "method not allowed; use POST")
 	case r.ContentLength > MaxRequestBytes:
-		return refusal(413, fmt.Sprintf("the request has %d bytes: want at most %d", r.ContentLength, MaxRequestBytes))
+		return newError(413, fmt.Sprintf("the request is %d bytes long; the limit is %d bytes", r.ContentLength, MaxRequestBytes))
 	}
 	return typeErr
 }
@@ -217,7 +221,7 @@ func didYouMean(word string, known []string) string {
 	return ""
 }
 
-// serveCall is the handler of all methods for package connect.
+// serveCall is the handler that package connect invokes for every API method.
 func (s *Server) serveCall(ctx context.Context, request *payload) (*payload, error) {
 	x := ctx.Value(exchangeKey{}).(*exchange)
 	x.received = true
@@ -231,7 +235,8 @@ func (s *Server) serveCall(ctx context.Context, request *payload) (*payload, err
 	return response, nil
 }
 
-// execute decodes a request and executes it. The response has the encoding of the request.
+// execute decodes and executes a request. The response uses the same encoding as the
+// request.
 func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload, error) {
 	q := s.requests[x.method].New().Interface()
 	used, err := decodeRequest(raw, q, x.encodings)
@@ -243,12 +248,12 @@ func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload
 			return nil, err
 		}
 	}
-	done, err := s.begin(ctx, x.key, q)(ctx)
+	done, err := s.start(ctx, x.key, q)(ctx)
 	return &payload{message: done, encoding: used}, err
 }
 
-// requestedTenant returns the tenant that a request names. For a batch it is the tenant of the first
-// command.
+// requestedTenant returns the tenant that a request names. For a batch, it returns the
+// tenant of the first command.
 func requestedTenant(q proto.Message) string {
 	if batch, ok := q.(*appv1.BatchRequest); ok && len(batch.GetCommands()) > 0 {
 		q = requestOf(batch.GetCommands()[0])

@@ -16,52 +16,53 @@ import (
 // Scope is a group of methods that a key may use.
 type Scope string
 
-// The scopes.
+// The scopes that a key can have.
 const (
 	ScopePublish Scope = "publish" // publish, broadcast, send
 	ScopeRead    Scope = "read"    // history, presence, count, channels, sessions, blocked
 	ScopeUsers   Scope = "users"   // disconnect, subscribe, unsubscribe, refresh, block, unblock
 )
 
-// Scopes lists all of them.
+// Scopes lists all scopes.
 var Scopes = []Scope{ScopePublish, ScopeRead, ScopeUsers}
 
-// AnyTenant is the Tenant of a key that is good for all of them.
+// AnyTenant is the Tenant value of a key that is valid for all tenants.
 const AnyTenant = "*"
 
-// Key is what an application may do, and how it proves that. The bearer token
-// itself is nowhere.
+// Key describes an API key and its permissions. It holds only a hash of the bearer token,
+// never the token itself.
 type Key struct {
-	Name   string // for logs
-	Tenant string // or AnyTenant
+	Name   string // identifies the key in logs
+	Tenant string // a tenant name, or AnyTenant
 	Scopes []Scope
-	Hash   [sha256.Size]byte // of the bearer token
+	Hash   [sha256.Size]byte // SHA-256 hash of the bearer token
 }
 
-// NewKey draws a bearer token and returns it with its key.
+// NewKey generates a random bearer token and returns it together with the corresponding
+// Key.
 func NewKey(name, tenant string, scopes []Scope) (bearer string, k Key, err error) {
 	bearer = "hwk_" + rand.Text()
 	k = Key{name, tenant, scopes, sha256.Sum256([]byte(bearer))}
 	return bearer, k, k.check()
 }
 
-// check reports what keeps k from being written and read again.
+// check returns an error if the result of k.String could not be parsed by ParseKey.
 func (k Key) check() error {
 	if !names.IsToken(k.Name) {
-		return fmt.Errorf("app: key %q: want a name of letters, digits, _ and -", names.Clip(k.Name))
+		return fmt.Errorf("API key %q: the name must consist of letters, digits, _ and -", names.Clip(k.Name))
 	}
 	if err := names.CheckTenant(k.Tenant); err != nil && k.Tenant != AnyTenant {
-		return fmt.Errorf("app: key %s: %w, or *", k.Name, err)
+		return fmt.Errorf("API key %s: %w (use * for all tenants)", k.Name, err)
 	}
 	for _, scope := range k.Scopes {
 		if !slices.Contains(Scopes, scope) {
-			return fmt.Errorf("app: key %s: scope %q: want publish, read or users, with + between", k.Name, names.Clip(string(scope)))
+			return fmt.Errorf("API key %s: unknown scope %q; the scopes are publish, read and users, joined by +", k.Name, names.Clip(string(scope)))
 		}
 	}
 	return nil
 }
 
-// String is k as ParseKey reads it.
+// String formats k in the form that ParseKey accepts.
 func (k Key) String() string {
 	scopes := make([]string, len(k.Scopes))
 	for i, s := range k.Scopes {
@@ -70,12 +71,13 @@ func (k Key) String() string {
 	return strings.Join([]string{k.Name, k.Tenant, strings.Join(scopes, "+"), hex.EncodeToString(k.Hash[:])}, ":")
 }
 
-// ParseKey reads NAME:TENANT:SCOPES:SHA256, as in the configuration. Its errors
-// show no hash, as the token itself may stand in its place.
+// ParseKey parses a configuration entry of the form NAME:TENANT:SCOPES:SHA256. Its errors
+// never include the hash, because the user may have entered the bearer token there by
+// mistake.
 func ParseKey(entry string) (k Key, err error) {
 	parts := strings.Split(entry, ":")
 	if len(parts) != 4 {
-		return k, fmt.Errorf("app: key has %d parts: want NAME:TENANT:SCOPES:SHA256", len(parts))
+		return k, fmt.Errorf("API key has %d parts; the format is NAME:TENANT:SCOPES:SHA256", len(parts))
 	}
 	k.Name, k.Tenant = parts[0], parts[1]
 	for scope := range strings.SplitSeq(parts[2], "+") {
@@ -85,13 +87,13 @@ func ParseKey(entry string) (k Key, err error) {
 		return k, err
 	}
 	if n, err := hex.Decode(k.Hash[:], []byte(parts[3][:min(len(parts[3]), 2*len(k.Hash))])); err != nil || n != len(k.Hash) || len(parts[3]) != 2*n {
-		return k, fmt.Errorf("app: key %s: want the SHA-256 of its token in hex at the end", k.Name)
+		return k, fmt.Errorf("API key %s: the last part must be the SHA-256 hash of the token, in hex", k.Name)
 	}
 	return k, nil
 }
 
-// ReadKeys reads the keys of a file, one a line. Empty lines, and those that begin
-// with #, are skipped.
+// ReadKeys reads a file that has one key per line. Empty lines and lines that start with #
+// are skipped.
 func ReadKeys(path string) (keys []Key, err error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -112,10 +114,10 @@ func ReadKeys(path string) (keys []Key, err error) {
 	return keys, nil
 }
 
-// find returns the key of a bearer token; nil: there is none. It compares with
-// each key in constant time, and hashes instead of tokens, so that how long it
-// takes says nothing.
-func find(keys []Key, bearer string) (found *Key) {
+// findKey returns the key that matches a bearer token, or nil if no key matches. To prevent
+// timing attacks, it compares hashes instead of tokens, and compares against every key in
+// constant time.
+func findKey(keys []Key, bearer string) (found *Key) {
 	hash := sha256.Sum256([]byte(bearer))
 	for i := range keys {
 		if subtle.ConstantTimeCompare(hash[:], keys[i].Hash[:]) == 1 {
@@ -125,18 +127,19 @@ func find(keys []Key, bearer string) (found *Key) {
 	return found
 }
 
-// tenantOf is the tenant that a call is about.
-func (k *Key) tenantOf(asked string) (string, error) {
+// resolveTenant returns the tenant that a call applies to, given the tenant named in the
+// request. It returns an error if the key is not valid for that tenant.
+func (k *Key) resolveTenant(requested string) (string, error) {
 	switch {
-	case k.Tenant == AnyTenant && asked == "":
-		return "", refusal(400, "this key is for all tenants: say which one in tenant")
+	case k.Tenant == AnyTenant && requested == "":
+		return "", newError(400, "tenant is required because this API key is valid for all tenants")
 	case k.Tenant == AnyTenant:
-		if err := names.CheckTenant(asked); err != nil {
-			return "", refusal(400, err.Error())
+		if err := names.CheckTenant(requested); err != nil {
+			return "", newError(400, err.Error())
 		}
-		return asked, nil
-	case asked != "" && asked != k.Tenant:
-		return "", refusal(403, "that is another tenant than the key, or the subject, is for")
+		return requested, nil
+	case requested != "" && requested != k.Tenant:
+		return "", newError(403, "tenant does not match the tenant of the API key or NATS subject")
 	}
 	return k.Tenant, nil
 }

@@ -20,7 +20,7 @@ func TestKeys(t *testing.T) {
 	if err != nil || len(keys) != 1 || keys[0].String() != k.String() {
 		t.Fatalf("got %v, %v, want %v", keys, err, k)
 	}
-	if find(keys, bearer) == nil || find(keys, bearer+"x") != nil || find(nil, bearer) != nil {
+	if findKey(keys, bearer) == nil || findKey(keys, bearer+"x") != nil || findKey(nil, bearer) != nil {
 		t.Error("want the key for its own token only")
 	}
 	hash := k.String()[strings.LastIndex(k.String(), ":")+1:]

@@ -17,35 +17,35 @@ import (
 	"hawser/proto/trace"
 )
 
-// Limits of one call.
+// Limits that apply to a single call.
 const (
-	MaxItems    = 1000 // channels of a broadcast, commands of a batch
-	MaxCounted  = 100  // channels of a count, and of a subscribe or unsubscribe
-	maxKeyBytes = 128  // of an idempotency key; it goes into a header of NATS
+	MaxItems    = 1000 // channels in a broadcast, or commands in a batch
+	MaxCounted  = 100  // channels in a count, subscribe or unsubscribe
+	maxKeyBytes = 128  // length of an idempotency key, which is sent in a NATS header
 
-	defaultPage, maxPage = 100, 1000 // publications of a history page, as for clients
+	defaultPage, maxPage = 100, 1000 // default and maximum page size, the same as for clients
 )
 
-// answer waits for the result of work that was begun.
-type answer func(ctx context.Context) (proto.Message, error)
+// future waits for the result of an operation that has already started.
+type future func(ctx context.Context) (proto.Message, error)
 
-// failed is the answer to what was refused at once.
-func failed(err error) answer {
+// failed returns a future for an operation that was rejected immediately.
+func failed(err error) future {
 	return func(context.Context) (proto.Message, error) { return nil, err }
 }
 
-// finished is the answer to what is over.
-func finished(m proto.Message, err error) answer {
+// finished returns a future for an operation that has already completed.
+func finished(m proto.Message, err error) future {
 	return func(context.Context) (proto.Message, error) { return m, err }
 }
 
-// result is what a done callback got.
+// result holds the arguments that a done callback received.
 type result[T any] struct {
 	value T
 	err   error
 }
 
-// await returns what comes on done, or why ctx ended.
+// await returns the result that arrives on done, or errTimeout if ctx ends first.
 func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	select {
 	case r := <-done:
@@ -53,7 +53,7 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	case <-ctx.Done():
 	}
 	select {
-	case r := <-done: // a known result is better than a timeout
+	case r := <-done: // prefer an available result to a timeout
 		return r.value, r.err
 	default:
 		var none T
@@ -61,16 +61,16 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	}
 }
 
-// begin starts the work of a request, and does not wait for its end. A publication
-// or direct message first waits for room in s.pending.
-func (s *Server) begin(ctx context.Context, k *Key, q proto.Message) answer {
+// start starts executing a request and returns without waiting for the result. A
+// publication or a direct message may first block until s.pending has room for it.
+func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
 		return s.batch(ctx, k, q)
 	}
 	if scope := scopeOf(q); !slices.Contains(k.Scopes, scope) {
-		return failed(refusal(403, fmt.Sprintf("the key %s has no scope %s", k.Name, scope)))
+		return failed(newError(403, fmt.Sprintf("API key %s does not have the scope %s", k.Name, scope)))
 	}
-	tenant, err := k.tenantOf(q.(interface{ GetTenant() string }).GetTenant())
+	tenant, err := k.resolveTenant(q.(interface{ GetTenant() string }).GetTenant())
 	if err != nil {
 		return failed(err)
 	}
@@ -106,10 +106,10 @@ func (s *Server) begin(ctx context.Context, k *Key, q proto.Message) answer {
 	case *appv1.ChannelsRequest:
 		return s.channels(tenant, q)
 	}
-	return failed(fmt.Errorf("app: %T has no method", q)) // see methods
+	return failed(fmt.Errorf("api: no method for request type %T", q)) // every method in the schema needs a case above
 }
 
-// scopeOf is what a key needs for a request that is no batch.
+// scopeOf returns the scope that a request requires. The request must not be a batch.
 func scopeOf(q proto.Message) Scope {
 	switch q.(type) {
 	case *appv1.PublishRequest, *appv1.BroadcastRequest, *appv1.SendRequest:
@@ -130,26 +130,26 @@ type publication interface {
 
 func checkPublication(q publication) error {
 	if n := len(q.GetIdempotencyKey()); n > maxKeyBytes {
-		return refusal(400, fmt.Sprintf("idempotency_key has %d bytes: want at most %d", n, maxKeyBytes))
+		return newError(400, fmt.Sprintf("idempotency_key is %d bytes long; the limit is %d bytes", n, maxKeyBytes))
 	}
 	if !isPrintable(q.GetIdempotencyKey()) {
-		return refusal(400, "idempotency_key: want printable ASCII without spaces")
+		return newError(400, "idempotency_key must consist of printable ASCII characters without spaces")
 	}
 	if user := q.GetSender().GetUser(); user != "" {
 		if err := names.CheckUser(user); err != nil {
-			return refusal(400, "sender: "+err.Error())
+			return newError(400, "sender: "+err.Error())
 		}
 	}
 	if err := codec.CheckClaims(q.GetSender().GetClaims()); err != nil {
-		return refusal(400, "sender: "+err.Error())
+		return newError(400, "sender: "+err.Error())
 	}
 	if err := tags.Check(q.GetTags()); err != nil {
-		return refusal(400, err.Error())
+		return newError(400, err.Error())
 	}
 	return nil
 }
 
-func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishRequest) answer {
+func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishRequest) future {
 	if err := checkPublication(q); err != nil {
 		return failed(err)
 	}
@@ -157,7 +157,7 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 }
 
 // publishTo starts a publication that passed checkPublication.
-func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) answer {
+func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	if _, err := s.access.Load().rule(channel); err != nil {
 		return failed(err)
 	}
@@ -178,9 +178,9 @@ func (s *Server) publishTo(ctx context.Context, tenant, channel string, q public
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
 
-var errUnknownChannel = refusal(404, "unknown channel: no rule of channels has it")
+var errUnknownChannel = newError(404, "unknown channel: no channel rule matches this name")
 
-// isPrintable reports whether text can be the value of a header as it is.
+// isPrintable reports whether text can be used as a header value without escaping.
 func isPrintable(text string) bool {
 	for i := range len(text) {
 		if text[i] <= ' ' || text[i] > '~' {
@@ -190,21 +190,21 @@ func isPrintable(text string) bool {
 	return true
 }
 
-func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.BroadcastRequest) answer {
+func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.BroadcastRequest) future {
 	if err := cmp.Or(checkItems("channels", len(q.GetChannels()), MaxItems), checkPublication(q)); err != nil {
 		return failed(err)
 	}
-	begun := make([]answer, len(q.GetChannels()))
+	started := make([]future, len(q.GetChannels()))
 	for i, channel := range q.GetChannels() {
 		if ctx.Err() != nil {
-			begun[i] = failed(errNotStarted)
+			started[i] = failed(errNotStarted)
 			continue
 		}
-		begun[i] = s.publishTo(ctx, tenant, channel, q)
+		started[i] = s.publishTo(ctx, tenant, channel, q)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		all := &appv1.BroadcastResponse{}
-		for i, wait := range begun {
+		for i, wait := range started {
 			_, err := wait(ctx)
 			if err != nil {
 				all.Failed++
@@ -215,40 +215,41 @@ func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.Broadcas
 	}
 }
 
-func checkItems(name string, n, most int) error {
-	if n < 1 || n > most {
-		return refusal(400, fmt.Sprintf("%s has %d items: want 1 to %d", name, n, most))
+func checkItems(name string, n, limit int) error {
+	if n < 1 || n > limit {
+		return newError(400, fmt.Sprintf("%s has %d items; it must have between 1 and %d", name, n, limit))
 	}
 	return nil
 }
 
-// batch starts the commands in their order. It starts no command after ctx has ended, so
-// the work does not continue after the response or after the caller has gone.
-func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) answer {
+// batch starts the commands in order. Once ctx has ended, it starts no further commands, so
+// that work does not continue after the response is sent or the caller has disconnected.
+func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) future {
 	if err := checkItems("commands", len(q.GetCommands()), MaxItems); err != nil {
 		return failed(err)
 	}
-	begun := make([]answer, len(q.GetCommands()))
-	done := 0 // of begun
+	started := make([]future, len(q.GetCommands()))
+	done := 0 // number of commands whose results have been collected
 	finish := func(end int) {
 		for ; done < end; done++ {
-			begun[done] = finished(begun[done](ctx))
+			started[done] = finished(started[done](ctx))
 		}
 	}
 	for i, command := range q.GetCommands() {
 		body := requestOf(command)
-		// A command about users changes who receives publications, so it runs alone.
+		// A command in the users scope changes which sessions receive publications, so it
+		// must not overlap with other commands.
 		alone := body != nil && scopeOf(body) == ScopeUsers
 		if alone {
 			finish(i)
 		}
 		switch {
 		case body == nil:
-			begun[i] = failed(errEmptyCommand)
+			started[i] = failed(errEmptyCommand)
 		case ctx.Err() != nil:
-			begun[i] = failed(errNotStarted)
+			started[i] = failed(errNotStarted)
 		default:
-			begun[i] = s.begin(ctx, k, body)
+			started[i] = s.start(ctx, k, body)
 		}
 		if alone {
 			finish(i + 1)
@@ -256,7 +257,7 @@ func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) answe
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		all := &appv1.BatchResponse{}
-		for i, wait := range begun {
+		for i, wait := range started {
 			done, err := wait(ctx)
 			if err != nil {
 				all.Failed++
@@ -267,9 +268,9 @@ func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) answe
 	}
 }
 
-var errEmptyCommand = refusal(400, "the command is empty: want one such as publish")
+var errEmptyCommand = newError(400, "the command is empty; set one field, such as publish")
 
-// bodyOf is the member that a command has; nil: none.
+// bodyOf returns the field that is set in a command, or nil if the command is empty.
 func bodyOf(command *appv1.BatchRequest_Command) protoreflect.FieldDescriptor {
 	m := command.ProtoReflect()
 	return m.WhichOneof(m.Descriptor().Oneofs().Get(0))
@@ -284,7 +285,8 @@ func requestOf(command *appv1.BatchRequest_Command) proto.Message {
 	return command.ProtoReflect().Get(field).Message().Interface()
 }
 
-// batchAnswer has the result in the member that has the name of the command's.
+// batchAnswer builds the response to one command of a batch. A successful result is stored
+// in the field that has the same name as the command's field.
 func batchAnswer(command protoreflect.FieldDescriptor, done proto.Message, failure *clientv1.Error) *appv1.BatchResponse_Answer {
 	if failure != nil {
 		return &appv1.BatchResponse_Answer{Body: &appv1.BatchResponse_Answer_Error{Error: failure}}
@@ -295,26 +297,26 @@ func batchAnswer(command protoreflect.FieldDescriptor, done proto.Message, failu
 	return answer
 }
 
-func (s *Server) history(tenant string, q *appv1.HistoryRequest) answer {
+func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	rule, err := s.access.Load().rule(q.GetChannel())
 	switch {
 	case err != nil:
 		return failed(err)
 	case q.GetNewest() && q.GetSince() != nil:
-		return failed(refusal(400, "newest and since: want one of them"))
+		return failed(newError(400, "newest and since cannot be used together"))
 	case q.GetBefore() != nil && q.GetSince() != nil:
-		return failed(refusal(400, "before and since: want one of them"))
+		return failed(newError(400, "before and since cannot be used together"))
 	case q.GetLimit() > maxPage:
-		return failed(refusal(400, fmt.Sprintf("limit %d: want at most %d", q.GetLimit(), maxPage)))
+		return failed(newError(400, fmt.Sprintf("limit %d is too large; it must be at most %d", q.GetLimit(), maxPage)))
 	}
 	filter, err := tags.Compile(q.GetFilter())
 	if err != nil {
-		return failed(refusal(400, err.Error()))
+		return failed(newError(400, err.Error()))
 	}
-	ask := &clientv1.GetHistory{Channel: q.GetChannel(), Since: q.GetSince(), Before: q.GetBefore(), Newest: q.GetNewest() || q.GetBefore() != nil,
+	query := &clientv1.GetHistory{Channel: q.GetChannel(), Since: q.GetSince(), Before: q.GetBefore(), Newest: q.GetNewest() || q.GetBefore() != nil,
 		Limit: cmp.Or(q.GetLimit(), defaultPage)}
 	done := make(chan result[*clientv1.History], 1)
-	s.broker.History(tenant, ask, func(h *clientv1.History, err error) { done <- result[*clientv1.History]{h, err} })
+	s.broker.History(tenant, query, func(h *clientv1.History, err error) { done <- result[*clientv1.History]{h, err} })
 	return func(ctx context.Context) (proto.Message, error) {
 		h, err := await(ctx, done)
 		if err != nil {
@@ -325,12 +327,12 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) answer {
 	}
 }
 
-func (s *Server) presence(tenant, channel string) answer {
+func (s *Server) presence(tenant, channel string) future {
 	switch rule, err := s.access.Load().rule(channel); {
 	case err != nil:
 		return failed(err)
 	case !rule.Presence:
-		return failed(refusal(403, "this channel has no presence: set presence in its rule of channels"))
+		return failed(newError(403, "presence is not enabled for this channel; set presence in its channel rule"))
 	}
 	done := make(chan result[*appv1.PresenceResponse], 1)
 	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total int, err error) {
@@ -339,17 +341,17 @@ func (s *Server) presence(tenant, channel string) answer {
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
 
-func (s *Server) count(tenant string, q *appv1.CountRequest) answer {
+func (s *Server) count(tenant string, q *appv1.CountRequest) future {
 	if err := checkItems("channels", len(q.GetChannels()), MaxCounted); err != nil {
 		return failed(err)
 	}
-	begun := make([]answer, len(q.GetChannels()))
+	started := make([]future, len(q.GetChannels()))
 	for i, channel := range q.GetChannels() {
-		begun[i] = s.presence(tenant, channel)
+		started[i] = s.presence(tenant, channel)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		all := &appv1.CountResponse{}
-		for i, wait := range begun {
+		for i, wait := range started {
 			one := &appv1.CountResponse_Answer{Channel: q.GetChannels()[i]}
 			if p, err := wait(ctx); err != nil {
 				one.Error = s.recordItem(ctx, err)
@@ -362,7 +364,7 @@ func (s *Server) count(tenant string, q *appv1.CountRequest) answer {
 	}
 }
 
-func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) answer {
+func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) future {
 	if err := checkTarget(q); err != nil {
 		return failed(err)
 	}
@@ -383,7 +385,7 @@ func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) 
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
 
-func (s *Server) sessions(tenant string, q *appv1.SessionsRequest) answer {
+func (s *Server) sessions(tenant string, q *appv1.SessionsRequest) future {
 	if err := cmp.Or(checkUser(q.GetUser()), checkAfter(q.GetAfter())); err != nil {
 		return failed(err)
 	}
@@ -396,13 +398,13 @@ func (s *Server) sessions(tenant string, q *appv1.SessionsRequest) answer {
 	}
 }
 
-// disconnect ends the sessions of a user one after the other.
-func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) answer {
+// disconnect ends one session, or all sessions of a user, one at a time.
+func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 	if err := checkTarget(q); err != nil {
 		return failed(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		s.cluster.Forget(ctx, tenant, q.GetUser(), q.GetSession()) // first: a client that may come back does so at once
+		s.cluster.Forget(ctx, tenant, q.GetUser(), q.GetSession()) // before Kick, because a client may reconnect immediately
 		done := &appv1.DisconnectResponse{}
 		if q.GetSession() != "" {
 			had, err := s.cluster.Kick(ctx, tenant, q.GetSession())

@@ -12,19 +12,20 @@ import (
 	"hawser/proto/trace"
 )
 
-// Answer serves a request that arrived by NATS for one tenant. The permissions of NATS decide who
-// may send it. carrier is the trace of the request, or "". reply is called once, on any goroutine.
+// Answer serves an API request that arrived over NATS for the given tenant. Such requests
+// are authorized by NATS permissions instead of an API key. carrier is the request's trace
+// context, or "". reply is called exactly once, on any goroutine.
 func (s *Server) Answer(tenant, method, carrier string, data []byte, reply func([]byte)) {
 	began := time.Now()
 	c := &caller{method: method, source: "NATS", key: &Key{Name: "nats", Tenant: tenant, Scopes: Scopes}}
 	fail := func(err error) {
 		s.recorder.Called(c.method, int(statusOf(err).GetCode()), time.Since(began), carrier)
-		reply(refusalText(err))
+		reply(encodeNATSError(err))
 	}
 	request, known := s.requests[method]
 	if !known {
 		c.method = unknownMethod
-		fail(refusal(404, "no method "+method+didYouMean(method, Methods())))
+		fail(newError(404, "unknown method "+method+didYouMean(method, Methods())))
 		return
 	}
 	slot, err := s.slots.acquire(c.key)
@@ -33,11 +34,11 @@ func (s *Server) Answer(tenant, method, carrier string, data []byte, reply func(
 		fail(err)
 		return
 	}
-	s.asked.Go(func() {
-		ctx, cancel := context.WithTimeout(withCaller(trace.With(s.life, carrier), c), callTimeout)
+	s.natsCalls.Go(func() {
+		ctx, cancel := context.WithTimeout(withCaller(trace.With(s.callCtx, carrier), c), callTimeout)
 		defer cancel()
-		done, err := s.answer(ctx, c.key, request.New().Interface(), data)
-		slot.release() // before the reply, after which the caller may send its next request
+		done, err := s.executeJSON(ctx, c.key, request.New().Interface(), data)
+		slot.release() // before replying, because the caller may then send its next request
 		if err != nil {
 			s.recordFailure(c, err)
 			fail(err)
@@ -48,18 +49,19 @@ func (s *Server) Answer(tenant, method, carrier string, data []byte, reply func(
 	})
 }
 
-// answer decodes a JSON request into q and executes it.
-func (s *Server) answer(ctx context.Context, k *Key, q proto.Message, data []byte) (proto.Message, error) {
+// executeJSON decodes a JSON request into q and executes it.
+func (s *Server) executeJSON(ctx context.Context, k *Key, q proto.Message, data []byte) (proto.Message, error) {
 	if err := plainJSON.unmarshal(data, q); err != nil {
 		return nil, err
 	}
-	return s.begin(ctx, k, q)(ctx)
+	return s.start(ctx, k, q)(ctx)
 }
 
-// refusalText is the answer where nothing was done, as hw.presence has it.
-func refusalText(err error) []byte {
+// encodeNATSError returns the JSON body of an error response over NATS. The format is the
+// same as on the hw.presence subjects.
+func encodeNATSError(err error) []byte {
 	e := statusOf(err)
-	text, _ := json.Marshal(struct { // texts and numbers always marshal
+	text, _ := json.Marshal(struct { // cannot fail for a string and a number
 		Error string `json:"error"`
 		Code  uint32 `json:"code"`
 	}{e.GetMessage(), e.GetCode()})

@@ -5,13 +5,15 @@ import (
 	"net/http"
 )
 
-// document is written by TestOpenAPI -rewrite, from the schema.
+// document is the OpenAPI document. TestOpenAPI generates it from the schema when run with
+// -rewrite.
 //
 //go:embed openapi.json
 var document []byte
 
-// serveDocument needs no key: the schema is no secret.
+// serveDocument serves the OpenAPI document. It requires no API key, because the schema is
+// public.
 func serveDocument(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(document) // the caller has gone
+	_, _ = w.Write(document) // fails if the caller has disconnected
 }

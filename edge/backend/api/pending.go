@@ -7,11 +7,13 @@ import (
 	"sync"
 )
 
-// pendingBudget paces publications and direct messages, so that a broadcast or a batch does not
-// overflow the queues of the Broker. The budget is in bytes. A small message is charged a minimum,
-// which also limits the number of messages. One tenant can hold at most three quarters of the budget,
-// and tenants that wait take turns. A call has at most one waiting reservation, so the call slots
-// limit the queues.
+// pendingBudget throttles publications and direct messages, so that a broadcast or a batch
+// cannot overflow the Broker's queues. The budget is measured in bytes. Each message is
+// charged a minimum size, which also limits the number of messages.
+//
+// A single tenant can hold at most three quarters of the budget, and waiting tenants are
+// served in round-robin order. A call waits for at most one reservation at a time, so the
+// number of call slots bounds the wait queues.
 type pendingBudget struct {
 	// Immutable after newPendingBudget.
 	limit, tenantLimit      int
@@ -19,15 +21,15 @@ type pendingBudget struct {
 
 	mu      sync.Mutex
 	used    int
-	tenants map[string]*tenantBudget // that hold a part of the budget or wait
-	turns   []*tenantBudget          // that wait, the next one first
+	tenants map[string]*tenantBudget // tenants that hold part of the budget or are waiting for it
+	turns   []*tenantBudget          // waiting tenants, in the order in which they will be served
 }
 
-// tenantBudget is guarded by pendingBudget.mu.
+// tenantBudget holds one tenant's usage and wait queue. It is guarded by pendingBudget.mu.
 type tenantBudget struct {
 	name    string
 	used    int
-	waiting list.List // of *reservation, oldest first
+	waiting list.List // holds *reservation, oldest first
 }
 
 // reservation is a request for a part of the budget.
@@ -41,14 +43,15 @@ func newPendingBudget(maxBytes, maxPublications, maxSends int) *pendingBudget {
 		publicationMin: (maxBytes + maxPublications - 1) / maxPublications, sendMin: (maxBytes + maxSends - 1) / maxSends}
 }
 
-// reservePublication waits until there is room for a publication with size bytes of data. The caller
-// calls release once, when the Broker is done. The error is errNotStarted if ctx ends first.
+// reservePublication waits until there is room for a publication with size bytes of data.
+// The caller must call release exactly once, when the Broker has finished. It returns
+// errNotStarted if ctx ends first.
 func (b *pendingBudget) reservePublication(ctx context.Context, tenant string, size int) (release func(), err error) {
 	return b.reserve(ctx, tenant, max(size, b.publicationMin))
 }
 
-// reserveSend is reservePublication for a direct message, which passes the same queue and also
-// waits for a response.
+// reserveSend is like reservePublication, but for a direct message. A direct message passes
+// through the same queue as a publication, and also waits for a response.
 func (b *pendingBudget) reserveSend(ctx context.Context, tenant string, size int) (release func(), err error) {
 	return b.reserve(ctx, tenant, max(size, b.publicationMin, b.sendMin))
 }
@@ -80,7 +83,7 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 	if t.waiting.Remove(element); t.waiting.Len() == 0 {
 		b.turns = slices.DeleteFunc(b.turns, func(other *tenantBudget) bool { return other == t })
 	}
-	b.forgetIfUnused(t)
+	b.removeIfUnused(t)
 	b.grantWaiting()
 	return nil, errNotStarted
 }
@@ -99,12 +102,13 @@ func (b *pendingBudget) release(t *tenantBudget, cost int) {
 	defer b.mu.Unlock()
 	b.used -= cost
 	t.used -= cost
-	b.forgetIfUnused(t)
+	b.removeIfUnused(t)
 	b.grantWaiting()
 }
 
-// grantWaiting grants reservations while there is room. It skips a tenant that is at its own limit,
-// but not a large message, which smaller ones would otherwise starve. The caller holds mu.
+// grantWaiting grants waiting reservations while there is room. It skips a tenant that has
+// reached its own limit. It does not skip a message that is too large for the remaining
+// budget, because smaller messages would then starve it. The caller must hold mu.
 func (b *pendingBudget) grantWaiting() {
 	for i := 0; i < len(b.turns); {
 		t := b.turns[i]
@@ -126,8 +130,9 @@ func (b *pendingBudget) grantWaiting() {
 	}
 }
 
-// forgetIfUnused keeps the map of tenants from growing. The caller holds mu.
-func (b *pendingBudget) forgetIfUnused(t *tenantBudget) {
+// removeIfUnused removes an idle tenant, so that the tenants map does not grow without
+// bound. The caller must hold mu.
+func (b *pendingBudget) removeIfUnused(t *tenantBudget) {
 	if t.used == 0 && t.waiting.Len() == 0 {
 		delete(b.tenants, t.name)
 	}

@@ -9,40 +9,48 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Broker is what the fabric does for applications. Each done is called once, on any
-// goroutine, and maybe before the method returns. Errors say how to answer.
+// Broker is the part of the fabric that the API uses. Each method calls done exactly once,
+// on any goroutine, possibly before the method returns. Its errors carry the status to
+// return to the caller.
 type Broker interface {
-	// Publish sends p to the subscribers of its channel. done comes when it was sent.
-	// With history it comes when the stream has it, and a key keeps it from being
-	// stored twice.
+	// Publish sends p to the subscribers of its channel, and calls done once p has been
+	// sent. If the channel has history, done is called once JetStream has stored p, and a
+	// non-empty key prevents p from being stored twice.
 	Publish(tenant, key string, p *clientv1.Publication, done func(error))
-	// SendUser sends data to every connection of a user, SendSession to one session.
+	// SendUser sends data to every connection of a user. SendSession sends data to one
+	// session.
 	SendUser(tenant, user string, data []byte, done func(delivered bool, err error))
 	SendSession(tenant, session string, data []byte, done func(delivered bool, err error))
-	// History reads a page; q.Limit is 1 to 1000, and h is read only.
+	// History reads one page of history. q.Limit must be between 1 and 1000. The callback
+	// must not modify h.
 	History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error))
 }
 
-// Cluster is what the nodes know together.
+// Cluster queries and modifies sessions across all nodes.
 type Cluster interface {
-	// Members are the sessions in a channel with presence. done is as Broker's.
+	// Members lists the sessions in a channel that has presence enabled. It calls done in
+	// the same way as the methods of Broker.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
-	// Sessions lists the sessions of a user by id, at most 1000, behind the id
-	// after. It waits for all nodes; one that does not answer is an error.
+	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
+	// given ID. It queries all nodes and returns an error if any node does not respond.
 	Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)
-	// Forget has hooks ask the application again about a user, or that of a session.
+	// Forget discards the cached approvals for a user, or for the user of a session, so
+	// that the backend has to approve the next request again.
 	Forget(ctx context.Context, tenant, user, session string)
-	// Kick ends a session. had is false when no node has it.
+	// Kick ends a session. had is false if the session was not found on any node.
 	Kick(ctx context.Context, tenant, session string) (had bool, err error)
-	// Change has the sessions of a user, or one session, change on all nodes.
+	// Change subscribes, unsubscribes or refreshes one session, or the sessions of a user
+	// on all nodes.
 	Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error)
-	// Block keeps a user out until a time, and returns how many connections that ended.
-	// Unblock reports whether the user was blocked.
+	// Block prevents a user from connecting until the given time, and returns the number of
+	// connections that it closed. Unblock lifts a block and reports whether the user was
+	// blocked.
 	Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error)
 	Unblock(ctx context.Context, tenant, user string) (blocked bool, err error)
-	// Blocked lists the users of a tenant that are blocked, at most 1000, behind after.
+	// Blocked returns up to 1000 blocked users of a tenant, starting after the given user
+	// ID.
 	Blocked(tenant, after string) (blocks []*clusterv1.Block, more bool)
-	// Channels lists the channels that match a pattern and have subscribers, behind after.
+	// Channels returns one page of the channels that match a pattern and have subscribers.
 	Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error)
 }
 
@@ -51,9 +59,9 @@ type Change = clusterv1.ChangeAsk
 
 // Recorder updates metrics. Its methods are cheap and safe for concurrent use.
 type Recorder interface {
-	// Called counts the answer to a call. method is one of Methods, or "unknown".
-	// code is 200, or the error's of PROTOCOL.md.
-	// trace is the traceparent that it came with, which may be anything.
+	// Called records a completed call. method is one of Methods, or "unknown". code is 200
+	// or an error code from proto/PROTOCOL.md. trace is the traceparent that the caller
+	// sent, and has not been validated.
 	Called(method string, code int, took time.Duration, trace string)
 	// AppPublished counts a publication that the Broker accepted.
 	AppPublished()

@@ -15,11 +15,13 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// reflectionPackages are the versions of gRPC server reflection. Older clients know only the second.
+// reflectionPackages lists the versions of gRPC server reflection. Older clients support
+// only v1alpha.
 var reflectionPackages = []protoreflect.FullName{"grpc.reflection.v1", "grpc.reflection.v1alpha"}
 
-// addReflection serves gRPC server reflection. Like the OpenAPI document it needs no key. A stream
-// ends at the server's ReadTimeout, and clients open a new one if they need more.
+// addReflection registers the gRPC server reflection service. Like the OpenAPI document, it
+// requires no API key. A reflection stream ends after the server's ReadTimeout, and clients
+// open a new stream if they need one.
 func (s *Server) addReflection() {
 	for _, version := range reflectionPackages {
 		path := "/" + string(version) + ".ServerReflection/ServerReflectionInfo"

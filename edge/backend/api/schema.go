@@ -14,28 +14,30 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// standardDescriptors describes the health and reflection services. TestStandardDescriptors -rewrite
-// compiles it from the .proto files beside it. Their messages are dynamic, because generated types
-// would conflict with those of grpc-go in any program that links both.
+// standardDescriptors holds the descriptors of the health and reflection services.
+// TestStandardDescriptors compiles them from the files in grpcschema when run with
+// -rewrite. The services use dynamic messages, because generated types would conflict with
+// grpc-go's types in any program that links both.
 //
 //go:embed grpcschema/descriptors.binpb
 var standardDescriptors []byte
 
-// maxStandardRequestBytes limits a health or reflection request, which contains one name.
+// maxStandardRequestBytes is the size limit for a health or reflection request, which
+// contains only a name.
 const maxStandardRequestBytes = 1 << 10
 
 // servedFiles returns the schemas of all services on the API port.
 var servedFiles = sync.OnceValue(func() *protoregistry.Files {
 	set := new(descriptorpb.FileDescriptorSet)
 	if err := proto.Unmarshal(standardDescriptors, set); err != nil {
-		panic(fmt.Sprintf("app: embedded descriptors: %v", err))
+		panic(fmt.Sprintf("api: invalid embedded descriptors: %v", err))
 	}
 	for _, file := range withImports(appService().ParentFile()) {
 		set.File = append(set.File, protodesc.ToFileDescriptorProto(file))
 	}
 	files, err := protodesc.NewFiles(set)
 	if err != nil {
-		panic(fmt.Sprintf("app: embedded descriptors: %v", err))
+		panic(fmt.Sprintf("api: invalid embedded descriptors: %v", err))
 	}
 	return files
 })
@@ -58,7 +60,7 @@ func withImports(file protoreflect.FileDescriptor) []protoreflect.FileDescriptor
 func newStandardMessage(name protoreflect.FullName) *dynamicpb.Message {
 	d, err := servedFiles().FindDescriptorByName(name)
 	if err != nil {
-		panic(fmt.Sprintf("app: message %s: %v", name, err))
+		panic(fmt.Sprintf("api: cannot find message type %s: %v", name, err))
 	}
 	return dynamicpb.NewMessage(d.(protoreflect.MessageDescriptor))
 }

@@ -23,65 +23,71 @@ import (
 	"hawser/proto/names"
 )
 
-// MaxRequestBytes is the longest request, also when it is sent compressed: the
-// largest publication that NATS takes by default in base64, with room for a batch.
+// MaxRequestBytes is the maximum size of a request, both before and after decompression. It
+// is enough for the largest publication that NATS accepts by default, encoded in base64,
+// with room left for a batch.
 const MaxRequestBytes = 2 << 20
 
-// DefaultMaxCalls is how many calls may be under way: with the longest requests
-// they take 1 GiB.
+// DefaultMaxCalls is the default limit on calls in progress. That many requests of the
+// maximum size occupy 1 GiB.
 const DefaultMaxCalls = 512
 
-// callTimeout bounds one call. A publication waits for its stream 5 s, a question
-// to all nodes less.
+// callTimeout is the timeout for a single call. The operations within a call have shorter
+// timeouts: a publication waits up to 5 seconds for JetStream, and a request to all nodes
+// waits less than that.
 const callTimeout = 30 * time.Second
 
-// Config tunes a Server. A zero limit selects the default.
+// Config holds the settings of a Server. A limit of zero selects the default.
 type Config struct {
-	// TLS serves https:// where it is not nil.
+	// TLS enables HTTPS if it is not nil.
 	TLS *tls.Config
-	// MaxCalls is the maximum number of calls in progress. Further calls get 503. Default
-	// DefaultMaxCalls.
+	// MaxCalls is the maximum number of calls in progress. Additional calls are rejected
+	// with 503. The default is DefaultMaxCalls.
 	MaxCalls int
-	// MaxPublications, MaxSends and MaxPendingBytes limit the publications and direct messages
-	// that the Broker has not completed. Further ones wait, so the limits must be below the
-	// capacity of the Broker. Defaults 4096, 2048 and 8 MiB.
+	// MaxPublications, MaxSends and MaxPendingBytes limit the publications and direct
+	// messages that the Broker has not yet completed. Additional messages wait, so the
+	// limits must be lower than the Broker's capacity. The defaults are 4096, 2048 and 8
+	// MiB.
 	MaxPublications, MaxSends, MaxPendingBytes int
 }
 
-// Deps are what a Server needs; only Evacuating may be nil.
+// Deps holds the dependencies of a Server. All fields except Evacuating are required.
 type Deps struct {
 	Broker   Broker
 	Cluster  Cluster
 	Recorder Recorder
 	Logger   *slog.Logger
-	// Ready returns nil if the node should receive calls. It decides the gRPC health status.
+	// Ready returns nil if the node should receive calls. It determines the gRPC health
+	// status.
 	Ready func() error
-	// Evacuating reports whether the node is sending its clients away. Each connection is then
-	// closed after its response, so that the next call goes through the balancer again.
+	// Evacuating reports whether the node is sending its clients to other nodes. While it
+	// returns true, each connection is closed after its response, so that the next call
+	// goes through the load balancer again.
 	Evacuating func() bool
-	// Report receives each failure that may need an operator. The cause never contains a bearer
-	// token. Report must be cheap and safe for concurrent use.
+	// Report is called for each failure that may need an operator's attention. The cause
+	// never contains a bearer token. Report must be cheap and safe for concurrent use.
 	Report func(kind Failure, cause error)
 }
 
-// Access is what may change while a Server runs.
+// Access holds the settings that can be reloaded while a Server is running.
 type Access struct {
 	Keys []Key
-	// Rules are those of channels, in their order: the first that matches counts.
+	// Rules lists the channel rules in order. The first matching rule applies.
 	Rules []Rule
 }
 
-// Rule is what counts here of a rule of channels.
+// Rule holds the fields of a channel rule that the API needs.
 type Rule struct {
 	Pattern  string
 	Presence bool
-	Bytes    bool // the data is bytes, also where it looks like text
+	Bytes    bool // treat data as binary, even if it looks like text
 }
 
-// rule is that of a channel, or why there is none.
+// rule returns the rule for a channel. It returns an error if the name is invalid or no
+// rule matches.
 func (a *Access) rule(channel string) (Rule, error) {
 	if err := names.CheckChannel(channel); err != nil {
-		return Rule{}, refusal(400, err.Error())
+		return Rule{}, newError(400, err.Error())
 	}
 	i := slices.IndexFunc(a.Rules, func(r Rule) bool { return names.Match(r.Pattern, channel) })
 	if i < 0 {
@@ -90,34 +96,35 @@ func (a *Access) rule(channel string) (Rule, error) {
 	return a.Rules[i], nil
 }
 
-// Server answers applications. Its methods may be called from any goroutine.
+// Server serves the application API. It is safe for concurrent use.
 type Server struct {
 	// Immutable after New.
 	broker     Broker
 	cluster    Cluster
 	recorder   Recorder
 	ready      func() error
-	evacuating func() bool // nil: never
+	evacuating func() bool // may be nil
 	report     func(Failure, error)
 	routes     map[string]route                    // by path
 	requests   map[string]protoreflect.MessageType // by method
 	errors     *connect.ErrorWriter
 	http       http.Server
 
-	life       context.Context // ends when Close gives up on the calls in progress
-	end        context.CancelFunc
-	serving    context.Context // ends when Close is called
-	endServing context.CancelFunc
+	callCtx     context.Context // canceled when Close stops waiting for the calls in progress
+	cancelCalls context.CancelFunc
+	serving     context.Context // canceled when Close is called
+	endServing  context.CancelFunc
 
 	// Safe for concurrent use.
-	access  atomic.Pointer[Access] // replaced by Reload
-	conns   *connections
-	slots   *callSlots
-	pending *pendingBudget
-	asked   sync.WaitGroup // calls by NATS
+	access    atomic.Pointer[Access] // replaced by Reload
+	conns     *connections
+	slots     *callSlots
+	pending   *pendingBudget
+	natsCalls sync.WaitGroup // calls over NATS that are in progress
 }
 
-// New makes a Server.
+// New returns a Server that uses the given keys and channel rules. Call Serve to accept
+// HTTP connections.
 func New(cfg Config, deps Deps, access Access) *Server {
 	maxCalls := cmp.Or(cfg.MaxCalls, DefaultMaxCalls)
 	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, report: deps.Report,
@@ -125,7 +132,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 		slots:   newCallSlots(maxCalls),
 		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096), cmp.Or(cfg.MaxSends, 2048))}
 	s.conns = newConnections(max(connectionsPerCall*maxCalls, minConnections), s.recordEviction)
-	s.life, s.end = context.WithCancel(context.Background())
+	s.callCtx, s.cancelCalls = context.WithCancel(context.Background())
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.Reload(access)
 	methods := appService().Methods()
@@ -152,7 +159,8 @@ func appService() protoreflect.ServiceDescriptor {
 	return appv1.File_app_v1_app_proto.Services().ByName("App")
 }
 
-// Methods are the names of all methods in the short path, for metrics.
+// Methods returns the names of all API methods as they appear in /v1/NAME paths and in
+// metric labels.
 func Methods() (all []string) {
 	methods := appService().Methods()
 	for i := range methods.Len() {
@@ -161,12 +169,12 @@ func Methods() (all []string) {
 	return all
 }
 
-// addMethod routes both paths of a method to s.serveCall.
+// addMethod routes both the gRPC path and the /v1/ path of a method to s.serveCall.
 func (s *Server) addMethod(m protoreflect.MethodDescriptor) {
 	name := string(m.Name())
 	request, err := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
 	if err != nil {
-		panic(fmt.Sprintf("app: request type of %s: %v", name, err))
+		panic(fmt.Sprintf("api: cannot find the request type of %s: %v", name, err))
 	}
 	r := route{method: strings.ToLower(name), handler: connect.NewUnaryHandlerSimple(longPath+name, s.serveCall,
 		connect.WithReadMaxBytes(MaxRequestBytes), connect.WithCompressMinBytes(1<<10),
@@ -175,10 +183,11 @@ func (s *Server) addMethod(m protoreflect.MethodDescriptor) {
 	s.requests[r.method] = request
 }
 
-// Reload replaces keys and rules; calls under way go on.
+// Reload replaces the keys and the channel rules. It does not interrupt calls in progress.
 func (s *Server) Reload(access Access) { s.access.Store(&access) }
 
-// Serve answers until Close, or until l breaks. It closes l.
+// Serve accepts connections on l until Close is called or l fails. It closes l before it
+// returns.
 func (s *Server) Serve(l net.Listener) error {
 	err := error(nil)
 	if s.http.TLSConfig != nil {
@@ -189,18 +198,18 @@ func (s *Server) Serve(l net.Listener) error {
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
-	return fmt.Errorf("app: %w", err)
+	return fmt.Errorf("application API: %w", err)
 }
 
-// Close takes no more calls and waits for those under way, until ctx ends; then it
-// cuts them off. By then Answer must not be called any more.
+// Close stops accepting calls and waits for the calls in progress. If ctx ends first, Close
+// aborts the remaining calls. ServeNATS must not be called during or after Close.
 func (s *Server) Close(ctx context.Context) error {
-	defer s.end()
-	defer s.asked.Wait()
+	defer s.cancelCalls()
+	defer s.natsCalls.Wait()
 	s.endServing()
-	context.AfterFunc(ctx, s.end)
+	context.AfterFunc(ctx, s.cancelCalls)
 	if err := s.http.Shutdown(ctx); err != nil {
-		return errors.Join(fmt.Errorf("app: calls were cut off: %w", err), s.http.Close())
+		return errors.Join(fmt.Errorf("application API: calls in progress were aborted: %w", err), s.http.Close())
 	}
 	return nil
 }

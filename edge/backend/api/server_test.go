@@ -53,7 +53,7 @@ func (c *cluster) Publish(tenant, key string, p *clientv1.Publication, done func
 	case c.held != nil:
 		c.held <- func() { done(nil) }
 	case len(p.Data) > 1<<20:
-		done(refusal(413, "too large"))
+		done(newError(413, "too large"))
 	default:
 		done(nil)
 	}
@@ -118,7 +118,7 @@ func (c *cluster) Change(_ context.Context, request *clusterv1.ChangeAsk) (*clus
 
 func (c *cluster) Block(_ context.Context, _, user string, until time.Time) (int, error) {
 	if user == "many" {
-		return 0, refusal(429, "too many are blocked")
+		return 0, newError(429, "too many are blocked")
 	}
 	return int(time.Until(until).Round(time.Second).Seconds()), nil
 }

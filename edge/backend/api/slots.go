@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// Rejection is the concurrency limit that a request exceeded.
+// Rejection identifies the concurrency limit that a request exceeded.
 type Rejection string
 
-// The reasons for a rejection, which are metric labels.
+// Rejection reasons. The values are used as metric labels.
 const (
 	RejectedNodeLimit   Rejection = "node_limit"   // all call slots were in use
 	RejectedShare       Rejection = "caller_share" // the key or tenant had used up its share of the slots
@@ -18,21 +18,22 @@ const (
 // Rejections lists all reasons for a rejection.
 var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedStreamLimit}
 
-// callSlots limits the calls in progress, and keeps one caller from taking all of them. An account may
-// hold at most a multiple of the slots that remain free, so every busy caller leaves some for the
-// next one. An account without calls can always have a free slot.
+// callSlots limits the number of calls in progress, and prevents one caller from using all
+// slots. An account may hold at most a fixed multiple of the number of slots that remain
+// free, so a busy caller always leaves slots for other callers. An account with no calls in
+// progress may always take a free slot.
 type callSlots struct {
 	limit int // immutable
 
 	mu   sync.Mutex
 	used int
-	held map[account]int // has no zero values
+	held map[account]int // slots in use per account; entries are deleted at zero
 }
 
-// account is a group of calls that has a share of the slots.
+// account identifies a group of calls that share a quota of slots.
 type account struct {
 	scope  accountScope
-	key    [sha256.Size]byte // zero for calls by NATS
+	key    [sha256.Size]byte // zero for calls over NATS
 	tenant string
 }
 
@@ -44,9 +45,10 @@ const (
 	wholeTenant
 )
 
-// multiple is the number of slots that an account may hold for each free slot. On an otherwise idle
-// node, one key gets 3/4 of the slots for one tenant. All keys of a tenant get 7/8 together, and so
-// does one key for all tenants.
+// multiple returns the number of slots that the account may hold for each free slot. On an
+// otherwise idle node, one key can use 3/4 of the slots for one tenant. All keys of a
+// tenant can use 7/8 of the slots together, and the same limit applies to one key across
+// all tenants.
 func (a account) multiple() int {
 	if a.scope == keyInTenant {
 		return 3
@@ -54,18 +56,19 @@ func (a account) multiple() int {
 	return 7
 }
 
-// callSlot is the slot of one call. It belongs to the goroutine of the call.
+// callSlot is the slot that one call holds. Only the goroutine of that call may use it.
 type callSlot struct {
 	slots  *callSlots
 	key    [sha256.Size]byte
-	tenant string // AnyTenant until the request of such a key has been decoded
+	tenant string // for an all-tenants key, AnyTenant until the request is decoded
 }
 
 func newCallSlots(limit int) *callSlots {
 	return &callSlots{limit: limit, held: make(map[account]int)}
 }
 
-// acquire returns a slot for a call with key k, or errBusy or errOverShare. It does not wait.
+// acquire returns a slot for a call that uses key k. It does not block, and returns errBusy
+// or errOverShare if no slot is available.
 func (cs *callSlots) acquire(k *Key) (*callSlot, error) {
 	slot := &callSlot{slots: cs, key: k.Hash, tenant: k.Tenant}
 	cs.mu.Lock()
@@ -77,8 +80,9 @@ func (cs *callSlots) acquire(k *Key) (*callSlot, error) {
 	return slot, nil
 }
 
-// assignTenant charges the slot of a key for all tenants to the tenant that the request names. If that
-// tenant has used up its share, the slot stays as it was and the result is errOverShare.
+// assignTenant charges the slot to the tenant that the request names. It is used for keys
+// that are valid for all tenants. If that tenant has used up its share, assignTenant leaves
+// the slot unchanged and returns errOverShare.
 func (s *callSlot) assignTenant(tenant string) error {
 	cs, moved := s.slots, *s
 	moved.tenant = tenant
@@ -93,7 +97,7 @@ func (s *callSlot) assignTenant(tenant string) error {
 	return err
 }
 
-// release frees the slot. It must be called once.
+// release frees the slot. It must be called exactly once.
 func (s *callSlot) release() {
 	s.slots.mu.Lock()
 	defer s.slots.mu.Unlock()
@@ -104,7 +108,7 @@ func (s *callSlot) accounts() [3]account {
 	return [...]account{{keyInTenant, s.key, s.tenant}, {scope: wholeKey, key: s.key}, {scope: wholeTenant, tenant: s.tenant}}
 }
 
-// check returns the reason why slot cannot be charged, or nil. The caller holds mu.
+// check returns an error if charging slot would exceed a limit. The caller must hold mu.
 func (cs *callSlots) check(slot *callSlot) error {
 	remaining := cs.limit - cs.used - 1
 	if remaining < 0 {
@@ -118,7 +122,7 @@ func (cs *callSlots) check(slot *callSlot) error {
 	return nil
 }
 
-// charge adds n to the accounts of slot. The caller holds mu.
+// charge adds n to each account that slot belongs to. The caller must hold mu.
 func (cs *callSlots) charge(slot *callSlot, n int) {
 	cs.used += n
 	for _, a := range slot.accounts() {

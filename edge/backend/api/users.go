@@ -16,35 +16,37 @@ import (
 	"hawser/proto/names"
 )
 
-// maxBlock is how long a user can be blocked: as long as a leap year.
+// maxBlock is the maximum duration of a block, which is one leap year.
 const maxBlock = 366 * 24 * time.Hour
 
-// maxSessionBytes is the length limit of a session id, which becomes a token of a NATS subject.
+// maxSessionBytes is the maximum length of a session ID. The ID is used as a token in a
+// NATS subject.
 const maxSessionBytes = 128
 
-// target is a request about the sessions of a user, or one session.
+// target is a request that applies either to all sessions of a user or to one session.
 type target interface {
 	GetUser() string
 	GetSession() string
 }
 
-// checkTarget requires either a valid user id or a valid session id.
+// checkTarget returns an error unless the request has either a valid user ID or a valid
+// session ID, but not both.
 func checkTarget(q target) error {
 	user, session := q.GetUser(), q.GetSession()
 	switch {
 	case (user == "") == (session == ""):
-		return refusal(400, "user and session: want one of them")
+		return newError(400, "exactly one of user and session is required")
 	case user != "":
 		return checkUser(user)
 	case len(session) > maxSessionBytes || !names.IsToken(session):
-		return refusal(400, fmt.Sprintf("session %q: want 1 to %d letters, digits, _ and -", names.Clip(session), maxSessionBytes))
+		return newError(400, fmt.Sprintf("invalid session %q: must be 1 to %d letters, digits, _ and -", names.Clip(session), maxSessionBytes))
 	}
 	return nil
 }
 
 func checkUser(user string) error {
 	if err := names.CheckUser(user); err != nil {
-		return refusal(400, err.Error())
+		return newError(400, err.Error())
 	}
 	return nil
 }
@@ -52,13 +54,14 @@ func checkUser(user string) error {
 // checkAfter rejects a page cursor that is longer than any user id, session id or channel name.
 func checkAfter(after string) error {
 	if len(after) > names.MaxUserBytes {
-		return refusal(400, fmt.Sprintf("after has %d bytes: want the last item of the previous page", len(after)))
+		return newError(400, fmt.Sprintf("after is too long (%d bytes); it must be the last item of the previous page", len(after)))
 	}
 	return nil
 }
 
-// change has sessions change, and answers with reply.
-func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer) proto.Message) answer {
+// change returns a future that sends request to the cluster and converts the result with
+// reply.
+func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer) proto.Message) future {
 	return func(ctx context.Context) (proto.Message, error) {
 		done, err := s.cluster.Change(ctx, request)
 		if err != nil {
@@ -68,8 +71,9 @@ func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.Chan
 	}
 }
 
-// checkFollow wants a user or a session, and channels that there are.
-func (s *Server) checkFollow(q target, channels []string) error {
+// checkSubscription returns an error unless the request names a user or a session, and
+// every channel matches a rule.
+func (s *Server) checkSubscription(q target, channels []string) error {
 	if err := cmp.Or(checkTarget(q), checkItems("channels", len(channels), MaxCounted)); err != nil {
 		return err
 	}
@@ -81,8 +85,8 @@ func (s *Server) checkFollow(q target, channels []string) error {
 	return nil
 }
 
-func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) answer {
-	if err := s.checkFollow(q, q.GetChannels()); err != nil {
+func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) future {
+	if err := s.checkSubscription(q, q.GetChannels()); err != nil {
 		return failed(err)
 	}
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels()}
@@ -96,8 +100,8 @@ func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) answer {
 	})
 }
 
-func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) answer {
-	if err := s.checkFollow(q, q.GetChannels()); err != nil {
+func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) future {
+	if err := s.checkSubscription(q, q.GetChannels()); err != nil {
 		return failed(err)
 	}
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Unsubscribe: q.GetChannels()}
@@ -106,15 +110,15 @@ func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) answer 
 	})
 }
 
-func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) answer {
+func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
 	if err := checkTarget(q); err != nil {
 		return failed(err)
 	}
 	if err := codec.CheckClaims(q.GetClaims()); err != nil {
-		return failed(refusal(400, err.Error()))
+		return failed(newError(400, err.Error()))
 	}
 	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
-		return failed(refusal(400, "expires_ms and claims: want at least one of them"))
+		return failed(newError(400, "at least one of expires_ms and claims is required"))
 	}
 	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
@@ -123,12 +127,12 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) answer {
 	})
 }
 
-func (s *Server) block(tenant string, q *appv1.BlockRequest) answer {
+func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 	if err := checkUser(q.GetUser()); err != nil {
 		return failed(err)
 	}
 	if ms := q.GetForMs(); ms == 0 || ms > uint64(maxBlock.Milliseconds()) {
-		return failed(refusal(400, fmt.Sprintf("for_ms %d: want 1 to %d, which is 366 days", ms, maxBlock.Milliseconds())))
+		return failed(newError(400, fmt.Sprintf("for_ms %d is out of range; it must be between 1 and %d (366 days)", ms, maxBlock.Milliseconds())))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		sessions, err := s.cluster.Block(ctx, tenant, q.GetUser(), time.Now().Add(time.Duration(q.GetForMs())*time.Millisecond))
@@ -136,7 +140,7 @@ func (s *Server) block(tenant string, q *appv1.BlockRequest) answer {
 	}
 }
 
-func (s *Server) unblock(tenant string, q *appv1.UnblockRequest) answer {
+func (s *Server) unblock(tenant string, q *appv1.UnblockRequest) future {
 	if err := checkUser(q.GetUser()); err != nil {
 		return failed(err)
 	}
@@ -146,7 +150,7 @@ func (s *Server) unblock(tenant string, q *appv1.UnblockRequest) answer {
 	}
 }
 
-func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) answer {
+func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) future {
 	if err := checkAfter(q.GetAfter()); err != nil {
 		return failed(err)
 	}
@@ -160,18 +164,18 @@ func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) answer {
 	}
 }
 
-func (s *Server) channels(tenant string, q *appv1.ChannelsRequest) answer {
+func (s *Server) channels(tenant string, q *appv1.ChannelsRequest) future {
 	if err := checkAfter(q.GetAfter()); err != nil {
 		return failed(err)
 	}
 	if q.GetPattern() != "" {
 		if err := names.CheckPattern(q.GetPattern()); err != nil {
-			return failed(refusal(400, err.Error()))
+			return failed(newError(400, err.Error()))
 		}
 	}
 	limit := cmp.Or(q.GetLimit(), defaultPage)
 	if limit > maxPage {
-		return failed(refusal(400, fmt.Sprintf("limit %d: want at most %d", limit, maxPage)))
+		return failed(newError(400, fmt.Sprintf("limit %d is too large; it must be at most %d", limit, maxPage)))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		page, err := s.cluster.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: q.GetPattern(), After: q.GetAfter(), Limit: limit})

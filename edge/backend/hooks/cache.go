@@ -14,34 +14,38 @@ import (
 
 const (
 	maxCacheBytes = 16 << 20
-	// maxCacheTime bounds cache_ms.
+	// maxCacheTime is the upper limit for cache_ms.
 	maxCacheTime = time.Hour
-	// maxOwnerEntries bounds the entries of one user or one anonymous session.
+	// maxOwnerEntries is the maximum number of cache entries for one user or one anonymous
+	// session.
 	maxOwnerEntries = 512
-	// entryBytes is the memory that an entry needs in addition to its decision.
+	// entryBytes is the estimated memory overhead of a cache entry, excluding its decision.
 	entryBytes = 512
 )
 
-// cache holds the decisions that have cache_ms. If it is full, the largest tenant loses its oldest
-// entry, and a user at maxOwnerEntries loses one of its own. Losing an approval only costs a
-// request. Losing a refusal could let hooks.outage approve a request that the application has
-// refused, so the cache reports each evicted refusal to the callback evicted.
+// cache stores the decisions that have cache_ms set. When the cache is full, it evicts the
+// oldest entry of the largest tenant. When a user exceeds maxOwnerEntries, it evicts one of
+// that user's entries.
+//
+// Evicting an approval costs only an extra request. Evicting a denial could let
+// hooks.outage approve a request that the backend has denied, so the cache passes each
+// evicted denial to the evicted callback.
 type cache struct {
 	// Immutable after newCache.
 	seed    maphash.Seed
-	evicted func(who requester, until time.Time)
+	evicted func(from requester, until time.Time)
 
 	mu      sync.Mutex // guards all other fields
 	entries map[cacheKey]*entry
 	tenants map[string]*tenantCache
 	bytes   int
-	// epochs count the calls of forget, by a hash of the tenant.
+	// epochs counts the calls to invalidate. It is indexed by a hash of the tenant.
 	epochs [64]uint64
 }
 
 type cacheKey [sha256.Size]byte
 
-// cacheSlot says where the decision for a request may be stored.
+// cacheSlot identifies where the decision for a request may be stored.
 type cacheSlot struct {
 	key       cacheKey
 	epoch     uint64
@@ -50,19 +54,19 @@ type cacheSlot struct {
 
 type tenantCache struct {
 	bytes  int
-	order  list.List // of *entry, oldest first
+	order  list.List // holds *entry, oldest first
 	owners map[owner]map[*entry]struct{}
 }
 
-// owner is a user, or an anonymous session. The zero value owns the connect decisions that name
-// no user.
+// owner is the user or anonymous session that a cache entry belongs to. The zero value is
+// the owner of connect decisions that name no user.
 type owner struct{ user, session string }
 
 type entry struct {
 	key       cacheKey
 	tenant    string
 	requester requester
-	owners    []owner // two if a connect decision names another user than the token
+	owners    []owner // two owners if the connect decision and the token name different users
 	decision  decision
 	at, until time.Time
 	bytes     int
@@ -73,8 +77,8 @@ func newCache(evicted func(requester, time.Time)) *cache {
 	return &cache{seed: maphash.MakeSeed(), evicted: evicted, entries: make(map[cacheKey]*entry), tenants: make(map[string]*tenantCache)}
 }
 
-// keyOf returns the key of a connect or subscribe request. All sessions of a user share the key
-// of a subscription.
+// keyOf returns the cache key of a connect or subscribe request. For a subscribe request,
+// all sessions of a user share the same key.
 func keyOf(r *request) (key cacheKey, cacheable bool) {
 	message := r.message
 	switch m := message.(type) {
@@ -96,7 +100,8 @@ func (c *cache) epochOf(tenant string) *uint64 {
 	return &c.epochs[maphash.String(c.seed, tenant)%uint64(len(c.epochs))]
 }
 
-// find returns a copy of the cached decision for a request, or nil and the slot for store.
+// find returns a copy of the cached decision for a request. On a cache miss, it returns nil
+// and a slot to pass to store.
 func (c *cache) find(r *request, now time.Time) (decision, cacheSlot) {
 	key, cacheable := keyOf(r)
 	if !cacheable {
@@ -119,8 +124,9 @@ func (c *cache) find(r *request, now time.Time) (decision, cacheSlot) {
 	return d, cacheSlot{}
 }
 
-// store caches a decision that has cache_ms. It does nothing if forget was called for the tenant
-// since find, because the decision may be older than the reason for that call.
+// store caches a decision that has cache_ms set. It does nothing if the tenant's entries
+// were invalidated after find was called, because the decision may predate the change that
+// caused the invalidation.
 func (c *cache) store(slot cacheSlot, r *request, d decision, now time.Time) {
 	if !slot.cacheable {
 		return
@@ -146,7 +152,7 @@ func (c *cache) store(slot cacheSlot, r *request, d decision, now time.Time) {
 	}
 }
 
-// newEntry returns nil if the decision may not be cached.
+// newEntry returns a cache entry for a decision, or nil if the decision must not be cached.
 func newEntry(key cacheKey, r *request, d decision, now time.Time) *entry {
 	life := time.Duration(min(d.(interface{ GetCacheMs() uint64 }).GetCacheMs(), uint64(maxCacheTime.Milliseconds()))) * time.Millisecond
 	connect, _ := d.(*appv1.ConnectDecision)
@@ -207,7 +213,8 @@ func (c *cache) evict(e *entry, now time.Time) {
 	}
 }
 
-// leastValuable returns an expired entry if there is one, or else the oldest entry.
+// leastValuable chooses the entry to evict. It returns an expired entry if there is one,
+// and the oldest entry otherwise.
 func leastValuable(entries map[*entry]struct{}, now time.Time) (oldest *entry) {
 	for e := range entries {
 		if !now.Before(e.until) {
@@ -220,7 +227,7 @@ func leastValuable(entries map[*entry]struct{}, now time.Time) (oldest *entry) {
 	return oldest
 }
 
-// largestTenant returns the tenant with the most bytes.
+// largestTenant returns the tenant whose entries use the most memory.
 func (c *cache) largestTenant() (largest *tenantCache) {
 	for _, t := range c.tenants {
 		if largest == nil || t.bytes > largest.bytes {
@@ -230,8 +237,8 @@ func (c *cache) largestTenant() (largest *tenantCache) {
 	return largest
 }
 
-// forget implements Client.Forget.
-func (c *cache) forget(tenant, user, session string) {
+// invalidate implements Client.Invalidate.
+func (c *cache) invalidate(tenant, user, session string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	*c.epochOf(tenant)++
@@ -249,7 +256,7 @@ func (c *cache) forget(tenant, user, session string) {
 		removeAll(owner{user: user})
 	case t.owners[owner{session: session}] != nil:
 		removeAll(owner{session: session})
-		removeAll(owner{}) // one of these decisions let the session connect
+		removeAll(owner{}) // includes the decision that let the session connect
 	default: // the session may belong to any user
 		for _, entries := range t.owners {
 			for e := range entries {

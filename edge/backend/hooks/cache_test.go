@@ -91,7 +91,7 @@ func TestForget(t *testing.T) {
 		}
 		late := subscribeRequest("demo", "ann", "s", "late")
 		_, slot := c.find(late, time.Now())
-		c.forget("demo", test.user, test.session)
+		c.invalidate("demo", test.user, test.session)
 		if c.store(slot, late, &appv1.SubscribeDecision{CacheMs: anHour}, time.Now()); c.has(late) {
 			t.Error("a decision that was in flight was cached")
 		}

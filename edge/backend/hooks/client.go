@@ -15,33 +15,34 @@ import (
 
 var _ ports.Decider = (*Client)(nil)
 
-// Recorder counts requests; edge/observe/metrics implements it.
+// Recorder records metrics for hook requests. Package edge/observe/metrics implements it.
 type Recorder interface {
-	// Asked counts a request that was not answered from the cache.
+	// Asked records a completed request that was not served from the cache.
 	Asked(hook string, o Outcome, took time.Duration)
-	// Kept counts a request that was answered from the cache.
+	// Kept records a request that was served from the cache.
 	Kept(hook string)
-	// HookFailed follows Asked for a failure. approved is set if an outage approved the request.
+	// HookFailed is called after HookCompleted if the request failed. approved is true if
+	// the request was approved anyway because of an outage.
 	HookFailed(reason Reason, approved bool)
 }
 
-// Outcome is how a request ended.
+// Outcome describes how a hook request ended.
 type Outcome string
 
-// The outcomes.
+// Possible outcomes. The values are used as metric labels.
 const (
 	Allowed Outcome = "allowed"
 	Refused Outcome = "refused"
 	Failed  Outcome = "failed"
 )
 
-// Outcomes lists all outcomes, for metrics.
+// Outcomes lists all outcomes, so that their metrics can be created in advance.
 var Outcomes = [...]Outcome{Allowed, Refused, Failed}
 
-// Names lists the hooks, for metrics.
+// Names lists the names of all hooks. They are used as metric labels.
 var Names = [...]string{"connect", "refresh", "subscribe", "publish", "rpc"}
 
-// Client calls the hooks of an application. It is safe for concurrent use.
+// Client sends hook requests to the backend. It is safe for concurrent use.
 type Client struct {
 	// Immutable after New.
 	cfg       Config
@@ -49,7 +50,7 @@ type Client struct {
 	transport *outbound.Transport // nil for NATS
 	recorder  Recorder
 	report    func(error)
-	ctx       context.Context // ends with Close
+	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 
 	scheduler *scheduler
@@ -59,10 +60,11 @@ type Client struct {
 
 	mu      sync.Mutex
 	closed  bool           // guarded by mu
-	running sync.WaitGroup // requests and probes; see enter
+	running sync.WaitGroup // requests and probes in progress; see addRequest
 }
 
-// New returns a Client. It calls report for each failure that the operator should know of.
+// New returns a Client. The Client calls report for each failure that may need an
+// operator's attention.
 func New(cfg Config, r Recorder, report func(error)) (*Client, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -78,7 +80,7 @@ func New(cfg Config, r Recorder, report func(error)) (*Client, error) {
 	return c, nil
 }
 
-// Close ends all requests with an error, and rejects later requests.
+// Close fails all requests in progress and rejects any later requests.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -91,13 +93,14 @@ func (c *Client) Close() {
 	}
 }
 
-// Trouble returns a recent failure if a hook is failing, and nil otherwise.
-func (c *Client) Trouble(now time.Time) error { return c.health.trouble(now) }
+// Trouble returns a recent failure if any hook is currently failing, and nil otherwise.
+func (c *Client) Trouble(now time.Time) error { return c.health.recentFailure(now) }
 
-// Connect implements actors.Decider.
+// Connect implements ports.Decider.
 func (c *Client) Connect(l ports.Login, done func(ports.Identity, error)) {
 	token := l.Identity
-	// Without a token, only the application can tell who the client is.
+	// Without a token, only the backend can identify the client, so an outage must not
+	// approve the request.
 	r := &request{hook: "connect", trace: l.Trace, tenant: l.Tenant, requester: requester{tenant: l.Tenant, user: token.User}, optional: token.User != "", fresh: l.Renewal}
 	if token.User == "" {
 		r.requester = requesterAt(l.Remote)
@@ -115,13 +118,13 @@ func (c *Client) Connect(l ports.Login, done func(ports.Identity, error)) {
 		case d == nil:
 			done(token, nil)
 		default:
-			done(c.identify(d.(*appv1.ConnectDecision), token), nil)
+			done(c.mergeIdentity(d.(*appv1.ConnectDecision), token), nil)
 		}
 	}
 	c.submit(r)
 }
 
-// Decide implements actors.Decider.
+// Decide implements ports.Decider.
 func (c *Client) Decide(q ports.Question, done func(data []byte, err error)) {
 	r := &request{trace: q.Trace, tenant: q.Tenant, requester: requester{tenant: q.Tenant, user: q.User}, session: q.Session, optional: !q.Required}
 	private := c.privateClaims(q.Session)
@@ -164,6 +167,6 @@ func (c *Client) privateClaims(session string) []byte {
 	return c.cfg.Claims(session)
 }
 
-// Forget removes the cached decisions about a user or a session. If user is "" and the session is
-// not known to be anonymous, it removes all cached approvals of the tenant.
-func (c *Client) Forget(tenant, user, session string) { c.cache.forget(tenant, user, session) }
+// Forget removes the cached decisions for a user or a session. If user is "" and the
+// session is not known to be anonymous, it removes all of the tenant's cached approvals.
+func (c *Client) Forget(tenant, user, session string) { c.cache.invalidate(tenant, user, session) }

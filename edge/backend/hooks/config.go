@@ -13,78 +13,80 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
-	DefaultTimeout     = 3 * time.Second // clients wait 10 s for their connect
+	DefaultTimeout     = 3 * time.Second // well below the clients' connect timeout of 10 s
 	DefaultMaxInFlight = 1000
 )
 
-// hookPlaceholder stands for the name of the hook in the path of an HTTP URL.
+// hookPlaceholder is replaced by the hook's name in the path of an HTTP URL.
 const hookPlaceholder = "{hook}"
 
-// Config describes the application and the limits of the requests to it.
+// Config holds the backend's address and the limits on hook requests.
 type Config struct {
-	// URL has the scheme http or https for JSON, grpc or grpcs for gRPC, or nats for requests
-	// over the NATS connection of the node. The name of the hook is appended to an HTTP URL,
-	// unless its path contains {hook}.
+	// URL is the address of the backend. The scheme is http or https for JSON, grpc or
+	// grpcs for gRPC, or nats for requests over the node's NATS connection. The hook's name
+	// is appended to an HTTP URL, unless the path contains {hook}.
 	URL string
-	// Ask sends the requests for a nats URL.
+	// Ask sends the requests if URL has the scheme nats.
 	Ask Ask
-	// Claims returns the claims of a session that only applications receive, as a JSON object
-	// or nil. It may be nil.
+	// Claims returns a session's backend-only claims as a JSON object, or nil if the
+	// session has none. The function may be nil.
 	Claims func(session string) []byte
-	// ClaimFilter filters the claims of connect decisions. If it is nil, they are all public.
+	// ClaimFilter filters the claims in connect decisions. If it is nil, all claims are
+	// public.
 	ClaimFilter actors.ClaimFilter
-	// Headers are the names of the handshake headers that the connect hook receives.
+	// Headers lists the handshake headers to pass to the connect hook.
 	Headers []string
-	// Methods are the patterns of the rpc methods that the application responds to.
+	// Methods lists the patterns of the RPC methods that the rpc hook handles.
 	Methods []string
-	// Token is sent as Authorization: Bearer, unless it is empty.
+	// Token, if not empty, is sent as a bearer token in the Authorization header.
 	Token string
-	// Timeout is how long the application may take to respond to one request.
+	// Timeout is the time that the backend has to respond to a request.
 	Timeout time.Duration
-	// MaxInFlight bounds the requests that are at the application at the same time.
+	// MaxInFlight is the maximum number of concurrent requests to the backend.
 	MaxInFlight int
-	// AllowOutage approves connections with a valid token, subscriptions and publications during
-	// an outage. Otherwise clients are told to retry.
+	// AllowOutage approves subscriptions, publications, and connections with a valid token
+	// during an outage. If it is false, clients receive a temporary error and can retry.
 	AllowOutage bool
-	// Log receives warnings about responses. It must limit their rate. It may be nil.
+	// Log receives warnings about responses, and must rate-limit them. It may be nil.
 	Log *slog.Logger
 
 	tls *tls.Config // for tests
 }
 
-// CheckURL reports why an address cannot be that of an application.
+// CheckURL returns an error if text is not a valid hook URL.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return errors.Unwrap(err) // without the text, which the caller has
+		return errors.Unwrap(err) // omit the URL, which the caller already has
 	case u.Scheme == "nats":
 		return checkSubject(u)
 	case u.Scheme != "http" && u.Scheme != "https" && u.Scheme != "grpc" && u.Scheme != "grpcs":
-		return fmt.Errorf("scheme %q: want http, https, grpc, grpcs or nats", u.Scheme)
+		return fmt.Errorf("unsupported scheme %q; the scheme must be http, https, grpc, grpcs or nats", u.Scheme)
 	case u.Host == "":
-		return errors.New("it names no host")
+		return errors.New("the URL has no host")
 	case u.User != nil:
-		return errors.New("it has a user: hooks.token is for that")
+		return errors.New("the URL must not contain credentials; use hooks.token instead")
 	case u.RawQuery != "" || u.Fragment != "":
-		return errors.New("it has a query or a fragment: the name of the hook is appended to the path")
+		return errors.New("the URL must not have a query or a fragment, because the hook's name is appended to its path")
 	case strings.HasPrefix(u.Scheme, "grpc") && strings.Contains(u.Path, hookPlaceholder):
-		return errors.New(hookPlaceholder + " is only for http and https")
+		return errors.New(hookPlaceholder + " can be used only with http and https")
 	}
 	return nil
 }
 
-// checkSubject checks nats://SUBJECT.
+// checkSubject validates a URL of the form nats://SUBJECT.
 func checkSubject(u *url.URL) error {
 	if u.Port() != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" || names.CheckChannel(u.Host) != nil {
-		return errors.New("want nats:// and a subject, such as nats://shop.hooks: the node asks over its own NATS connection")
+		return errors.New("a nats URL must contain only a subject, as in nats://shop.hooks, because requests use the node's own NATS connection")
 	}
 	return nil
 }
 
-// Subject returns that of nats://SUBJECT; ok is false for other addresses.
+// Subject returns the subject of a URL of the form nats://SUBJECT. For any other URL, ok is
+// false.
 func Subject(text string) (subject string, ok bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "nats" {

@@ -1,30 +1,34 @@
-// Package hooks lets an application authorize connections, subscriptions and publications, and
-// respond to the rpc calls of clients. It sends JSON over HTTP or NATS, or uses gRPC. The schema
-// is proto/app/v1/hooks.proto, and deploy/manual/apps/hooks.md describes the behaviour.
+// Package hooks sends synchronous requests to the application backend. The backend uses
+// them to authorize connections, subscriptions and publications, and to respond to client
+// RPCs. Requests are sent as JSON over HTTP or NATS, or as gRPC. The schema is
+// proto/app/v1/hooks.proto, and the behavior is documented in deploy/manual/apps/hooks.md.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Hook: one kind of request: connect, refresh, subscribe, publish or rpc.
-//   - Decision: a valid response. It approves the request or refuses it.
-//   - Failure: a request that ends without a decision. The client is told to retry.
-//   - Outage: the application is unreachable or unavailable. With Config.AllowOutage, a request
-//     that fails during an outage is approved. See outageDetector for the exact conditions.
-//   - Requester: the party that a request is charged to. It is a user, the address of a client
-//     that connects without a token, or all anonymous sessions of a tenant.
+//   - A hook is one kind of request: connect, refresh, subscribe, publish or rpc.
+//   - A decision is a valid response. It either approves or denies the request.
+//   - A failure is a request that ends without a decision. The client receives a temporary
+//     error and can retry.
+//   - An outage is a period in which the backend is unreachable or unavailable. If
+//     Config.AllowOutage is set, a request that fails during an outage is approved. See
+//     outageDetector for the exact conditions.
+//   - The requester is the party whose limits a request counts against. It is a user, the
+//     IP address of a client that connects without a token, or all anonymous sessions of a
+//     tenant.
 //
 // # Goroutines
 //
-// There are two for each request in flight, one for the probe, and none for a request that
-// waits. Client.Close cancels them and waits for them.
+// Each request in flight uses two goroutines, and an outage probe uses one. A queued
+// request uses no goroutine. Client.Close cancels the goroutines and waits for them.
 //
 // # Limits
 //
-//	resource               limit                     if it is exceeded
-//	requests in flight     see scheduler             the request waits
-//	waiting requests       see scheduler             failure with the reason Busy
-//	time spent waiting     twice Config.Timeout      failure with the reason Busy
-//	time for a response    Config.Timeout            failure with the reason Timeout
-//	size of a response     maxResponseBytes          failure with the reason Invalid
-//	cached decisions       see cache                 decisions are evicted or not stored
-//	tracked requesters     maxRecords                outages approve nothing for a while
+//	resource            limit                 when exceeded
+//	requests in flight  see scheduler         the request is queued
+//	queued requests     see scheduler         the request fails with reason Busy
+//	time in the queue   twice Config.Timeout  the request fails with reason Busy
+//	response time       Config.Timeout        the request fails with reason Timeout
+//	response size       maxResponseBytes      the request fails with reason Invalid
+//	cached decisions    see cache             decisions are evicted or not stored
+//	tracked requesters  maxRecords            outage approval is suspended for an hour
 package hooks

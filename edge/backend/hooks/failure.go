@@ -12,26 +12,27 @@ import (
 // Reason classifies a failure.
 type Reason string
 
-// The reasons for which a request fails.
+// Failure reasons. The values are used as metric labels.
 const (
 	Unreachable  Reason = "unreachable"  // no connection could be established
 	Unavailable  Reason = "unavailable"  // 502, 503, 504, gRPC UNAVAILABLE, or no NATS responders
 	Timeout      Reason = "timeout"      // no response within Config.Timeout
 	Disconnected Reason = "disconnected" // the connection closed before a response began
-	Invalid      Reason = "invalid"      // a response that is not a decision, or a misconfiguration
-	Busy         Reason = "busy"         // a limit of the node kept the request from being sent
+	Invalid      Reason = "invalid"      // an invalid response, or a configuration error
+	Busy         Reason = "busy"         // the request was not sent because the node reached a limit
 )
 
-// Reasons lists all reasons, for metrics.
+// Reasons lists all failure reasons, so that their metrics can be created in advance.
 var Reasons = [...]Reason{Unreachable, Unavailable, Timeout, Disconnected, Invalid, Busy}
 
-// Failure describes a request that ended without a decision. Its text is for the operator.
+// Failure describes a request that ended without a decision. Its message is intended for
+// operators, not for clients.
 type Failure struct {
 	Reason Reason
 	Err    error
 }
 
-// Error returns the text of the cause.
+// Error returns the message of the underlying error.
 func (f *Failure) Error() string { return f.Err.Error() }
 
 func fail(reason Reason, format string, args ...any) *Failure {
@@ -42,32 +43,33 @@ func failInvalid(err error) *Failure { return fail(Invalid, "invalid response: %
 
 var (
 	errStopping      = &Failure{Busy, errors.New("the node is stopping")}
-	errQueueFull     = &Failure{Busy, errors.New("too many requests are waiting: the application is too slow for the load, or hooks.max_in_flight is too low")}
-	errWaitedTooLong = &Failure{Busy, errors.New("a request waited too long for its turn: the application is too slow for the load, or hooks.max_in_flight is too low")}
-	errOwnQueueFull  = &Failure{Busy, errors.New("one user or address has too many waiting requests")}
+	errQueueFull     = &Failure{Busy, errors.New("too many requests are queued; the backend is too slow for the load, or hooks.max_in_flight is too low")}
+	errWaitedTooLong = &Failure{Busy, errors.New("the request timed out in the queue; the backend is too slow for the load, or hooks.max_in_flight is too low")}
+	errOwnQueueFull  = &Failure{Busy, errors.New("too many requests are queued for one user or IP address")}
 )
 
-// refusal is the error of a decision, as the client receives it.
-type refusal struct{ of *clientv1.Error }
+// denial is the error that a client receives when its request is not approved.
+type denial struct{ err *clientv1.Error }
 
-var _ ports.StatusError = refusal{}
+var _ ports.StatusError = denial{}
 
 // Error implements error.
-func (r refusal) Error() string { return r.of.GetMessage() }
+func (r denial) Error() string { return r.err.GetMessage() }
 
-// Status implements actors.StatusError.
-func (r refusal) Status() (code uint32, message string, temporary bool) {
-	return cmp.Or(r.of.Code, 403), cmp.Or(r.of.Message, "the application refused the request"), r.of.Temporary
+// Status implements ports.StatusError.
+func (r denial) Status() (code uint32, message string, temporary bool) {
+	return cmp.Or(r.err.Code, 403), cmp.Or(r.err.Message, "the application refused the request"), r.err.Temporary
 }
 
-// clientError returns the error that the client receives. The details are in the log.
+// clientError returns the error to send to the client. It omits the details, which go to
+// the log.
 func (f *Failure) clientError() error {
-	message := "the application is unavailable: try again later"
+	message := "the application is unavailable; try again later"
 	switch f.Reason {
 	case Invalid:
-		message = "the application sent an invalid response: try again later"
+		message = "the application sent an invalid response; try again later"
 	case Busy:
-		message = "too many requests are waiting for the application: try again later"
+		message = "too many requests are waiting for the application; try again later"
 	}
-	return refusal{&clientv1.Error{Code: 503, Message: message, Temporary: true}}
+	return denial{&clientv1.Error{Code: 503, Message: message, Temporary: true}}
 }

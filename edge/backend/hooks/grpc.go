@@ -14,7 +14,7 @@ import (
 	"hawser/proto/names"
 )
 
-// grpcCaller calls the service hawser.app.v1.Hooks.
+// grpcCaller sends hook requests to the gRPC service hawser.app.v1.Hooks.
 type grpcCaller struct {
 	token     string
 	connect   *connect.Client[appv1.ConnectHook, appv1.ConnectDecision]
@@ -55,7 +55,7 @@ func (g *grpcCaller) call(ctx context.Context, r *request) result {
 	case *appv1.RpcHook:
 		return callGRPC(ctx, g.rpc, g.token, r, message)
 	}
-	panic(fmt.Sprintf("hooks: unknown request %T", r.message))
+	panic(fmt.Sprintf("hooks: unknown request type %T", r.message))
 }
 
 func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token string, r *request, message *M) result {
@@ -65,16 +65,16 @@ func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token stri
 	if err == nil {
 		return result{decision: any(response.Msg).(decision)}
 	}
-	// connect also reports HTTP 429 and transport errors as UNAVAILABLE, so only the codes that
-	// the server sent are trusted.
+	// Package connect also reports HTTP 429 and transport errors as UNAVAILABLE, so trust a
+	// code only if the server actually sent it.
 	status, _ := errors.AsType[*connect.Error](err)
 	switch httpStatus := int(x.status.Load()); {
 	case isUnavailable(httpStatus):
 		return result{failure: fail(Unavailable, "HTTP status %d %s", httpStatus, http.StatusText(httpStatus))}
 	case status == nil || !connect.IsWireError(err) || ctx.Err() != nil && status.Code() == connect.CodeDeadlineExceeded:
 		return result{failure: x.classify(ctx, err)}
-	case refusals[status.Code()] != 0:
-		return result{decision: refuseWithStatus(r.hook, &clientv1.Error{Message: status.Message()}, refusals[status.Code()])}
+	case denialCodes[status.Code()] != 0:
+		return result{decision: denyWithStatus(r.hook, &clientv1.Error{Message: status.Message()}, denialCodes[status.Code()])}
 	}
 	reason := Invalid
 	if status.Code() == connect.CodeUnavailable {
@@ -83,8 +83,9 @@ func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token stri
 	return result{failure: fail(reason, "gRPC status %s: %q", strings.ToUpper(status.Code().String()), names.Clip(status.Message()))}
 }
 
-// refusals maps the gRPC codes that refuse a request to the codes of the client protocol.
-var refusals = map[connect.Code]int{
+// denialCodes maps the gRPC codes that deny a request to error codes of the client
+// protocol.
+var denialCodes = map[connect.Code]int{
 	connect.CodeInvalidArgument: 400, connect.CodeOutOfRange: 400, connect.CodeUnauthenticated: 401, connect.CodePermissionDenied: 403,
 	connect.CodeNotFound: 404, connect.CodeAlreadyExists: 409, connect.CodeFailedPrecondition: 409, connect.CodeResourceExhausted: 429,
 }

@@ -11,13 +11,14 @@ import (
 	"hawser/proto/trace"
 )
 
-// maxForwardedBytes keeps the headers of a request below 8 KiB, the default limit of nginx, Apache,
-// Gunicorn and gRPC servers. A header that does not fit is only in the body.
+// maxForwardedBytes keeps the total size of a request's headers below 8 KiB, the default
+// limit of nginx, Apache, Gunicorn and gRPC servers. A header that does not fit is sent
+// only in the body.
 const maxForwardedBytes = 7 << 10
 
-// listHeaders returns the headers of a handshake sorted by name, so that equal requests have the
-// same cache key. The node keeps the trace headers for itself; they differ in every handshake, so
-// they are listed only if they are configured.
+// listHeaders returns the handshake headers sorted by name, so that equal requests have the
+// same cache key. The node always captures the trace headers for its own use. They differ
+// in every handshake, so they are included only if they are configured explicitly.
 func listHeaders(all map[string]string, configured []string) (list []*appv1.ConnectHook_Header) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if (name == trace.Header || name == trace.StateHeader) && !slices.Contains(configured, name) {
@@ -28,8 +29,9 @@ func listHeaders(all map[string]string, configured []string) (list []*appv1.Conn
 	return list
 }
 
-// selectForwarded returns the headers of a connect request that are also sent as real headers. It
-// logs the headers that are left out because of their values.
+// selectForwarded returns the handshake headers that a connect request sends as HTTP
+// headers or gRPC metadata, in addition to listing them in the body. It logs a warning for
+// each header that is omitted because its value is too large or invalid.
 func (c *Client) selectForwarded(r *request) (forwarded []*appv1.ConnectHook_Header) {
 	connect, ok := r.message.(*appv1.ConnectHook)
 	if !ok || c.transport == nil {
@@ -44,20 +46,21 @@ func (c *Client) selectForwarded(r *request) (forwarded []*appv1.ConnectHook_Hea
 		case size > room:
 			reason = "the headers exceed 7 KiB"
 		case !isPrintable(header.Value):
-			reason = "the value has a control character"
+			reason = "the value contains a control character"
 		case overGRPC && !isPrintableASCII(header.Value):
 			reason = "gRPC metadata must be printable ASCII"
 		default:
 			forwarded, room = append(forwarded, header), room-size
 			continue
 		}
-		c.cfg.Log.Warn("a client's header was sent to the connect hook only in the body, so session middleware cannot read it", "header", header.Name, "bytes", size, "reason", reason)
+		c.cfg.Log.Warn("client header was sent to the connect hook only in the request body; session middleware cannot read it", "header", header.Name, "bytes", size, "reason", reason)
 	}
 	return forwarded
 }
 
-// setHeaders sets the headers that HTTP and gRPC requests have in common. A connect request
-// repeats the headers of the handshake, so that session middleware finds the cookie.
+// setHeaders sets the headers that are common to HTTP and gRPC requests. A connect request
+// also carries the handshake headers, so that the backend's session middleware can find the
+// cookie.
 func setHeaders(ctx context.Context, h http.Header, r *request, token string) {
 	for _, header := range r.forwarded {
 		h.Set(header.Name, header.Value)
@@ -68,8 +71,9 @@ func setHeaders(ctx context.Context, h http.Header, r *request, token string) {
 	trace.Inject(trace.CarrierOf(ctx), h.Set)
 }
 
-// reservedHeaders and reservedPrefixes name the headers that would let a client change how the
-// request is framed, routed or authenticated, or which party it seems to come from.
+// reservedHeaders and reservedPrefixes list the headers that are never forwarded. They
+// would let a client change how the request is framed, routed or authenticated, or disguise
+// its origin.
 var (
 	reservedHeaders = []string{"accept", "accept-encoding", "authorization", "connection", "expect", "forwarded", "host", "idempotency-key", "keep-alive",
 		"origin", "range", "te", "traceparent", "tracestate", "trailer", "transfer-encoding", "upgrade", "via", "x-method-override", "x-real-ip", "x-rewrite-url"}
@@ -77,7 +81,7 @@ var (
 )
 
 func isForwardable(name string) bool {
-	name = strings.ReplaceAll(strings.ToLower(name), "_", "-") // CGI does not distinguish the two
+	name = strings.ReplaceAll(strings.ToLower(name), "_", "-") // CGI treats _ and - as the same
 	return !slices.Contains(reservedHeaders, name) && !strings.HasSuffix(name, "-bin") && !strings.HasSuffix(name, "-ip") &&
 		!slices.ContainsFunc(reservedPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }

@@ -8,21 +8,23 @@ import (
 )
 
 const (
-	// A hook is failing if its latest request failed, or troubleFailures of its last 32 requests.
+	// A hook is considered failing if its latest request failed, or if at least
+	// troubleFailures of its last 32 requests failed.
 	troubleFailures = 3
-	// A failure is reported for troubleTime, but only for recoveryTime if a success has followed.
+	// A failure is reported for troubleTime. If a later request has succeeded, the failure
+	// is reported only for recoveryTime.
 	troubleTime, recoveryTime = 2 * time.Minute, 15 * time.Second
 )
 
-// health remembers the recent results of each hook, so that a hook that works does not hide a
-// hook that fails.
+// health tracks the recent results of each hook separately, so that a working hook does not
+// mask a failing hook.
 type health struct {
 	mu    sync.Mutex
 	hooks [len(Names)]hookHealth // guarded by mu
 }
 
 type hookHealth struct {
-	history  uint32 // one bit for each request, set for a failure; the latest is bit 0
+	history  uint32 // state bit per request, set if it failed; bit 0 is the latest
 	failure  *Failure
 	failedAt time.Time
 }
@@ -30,34 +32,34 @@ type hookHealth struct {
 func (h *health) recordFailure(hook string, f *Failure, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	one := &h.hooks[slices.Index(Names[:], hook)]
-	if now.Sub(one.failedAt) >= troubleTime {
-		one.history = 0
+	state := &h.hooks[slices.Index(Names[:], hook)]
+	if now.Sub(state.failedAt) >= troubleTime {
+		state.history = 0
 	}
-	one.history, one.failure, one.failedAt = one.history<<1|1, f, now
+	state.history, state.failure, state.failedAt = state.history<<1|1, f, now
 }
 
 func (h *health) recordSuccess(hook string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range h.hooks {
-		switch one := &h.hooks[i]; {
-		case one.history == 0:
-		case one.failure.Reason == Unreachable: // any response ends this kind of failure
-			one.history = 0
+		switch state := &h.hooks[i]; {
+		case state.history == 0:
+		case state.failure.Reason == Unreachable: // a response from any hook shows that the backend is reachable
+			state.history = 0
 		case Names[i] == hook:
-			one.history <<= 1
+			state.history <<= 1
 		}
 	}
 }
 
-func (h *health) trouble(now time.Time) error {
+func (h *health) recentFailure(now time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, one := range h.hooks {
-		age := now.Sub(one.failedAt)
-		if age < troubleTime && one.history&1 != 0 || age < recoveryTime && bits.OnesCount32(one.history) >= troubleFailures {
-			return one.failure
+	for _, state := range h.hooks {
+		age := now.Sub(state.failedAt)
+		if age < troubleTime && state.history&1 != 0 || age < recoveryTime && bits.OnesCount32(state.history) >= troubleFailures {
+			return state.failure
 		}
 	}
 	return nil

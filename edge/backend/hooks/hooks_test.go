@@ -286,11 +286,11 @@ func service(subject, _ string, data []byte, done func([]byte, error)) {
 	case subject == "shop.hooks.rpc" && strings.Contains(string(data), `"method":"cart.add","data":{"n":1}`):
 		done([]byte(`{"data":{"items":1}}`), nil)
 	case strings.Contains(string(data), `"channel":"secret"`):
-		done(nil, refusal{&clientv1.Error{Code: 403, Message: "not yours"}})
+		done(nil, denial{&clientv1.Error{Code: 403, Message: "not yours"}})
 	case subject == "shop.hooks.subscribe":
 		done(nil, nil)
 	default:
-		done(nil, refusal{&clientv1.Error{Code: 503, Message: "no service answers"}})
+		done(nil, denial{&clientv1.Error{Code: 503, Message: "no service answers"}})
 	}
 }
 

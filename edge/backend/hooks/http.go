@@ -17,7 +17,7 @@ import (
 // httpCaller sends requests as JSON over HTTP.
 type httpCaller struct {
 	client   observedClient
-	template string // the URL, with hookPlaceholder for the name of the hook
+	template string // the URL, with hookPlaceholder in place of the hook's name
 	token    string
 }
 
@@ -40,8 +40,9 @@ func (h *httpCaller) call(ctx context.Context, r *request) result {
 	post.Header.Set("User-Agent", "hawser")
 	setHeaders(ctx, post.Header, r, h.token)
 	post.Header.Set("Content-Type", "application/json")
-	// An empty header is not sent. It lets net/http retry if the application closes an idle
-	// connection at this moment, as most servers do after a few seconds.
+	// A header without values is not sent, but it makes net/http treat the request as
+	// idempotent. The request is then retried if the backend closes an idle connection at
+	// the same moment. Most servers close idle connections after a few seconds.
 	post.Header["Idempotency-Key"] = []string{}
 	response, err := h.client.Do(post)
 	if err != nil {
@@ -58,7 +59,8 @@ func (h *httpCaller) call(ctx context.Context, r *request) result {
 	return readResponse(r.hook, response, trimBody(body))
 }
 
-// readResponse interprets an HTTP response. The member "error" refuses with any status.
+// readResponse interprets an HTTP response. An "error" field in the body denies the
+// request, whatever the status code.
 func readResponse(hook string, response *http.Response, body []byte) result {
 	status := response.StatusCode
 	if status/100 == 2 {
@@ -68,8 +70,8 @@ func readResponse(hook string, response *http.Response, body []byte) result {
 		return readSuccess(hook, body)
 	}
 	if d, err := decode(hook, body); err == nil && d.GetError() != nil && status/100 == 4 {
-		refuseWithStatus(hook, d.GetError(), status)
-		return result{decision: d} // with its cache_ms
+		denyWithStatus(hook, d.GetError(), status)
+		return result{decision: d} // keep the decoded decision, including its cache_ms
 	}
 	value := readMembers(body)["error"]
 	e := readError(value)
@@ -78,27 +80,29 @@ func readResponse(hook string, response *http.Response, body []byte) result {
 	}
 	switch {
 	case status/100 == 4 && e != nil:
-		return result{decision: refuseWithStatus(hook, e, status)}
+		return result{decision: denyWithStatus(hook, e, status)}
 	case status/100 == 4 && !isAmbiguous(status):
-		return result{decision: newRefusal(hook, &clientv1.Error{Code: uint32(status)}), hint: explainRejection(response, body)}
+		return result{decision: newDenial(hook, &clientv1.Error{Code: uint32(status)}), hint: explainRejection(response, body)}
 	case e != nil && e.Code/100 == 4:
-		return result{decision: refuseWithStatus(hook, e, status)}
+		return result{decision: denyWithStatus(hook, e, status)}
 	case e != nil && e.Code != 0:
-		return result{decision: refuseWithStatus(hook, e, status), failure: failStatus(Invalid, response)}
-	case isUnavailable(status) && !mayRefuse(body, status):
+		return result{decision: denyWithStatus(hook, e, status), failure: failStatus(Invalid, response)}
+	case isUnavailable(status) && !mayBeDenial(body, status):
 		return result{failure: failStatus(Unavailable, response)}
 	}
-	return result{failure: failStatus(Invalid, response)} // the text of an unplanned error is not for clients
+	return result{failure: failStatus(Invalid, response)} // do not show the text of an unexpected error to clients
 }
 
-// isAmbiguous reports whether a 4xx status without an error is more likely to come from a router
-// or a proxy than from the hook. The client is then told to retry.
+// isAmbiguous reports whether a 4xx status without an error body is more likely to come
+// from a router or a proxy than from the hook. In that case, the client receives a
+// temporary error.
 func isAmbiguous(status int) bool {
 	return status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 }
 
-// mayRefuse reports whether a body that has no usable error may still be meant as a refusal.
-func mayRefuse(body []byte, status int) bool {
+// mayBeDenial reports whether a body without a usable "error" field might still be intended
+// as a denial.
+func mayBeDenial(body []byte, status int) bool {
 	if _, found := findDuplicateMember(body); found {
 		return true
 	}
@@ -115,8 +119,8 @@ func mayRefuse(body []byte, status int) bool {
 	return false
 }
 
-// isStatusName reports whether a JSON value is the name of the status, with which Fastify and
-// Spring describe their own errors.
+// isStatusName reports whether a JSON value is the standard text for the HTTP status.
+// Fastify and Spring put that text in the "error" field of their own error responses.
 func isStatusName(value []byte, status int) bool {
 	return strings.EqualFold(string(value), `"`+http.StatusText(status)+`"`)
 }
@@ -127,17 +131,17 @@ func failStatus(reason Reason, response *http.Response) *Failure {
 	location, _, _ := strings.Cut(response.Header.Get("Location"), "?")
 	switch {
 	case status/100 == 3 && strings.HasSuffix(location, path+"/"):
-		text += ": the application requires a trailing slash, so end hooks.url with /" + hookPlaceholder + "/"
+		text += "; the backend requires a trailing slash, so end hooks.url with /" + hookPlaceholder + "/"
 	case status/100 == 3:
-		text += fmt.Sprintf(": the redirect to %q is not followed, so hooks.url must be the final address", names.Clip(location))
+		text += fmt.Sprintf("; the redirect to %q was not followed, so set hooks.url to the final address", names.Clip(location))
 	case status == http.StatusTooManyRequests:
-		text += ": exempt the hooks from the rate limit of the application"
+		text += "; exempt the hooks from the backend's rate limit"
 	}
 	return fail(reason, "%s", text)
 }
 
-// explainRejection returns advice if a 4xx response seems to come from the web framework, which
-// has rejected the request before the hook saw it. Otherwise it returns "".
+// explainRejection returns advice for the operator if a 4xx response appears to come from
+// the web framework and not from the hook handler. Otherwise it returns "".
 func explainRejection(response *http.Response, body []byte) string {
 	const sniffBytes = 64 << 10
 	status, text := response.StatusCode, strings.ToLower(string(body[:min(len(body), sniffBytes)]))
@@ -145,11 +149,11 @@ func explainRejection(response *http.Response, body []byte) string {
 	advice := ""
 	switch {
 	case mentions("allowed_hosts") || mentions("disallowedhost") || mentions("blocked host"):
-		advice = "add the host of hooks.url to the allowed hosts of the application"
+		advice = "add the host of hooks.url to the backend's allowed hosts"
 	case status == 419 || mentions("csrf verification") || mentions("csrf token") || mentions("csrf failed") || mentions("authenticitytoken"): // Laravel uses 419
 		advice = "exempt the hooks from the CSRF check"
 	case status == http.StatusRequestEntityTooLarge || status == http.StatusRequestHeaderFieldsTooLarge:
-		advice = "raise the size limit of the web server for the hooks"
+		advice = "raise the web server's request size limit for the hooks"
 	case status == http.StatusBadRequest || status == http.StatusUnsupportedMediaType || strings.HasPrefix(text, "<"):
 		advice = "check the CSRF protection, the allowed hosts (ALLOWED_HOSTS in Django) and hooks.token"
 	default:

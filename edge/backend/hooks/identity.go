@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// maxGrants bounds each list of a connect decision.
+	// maxGrants is the maximum length of each list in a connect decision.
 	maxGrants = 64
-	// maxExpiresMs is a hundred years, which fits a time.Duration.
+	// maxExpiresMs is 100 years, which fits in a time.Duration.
 	maxExpiresMs = 100 * 365 * 24 * 3600 * 1000
 )
 
-// validate checks the values of a connect decision. A grant with an invalid name is removed, so
-// that it does not keep the user from connecting.
+// validate checks the values in a connect decision. It drops any grant with an invalid
+// channel name instead of failing, so that the user can still connect.
 func (c *Client) validate(r *request, res result) result {
 	d, ok := res.decision.(*appv1.ConnectDecision)
 	if !ok || d.Error != nil {
@@ -33,7 +33,7 @@ func (c *Client) validate(r *request, res result) result {
 		return slices.DeleteFunc(list, func(name string) bool {
 			err := check(name)
 			if err != nil {
-				c.cfg.Log.Warn("ignoring a grant with an invalid channel name in the response of a hook", "hook", r.hook, "member", member, "err", err)
+				c.cfg.Log.Warn("hook response contains a grant with an invalid channel name; ignoring the grant", "hook", r.hook, "member", member, "err", err)
 			}
 			return err != nil
 		})
@@ -51,13 +51,13 @@ func (c *Client) checkConnect(d *appv1.ConnectDecision) error {
 		}
 	}
 	if n := max(len(d.Subscribe), len(d.Publish), len(d.Channels)); n > maxGrants {
-		return fmt.Errorf("subscribe, publish or channels has %d entries: want at most %d", n, maxGrants)
+		return fmt.Errorf("subscribe, publish or channels has %d entries; the limit is %d", n, maxGrants)
 	}
 	if !c.filtersClaims() {
 		return codec.CheckClaims(d.Claims)
 	}
 	if len(d.Claims) > 0 && !codec.IsObject(d.Claims) { // the filter limits the size
-		return errors.New("claims are not one JSON object")
+		return errors.New("claims must be a JSON object")
 	}
 	return nil
 }
@@ -66,8 +66,8 @@ func (c *Client) filtersClaims() bool {
 	return c.cfg.ClaimFilter != nil && c.cfg.ClaimFilter.FiltersClaims()
 }
 
-// identify combines a decision with the identity in the client's token.
-func (c *Client) identify(d *appv1.ConnectDecision, token ports.Identity) ports.Identity {
+// mergeIdentity combines a connect decision with the identity from the client's token.
+func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) ports.Identity {
 	id := token
 	if d.User != "" {
 		id.User = d.User

@@ -11,21 +11,22 @@ import (
 	"hawser/proto/trace"
 )
 
-// Ask sends a request over the NATS connection of the node. It calls done once. The error is an
-// actors.StatusError if the service responded with the header Nats-Service-Error-Code or
-// Nats-Service-Error, and a *Failure if no service responded.
+// Ask sends a request over the node's NATS connection and calls done exactly once. If the
+// service responded with a Nats-Service-Error-Code or Nats-Service-Error header, the error
+// is a ports.StatusError. If no service responded, the error is a *Failure.
 type Ask func(subject, trace string, data []byte, done func([]byte, error))
 
-// natsCaller sends the JSON of HTTP hooks to SUBJECT.connect, SUBJECT.subscribe and so on.
+// natsCaller sends hook requests to SUBJECT.connect, SUBJECT.subscribe and so on. The JSON
+// body is the same as for HTTP.
 type natsCaller struct {
-	ask     Ask
+	request Ask
 	subject string
 }
 
 // call implements caller.
 func (n *natsCaller) call(ctx context.Context, r *request) result {
-	if r.hook == probeHook { // a service that is running may ignore an unknown subject
-		return result{failure: fail(Busy, "a service on NATS cannot be probed")}
+	if r.hook == probeHook { // even a healthy service may ignore an unknown subject
+		return result{failure: fail(Busy, "a NATS service cannot be probed")}
 	}
 	type reply struct {
 		body []byte
@@ -33,7 +34,7 @@ func (n *natsCaller) call(ctx context.Context, r *request) result {
 	}
 	replies := make(chan reply, 1)
 	r.exchange.sent.Store(true)
-	n.ask(n.subject+"."+r.hook, trace.CarrierOf(ctx), codec.AppendMessage(nil, r.message), func(body []byte, err error) { replies <- reply{body, err} })
+	n.request(n.subject+"."+r.hook, trace.CarrierOf(ctx), codec.AppendMessage(nil, r.message), func(body []byte, err error) { replies <- reply{body, err} })
 	select {
 	case reply := <-replies:
 		return readReply(r.hook, reply.body, reply.err)
@@ -54,8 +55,8 @@ func readReply(hook string, body []byte, err error) result {
 		return result{failure: &Failure{Invalid, err}}
 	}
 	code, message, temporary := status.Status()
-	if code/100 == 4 || code >= 1000 { // codes from 1000 on belong to the application
-		return result{decision: refuseWithStatus(hook, &clientv1.Error{Message: message, Temporary: temporary}, int(code))}
+	if code/100 == 4 || code >= 1000 { // codes of 1000 and above are application-defined
+		return result{decision: denyWithStatus(hook, &clientv1.Error{Message: message, Temporary: temporary}, int(code))}
 	}
 	reason := Invalid
 	if isUnavailable(int(code)) {

@@ -11,31 +11,36 @@ import (
 const (
 	// largeRequestBytes is the size above which a request may fail because of its size.
 	largeRequestBytes = 4 << 10
-	// A requester is flooding if it has recently sent more than floodRequests for each floodTime.
-	// A request that overlaps another request of the requester counts parallelWeight times.
+	// A requester is flooding if its recent rate exceeds floodRequests per floodTime. A
+	// request that overlaps another request from the same requester counts parallelWeight
+	// times.
 	floodRequests, floodTime, parallelWeight = 50, time.Minute, 3
-	// crowdRequests is the number of requests in flight at which slow responses mean overload.
-	crowdRequests = 16
-	// confirmedTime is how long a failed probe shows that an outage has already begun.
+	// overloadRequests is the number of requests in flight at which slow responses are
+	// treated as a sign of overload.
+	overloadRequests = 16
+	// confirmedTime is how long an outage counts as confirmed after a probe has failed.
 	confirmedTime = time.Minute
-	// slowTime is how long a timeout during normal operation counts against its requester.
+	// slowTime is how long a timeout outside an outage counts against the requester.
 	slowTime = 10 * time.Minute
-	// maxRecords bounds the requesters that are tracked.
+	// maxRecords is the maximum number of requesters that are tracked.
 	maxRecords = 1 << 17
 )
 
-// outageDetector decides whether Config.AllowOutage approves a failed request. A client must not
-// gain access by making its own request fail, so all of these conditions must hold:
+// outageDetector decides whether a failed request is approved under Config.AllowOutage. A
+// client must not be able to gain access by making its own request fail, so all of these
+// conditions must hold:
 //
-//   - The failure is Unreachable, Unavailable, Timeout or Disconnected.
-//   - The application has responded to no request since this request was sent. That includes
-//     the requests that were still in flight when it failed.
+//   - The failure reason is Unreachable, Unavailable, Timeout or Disconnected.
+//   - The backend has not responded to any request since this request was sent. This
+//     includes the requests that were still in flight when this request failed.
 //   - If the content of the request could explain the failure, a probe has failed too.
-//   - The application is not overloaded, and the requester is not flooding it.
-//   - The requester has not lost a request as the outage began, because that request may have
-//     crashed or blocked the application. A single small request that times out is excused.
-//   - The outage did not begin with a large request, whose sender may come back as another user.
-//   - No refusal for the requester has been evicted from the cache.
+//   - The backend is not overloaded, and the requester is not flooding it.
+//   - None of the requester's requests failed as the outage began, because such a request
+//     may have crashed or blocked the backend. A single small request that times out is
+//     exempt from this rule.
+//   - The outage did not begin with a large request. The sender of that request could
+//     return as a different user.
+//   - No denial for the requester has been evicted from the cache.
 type outageDetector struct {
 	// Immutable after newOutageDetector.
 	enabled   bool
@@ -43,49 +48,50 @@ type outageDetector struct {
 	sendProbe func(done func(result)) // does not block, and calls done later
 
 	mu sync.Mutex // guards all other fields, and all attempts, probes and records
-	// clock orders events. respondedAt is its value at the latest response, and provenAt is its
-	// value when the newest request that has a response was sent.
+	// clock is a logical clock that orders events. respondedAt is its value at the latest
+	// response. provenAt is the latest send time of any request that has received a
+	// response.
 	clock, respondedAt, provenAt uint64
-	inFlight                     list.List // of *attempt, oldest first
-	silent                       bool      // a request has timed out, with no response since it was sent
-	probe                        *probe    // nil if none is in flight
-	confirmed                    Reason    // how the latest probe failed; "" after a response
+	inFlight                     list.List // holds *attempt, oldest first
+	silent                       bool      // a request timed out, and no response has arrived since it was sent
+	probe                        *probe    // nil if no probe is in flight
+	confirmed                    Reason    // why the latest probe failed; reset to "" by any response
 	confirmedAt                  time.Time
-	largeLostAt                  uint64 // the clock when a large request may have begun an outage
+	largeLostAt                  uint64 // clock value when a large request last failed and may have caused an outage
 	overloadedUntil              time.Time
 	records                      map[requester]*record
-	pruneAt                      int       // the size of records at which expired entries are removed
-	untrackedUntil               time.Time // set if records has overflowed
+	pruneAt                      int       // size of records at which expired entries are removed
+	untrackedUntil               time.Time // records overflowed, so nothing is approved until this time
 }
 
 // attempt is a request that has been sent.
 type attempt struct {
 	// Immutable after begin.
 	*request
-	record   *record
-	began    time.Time
-	patience time.Duration // how long to listen for the response
-	sentAt   uint64
-	known    Reason        // the outage that was already confirmed, or ""
-	parallel bool          // the requester had another request in flight
-	endedCh  chan struct{} // closed by end
+	record          *record
+	began           time.Time
+	maxWait         time.Duration // how long to keep waiting for the response
+	sentAt          uint64
+	confirmedOutage Reason        // the type of outage that was already confirmed at send time, or ""
+	parallel        bool          // the requester had another request in flight
+	endedCh         chan struct{} // closed by end
 
 	element *list.Element
-	probe   *probe // nil if none was requested
+	probe   *probe // nil if no probe was requested
 	expired bool
 }
 
 type probe struct {
-	reason  Reason        // "" while it is in flight, and Invalid if the application responded
+	reason  Reason        // "" while the probe is in flight; Invalid if the backend responded
 	endedCh chan struct{} // closed when reason is set
 }
 
-// record is the recent behaviour of a requester.
+// record tracks the recent behavior of one requester.
 type record struct {
 	inFlight      int
 	lastSentAt    uint64
-	lostAt        uint64    // the clock when it lost a request outside a confirmed outage
-	loadedUntil   time.Time // a leaky bucket: the time at which its requests are forgotten
+	lostAt        uint64    // clock value when a request last failed outside a confirmed outage
+	loadedUntil   time.Time // leaky bucket: the time at which the bucket will be empty
 	slowUntil     time.Time
 	excludedUntil time.Time
 }
@@ -100,13 +106,14 @@ func (o *outageDetector) begin(r *request) *attempt {
 	defer o.mu.Unlock()
 	o.clock++
 	now := time.Now()
-	// A late response tells an overloaded application from a dead one.
-	a := &attempt{request: r, record: o.recordOf(r.requester, now), began: now, patience: 2 * o.timeout, sentAt: o.clock, endedCh: make(chan struct{})}
+	// Wait beyond the timeout, because a late response distinguishes an overloaded backend
+	// from a dead one.
+	a := &attempt{request: r, record: o.recordOf(r.requester, now), began: now, maxWait: 2 * o.timeout, sentAt: o.clock, endedCh: make(chan struct{})}
 	if o.silent && !now.Before(o.overloadedUntil) {
-		a.patience = o.timeout
+		a.maxWait = o.timeout
 	}
 	if now.Sub(o.confirmedAt) < confirmedTime {
-		a.known = o.confirmed
+		a.confirmedOutage = o.confirmed
 	}
 	a.parallel = a.record.inFlight > 0
 	a.record.inFlight++
@@ -115,57 +122,58 @@ func (o *outageDetector) begin(r *request) *attempt {
 	return a
 }
 
-// end registers the result of an attempt, even if it comes after the timeout.
+// end records the result of an attempt, even if the result arrives after the timeout.
 func (o *outageDetector) end(a *attempt, res result) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
-	if res.responded() || a.record.isFlooding(now) { // retries during an outage do not start a flood
+	if res.responded() || a.record.isFlooding(now) { // retries during an outage must not count as the start of a flood
 		a.record.addLoad(a.parallel, now)
 	}
 	switch {
 	case res.responded():
-		o.noteResponse(a.sentAt)
+		o.recordResponse(a.sentAt)
 		if now.Sub(a.began) > o.timeout/2 {
-			o.noteOverload(now)
+			o.recordOverload(now)
 		}
 	case res.failure.Reason == Timeout:
-		o.noteTimeout(a, now)
-	case a.needsProbe(res.failure.Reason) && a.known != res.failure.Reason:
-		o.noteLoss(a, res.failure.Reason == Disconnected)
+		o.recordTimeout(a, now)
+	case a.needsProbe(res.failure.Reason) && a.confirmedOutage != res.failure.Reason:
+		o.recordLoss(a, res.failure.Reason == Disconnected)
 	}
 	a.record.inFlight--
 	o.inFlight.Remove(a.element)
 	close(a.endedCh)
 }
 
-// expire registers that an attempt has reached the timeout.
+// expire records that an attempt has timed out.
 func (o *outageDetector) expire(a *attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.noteTimeout(a, time.Now())
+	o.recordTimeout(a, time.Now())
 }
 
-// needsProbe reports whether the content of a request could explain a failure other than a timeout.
+// needsProbe reports whether the content of the request could explain a failure with the
+// given reason. Timeouts are handled separately.
 func (a *attempt) needsProbe(reason Reason) bool {
 	return reason == Disconnected || reason == Unavailable && a.bytes > largeRequestBytes
 }
 
-func (o *outageDetector) noteResponse(sentAt uint64) {
+func (o *outageDetector) recordResponse(sentAt uint64) {
 	o.clock++
 	o.respondedAt, o.provenAt = o.clock, max(o.provenAt, sentAt)
 	o.silent, o.confirmed = false, ""
 }
 
-func (o *outageDetector) noteOverload(now time.Time) {
-	if o.inFlight.Len() >= crowdRequests {
+func (o *outageDetector) recordOverload(now time.Time) {
+	if o.inFlight.Len() >= overloadRequests {
 		o.overloadedUntil = now.Add(4 * o.timeout)
 	}
 }
 
-// noteLoss registers a request that may have made the application fail. first is set if no other
-// request is known to have failed before it.
-func (o *outageDetector) noteLoss(a *attempt, first bool) {
+// recordLoss records a failed request that may have caused the backend to fail. first is
+// true if no other request is known to have failed before it.
+func (o *outageDetector) recordLoss(a *attempt, first bool) {
 	o.clock++
 	a.record.lostAt = o.clock
 	if first && a.bytes > largeRequestBytes {
@@ -173,13 +181,13 @@ func (o *outageDetector) noteLoss(a *attempt, first bool) {
 	}
 }
 
-func (o *outageDetector) noteTimeout(a *attempt, now time.Time) {
+func (o *outageDetector) recordTimeout(a *attempt, now time.Time) {
 	if a.expired {
 		return
 	}
 	a.expired = true
-	if now.Before(o.overloadedUntil) { // the application may be busy with requests that we have abandoned
-		o.noteOverload(now)
+	if now.Before(o.overloadedUntil) { // the backend may still be busy with abandoned requests
+		o.recordOverload(now)
 	}
 	if o.respondedAt > a.sentAt {
 		a.record.slowUntil = now.Add(slowTime)
@@ -192,16 +200,16 @@ func (o *outageDetector) noteTimeout(a *attempt, now time.Time) {
 	}
 	alone := !a.parallel && a.record.lastSentAt == a.sentAt
 	excused := a.probe.isSilent() && alone && a.bytes <= largeRequestBytes && !now.Before(a.record.slowUntil)
-	if a.known != Timeout && !excused && a.exchange.sent.Load() {
-		o.noteLoss(a, first)
+	if a.confirmedOutage != Timeout && !excused && a.exchange.sent.Load() {
+		o.recordLoss(a, first)
 	}
 }
 
-// isSilent reports whether a probe was sent and nothing has come back.
+// isSilent reports whether the probe was sent and has received no response. p may be nil.
 func (p *probe) isSilent() bool { return p != nil && (p.reason == "" || p.reason == Timeout) }
 
-// requestProbe gives an attempt the probe that is in flight, or a new one, unless the application
-// has responded since the attempt was sent.
+// requestProbe attaches a probe to an attempt, and starts a new probe if none is in flight.
+// It does nothing if the backend has responded since the attempt was sent.
 func (o *outageDetector) requestProbe(a *attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -222,7 +230,7 @@ func (o *outageDetector) endProbe(p *probe, sentAt uint64, res result) {
 	defer o.mu.Unlock()
 	if res.responded() {
 		p.reason = Invalid
-		o.noteResponse(sentAt)
+		o.recordResponse(sentAt)
 	} else if p.reason = res.failure.Reason; o.respondedAt < sentAt {
 		o.confirmed, o.confirmedAt = p.reason, time.Now()
 	}
@@ -230,8 +238,8 @@ func (o *outageDetector) endProbe(p *probe, sentAt uint64, res result) {
 	close(p.endedCh)
 }
 
-// approves reports whether an outage approves a failed attempt. It waits for the evidence that it
-// needs, at most until the timeout of the attempt.
+// approves reports whether a failed attempt is approved because of an outage. It may wait
+// for the results of other requests, but not beyond the attempt's timeout.
 func (o *outageDetector) approves(ctx context.Context, a *attempt, reason Reason) bool {
 	if !o.enabled || reason == Invalid || reason == Busy {
 		return false
@@ -254,8 +262,9 @@ func (o *outageDetector) approves(ctx context.Context, a *attempt, reason Reason
 	return reason == Unreachable || !r.isFlooding(now)
 }
 
-// awaitOthers waits for the requests that are in flight now, and for a probe that is needed. It
-// returns false if the application responds, or if they outlast the timeout of the attempt.
+// awaitOthers waits for the requests that are currently in flight, and for the probe if the
+// failure requires a probe. It returns false if the backend responds, or if the attempt's
+// timeout expires first.
 func (o *outageDetector) awaitOthers(ctx context.Context, a *attempt, reason Reason) bool {
 	ctx, cancel := context.WithDeadline(ctx, a.began.Add(o.timeout))
 	defer cancel()
@@ -283,22 +292,24 @@ func (o *outageDetector) awaitOthers(ctx context.Context, a *attempt, reason Rea
 	return false
 }
 
-// exclude keeps outages from approving the requests of a requester until the given time.
-func (o *outageDetector) exclude(who requester, until time.Time) {
+// exclude prevents a requester's requests from being approved during an outage, until the
+// given time.
+func (o *outageDetector) exclude(from requester, until time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	r := o.recordOf(who, time.Now())
+	r := o.recordOf(from, time.Now())
 	r.excludedUntil = later(r.excludedUntil, until)
 }
 
-// recordOf returns the record of a requester. The record is temporary if it cannot affect a
-// decision, or if there is no room for it.
-func (o *outageDetector) recordOf(who requester, now time.Time) *record {
-	if r := o.records[who]; r != nil {
+// recordOf returns the record for a requester, creating it if necessary. The record is not
+// stored if it cannot affect a decision. If too many requesters are tracked, recordOf
+// discards all records and suspends outage approval for maxCacheTime.
+func (o *outageDetector) recordOf(from requester, now time.Time) *record {
+	if r := o.records[from]; r != nil {
 		return r
 	}
 	r := new(record)
-	if !o.enabled || who.address.IsValid() {
+	if !o.enabled || from.address.IsValid() {
 		return r
 	}
 	if len(o.records) >= o.pruneAt {
@@ -311,7 +322,7 @@ func (o *outageDetector) recordOf(who requester, now time.Time) *record {
 			o.pruneAt, o.untrackedUntil = 1024, now.Add(maxCacheTime)
 		}
 	}
-	o.records[who] = r
+	o.records[from] = r
 	return r
 }
 

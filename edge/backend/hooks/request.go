@@ -13,26 +13,27 @@ import (
 	"hawser/proto/trace"
 )
 
-// requester is the party that a request is charged to. It has one of three forms: a tenant and a
-// user, only a tenant for the anonymous sessions of that tenant, or only an address.
+// requester is the party whose limits a request counts against. For a user, tenant and user
+// are set. For the anonymous sessions of a tenant, only tenant is set. For a client that
+// connects without a token, only address is set.
 type requester struct {
 	tenant, user string
 	address      netip.Prefix
 }
 
-// requesterAt returns the requester for a client that connects without a token. It has no tenant,
-// because such a client can name any tenant.
+// requesterAt returns the requester for a client that connects without a token. The
+// requester has no tenant, because such a client can claim any tenant.
 func requesterAt(remote string) requester {
 	address, err := netip.ParseAddr(remote)
 	if withPort, portErr := netip.ParseAddrPort(remote); err != nil && portErr == nil {
 		address = withPort.Addr()
 	}
 	address = address.Unmap()
-	prefix, _ := address.Prefix(min(address.BitLen(), 64)) // one IPv6 host has a whole /64
+	prefix, _ := address.Prefix(min(address.BitLen(), 64)) // a single IPv6 host can own a whole /64
 	return requester{address: prefix}
 }
 
-// request is one call of a hook.
+// request holds the state of one hook request.
 type request struct {
 	hook      string
 	message   proto.Message
@@ -40,23 +41,25 @@ type request struct {
 	tenant    string
 	requester requester
 	session   string // "" for a connection that has no session yet
-	bytes     int    // of message
-	// forwarded are the headers of the handshake that are sent as real headers.
+	bytes     int    // encoded size of message
+	// forwarded lists the handshake headers that are also sent as HTTP headers or gRPC
+	// metadata.
 	forwarded []*appv1.ConnectHook_Header
-	// optional is set if an outage may approve the request.
+	// optional is true if the request may be approved during an outage.
 	optional bool
-	// fresh is set if a cached decision must not be used.
+	// fresh is true if the request must bypass the cache.
 	fresh bool
-	// done receives an approving decision, or the error for the client. Both are nil if an
-	// outage approved the request.
+	// done receives either an approving decision or the error for the client. Both are nil
+	// if the request was approved because of an outage.
 	done func(decision, error)
 
-	exchange exchange // written by the caller
+	exchange exchange // updated by caller.call
 }
 
-// submit calls r.done once, with a cached decision or after the application has been asked.
+// submit serves a request from the cache or schedules it to be sent to the backend. It
+// calls r.done exactly once.
 func (c *Client) submit(r *request) {
-	if !c.enter() {
+	if !c.addRequest() {
 		r.done(nil, errStopping.clientError())
 		return
 	}
@@ -80,8 +83,8 @@ func (c *Client) submit(r *request) {
 	})
 }
 
-// enter adds a request to c.running, unless c is closed.
-func (c *Client) enter() bool {
+// addRequest adds a request to c.running. It returns false if c is closed.
+func (c *Client) addRequest() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {
@@ -90,14 +93,15 @@ func (c *Client) enter() bool {
 	return !c.closed
 }
 
-// send asks the application. After a timeout it responds to the client but does not return yet: the
-// application is still working on the request, which therefore still counts against the limits.
+// send sends a request to the backend. After a timeout, it responds to the client but keeps
+// waiting. The backend is still working on the request, so the request must continue to
+// count against the limits.
 func (c *Client) send(r *request, slot cacheSlot) {
 	r.forwarded = c.selectForwarded(r)
 	a := c.outages.begin(r)
 	results := make(chan result, 1)
 	go func() {
-		res := c.call(r, a.patience)
+		res := c.call(r, a.maxWait)
 		c.outages.end(a, res)
 		results <- res
 	}()
@@ -119,7 +123,8 @@ func (c *Client) send(r *request, slot cacheSlot) {
 	}
 }
 
-// await waits for the result until the timeout. ended is false if the call is still running.
+// await waits for the result or the timeout, and requests a probe halfway to the timeout.
+// ended is false if the call is still running.
 func (c *Client) await(a *attempt, results <-chan result) (res result, ended bool) {
 	timer := time.NewTimer(c.cfg.Timeout / 2)
 	defer timer.Stop()
@@ -144,20 +149,22 @@ func (c *Client) call(r *request, timeout time.Duration) result {
 	return c.caller.call(ctx, r)
 }
 
-// probeHook is the name under which a probe is sent. Applications need not implement it, because
-// any response is enough, even 404. A real hook would run code that does not expect the request.
+// probeHook is the hook name that probes use. Backends need not implement it, because any
+// response is enough, even a 404. Probing a real hook would run code that does not expect
+// the request.
 const probeHook = "ping"
 
-// sendProbe sends a request without input from a client, to find out whether the application
-// responds at all. Its body is well-formed for handlers that serve all hooks.
+// sendProbe checks whether the backend responds at all, using a request that contains no
+// client input. The body is a well-formed hook request, in case one handler serves all
+// hooks.
 func (c *Client) sendProbe(done func(result)) {
 	r := &request{hook: probeHook, message: &appv1.SubscribeHook{Tenant: "hawser", Session: probeHook, Channel: probeHook}}
 	c.running.Go(func() { done(c.call(r, c.cfg.Timeout)) })
 }
 
-// finish records the result of a request and passes it on.
+// finish records the result of a request and delivers the result to r.done.
 func (c *Client) finish(r *request, res result, approved bool, took time.Duration) {
-	if c.ctx.Err() != nil { // a node that stops has no outage
+	if c.ctx.Err() != nil { // a failure during shutdown is not an outage
 		r.done(nil, errStopping.clientError())
 		return
 	}
@@ -174,16 +181,16 @@ func (c *Client) finish(r *request, res result, approved bool, took time.Duratio
 
 func (r *request) deliver(d decision) {
 	if e := d.GetError(); e != nil {
-		r.done(nil, refusal{e})
+		r.done(nil, denial{e})
 		return
 	}
 	r.done(d, nil)
 }
 
-// record updates the metrics, the log and the trouble.
+// record updates the metrics, the log and the health state with the result of a request.
 func (c *Client) record(r *request, res result, approved bool, took time.Duration) {
 	if res.hint != "" {
-		c.cfg.Log.Warn("a hook request was rejected, possibly by the web framework before it reached the hook", "hook", r.hook, "hint", res.hint)
+		c.cfg.Log.Warn("hook request was rejected, possibly by the web framework before it reached the hook handler", "hook", r.hook, "hint", res.hint)
 	}
 	if res.failure == nil {
 		outcome := Allowed
@@ -196,7 +203,7 @@ func (c *Client) record(r *request, res result, approved bool, took time.Duratio
 	}
 	c.recorder.Asked(r.hook, Failed, took)
 	c.recorder.HookFailed(res.failure.Reason, approved)
-	if res.failure == errOwnQueueFull { // neither the application nor the node needs repair
+	if res.failure == errOwnQueueFull { // caused by one client, so the operator has nothing to fix
 		return
 	}
 	err := &Failure{res.failure.Reason, fmt.Errorf("%s hook: %w", r.hook, res.failure.Err)}

@@ -19,7 +19,8 @@ import (
 	"hawser/proto/names"
 )
 
-// maxResponseBytes has room for the largest publication that NATS accepts, in base64.
+// maxResponseBytes is the maximum size of a response. It is enough for the largest
+// publication that NATS accepts by default, encoded in base64.
 const maxResponseBytes = 2 << 20
 
 // decision is one of the response messages of hooks.proto.
@@ -40,7 +41,7 @@ func newDecision(hook string) decision {
 	return new(appv1.ConnectDecision)
 }
 
-func newRefusal(hook string, e *clientv1.Error) decision {
+func newDenial(hook string, e *clientv1.Error) decision {
 	switch hook {
 	case "subscribe":
 		return &appv1.SubscribeDecision{Error: e}
@@ -52,16 +53,18 @@ func newRefusal(hook string, e *clientv1.Error) decision {
 	return &appv1.ConnectDecision{Error: e}
 }
 
-// result is the outcome of a request. It has a decision, a failure, or both: a response such as
-// 500 with an error object refuses the client, and is also reported to the operator.
+// result is the outcome of a request. It has a decision, a failure, or both. For example, a
+// 500 response with an error object denies the request and is also reported to the
+// operator.
 type result struct {
 	decision decision
 	failure  *Failure
-	// hint explains a refusal that seems to come from the web framework instead of the hook.
+	// hint explains a denial that appears to come from the web framework and not from the
+	// hook handler.
 	hint string
 }
 
-// responded reports whether the result shows that the application is running.
+// responded reports whether the result shows that the backend is running.
 func (r result) responded() bool { return r.failure == nil || r.failure.Reason == Invalid }
 
 // trimBody removes white space and a byte order mark.
@@ -69,16 +72,16 @@ func trimBody(body []byte) []byte {
 	return bytes.TrimSpace(bytes.TrimPrefix(bytes.TrimSpace(body), []byte("\uFEFF")))
 }
 
-// readSuccess reads the trimmed body of a response whose status reports success.
+// readSuccess interprets the trimmed body of a response that has a success status.
 func readSuccess(hook string, body []byte) result {
 	switch string(body) {
 	case "", "null":
 		return result{decision: newDecision(hook)}
 	case "false":
-		return result{decision: newRefusal(hook, new(clientv1.Error))}
+		return result{decision: newDenial(hook, new(clientv1.Error))}
 	}
 	if name, found := findDuplicateMember(body); found {
-		return result{failure: failInvalid(fmt.Errorf("the member %q appears twice", names.Clip(name)))}
+		return result{failure: failInvalid(fmt.Errorf("duplicate field %q", names.Clip(name)))}
 	}
 	d, err := decode(hook, body)
 	if err == nil {
@@ -86,13 +89,13 @@ func readSuccess(hook string, body []byte) result {
 	}
 	members := readMembers(body)
 	if e := readError(members["error"]); e != nil {
-		return result{decision: newRefusal(hook, e)}
+		return result{decision: newDenial(hook, e)}
 	}
 	approved := false
 	for name, value := range members {
 		switch isVerdict, approves := readVerdict(name, value); {
 		case isVerdict && !approves:
-			return result{decision: newRefusal(hook, new(clientv1.Error))}
+			return result{decision: newDenial(hook, new(clientv1.Error))}
 		case isVerdict:
 			delete(members, name)
 			approved = true
@@ -107,26 +110,26 @@ func readSuccess(hook string, body []byte) result {
 	return result{decision: d}
 }
 
-// decode reads a decision strictly. An unknown member is an error, because it may be a misspelt
-// "error" or "expires_ms".
+// decode decodes a decision strictly. An unknown field is an error, because it may be a
+// misspelling of "error" or "expires_ms".
 func decode(hook string, body []byte) (decision, error) {
 	d := newDecision(hook)
 	if err := codec.UnmarshalMessage(body, d); err != nil {
 		if unknown, ok := errors.AsType[*codec.UnknownError](err); ok {
-			return nil, errors.New(unknown.Error() + " (known members: " + strings.Join(unknown.Known, ", ") + ")")
+			return nil, errors.New(unknown.Error() + " (valid fields: " + strings.Join(unknown.Known, ", ") + ")")
 		}
 		return nil, err
 	}
 	if publish, ok := d.(*appv1.PublishDecision); ok && string(publish.Data) == "null" {
-		publish.Data = nil // many frameworks write an absent member that way
+		publish.Data = nil // many frameworks encode an absent field as null
 	}
 	return d, nil
 }
 
 var booleanVerdicts = []string{"ok", "success", "allow", "allowed", "authorized"}
 
-// readVerdict recognizes the members, such as "ok":true, with which applications commonly state
-// success or failure. They are not part of the schema.
+// readVerdict recognizes fields such as "ok":true, which backends commonly use to report
+// success or failure. These fields are not part of the schema.
 func readVerdict(name string, value json.RawMessage) (isVerdict, approves bool) {
 	switch {
 	case slices.Contains(booleanVerdicts, name):
@@ -137,22 +140,23 @@ func readVerdict(name string, value json.RawMessage) (isVerdict, approves bool) 
 	return false, false
 }
 
-// explainVerdict replaces the error about an unknown member if a verdict has the wrong value.
+// explainVerdict returns a more specific error than err if a field such as "ok" or "status"
+// has an invalid value.
 func explainVerdict(members map[string]json.RawMessage, err error) error {
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if slices.Contains(booleanVerdicts, name) {
-			return fmt.Errorf("%s: want true or false, without quotes", name)
+			return fmt.Errorf("%s must be true or false, without quotes", name)
 		}
 	}
 	if members["status"] != nil {
-		return errors.New(`status: want "ok" or "success"; use "error" to refuse`)
+		return errors.New(`status must be "ok" or "success"; use "error" to deny the request`)
 	}
 	return err
 }
 
-// findDuplicateMember returns a name that a JSON object has twice. Decoders keep the last value,
-// which could turn a refusal into an approval. Names are compared as the decoder accepts them:
-// expires_ms is the same as expiresMs.
+// findDuplicateMember returns a field name that appears twice in a JSON object. Decoders
+// keep the last value, which could turn a denial into an approval. Names are compared as
+// loosely as the decoder matches them, so expires_ms and expiresMs are the same name.
 func findDuplicateMember(body []byte) (name string, found bool) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	if first, _ := d.Token(); first != json.Delim('{') {
@@ -174,7 +178,7 @@ func findDuplicateMember(body []byte) (name string, found bool) {
 	return "", false
 }
 
-// readMembers returns the members of a JSON object, or nil if body is anything else.
+// readMembers returns the fields of a JSON object, or nil if body is not an object.
 func readMembers(body []byte) map[string]json.RawMessage {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(body, &members) != nil {
@@ -183,26 +187,27 @@ func readMembers(body []byte) map[string]json.RawMessage {
 	return members
 }
 
-// joinMembers is the inverse of readMembers. Unlike json.Marshal, it keeps the bytes of values.
+// joinMembers is the inverse of readMembers. Unlike json.Marshal, it copies the values byte
+// for byte.
 func joinMembers(members map[string]json.RawMessage) []byte {
 	object := []byte("{")
 	for name, value := range members {
 		if len(object) > 1 {
 			object = append(object, ',')
 		}
-		quoted, _ := json.Marshal(name) // a string always has an encoding
+		quoted, _ := json.Marshal(name) // cannot fail for a string
 		object = append(append(append(object, quoted...), ':'), value...)
 	}
 	return append(object, '}')
 }
 
-// readError reads the value of the member "error" leniently, because a refusal needs no
-// protection against mistakes. It returns nil unless the value is an object, a string that is
-// not empty, or true.
+// readError parses the value of the "error" field. It is lenient, because misreading a
+// denial cannot grant access. It returns nil unless the value is an object, a non-empty
+// string, or true.
 func readError(value json.RawMessage) *clientv1.Error {
 	e := new(clientv1.Error)
 	if members := readMembers(value); members != nil {
-		// A member of another type keeps its zero value.
+		// A field with the wrong type keeps its zero value.
 		_ = json.Unmarshal(members["code"], &e.Code)
 		_ = json.Unmarshal(members["message"], &e.Message)
 		_ = json.Unmarshal(members["temporary"], &e.Temporary)
@@ -214,16 +219,17 @@ func readError(value json.RawMessage) *clientv1.Error {
 	return nil
 }
 
-// refuseWithStatus completes the error of a response that has an error status.
-func refuseWithStatus(hook string, e *clientv1.Error, status int) decision {
+// denyWithStatus returns a denial for a response with an error status. The status is used
+// as the error code if e has no code.
+func denyWithStatus(hook string, e *clientv1.Error, status int) decision {
 	e.Code = cmp.Or(e.Code, uint32(status))
 	if e.Code == http.StatusTooManyRequests || e.Code == http.StatusRequestTimeout || e.Code/100 == 5 {
-		e.Temporary = true // otherwise a refused connect would make the client give up
+		e.Temporary = true // otherwise a client whose connect is denied would stop retrying
 	}
-	return newRefusal(hook, e)
+	return newDenial(hook, e)
 }
 
-// isUnavailable reports whether a status says that the application is unavailable.
+// isUnavailable reports whether an HTTP status indicates that the backend is unavailable.
 func isUnavailable(status int) bool {
 	return status == http.StatusBadGateway || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }

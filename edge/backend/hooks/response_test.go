@@ -127,7 +127,7 @@ func TestGRPCStatuses(t *testing.T) {
 }
 
 func TestNATSReplies(t *testing.T) {
-	status := func(code uint32) error { return refusal{&clientv1.Error{Code: code}} }
+	status := func(code uint32) error { return denial{&clientv1.Error{Code: code}} }
 	for _, test := range []struct {
 		body string
 		err  error
@@ -246,21 +246,21 @@ func TestWorkingHookDoesNotHideAFailingHook(t *testing.T) {
 	now := time.Now()
 	h.recordFailure("publish", fail(Invalid, "status 500"), now)
 	h.recordSuccess("connect")
-	if h.trouble(now) == nil || h.trouble(now.Add(troubleTime)) != nil {
+	if h.recentFailure(now) == nil || h.recentFailure(now.Add(troubleTime)) != nil {
 		t.Error("want a trouble while publish fails, until it is old")
 	}
-	if h.recordSuccess("publish"); h.trouble(now) != nil {
+	if h.recordSuccess("publish"); h.recentFailure(now) != nil {
 		t.Error("a single failure is still a trouble after a success")
 	}
 	for range troubleFailures {
 		h.recordFailure("publish", fail(Invalid, "status 500"), now)
 		h.recordSuccess("publish")
 	}
-	if h.trouble(now) == nil || h.trouble(now.Add(recoveryTime)) != nil {
+	if h.recentFailure(now) == nil || h.recentFailure(now.Add(recoveryTime)) != nil {
 		t.Error("want a trouble while every other request fails, and none after the failures have stopped")
 	}
 	h.recordFailure("publish", fail(Unreachable, "connection refused"), now)
-	if h.recordSuccess("connect"); h.trouble(now) != nil {
+	if h.recordSuccess("connect"); h.recentFailure(now) != nil {
 		t.Error("the application is still reported as unreachable after a response")
 	}
 }

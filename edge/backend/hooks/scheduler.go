@@ -8,25 +8,29 @@ import (
 )
 
 const (
-	// maxPerSession is how many requests of one session may be in flight.
+	// maxPerSession is the maximum number of requests in flight for one session.
 	maxPerSession = 8
-	// A node may have nodeQueueFactor waiting requests for each one in flight, and a requester
-	// laneQueueFactor.
+	// The queue of the whole node holds nodeQueueFactor times its limit of requests in
+	// flight. The queue of one requester holds laneQueueFactor times the requester's limit.
 	nodeQueueFactor, laneQueueFactor = 16, 32
-	// queueUnitBytes bounds the memory of the queues: a waiting request counts once more for
-	// each queueUnitBytes of its message.
+	// queueUnitBytes limits the memory that the queues use. A queued request counts as one
+	// additional request for every queueUnitBytes of its message.
 	queueUnitBytes = 4 << 10
 )
 
-// scheduler shares Config.MaxInFlight between clients. These limits apply to requests in flight:
+// scheduler divides Config.MaxInFlight fairly among clients. It applies these limits to the
+// requests in flight:
 //
-//   - A session has maxPerSession.
-//   - A user or an address has 1/32 of the total, and the anonymous sessions of a tenant have
-//     1/8. Both have at least 16, but never more than a quarter.
-//   - A tenant has three quarters of what other tenants do not use. So have all clients without
-//     a user together, because they can name any tenant.
+//   - A session may have maxPerSession requests.
+//   - A user or an IP address may have 1/32 of the total, and the anonymous sessions of a
+//     tenant may have 1/8. Each of these limits is raised to at least 16, and then capped
+//     at a quarter of the total.
+//   - A tenant may have three quarters of the capacity that other tenants are not using.
+//     The same limit applies to all anonymous clients together, because they can claim any
+//     tenant.
 //
-// Other requests wait, and requesters take turns. The queue is shared by the same rules.
+// A request that exceeds a limit is queued, and requesters are served in round-robin order.
+// The queue capacity is divided by the same rules.
 type scheduler struct {
 	// Immutable after newScheduler.
 	capacity int
@@ -38,7 +42,7 @@ type scheduler struct {
 	anonymous usage
 	tenants   map[string]*usage
 	lanes     map[requester]*lane
-	turns     list.List // the lanes that have waiting tickets; the front is served next
+	turns     list.List // lanes with queued tickets; the front lane is served next
 }
 
 type usage struct{ inFlight, waiting int }
@@ -47,27 +51,28 @@ type usage struct{ inFlight, waiting int }
 type lane struct {
 	usage
 	limit    int
-	sessions map[string]int // requests in flight
+	sessions map[string]int // number of requests in flight per session
 	queue    []*ticket
-	turn     *list.Element // in scheduler.turns; nil if queue is empty
+	turn     *list.Element // element of scheduler.turns; nil if queue is empty
 }
 
-// ticket is a request that waits or is in flight.
+// ticket is a request that is queued or in flight.
 type ticket struct {
 	*request
 	lane   *lane
-	pools  []*usage // the tenant, and scheduler.anonymous for a client without a user
+	pools  []*usage // the tenant's usage, plus scheduler.anonymous for an anonymous client
 	start  func(release func())
 	reject func(*Failure)
-	timer  *time.Timer // nil unless the ticket waits
+	timer  *time.Timer // nil unless the ticket is queued
 }
 
 func newScheduler(capacity int, maxWait time.Duration) *scheduler {
 	return &scheduler{capacity: capacity, maxWait: maxWait, tenants: make(map[string]*usage), lanes: make(map[requester]*lane)}
 }
 
-// submit calls either start or reject, once. start must not block or call the scheduler, and
-// release must be called when the request has ended.
+// submit schedules a request, and calls exactly one of start and reject. start must not
+// block or call the scheduler. The release function that start receives must be called when
+// the request ends.
 func (s *scheduler) submit(r *request, start func(release func()), reject func(*Failure)) {
 	if f := s.admit(&ticket{request: r, start: start, reject: reject}); f != nil {
 		reject(f)
@@ -81,9 +86,9 @@ func (s *scheduler) admit(t *ticket) *Failure {
 		return errStopping
 	}
 	s.attach(t)
-	defer s.tidy(t)
+	defer s.removeIdle(t)
 	if s.hasRoom(t) && t.lane.sessions[t.session] < maxPerSession {
-		s.begin(t)
+		s.startTicket(t)
 		return nil
 	}
 	if t.lane.waiting >= laneQueueFactor*t.lane.limit {
@@ -94,7 +99,7 @@ func (s *scheduler) admit(t *ticket) *Failure {
 			return errQueueFull
 		}
 	}
-	s.count(t, 0, t.weight())
+	s.addUsage(t, 0, t.weight())
 	t.lane.queue = append(t.lane.queue, t)
 	if t.lane.turn == nil {
 		t.lane.turn = s.turns.PushBack(t.lane)
@@ -105,8 +110,9 @@ func (s *scheduler) admit(t *ticket) *Failure {
 
 func (t *ticket) weight() int { return 1 + t.bytes/queueUnitBytes }
 
-// isFairShare reports whether a pool that holds some units may take one of the free units. It
-// leaves a quarter of the units, and at least one, to other pools.
+// isFairShare reports whether a pool that already holds the given number of units may take
+// another free unit. It reserves a quarter of the units, and at least one unit, for other
+// pools.
 func isFairShare(held, free int) bool { return free > 0 && (held == 0 || held < 3*(free-1)) }
 
 // attach finds or creates the lane and the pools of a ticket.
@@ -128,8 +134,8 @@ func (s *scheduler) attach(t *ticket) {
 	}
 }
 
-// tidy removes the lane and the tenant of a ticket if they have no requests.
-func (s *scheduler) tidy(t *ticket) {
+// removeIdle removes the ticket's lane and tenant if they have no requests.
+func (s *scheduler) removeIdle(t *ticket) {
 	if t.lane.usage == (usage{}) {
 		delete(s.lanes, t.requester)
 	}
@@ -138,7 +144,7 @@ func (s *scheduler) tidy(t *ticket) {
 	}
 }
 
-func (s *scheduler) count(t *ticket, inFlight, waiting int) {
+func (s *scheduler) addUsage(t *ticket, inFlight, waiting int) {
 	add := func(u *usage) { u.inFlight, u.waiting = u.inFlight+inFlight, u.waiting+waiting }
 	add(&s.total)
 	add(&t.lane.usage)
@@ -152,7 +158,7 @@ func (s *scheduler) count(t *ticket, inFlight, waiting int) {
 	}
 }
 
-// hasRoom reports whether all limits but that of the session let a ticket start.
+// hasRoom reports whether a ticket is within all limits, ignoring the per-session limit.
 func (s *scheduler) hasRoom(t *ticket) bool {
 	for _, pool := range t.pools {
 		if !isFairShare(pool.inFlight, s.capacity-s.total.inFlight) {
@@ -162,23 +168,24 @@ func (s *scheduler) hasRoom(t *ticket) bool {
 	return t.lane.inFlight < t.lane.limit
 }
 
-func (s *scheduler) begin(t *ticket) {
-	s.count(t, 1, 0)
+func (s *scheduler) startTicket(t *ticket) {
+	s.addUsage(t, 1, 0)
 	t.start(func() { s.release(t) })
 }
 
 func (s *scheduler) release(t *ticket) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.count(t, -1, 0)
-	s.tidy(t)
+	s.addUsage(t, -1, 0)
+	s.removeIdle(t)
 	s.dispatch()
 }
 
-// dispatch starts waiting tickets until no limit has room. A lane that is served goes to the back.
+// dispatch starts as many queued tickets as the limits allow. A lane moves to the back of
+// the line each time it is served.
 func (s *scheduler) dispatch() {
 	for turn := s.turns.Front(); turn != nil; {
-		t := s.pick(turn.Value.(*lane))
+		t := s.nextTicket(turn.Value.(*lane))
 		if t == nil {
 			turn = turn.Next()
 			continue
@@ -186,16 +193,16 @@ func (s *scheduler) dispatch() {
 		next := turn.Next()
 		s.turns.MoveToBack(turn)
 		s.dequeue(t)
-		s.begin(t)
+		s.startTicket(t)
 		if turn = next; turn == nil {
 			turn = t.lane.turn
 		}
 	}
 }
 
-// pick returns the oldest ticket of the session with the fewest requests in flight, or nil if no
-// ticket of the lane can start.
-func (s *scheduler) pick(l *lane) (best *ticket) {
+// nextTicket returns the oldest ticket of the session that has the fewest requests in
+// flight. It returns nil if no ticket in the lane can start.
+func (s *scheduler) nextTicket(l *lane) (best *ticket) {
 	if !s.hasRoom(l.queue[0]) {
 		return nil
 	}
@@ -217,18 +224,18 @@ func (s *scheduler) dequeue(t *ticket) {
 		s.turns.Remove(l.turn)
 		l.turn = nil
 	}
-	s.count(t, 0, -t.weight())
+	s.addUsage(t, 0, -t.weight())
 	t.timer.Stop()
 	t.timer = nil
 }
 
-// expire rejects a ticket if it is still waiting.
+// expire rejects a ticket if it is still queued.
 func (s *scheduler) expire(t *ticket) {
 	s.mu.Lock()
 	waits := t.timer != nil
 	if waits {
 		s.dequeue(t)
-		s.tidy(t)
+		s.removeIdle(t)
 	}
 	s.mu.Unlock()
 	if waits {
@@ -236,7 +243,7 @@ func (s *scheduler) expire(t *ticket) {
 	}
 }
 
-// close rejects the waiting tickets and all later ones.
+// close rejects all queued tickets and any later requests.
 func (s *scheduler) close() {
 	var waiting []*ticket
 	s.mu.Lock()

@@ -105,7 +105,7 @@ func TestSchedulerInvariants(t *testing.T) {
 				t.Fatalf("capacity %d: %d in flight and %d waiting", capacity, len(releases), s.total.waiting)
 			}
 			for turn := s.turns.Front(); turn != nil; turn = turn.Next() {
-				if s.pick(turn.Value.(*lane)) != nil {
+				if s.nextTicket(turn.Value.(*lane)) != nil {
 					t.Fatalf("capacity %d, step %d: a request waits although it could start", capacity, step)
 				}
 			}

@@ -16,12 +16,13 @@ import (
 	"hawser/edge/backend/outbound"
 )
 
-// caller sends one request in one protocol.
+// caller sends hook requests over a particular protocol.
 type caller interface {
 	call(ctx context.Context, r *request) result
 }
 
-// newCaller selects the protocol by the scheme of the URL. The transport is nil for NATS.
+// newCaller returns the caller for the scheme of cfg.URL. For NATS, the returned transport
+// is nil.
 func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 	if err := CheckURL(cfg.URL); err != nil {
 		return nil, nil, fmt.Errorf("hooks.url: %w", err)
@@ -41,19 +42,20 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 	return newHTTPCaller(client, base, cfg.Token), transport, nil
 }
 
-// exchange records how far a request got. An error alone does not tell: net/http retries a
-// request whose connection closes, so a request that crashes the application ends with
-// "connection refused".
+// exchange records how far a request progressed. The error alone does not show this,
+// because net/http retries a request when its connection closes. A request that crashes the
+// backend therefore ends with "connection refused".
 type exchange struct {
-	sent     atomic.Bool           // an attempt wrote the request
-	received atomic.Bool           // a response began
+	sent     atomic.Bool           // the request was written at least once
+	received atomic.Bool           // the first byte of a response arrived
 	status   atomic.Int32          // 0 until the response headers are complete
-	err      atomic.Pointer[error] // from the HTTP client
+	err      atomic.Pointer[error] // error from the HTTP client
 }
 
 type exchangeKey struct{}
 
-// observe returns a context whose request an observedClient records in x.
+// observe returns a context that makes an observedClient record the progress of its request
+// in x.
 func (x *exchange) observe(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(context.WithValue(ctx, exchangeKey{}, x), &httptrace.ClientTrace{
 		WroteHeaders:         func() { x.sent.Store(true) },
@@ -61,13 +63,14 @@ func (x *exchange) observe(ctx context.Context) context.Context {
 	})
 }
 
-// classify returns the failure of a request that err ended before its response was complete.
+// classify converts err to a Failure. It is called for a request that ended before its
+// response was complete.
 func (x *exchange) classify(ctx context.Context, err error) *Failure {
 	if original := x.err.Load(); original != nil {
 		err = *original
 	}
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		err = wrapped.Err // the log has the URL already
+		err = wrapped.Err // the log entry already includes the URL
 	}
 	_, unreachable := errors.AsType[*outbound.UnreachableError](err)
 	switch {
@@ -82,22 +85,22 @@ func (x *exchange) classify(ctx context.Context, err error) *Failure {
 	case unreachable && !x.sent.Load():
 		return &Failure{Unreachable, err}
 	}
-	return fail(Disconnected, "the connection closed before the application responded: %w", err)
+	return fail(Disconnected, "the connection closed before the backend responded: %w", err)
 }
 
-// describeTimeout returns the failure of a request that has reached the timeout.
+// describeTimeout returns the Failure for a request that has timed out.
 func (x *exchange) describeTimeout(timeout time.Duration) *Failure {
 	switch {
 	case x.received.Load():
-		return fail(Invalid, "the response was not complete within hooks.timeout %s", timeout)
+		return fail(Invalid, "the response was not complete within hooks.timeout (%s)", timeout)
 	case !x.sent.Load():
-		return fail(Timeout, "no connection within hooks.timeout %s", timeout)
+		return fail(Timeout, "could not connect within hooks.timeout (%s)", timeout)
 	}
-	return fail(Timeout, "no response within hooks.timeout %s", timeout)
+	return fail(Timeout, "no response within hooks.timeout (%s)", timeout)
 }
 
-// isMisconfiguredTLS reports whether a server responded to the TLS handshake, and one side
-// rejected the other.
+// isMisconfiguredTLS reports whether the server responded to the TLS handshake, but the
+// client or the server rejected its peer.
 func isMisconfiguredTLS(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
@@ -105,10 +108,11 @@ func isMisconfiguredTLS(err error) bool {
 	return untrusted || notTLS || errors.Is(err, http.ErrSchemeMismatch) || strings.Contains(err.Error(), "remote error: tls:")
 }
 
-// isOutOfResources reports whether the node could not open a socket. Clients can cause that.
+// isOutOfResources reports whether the node lacked the resources to open a socket. Clients
+// can cause this condition, so it must not count as an outage.
 func isOutOfResources(err error) bool {
 	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
-		if strings.Contains(err.Error(), errno.Error()) { // the errors of the resolver keep only the text
+		if strings.Contains(err.Error(), errno.Error()) { // resolver errors preserve only the text of the errno
 			return true
 		}
 	}

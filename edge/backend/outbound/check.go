@@ -8,18 +8,20 @@ import (
 	"time"
 )
 
-// deadAfter is how long a connection may ignore every check before it is closed.
+// deadAfter is how long a connection may go without responding to any check before it is
+// closed.
 const deadAfter = 10 * time.Second
 
-// checkKey is the context key of the destination of a check's requests.
+// checkKey is the context key that pins a health check's requests to one destination.
 type checkKey struct{}
 
-// Check runs an application-level health check against every endpoint, concurrently. The
-// requests that check sends through t with its context go to the endpoint under test. They
-// must have a deadline, and a working server must respond to them at once.
+// Check runs an application-level health check against all endpoints concurrently. Any
+// request that check sends through t with the given context goes to the endpoint under
+// test. Such requests must have a deadline, and a healthy server must respond to them
+// immediately.
 //
-// An endpoint that fails gets no other requests until it passes a later Check. Check returns
-// the number of healthy endpoints, and an error that names each of the others.
+// An endpoint that fails receives no ordinary requests until it passes a later Check. Check
+// returns the number of healthy endpoints and an error that lists the unhealthy endpoints.
 func (t *Transport) Check(ctx context.Context, check func(context.Context) error) (healthy int, err error) {
 	if err := t.resolve(ctx); err != nil {
 		return 0, err
@@ -45,8 +47,8 @@ func (t *Transport) Check(ctx context.Context, check func(context.Context) error
 	return healthy, errors.Join(failures...)
 }
 
-// suspectPools returns the retired pools that have a connection that may be dead. It
-// requires that t.mu is held.
+// suspectPools returns the retired pools that contain a possibly dead connection. The
+// caller must hold t.mu.
 func (t *Transport) suspectPools() (pools []*pool) {
 	for p := range t.retired {
 		for c := range p.conns {
@@ -66,7 +68,7 @@ func (t *Transport) checkEndpoint(ctx context.Context, e *endpoint, check func(c
 	connected := used != nil && len(used.conns) > 0 && !e.unhealthy
 	t.mu.Unlock()
 	err := check(ctx)
-	if err != nil && connected && ctx.Err() == nil { // the fault may be the connection's alone
+	if err != nil && connected && ctx.Err() == nil { // only the connection may be broken, so retry on a new connection
 		t.retire(used)
 		err = check(ctx)
 	}

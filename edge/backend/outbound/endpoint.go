@@ -10,27 +10,29 @@ import (
 
 const (
 	maxEndpoints = 64
-	// refreshAfter is the age at which the addresses are resolved again in the background.
+	// refreshAfter is the age at which resolved addresses are refreshed in the background.
 	refreshAfter = 5 * time.Second
-	// staleAfter is the age at which a request waits up to staleWait for the new addresses.
+	// staleAfter is the age at which resolved addresses are considered stale. A request
+	// then waits up to staleWait for new addresses.
 	staleAfter    = 30 * time.Second
 	staleWait     = 500 * time.Millisecond
 	lookupTimeout = 10 * time.Second
-	// avoidFor is how long an endpoint that was unreachable or silent is the last choice.
+	// avoidFor is how long an endpoint is tried last after it was unreachable or
+	// unresponsive.
 	avoidFor = 10 * time.Second
 )
 
-// endpoint is one address of the origin. Transport.mu guards all fields but ip.
+// endpoint is one address of the origin. All fields except ip are guarded by Transport.mu.
 type endpoint struct {
-	ip         string    // empty if the address is a proxy's, or is in the URL
-	pool       *pool     // nil until the next request
+	ip         string    // empty if a proxy is used or the URL contains an IP address
+	pool       *pool     // created on demand by the next request
 	removed    bool      // the host no longer resolves to ip
 	unhealthy  bool      // the last check failed
-	avoidUntil time.Time // zero if the last request got a response
+	avoidUntil time.Time // zero if the last request received a response
 }
 
-// resolve makes sure that t has endpoints, and refreshes them if they are old. If a lookup
-// fails, the previous endpoints stay in use.
+// resolve ensures that t has endpoints, and refreshes them if they are old. If a lookup
+// fails, the previous endpoints remain in use.
 func (t *Transport) resolve(ctx context.Context) error {
 	t.mu.Lock()
 	if t.ctx.Err() != nil {
@@ -47,14 +49,14 @@ func (t *Transport) resolve(ctx context.Context) error {
 	if known && age < staleAfter {
 		return nil
 	}
-	var impatient <-chan time.Time
+	var timeout <-chan time.Time
 	if known {
-		impatient = time.After(staleWait)
+		timeout = time.After(staleWait)
 	}
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-impatient:
+	case <-timeout:
 	case <-resolvedCh:
 	}
 	t.mu.Lock()
@@ -65,7 +67,8 @@ func (t *Transport) resolve(ctx context.Context) error {
 	return nil
 }
 
-// refreshEndpoints replaces the endpoints. Addresses that remain keep their connections.
+// refreshEndpoints resolves the host and replaces the endpoints. An address that is still
+// listed keeps its connections.
 func (t *Transport) refreshEndpoints() {
 	ips, err := t.lookUpAddresses()
 	var unused []*pool
@@ -102,20 +105,21 @@ func (t *Transport) lookUpAddresses() ([]string, error) {
 		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
 	if err != nil {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err} // as net.Dial reports it
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err} // same form as the error from net.Dial
 	}
 	ips = slices.Compact(slices.Sorted(slices.Values(ips)))
 	return ips[:min(len(ips), maxEndpoints)], nil
 }
 
-// isASCII reports whether the resolver accepts host as it is. net/http converts other names
-// to Punycode before it dials.
+// isASCII reports whether host can be passed to the resolver unchanged. Other names are
+// left to net/http, which converts them to Punycode before dialing.
 func isASCII(host string) bool {
 	return !slices.ContainsFunc([]byte(host), func(c byte) bool { return c >= 0x80 })
 }
 
-// orderEndpoints returns the endpoints in the order in which a request tries them: in
-// rotation, with the avoided endpoints last and without the unhealthy endpoints.
+// orderEndpoints returns the endpoints in the order in which a request should try them. The
+// order is round-robin, with recently failed endpoints last. Unhealthy endpoints are
+// omitted.
 func (t *Transport) orderEndpoints() []*endpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -133,7 +137,7 @@ func (t *Transport) orderEndpoints() []*endpoint {
 	t.turn = (t.turn + 1) % (1 << 30)
 	ordered := slices.Concat(rotate(preferred, t.turn), rotate(avoided, t.turn))
 	if len(preferred) > 0 && !ordered[0].avoidUntil.IsZero() {
-		ordered[0].avoidUntil = now.Add(avoidFor) // only this request tests whether it has recovered
+		ordered[0].avoidUntil = now.Add(avoidFor) // let only this request test whether the endpoint has recovered
 	}
 	return ordered
 }

@@ -11,32 +11,37 @@ import (
 )
 
 const (
-	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged. By default
-	// a gRPC server allows one ping in 5 minutes, and none without open calls (gRPC proposal A8).
+	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged. By
+	// default, a gRPC server allows one ping every 5 minutes, and no pings unless a call is
+	// open (gRPC proposal A8).
 	pingAfter   = 5*time.Minute + 5*time.Second
 	pingTimeout = 20 * time.Second
-	// idleTimeout closes an unused connection long before it would be pinged.
+	// idleTimeout is how long an unused connection stays open. It is much shorter than
+	// pingAfter, so idle connections are not pinged.
 	idleTimeout  = time.Minute
-	maxIdleConns = 256 // of an endpoint
+	maxIdleConns = 256 // per endpoint
 	dialTimeout  = 10 * time.Second
-	// peerTimeout is how long the peer's TCP may leave data or probes unacknowledged.
+	// peerTimeout is how long the peer may leave TCP data or keepalive probes
+	// unacknowledged.
 	peerTimeout    = 30 * time.Second
 	maxHeaderBytes = 32 << 10
 
 	streamWindowBytes = 64 << 10
 	connWindowBytes   = 1 << 30
-	// maxPoolRequests keeps stalled streams from taking more than half of a connection's window.
+	// maxPoolRequests prevents stalled HTTP/2 streams from using more than half of a
+	// connection's flow-control window.
 	maxPoolRequests = connWindowBytes / streamWindowBytes / 2
 )
 
-// pool is a set of connections to one endpoint. net/http cannot stop using a single
-// connection without closing it, so the unit of retirement is a whole http.Transport.
+// pool is a set of connections to one endpoint. Package net/http cannot stop using an
+// individual connection without closing it, so each pool has its own http.Transport, which
+// is retired as a whole.
 type pool struct {
 	// Immutable after newPool.
 	endpoint *endpoint
 	http     *http.Transport
 
-	lastRead atomic.Int64 // on any connection; see now
+	lastRead atomic.Int64 // time of the last read on any connection, as returned by now
 
 	// Guarded by Transport.mu.
 	conns    map[*conn]struct{}
@@ -66,8 +71,9 @@ func (t *Transport) newPool(e *endpoint) *pool {
 	return p
 }
 
-// acquire counts a request in the pool that it is to use. It returns nil if t is closed, or
-// if the destination is a retired pool whose last request has ended.
+// acquire returns the pool that a request should use, and counts the request in it. It
+// returns nil if t is closed, or if the destination is a retired pool whose last request
+// has ended.
 func (t *Transport) acquire(to destination) *pool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,7 +93,7 @@ func (t *Transport) acquire(to destination) *pool {
 	return p
 }
 
-// release ends a request that acquire has counted.
+// release undoes acquire when a request has ended.
 func (t *Transport) release(p *pool) {
 	t.mu.Lock()
 	p.requests--
@@ -115,12 +121,13 @@ func (t *Transport) retire(pools ...*pool) {
 		t.mu.Unlock()
 		p.http.CloseIdleConnections()
 		for _, c := range unused { // net/http may not yet have noticed that they are idle
-			_ = c.Close() // no request is left to be told
+			_ = c.Close() // no request is using the connection
 		}
 	}
 }
 
-// markRetired requires that t.mu is held.
+// markRetired marks p as retired and detaches it from its endpoint. The caller must hold
+// t.mu.
 func (t *Transport) markRetired(p *pool) {
 	p.retired, t.retired[p] = true, struct{}{}
 	if p.endpoint.pool == p {
@@ -128,7 +135,7 @@ func (t *Transport) markRetired(p *pool) {
 	}
 }
 
-// dialTimeoutKey is the context key of the time that a connect may take.
+// dialTimeoutKey is the context key for the dial timeout.
 type dialTimeoutKey struct{}
 
 func (t *Transport) dial(ctx context.Context, p *pool, network, address string) (net.Conn, error) {
@@ -147,7 +154,7 @@ func (t *Transport) dial(ctx context.Context, p *pool, network, address string) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p.retired && p.requests == 0 {
-		_ = socket.Close() // it was never used
+		_ = socket.Close() // the socket was never used
 		return nil, net.ErrClosed
 	}
 	p.conns[c] = struct{}{}
@@ -161,8 +168,8 @@ type conn struct {
 	transport *Transport
 	pool      *pool
 
-	lastRead     atomic.Int64 // see now
-	suspectSince atomic.Int64 // when a request first timed out in the current silence, or 0
+	lastRead     atomic.Int64 // time of the last read, as returned by now
+	suspectSince atomic.Int64 // time of the first timeout since the last read, or 0
 }
 
 // Read implements net.Conn.
@@ -187,5 +194,6 @@ func (c *conn) Close() error {
 
 var clockStart = time.Now()
 
-// now returns the monotonic time in nanoseconds, in a form that fits an atomic integer.
+// now returns the monotonic time in nanoseconds, so that it can be stored in an atomic
+// integer.
 func now() int64 { return int64(time.Since(clockStart)) }

@@ -12,17 +12,18 @@ import (
 	"time"
 )
 
-// destination says where a request is sent.
+// destination identifies where a request is sent.
 type destination struct {
 	endpoint *endpoint
 	pool     *pool // a retired pool that is being checked; nil selects the endpoint's current pool
 }
 
-// attempt is a request to one endpoint. It lasts until the body of the response has ended.
+// attempt is a request to one endpoint. It lasts until the response body has been read or
+// closed.
 type attempt struct {
 	transport *Transport
 	pool      *pool
-	probe     bool // it checks a retired pool, and says nothing about the endpoint
+	probe     bool // the request checks a retired pool and does not affect the endpoint's state
 	ctx       context.Context
 	began     int64
 
@@ -39,7 +40,7 @@ func (t *Transport) send(r *http.Request, to destination, connectTimeout time.Du
 	}
 	a := &attempt{transport: t, pool: p, probe: to.pool != nil, ctx: r.Context(), began: now()}
 	ctx := httptrace.WithClientTrace(context.WithValue(r.Context(), dialTimeoutKey{}, connectTimeout), &httptrace.ClientTrace{
-		// net/http asks for a second connection only if the request is safe to send again.
+		// net/http requests a second connection only if the request is safe to retry.
 		GetConn: func(string) { a.connecting.Store(true) },
 		GotConn: func(info httptrace.GotConnInfo) {
 			a.connecting.Store(false)
@@ -63,7 +64,7 @@ func (t *Transport) send(r *http.Request, to destination, connectTimeout time.Du
 	return nil, err
 }
 
-// unwrapConn returns the connection below the TLS layers of the origin and of a proxy.
+// unwrapConn returns the connection underneath any TLS layers, including that of a proxy.
 func unwrapConn(c net.Conn) *conn {
 	for {
 		secure, ok := c.(*tls.Conn)
@@ -96,7 +97,8 @@ func (a *attempt) finish(complete bool) {
 		if complete || c == nil {
 			return
 		}
-		// The deadline is compared because http.Client.Timeout may cancel before ctx expires.
+		// Compare the deadline directly, because http.Client.Timeout may cancel the request
+		// before ctx expires.
 		if deadline, ok := a.ctx.Deadline(); ok && !time.Now().Before(deadline) {
 			a.handleTimeout(c)
 		} else if time.Duration(now()-c.lastRead.Load()) >= pingAfter-idleTimeout {
@@ -106,7 +108,8 @@ func (a *attempt) finish(complete bool) {
 }
 
 // handleTimeout retires the pool if c received nothing during the second half of the
-// request. Data in the first half proves little: the connection may have died since.
+// request. Data received in the first half is not enough, because the connection may have
+// died since then.
 func (a *attempt) handleTimeout(c *conn) {
 	end := now()
 	middle := a.began + (end-a.began)/2
@@ -115,7 +118,7 @@ func (a *attempt) handleTimeout(c *conn) {
 	}
 	c.suspectSince.CompareAndSwap(0, end)
 	if since := c.suspectSince.Load(); a.probe && since != 0 && time.Duration(end-since) >= a.transport.deadAfter {
-		_ = c.Close() // its requests report the failure
+		_ = c.Close() // the requests on the connection report the failure
 	}
 	if a.pool.lastRead.Load() <= middle {
 		a.setAvoided(true)

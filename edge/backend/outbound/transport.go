@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// failoverTimeout is how long a TCP connect may take while another endpoint remains to be
-// tried. It leaves a hook most of its default timeout of 3 s.
+// failoverTimeout is the dial timeout that applies while there are other endpoints to try.
+// It leaves a hook request most of its default timeout of 3 seconds.
 const failoverTimeout = time.Second
 
 var (
@@ -23,14 +23,16 @@ var (
 	errUnhealthy = errors.New("no address has passed its health check")
 )
 
-// Config describes the origin of a Transport.
+// Config holds the origin and the connection settings of a Transport.
 type Config struct {
-	// URL names the origin; its path is ignored. The schemes http and https use HTTP/1.1, or
-	// HTTP/2 if the server offers it over TLS. The schemes grpc and grpcs always use HTTP/2,
-	// and the URLs of their requests have the schemes http and https.
+	// URL specifies the origin. Its path is ignored. The schemes http and https use
+	// HTTP/1.1, or HTTP/2 if the server offers it over TLS. The schemes grpc and grpcs
+	// always use HTTP/2, and their requests must use the schemes http and https
+	// respectively.
 	URL string
-	// Proxy selects a proxy, as http.ProxyFromEnvironment does. It is called once. If it is
-	// nil or returns nil, the Transport connects directly. A proxy resolves the host itself.
+	// Proxy selects a proxy in the same way as http.ProxyFromEnvironment. It is called only
+	// once. If Proxy is nil or returns nil, the Transport connects directly. Otherwise the
+	// proxy resolves the host name.
 	Proxy func(*http.Request) (*url.URL, error)
 	// TLS configures TLS connections. If it is nil, the system's root certificates are used.
 	TLS *tls.Config
@@ -38,31 +40,31 @@ type Config struct {
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
-// UnreachableError reports that a request failed because no connection could be established:
-// the name did not resolve, the connect or the TLS handshake failed or timed out, or no
-// endpoint is healthy.
+// UnreachableError reports that a request failed because no connection could be
+// established. The host name did not resolve, the dial or the TLS handshake failed or timed
+// out, or no endpoint is healthy.
 type UnreachableError struct{ Err error }
 
-// Error returns the text of the cause.
+// Error returns the message of the underlying error.
 func (e *UnreachableError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the cause.
+// Unwrap returns the underlying error.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
 // Transport is an http.RoundTripper for one origin. It is safe for concurrent use.
 type Transport struct {
 	// Immutable after New.
 	cfg       Config
-	origin    url.URL // with the scheme http or https
+	origin    url.URL // its scheme is always http or https
 	grpc      bool
 	proxy     *url.URL // nil for direct connections
-	proxyErr  error    // fails every request
+	proxyErr  error    // if not nil, every request fails with this error
 	deadAfter time.Duration
-	ctx       context.Context // ends with Close
+	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 
 	connections atomic.Uint64
-	resolving   sync.WaitGroup // added to under mu, while ctx has not ended
+	resolving   sync.WaitGroup // incremented only under mu and before ctx is canceled
 
 	// Guarded by mu, as are the fields of endpoints and pools.
 	mu         sync.Mutex
@@ -71,23 +73,23 @@ type Transport struct {
 	turn       int
 	resolvedAt time.Time
 	resolveErr error
-	resolvedCh chan struct{} // closed when the lookup in progress ends; nil if there is none
+	resolvedCh chan struct{} // closed when the current lookup ends; nil if no lookup is running
 }
 
 var _ http.RoundTripper = (*Transport)(nil)
 
-// New returns a Transport. It opens no connection. The caller must call Close.
+// New returns a Transport without opening a connection. The caller must call Close.
 func New(cfg Config) (*Transport, error) {
 	u, err := url.Parse(cfg.URL)
 	if err != nil {
-		return nil, errors.Unwrap(err) // without the URL, which may contain a secret
+		return nil, errors.Unwrap(err) // omit the URL, which may contain a secret
 	}
 	t := &Transport{cfg: cfg, origin: url.URL{Scheme: u.Scheme, Host: u.Host}, deadAfter: deadAfter, retired: make(map[*pool]struct{})}
 	if secure, ok := strings.CutPrefix(u.Scheme, "grpc"); ok {
 		t.origin.Scheme, t.grpc = "http"+secure, true
 	}
 	if t.origin.Scheme != "http" && t.origin.Scheme != "https" {
-		return nil, fmt.Errorf("scheme %q: want http, https, grpc or grpcs", u.Scheme)
+		return nil, fmt.Errorf("unsupported scheme %q; the scheme must be http, https, grpc or grpcs", u.Scheme)
 	}
 	if u.Host == "" {
 		return nil, errors.New("the URL has no host")
@@ -102,17 +104,18 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// Client returns a client that sends its requests through t. It does not follow redirects,
-// because they would take a request to a server that the configuration does not name.
+// Client returns an HTTP client that sends its requests through t. The client does not
+// follow redirects, because a redirect could send a request to a server that is not in the
+// configuration.
 func (t *Transport) Client() *http.Client {
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// Origin returns the beginning of the URL of every request, such as http://shop:9000.
+// Origin returns the prefix that every request URL must have, such as http://shop:9000.
 func (t *Transport) Origin() string { return t.origin.String() }
 
-// Connections returns how many connections t has opened so far. If the number has changed,
-// the server may have been restarted.
+// Connections returns the number of connections that t has opened so far. A change in this
+// number means that the server may have restarted.
 func (t *Transport) Connections() uint64 { return t.connections.Load() }
 
 // Close rejects further requests and closes each connection as soon as its requests have
@@ -129,11 +132,12 @@ func (t *Transport) Close() {
 	t.retire(pools...)
 }
 
-// RoundTrip implements http.RoundTripper. The caller must close the body of the response.
-// A request fails over to another endpoint only if it has no body or has GetBody.
+// RoundTrip implements http.RoundTripper. The caller must close the response body. A
+// request fails over to another endpoint only if it has no body or its GetBody field is
+// set.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != t.origin.Scheme || !strings.EqualFold(strings.TrimSuffix(r.URL.Host, ":"), strings.TrimSuffix(t.origin.Host, ":")) {
-		return reject(r, fmt.Errorf("the request is not for %s", t.Origin()))
+		return reject(r, fmt.Errorf("the request URL does not have the origin %s", t.Origin()))
 	}
 	if to, ok := r.Context().Value(checkKey{}).(destination); ok {
 		return t.send(r, to, dialTimeout)
@@ -166,7 +170,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// connectBudget returns how long a connect may take before the next endpoint is tried.
+// connectBudget returns how long a dial may take before the next endpoint is tried.
 func connectBudget(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return max(min(failoverTimeout, time.Until(deadline)/2), time.Millisecond)
@@ -177,7 +181,7 @@ func connectBudget(ctx context.Context) time.Duration {
 // reject fails a request and closes its body, as an http.RoundTripper must.
 func reject(r *http.Request, err error) (*http.Response, error) {
 	if r.Body != nil {
-		_ = r.Body.Close() // nothing was read from it
+		_ = r.Body.Close() // the body was not read
 	}
 	return nil, err
 }

@@ -10,26 +10,26 @@ import (
 	"hawser/proto/cause"
 )
 
-var errAuthenticating = failure{401, "the connection is being authenticated: wait for the response", true}
+var errAuthenticating = failure{401, "authentication is in progress; wait for the response before making another call", true}
 
-// Authenticates implements actors.Router.
+// Authenticates implements ports.Router.
 func (t *Table) Authenticates() bool { return t.authenticates.Load() }
 
-// authorize reports whether a connection may call a route; e is nil for a method without a
-// route. It requires that t.mu is held.
+// authorize returns an error if the connection may not call the route e. e is nil if the
+// method has no route. The caller must hold t.mu.
 func (t *Table) authorize(c ports.Call, e *entry) error {
 	switch {
 	case slices.ContainsFunc(t.calls[c.Conn], func(c *call) bool { return c.route.Authenticates }):
 		return errAuthenticating
 	case e != nil && e.Authenticates:
 		return nil
-	case c.Unauthenticated, c.User == "" && t.Authenticates() && !t.accepted[c.Conn]: // the latter connected before a reload
+	case c.Unauthenticated, c.User == "" && t.Authenticates() && !t.accepted[c.Conn]: // the second case is a client that connected before a reload
 		return actors.ErrUnauthenticated
 	}
 	return nil
 }
 
-// succeed returns the last response of a call that succeeded.
+// succeed returns the final response for a successful call.
 func (c *call) succeed(data []byte, metadata []http.Header) ports.Answer {
 	if !c.route.Authenticates {
 		return ports.Answer{Data: data}
@@ -41,8 +41,8 @@ func (c *call) succeed(data []byte, metadata []http.Header) ports.Answer {
 	return ports.Answer{Data: data, Authenticated: true, User: user}
 }
 
-// fail returns the last response of a call that failed. If the route authenticates, the
-// response closes the connection.
+// fail returns the final response for a failed call. If the route authenticates
+// connections, the response also closes the connection.
 func (c *call) fail(err error) ports.Answer {
 	answer := ports.Answer{Err: err}
 	if !c.route.Authenticates {

@@ -15,37 +15,37 @@ import (
 )
 
 const (
-	// checkInterval is the time between health checks of a healthy backend, and
-	// recheckInterval the time between checks after one has failed.
+	// checkInterval is the time between health checks while a backend is healthy.
+	// recheckInterval applies after a check has failed.
 	checkInterval   = 5 * time.Second
 	recheckInterval = time.Second
 	checkTimeout    = 3 * time.Second
 )
 
-// backend is the servers at the address of a route. It is safe for concurrent use.
+// backend represents the servers at a route's address. It is safe for concurrent use.
 type backend struct {
 	// Immutable after newBackend.
-	transport *outbound.Transport
-	web       *http.Client // of transport
-	token     bearer
-	report    func(error) // receives the result of each check
-	ctx       context.Context
-	stop      context.CancelFunc // ends monitor
-	checkedCh chan struct{}      // closed by monitor after the first health check
-	recheckCh chan struct{}      // capacity 1, never closed; signals that a call has failed
+	transport  *outbound.Transport
+	httpClient *http.Client // uses transport
+	token      bearer
+	report     func(error) // receives the result of each check
+	ctx        context.Context
+	stop       context.CancelFunc // stops monitor
+	checkedCh  chan struct{}      // closed by monitor after the first health check
+	recheckCh  chan struct{}      // capacity 1, never closed; signals that a call has failed
 
-	file     atomic.Pointer[schema] // of the descriptor set; nil selects reflection
-	unusable atomic.Pointer[error]  // why calls fail; nil if they do not
+	file     atomic.Pointer[schema] // schema from the descriptor set; if nil, reflection is used
+	unusable atomic.Pointer[error]  // why the backend cannot serve calls; holds nil if it can
 
-	// users counts the calls in progress, plus one while a route names the backend. It is
-	// guarded by Table.mu.
+	// users is a reference count. It is the number of calls in progress, plus one while any
+	// route refers to the backend. It is guarded by Table.mu.
 	users int
 
 	// Guarded by mu.
 	mu      sync.Mutex
-	schemas map[protoreflect.FullName]*reflected
+	schemas map[protoreflect.FullName]*reflectionResult
 	clients map[string]*client // by procedure
-	targets []target           // of the routes; replaced, never modified
+	targets []target           // targets of this backend's routes; replaced, never modified
 }
 
 func newBackend(ctx context.Context, origin string, token bearer, report func(error)) (*backend, error) {
@@ -53,9 +53,9 @@ func newBackend(ctx context.Context, origin string, token bearer, report func(er
 	if err != nil {
 		return nil, err
 	}
-	b := &backend{transport: transport, web: transport.Client(), token: token, report: report, users: 1,
+	b := &backend{transport: transport, httpClient: transport.Client(), token: token, report: report, users: 1,
 		checkedCh: make(chan struct{}), recheckCh: make(chan struct{}, 1),
-		schemas: make(map[protoreflect.FullName]*reflected), clients: make(map[string]*client)}
+		schemas: make(map[protoreflect.FullName]*reflectionResult), clients: make(map[string]*client)}
 	b.ctx, b.stop = context.WithCancel(ctx)
 	return b, nil
 }
@@ -67,11 +67,11 @@ func (b *backend) setTargets(targets []target) {
 	b.targets = targets
 }
 
-// monitor checks the backend until stop is called.
+// monitor checks the backend's health periodically until stop is called.
 func (b *backend) monitor() {
-	defer b.report(nil) // a backend that is no longer used has no fault
+	defer b.report(nil) // clear any reported error when the backend is no longer used
 	defer b.transport.Close()
-	health := newClient(b.web, b.transport.Origin()+"/grpc.health.v1.Health/Check", 1<<10)
+	health := newClient(b.httpClient, b.transport.Origin()+"/grpc.health.v1.Health/Check", 1<<10)
 	for first := true; ; first = false {
 		healthy, err := b.transport.Check(b.ctx, func(ctx context.Context) error { return checkHealth(ctx, health, b.token) })
 		if first {
@@ -100,8 +100,9 @@ func (b *backend) monitor() {
 	}
 }
 
-// verifyTargets reports the first service or method of a route that the backend lacks. It
-// also loads the schema of a restarted server before a client needs it.
+// verifyTargets returns an error for the first routed service or method that the backend
+// does not provide. As a side effect, it loads the schema of a restarted server before a
+// client needs it.
 func (b *backend) verifyTargets() error {
 	ctx, cancel := context.WithTimeout(b.ctx, checkTimeout)
 	defer cancel()
@@ -120,13 +121,14 @@ func (b *backend) verifyTargets() error {
 	return nil
 }
 
-// Do implements connect.HTTPClient for the calls of clients.
+// Do implements connect.HTTPClient for client calls. It waits for the first health check,
+// and triggers a new check if a request fails.
 func (b *backend) Do(r *http.Request) (*http.Response, error) {
 	select {
 	case <-b.checkedCh:
-	case <-r.Context().Done(): // the request fails at once below
+	case <-r.Context().Done(): // the request then fails immediately below
 	}
-	response, err := b.web.Do(r)
+	response, err := b.httpClient.Do(r)
 	if err == nil {
 		if p, ok := r.Context().Value(pacerKey{}).(*pacer); ok {
 			p.ReadCloser, response.Body = response.Body, p
@@ -140,35 +142,37 @@ func (b *backend) Do(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// client returns the client of a procedure, such as /shop.v1.Shop/Order.
+// client returns the gRPC client for a procedure such as /shop.v1.Shop/Order.
 func (b *backend) client(procedure string) *client {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c := b.clients[procedure]
 	if c == nil {
-		c = newClient(b, b.transport.Origin()+procedure, maxAnswer)
+		c = newClient(b, b.transport.Origin()+procedure, maxResponseBytes)
 		b.clients[procedure] = c
 	}
 	return c
 }
 
-// schemaLife is the least time between two reflection requests to the same connection.
-const schemaLife = 5 * time.Second
+// minReflectionInterval is the minimum time between reflection requests, unless a new
+// connection has been opened.
+const minReflectionInterval = 5 * time.Second
 
-// reflected is the result of reflection for one service.
-type reflected struct {
-	lock chan struct{} // capacity 1, never closed; a mutex that a caller can stop waiting for
+// reflectionResult caches the result of gRPC reflection for one service.
+type reflectionResult struct {
+	lock chan struct{} // capacity 1, never closed; acts as a mutex with a cancelable wait
 
 	// Guarded by lock.
 	schema      *schema
-	err         error  // a schemaError, if schema is nil
-	connections uint64 // of the transport at that time
+	err         error  // a schemaError if schema is nil
+	connections uint64 // the transport's connection count when the result was stored
 	at          time.Time
 }
 
-// schema returns the schema that has a service. A schema from reflection is loaded again
-// after a new connection, which may lead to another version of the service, and if it is the
-// schema outdated, in which a client's method or field was not found.
+// schema returns the schema that contains a service. A schema obtained by reflection is
+// reloaded in two cases. The first is that a new connection has been opened, which may lead
+// to a different version of the service. The second is that the cached schema equals
+// outdated, which the caller passes if a client's method or field was not found in it.
 func (b *backend) schema(ctx context.Context, service protoreflect.FullName, outdated *schema) (*schema, error) {
 	if s := b.file.Load(); s != nil {
 		return s, nil
@@ -176,7 +180,7 @@ func (b *backend) schema(ctx context.Context, service protoreflect.FullName, out
 	b.mu.Lock()
 	r := b.schemas[service]
 	if r == nil {
-		r = &reflected{lock: make(chan struct{}, 1)}
+		r = &reflectionResult{lock: make(chan struct{}, 1)}
 		b.schemas[service] = r
 	}
 	b.mu.Unlock()
@@ -186,10 +190,10 @@ func (b *backend) schema(ctx context.Context, service protoreflect.FullName, out
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if r.connections == b.transport.Connections() && (time.Since(r.at) < schemaLife || r.schema != nil && r.schema != outdated) {
+	if r.connections == b.transport.Connections() && (time.Since(r.at) < minReflectionInterval || r.schema != nil && r.schema != outdated) {
 		return r.schema, r.err
 	}
-	s, err := reflect(ctx, b, b.transport.Origin(), b.token, service)
+	s, err := loadByReflection(ctx, b, b.transport.Origin(), b.token, service)
 	switch {
 	case err == nil:
 		r.schema, r.err = s, nil

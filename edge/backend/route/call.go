@@ -14,23 +14,23 @@ import (
 	"hawser/actors/ports"
 )
 
-// errEnded is the cause of a call that its client has ended.
+// errEnded is the cancellation cause of a call that the client has ended.
 var errEnded = errors.New("the client ended the call")
 
-// call is an rpc in progress.
+// call is an RPC in progress.
 type call struct {
 	// Immutable after newCall.
 	ports.Call
 	route     *entry
 	began     time.Time
-	ctx       context.Context // ends with the connection or the Table, or if the client ends the call
+	ctx       context.Context // canceled when the connection or the Table closes, or the client ends the call
 	cancel    context.CancelCauseFunc
-	streamCtx context.Context // of a streaming method; also ends with Table.EndStreams
+	streamCtx context.Context // for streaming methods; also canceled by Table.EndStreams
 	endStream context.CancelCauseFunc
 	creditCh  chan struct{} // capacity 1, never closed; signals that credit has grown
 
 	streaming atomic.Bool  // the method streams its responses
-	credit    atomic.Int64 // how many more messages the client allows
+	credit    atomic.Int64 // number of further messages that the client will accept
 }
 
 func newCall(ctx context.Context, c ports.Call, e *entry) *call {
@@ -43,8 +43,9 @@ func newCall(ctx context.Context, c ports.Call, e *entry) *call {
 
 func (c *call) caller() Caller { return Caller{c.Tenant, c.User, c.Session} }
 
-// steer applies the client's stream command.
-func (c *call) steer(messages int, end bool) {
+// applyFlowControl applies a client's stream command, which either grants credit for more
+// messages or ends the call.
+func (c *call) applyFlowControl(messages int, end bool) {
 	if end {
 		c.cancel(errEnded)
 		return
@@ -56,8 +57,8 @@ func (c *call) steer(messages int, end bool) {
 	}
 }
 
-// run calls a gRPC service. It sends the messages of a stream itself, and returns the last
-// response.
+// run calls the gRPC service and returns the final response. For a streaming RPC, it sends
+// the earlier messages to the client directly.
 func (c *call) run() ports.Answer {
 	data, metadata, err := c.invoke()
 	interrupted := context.Cause(c.ctx)
@@ -79,7 +80,7 @@ func (c *call) invoke() (data []byte, metadata []http.Header, err error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.route.Timeout)
 	defer cancel()
 	s, method, message, packed, err := c.prepare(ctx, nil)
-	var wrong errData
+	var wrong dataError
 	if errors.As(err, &wrong) || errors.Is(err, errNoMethod) { // the service may have a newer schema
 		s, method, message, packed, err = c.prepare(ctx, s)
 	}
@@ -91,9 +92,9 @@ func (c *call) invoke() (data []byte, metadata []http.Header, err error) {
 	case err != nil:
 		return nil, nil, orTimeout(ctx, err)
 	case method.IsStreamingClient():
-		return nil, nil, failure{400, "the method takes a stream of messages, which clients cannot send", false}
+		return nil, nil, failure{400, "client-streaming methods are not supported", false}
 	case method.IsStreamingServer() && c.Stream == 0:
-		return nil, nil, failure{400, "the method answers with a stream: call it as one", false}
+		return nil, nil, failure{400, "this is a server-streaming method; call it as a stream", false}
 	}
 	procedure := c.route.backend.client(fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()))
 	request := connect.NewRequest(&raw{message})
@@ -112,11 +113,11 @@ func (c *call) invoke() (data []byte, metadata []http.Header, err error) {
 	return data, []http.Header{response.Header(), response.Trailer()}, nil
 }
 
-// orTimeout returns errLate if ctx expired before the service reported an error, and err
-// otherwise.
+// orTimeout returns errTimeout if ctx expired before the service reported an error.
+// Otherwise it returns err.
 func orTimeout(ctx context.Context, err error) error {
 	if ctx.Err() == context.DeadlineExceeded && !connect.IsWireError(err) {
-		return errLate
+		return errTimeout
 	}
 	return err
 }

@@ -12,41 +12,44 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Route.
+// Default values for Route.
 const (
-	DefaultTimeout     = 5 * time.Second // as that of an rpc over NATS
+	DefaultTimeout     = 5 * time.Second // the same as for an RPC over NATS
 	DefaultMaxInFlight = 1000
 )
 
-// Route leads methods of clients to a gRPC service, or to a subject of NATS.
+// Route forwards the client RPCs that match a pattern to a gRPC service or a NATS subject.
 type Route struct {
-	// RPC is a pattern of methods, such as shop.order or shop.*.
+	// RPC is a method pattern, such as shop.order or shop.*.
 	RPC string
-	// Subject is a NATS subject; a final * stands for the last part of the client's method.
-	// If it is set, Service, Descriptors, Token and Timeout are ignored.
+	// Subject is the NATS subject to forward calls to. A trailing * is replaced by the last
+	// part of the client's method name. If Subject is set, Service, Descriptors, Token and
+	// Timeout are ignored.
 	Subject string
-	// Service is where they lead: grpc://host:port/package.Service, or with /Method behind
-	// it. Without a method, the last part of the client's method names it.
+	// Service is the gRPC service to forward calls to, in the form
+	// grpc://host:port/package.Service, optionally followed by /Method. If no method is
+	// given, the last part of the client's method name is used.
 	Service string
-	// Descriptors is a file with a FileDescriptorSet, as protoc writes it; empty: the
-	// backend is asked by reflection.
+	// Descriptors is the path of a FileDescriptorSet file, as written by protoc. If it is
+	// empty, the schema is loaded by gRPC reflection.
 	Descriptors string
-	// Token is sent as Authorization: Bearer; empty: none.
+	// Token, if not empty, is sent as a bearer token in the Authorization header.
 	Token string
-	// Timeout bounds a call with one answer.
+	// Timeout is the timeout for a unary call.
 	Timeout time.Duration
-	// MaxInFlight limits the calls in progress. 0 means that the route has no limit of its own.
+	// MaxInFlight is the maximum number of calls in progress. Zero means that the route has
+	// no limit of its own.
 	MaxInFlight int
-	// Authenticates makes clients without a user call this route before any other command.
-	// If the call fails, the connection is closed.
+	// Authenticates requires anonymous clients to call this route before they send any
+	// other command. If the call fails, the connection is closed.
 	Authenticates bool
 }
 
-// target is a Service taken apart.
+// target is the parsed form of Route.Service.
 type target struct {
-	origin  string // grpc:// or grpcs://, with the host and the port
+	origin  string // grpc://host:port or grpcs://host:port
 	service protoreflect.FullName
-	method  protoreflect.Name // "": the client names it
+	method  protoreflect.Name // empty if the client chooses the method
 }
 
 // address returns the host and the port.
@@ -59,55 +62,56 @@ func parseService(text string) (target, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return target{}, errors.Unwrap(err) // without the text, which the caller has
+		return target{}, errors.Unwrap(err) // omit the URL, which the caller already has
 	case u.Scheme != "grpc" && u.Scheme != "grpcs":
-		return target{}, fmt.Errorf("scheme %q: want grpc, or grpcs for TLS", u.Scheme)
+		return target{}, fmt.Errorf("unsupported scheme %q; use grpc, or grpcs for TLS", u.Scheme)
 	case u.Hostname() == "" || u.Port() == "":
-		return target{}, errors.New("want a host and its port")
+		return target{}, errors.New("the URL must have a host and a port")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return target{}, errors.New("want nothing but a host, a service and maybe a method")
+		return target{}, errors.New("the URL must not have credentials, a query or a fragment")
 	}
 	service, method, named := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
 	t := target{u.Scheme + "://" + u.Host, protoreflect.FullName(service), protoreflect.Name(method)}
 	if !t.service.IsValid() {
-		return target{}, errors.New("want the full name of a service behind the port, such as /shop.v1.Shop")
+		return target{}, errors.New("the path must be the full name of a service, such as /shop.v1.Shop")
 	}
 	if named && !t.method.IsValid() {
-		return target{}, fmt.Errorf("%q is no name of a method", names.Clip(method))
+		return target{}, fmt.Errorf("%q is not a valid method name", names.Clip(method))
 	}
 	return t, nil
 }
 
-// CheckRPC reports why text cannot be the pattern of a route.
+// CheckRPC returns an error if text is not a valid Route.RPC.
 func CheckRPC(text string) error {
 	if err := names.CheckPattern(text); err != nil {
 		return err
 	}
 	if !strings.Contains(text, ".") && text != ">" {
-		return errors.New("want a service and its method, such as shop.order or shop.*")
+		return errors.New("the pattern must name a service and a method, such as shop.order or shop.*")
 	}
 	return nil
 }
 
-// CheckSubject reports why text cannot be a Subject.
+// CheckSubject returns an error if text is not a valid Route.Subject.
 func CheckSubject(text string) error {
 	bare := strings.TrimSuffix(text, ".*")
 	if err := names.CheckPattern(text); err != nil {
 		return err
 	}
 	if strings.ContainsAny(bare, "*>") {
-		return errors.New("want no wildcard but a last *")
+		return errors.New("the only wildcard allowed is a trailing *")
 	}
 	return nil
 }
 
-// CheckService reports why text cannot be where a route leads.
+// CheckService returns an error if text is not a valid Route.Service.
 func CheckService(text string) error {
 	_, err := parseService(text)
 	return err
 }
 
-// Check reads the descriptors of a route, and reports what it lacks there.
+// Check validates the route's destination. If the route has a descriptor set, Check reads
+// it and verifies that it contains the route's service and method.
 func (r Route) Check() error {
 	if r.Subject != "" {
 		return CheckSubject(r.Subject)

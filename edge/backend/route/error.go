@@ -10,7 +10,7 @@ import (
 	"hawser/actors/ports"
 )
 
-// failure is an error as a client gets it.
+// failure is an error in the form that a client receives.
 type failure struct {
 	code      uint32
 	message   string
@@ -19,35 +19,35 @@ type failure struct {
 
 var _ ports.StatusError = failure{}
 
-// Error makes f an error.
+// Error implements the error interface.
 func (f failure) Error() string { return f.message }
 
-// Status implements actors.StatusError.
+// Status implements ports.StatusError.
 func (f failure) Status() (code uint32, message string, temporary bool) {
 	return f.code, f.message, f.temporary
 }
 
 var (
-	errStopping = failure{503, "the node is stopping: call the method again after reconnecting", true}
-	errAway     = failure{503, "the service does not answer: try again later", true}
-	errBroken   = failure{503, "the service went away in the middle of its answers", true}
-	errLate     = failure{504, "the service did not answer in time", true}
-	errTooLong  = failure{500, fmt.Sprintf("the service answers with over %d bytes", maxAnswer), false}
-	errNoSchema = failure{500, "the node has no usable schema of this service: the operator must correct the route or set its descriptor_file", false}
+	errStopping     = failure{503, "the node is stopping; call the method again after reconnecting", true}
+	errUnavailable  = failure{503, "the service is unavailable; try again later", true}
+	errStreamBroken = failure{503, "the connection to the service was lost during the stream", true}
+	errTimeout      = failure{504, "the service did not respond in time", true}
+	errTooLarge     = failure{500, fmt.Sprintf("the service's response is larger than %d bytes", maxResponseBytes), false}
+	errNoSchema     = failure{500, "the node has no usable schema for this service; the operator must correct the route or set its descriptor_file", false}
 )
 
 // schemaError reports that the schema of a service is missing or invalid.
 type schemaError struct{ error }
 
-// IsPermanent reports whether the error of a backend lasts until the service or the route is
-// changed.
+// IsPermanent reports whether a backend's error will persist until the service or the route
+// is changed.
 func IsPermanent(err error) bool {
 	_, ok := errors.AsType[schemaError](err)
 	return ok
 }
 
-// codes are the errors of the client protocol for those of gRPC. CANCELLED, UNKNOWN,
-// INTERNAL and DATA_LOSS are 500.
+// codes maps gRPC codes to error codes of the client protocol. CANCELLED, UNKNOWN, INTERNAL
+// and DATA_LOSS are not listed and map to 500.
 var codes = map[connect.Code]uint32{
 	connect.CodeInvalidArgument:    400,
 	connect.CodeOutOfRange:         400,
@@ -63,8 +63,9 @@ var codes = map[connect.Code]uint32{
 	connect.CodeDeadlineExceeded:   504,
 }
 
-// failureOf returns the error that a client gets. A status of the service is passed on;
-// details of the network and the schema are for the operator only.
+// failureOf converts err to the error that the client receives. A status that the service
+// returned is passed through. Details of network and schema errors are shown only to the
+// operator.
 func failureOf(err error) ports.StatusError {
 	if own, ok := errors.AsType[ports.StatusError](err); ok {
 		return own
@@ -74,13 +75,13 @@ func failureOf(err error) ports.StatusError {
 		return errNoSchema
 	case connect.IsWireError(err):
 		status, _ := errors.AsType[*connect.Error](err)
-		return failure{cmp.Or(codes[code], 500), cmp.Or(status.Message(), "the service says "+code.String()), isTemporary(code)}
+		return failure{cmp.Or(codes[code], 500), cmp.Or(status.Message(), "the service returned "+code.String()), isTemporary(code)}
 	case code == connect.CodeDeadlineExceeded:
-		return errLate
+		return errTimeout
 	case code == connect.CodeResourceExhausted:
-		return errTooLong
+		return errTooLarge
 	}
-	return errAway
+	return errUnavailable
 }
 
 // isTemporary reports whether a call that failed with a gRPC code may succeed later.

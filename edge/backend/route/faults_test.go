@@ -71,10 +71,10 @@ func TestUnusableSchemaIsAPermanentError(t *testing.T) {
 		"no reflection": func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Grpc-Status", "12") },
 		"denied":        func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Grpc-Status", "16") },
 		"unknown service": func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = w.Write(envelope(bytesField(answerError, bytesField(errorText, []byte("not found")))))
+			_, _ = w.Write(envelope(bytesField(fieldErrorResponse, bytesField(fieldErrorMessage, []byte("not found")))))
 		},
 		"invalid descriptor": func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = w.Write(envelope(bytesField(answerFiles, bytesField(fileProto, dangling))))
+			_, _ = w.Write(envelope(bytesField(fieldFileResponse, bytesField(fieldFileProto, dangling))))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -96,14 +96,14 @@ func TestStalledReflectionTimesOut(t *testing.T) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	}), func(r *Route) { r.Timeout = 100 * time.Millisecond })
-	if a := ask(t, routes, "shop.order", `{}`); a.Err != errLate {
-		t.Errorf("got %v, want %v", a.Err, errLate)
+	if a := ask(t, routes, "shop.order", `{}`); a.Err != errTimeout {
+		t.Errorf("got %v, want %v", a.Err, errTimeout)
 	}
 }
 
 func TestStalledStreamHoldsNoWholeMessage(t *testing.T) {
 	var written atomic.Int64
-	message := envelope(bytesField(4, make([]byte, maxAnswer/2)))
+	message := envelope(bytesField(4, make([]byte, maxResponseBytes/2)))
 	routes, _ := table(t, startRaw(t, "/Prices", func(w http.ResponseWriter, _ *http.Request) {
 		for range 3 {
 			_, _ = w.Write(message)

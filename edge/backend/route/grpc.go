@@ -14,16 +14,18 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// maxAnswer is the longest message of a service, as long as NATS takes.
-const maxAnswer = 1 << 20
+// maxResponseBytes is the maximum size of a message from a service. It equals the default
+// payload limit of NATS.
+const maxResponseBytes = 1 << 20
 
-// raw is a message that is encoded already.
+// raw is a message that is already encoded.
 type raw struct{ bytes []byte }
 
-// rawCodec sends and reads raw as it is, and other messages as protobuf.
+// rawCodec passes raw messages through unchanged, and encodes all other messages as
+// protobuf.
 type rawCodec struct{}
 
-// Name implements connect.Codec: what is sent is protobuf.
+// Name implements connect.Codec. The name is "proto" because raw messages contain protobuf.
 func (rawCodec) Name() string { return "proto" }
 
 // Marshal implements connect.Codec.
@@ -34,22 +36,24 @@ func (rawCodec) Marshal(message any) ([]byte, error) {
 	return proto.Marshal(message.(proto.Message))
 }
 
-// Unmarshal implements connect.Codec. data is reused.
+// Unmarshal implements connect.Codec. It copies data, because package connect reuses the
+// buffer.
 func (rawCodec) Unmarshal(data []byte, message any) error {
 	if r, ok := message.(*raw); ok {
 		r.bytes = append([]byte(nil), data...)
 		return nil
 	}
-	return proto.Unmarshal(data, message.(proto.Message)) // details of a status
+	return proto.Unmarshal(data, message.(proto.Message)) // the details of a gRPC status
 }
 
 type client = connect.Client[raw, raw]
 
-func newClient(web connect.HTTPClient, url string, most int) *client {
-	return connect.NewClient[raw, raw](web, url, connect.WithGRPC(), connect.WithCodec(rawCodec{}), connect.WithReadMaxBytes(most))
+func newClient(httpClient connect.HTTPClient, url string, maxBytes int) *client {
+	return connect.NewClient[raw, raw](httpClient, url, connect.WithGRPC(), connect.WithCodec(rawCodec{}), connect.WithReadMaxBytes(maxBytes))
 }
 
-// bearer is the token that a backend knows nodes by; empty: none.
+// bearer is the token that authenticates the node to a backend. It is empty if the route
+// has no token.
 type bearer string
 
 func (b bearer) set(h http.Header) {
@@ -58,58 +62,61 @@ func (b bearer) set(h http.Header) {
 	}
 }
 
-// The values of grpc.health.v1.HealthCheckResponse.ServingStatus that are no fault.
+// statusServing is the SERVING value of grpc.health.v1.HealthCheckResponse.ServingStatus,
+// and statusField is the number of the field that holds it.
 const (
 	statusServing = 1
 	statusField   = 1
 )
 
-// checkHealth asks a host how it is. One that does not have grpc.health.v1, or not for
-// nodes, is well when it answers.
+// checkHealth runs a gRPC health check against one server. A server that does not implement
+// grpc.health.v1, or that denies the node access to it, is considered healthy as long as it
+// responds.
 func checkHealth(ctx context.Context, health *client, token bearer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	question := connect.NewRequest(new(raw))
-	token.set(question.Header())
-	answer, err := health.CallUnary(ctx, question)
+	request := connect.NewRequest(new(raw))
+	token.set(request.Header())
+	response, err := health.CallUnary(ctx, request)
 	if err != nil {
 		if code := connect.CodeOf(err); code == connect.CodeUnimplemented || connect.IsWireError(err) && code != connect.CodeUnavailable && code != connect.CodeDeadlineExceeded {
 			return nil
 		}
 		return err
 	}
-	number, _, n := protowire.ConsumeTag(answer.Msg.bytes)
+	number, _, n := protowire.ConsumeTag(response.Msg.bytes)
 	if n < 0 || number != statusField {
-		return errors.New("it says that its health is unknown")
+		return errors.New("the health check returned the status UNKNOWN")
 	}
-	if status, n := protowire.ConsumeVarint(answer.Msg.bytes[n:]); n < 0 || status != statusServing {
-		return errors.New("it says that it does not serve")
+	if status, n := protowire.ConsumeVarint(response.Msg.bytes[n:]); n < 0 || status != statusServing {
+		return errors.New("the health check returned a status other than SERVING")
 	}
 	return nil
 }
 
-// reflections are the names of gRPC reflection. Older servers have the second only. Both
-// speak of the same messages, whose types are in a module that is larger than the rest of
-// this program's gRPC.
+// reflections lists the service names of gRPC reflection. Older servers support only
+// v1alpha. Both versions use the same messages. They are encoded by hand here, because the
+// module with their generated types is larger than all other gRPC code in this program.
 var reflections = []string{"grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"}
 
-// The fields of ServerReflectionRequest, ServerReflectionResponse and what is in it.
+// Field numbers of ServerReflectionRequest, ServerReflectionResponse and their nested
+// messages, followed by the limits on a schema.
 const (
-	askFile       = 3 // string file_by_filename
-	askSymbol     = 4 // string file_containing_symbol
-	answerFiles   = 4 // FileDescriptorResponse file_descriptor_response
-	answerError   = 7 // ErrorResponse error_response
-	fileProto     = 1 // repeated bytes file_descriptor_proto
-	errorText     = 2 // string error_message
-	maxReflection = 4 << 20
-	maxFiles      = 1000
+	fieldFileByName    = 3 // string file_by_filename
+	fieldFileBySymbol  = 4 // string file_containing_symbol
+	fieldFileResponse  = 4 // FileDescriptorResponse file_descriptor_response
+	fieldErrorResponse = 7 // ErrorResponse error_response
+	fieldFileProto     = 1 // repeated bytes file_descriptor_proto
+	fieldErrorMessage  = 2 // string error_message
+	maxReflectionBytes = 4 << 20
+	maxFiles           = 1000
 )
 
-// reflect loads the schema of a service by gRPC reflection. The error is a schemaError
-// unless a retry may succeed.
-func reflect(ctx context.Context, web connect.HTTPClient, origin string, token bearer, service protoreflect.FullName) (s *schema, err error) {
+// loadByReflection loads the schema of a service using gRPC reflection. The error is a
+// schemaError unless a retry might succeed.
+func loadByReflection(ctx context.Context, httpClient connect.HTTPClient, origin string, token bearer, service protoreflect.FullName) (s *schema, err error) {
 	for _, name := range reflections {
-		s, err = reflectBy(ctx, newClient(web, origin+"/"+name+"/ServerReflectionInfo", maxReflection), token, service)
+		s, err = fetchSchema(ctx, newClient(httpClient, origin+"/"+name+"/ServerReflectionInfo", maxReflectionBytes), token, service)
 		if connect.CodeOf(err) != connect.CodeUnimplemented {
 			break
 		}
@@ -118,43 +125,45 @@ func reflect(ctx context.Context, web connect.HTTPClient, origin string, token b
 	switch {
 	case err == nil:
 		return s, nil
-	case !isStatus: // the response arrived, and cannot be used
+	case !isStatus: // a response arrived but is unusable
 	case status.Code() == connect.CodeUnimplemented:
-		err = errors.New("the server has no reflection service")
+		err = errors.New("the server does not support reflection")
 	case connect.IsWireError(err) && !isTemporary(status.Code()) && status.Code() != connect.CodeCanceled:
 		err = fmt.Errorf("the server responded with %s: %.200q", status.Code(), status.Message())
-	case !connect.IsWireError(err) && status.Code() == connect.CodeResourceExhausted: // over maxReflection
+	case !connect.IsWireError(err) && status.Code() == connect.CodeResourceExhausted: // the response exceeded maxReflectionBytes
 	default:
 		return nil, err
 	}
-	return nil, schemaError{fmt.Errorf("gRPC reflection gave no usable schema (%v): set descriptor_file in the route, or correct the service name or the server", err)}
+	return nil, schemaError{fmt.Errorf("cannot load the schema by gRPC reflection (%v); set descriptor_file in the route, or correct the service name or the server", err)}
 }
 
-func reflectBy(ctx context.Context, c *client, token bearer, service protoreflect.FullName) (*schema, error) {
+func fetchSchema(ctx context.Context, c *client, token bearer, service protoreflect.FullName) (*schema, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	stream := c.CallBidiStream(ctx)
 	token.set(stream.RequestHeader())
-	// net/http does not notice the end of ctx while it waits for more of the request.
+	// net/http does not notice that ctx is canceled while it is waiting for more of the
+	// request body.
 	context.AfterFunc(ctx, func() { _ = stream.CloseRequest() })
 	defer func() {
 		cancel()
-		_ = stream.CloseResponse() // the result is known by now
+		_ = stream.CloseResponse() // the result is already known
 	}()
 	files := make(map[string]*descriptorpb.FileDescriptorProto)
-	if err := askReflection(stream, askSymbol, string(service), files); err != nil {
+	if err := requestFiles(stream, fieldFileBySymbol, string(service), files); err != nil {
 		return nil, err
 	}
-	// Most send what a file imports with it, others wait to be asked.
-	for missing := lacking(files); len(missing) > 0; missing = lacking(files) {
+	// Most servers send a file together with its imports. Some require a separate request
+	// for each import.
+	for missing := missingImports(files); len(missing) > 0; missing = missingImports(files) {
 		for _, path := range missing {
 			if len(files) >= maxFiles {
-				return nil, fmt.Errorf("its schema has over %d files", maxFiles)
+				return nil, fmt.Errorf("the schema has more than %d files", maxFiles)
 			}
-			if err := askReflection(stream, askFile, path, files); err != nil {
+			if err := requestFiles(stream, fieldFileByName, path, files); err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
 			if files[path] == nil {
-				return nil, fmt.Errorf("%s: it answers with other files", path)
+				return nil, fmt.Errorf("%s: the server did not return the requested file", path)
 			}
 		}
 	}
@@ -169,8 +178,8 @@ func reflectBy(ctx context.Context, c *client, token bearer, service protoreflec
 	return s, err
 }
 
-// lacking are the imports of files that are not among them.
-func lacking(files map[string]*descriptorpb.FileDescriptorProto) (paths []string) {
+// missingImports returns the paths that the given files import but that are not in the map.
+func missingImports(files map[string]*descriptorpb.FileDescriptorProto) (paths []string) {
 	for _, f := range files {
 		for _, path := range f.Dependency {
 			if files[path] == nil {
@@ -181,28 +190,28 @@ func lacking(files map[string]*descriptorpb.FileDescriptorProto) (paths []string
 	return paths
 }
 
-// askReflection adds the files of one answer.
-func askReflection(stream *connect.BidiStreamForClient[raw, raw], field protowire.Number, value string, files map[string]*descriptorpb.FileDescriptorProto) error {
-	question := protowire.AppendString(protowire.AppendTag(nil, field, protowire.BytesType), value)
-	if err := stream.Send(&raw{question}); err != nil && !errors.Is(err, io.EOF) { // at EOF, Receive knows why
+// requestFiles sends one reflection request and adds the returned files to files.
+func requestFiles(stream *connect.BidiStreamForClient[raw, raw], field protowire.Number, value string, files map[string]*descriptorpb.FileDescriptorProto) error {
+	request := protowire.AppendString(protowire.AppendTag(nil, field, protowire.BytesType), value)
+	if err := stream.Send(&raw{request}); err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Receive returns the actual error
 		return err
 	}
-	answer, err := stream.Receive()
+	response, err := stream.Receive()
 	if err != nil {
 		return err
 	}
-	return eachField(answer.bytes, func(number protowire.Number, response []byte) error {
+	return eachField(response.bytes, func(number protowire.Number, response []byte) error {
 		switch number {
-		case answerError:
+		case fieldErrorResponse:
 			return eachField(response, func(number protowire.Number, text []byte) error {
-				if number == errorText {
+				if number == fieldErrorMessage {
 					return fmt.Errorf("the server responded with %.200q", text)
 				}
 				return nil
 			})
-		case answerFiles:
+		case fieldFileResponse:
 			return eachField(response, func(number protowire.Number, file []byte) error {
-				if number != fileProto {
+				if number != fieldFileProto {
 					return nil
 				}
 				f := new(descriptorpb.FileDescriptorProto)
@@ -217,7 +226,7 @@ func askReflection(stream *connect.BidiStreamForClient[raw, raw], field protowir
 	})
 }
 
-// eachField calls f with the fields of a message that have a length.
+// eachField calls f for each length-delimited field of a protobuf message.
 func eachField(message []byte, f func(protowire.Number, []byte) error) error {
 	for len(message) > 0 {
 		number, kind, n := protowire.ConsumeTag(message)

@@ -1,13 +1,14 @@
 //go:build ignore
 
-// grpcserver is the shop of testdata/shop.proto as a server of grpc-go, for tests. Its
-// modules are in testdata: as modules of hawser, they would make it take newer versions of
-// what both use.
+// Grpcserver is a test server that implements testdata/shop.proto with grpc-go. Its module
+// files are in testdata, because adding grpc-go to hawser's own module would force newer
+// versions of the dependencies that they share.
 //
 //	grpcserver DESCRIPTORS ADDRESS [reflection] [health]
 //
-// It writes its address, and ends with its input. The item of a request says what becomes of
-// it: see order and prices. With health, it says that it does not serve once it reads a line.
+// It prints its address and exits when its standard input is closed. The item field of a
+// request selects the behavior; see order and prices. With the health argument, it reports
+// NOT_SERVING after it reads a line of input.
 package main
 
 import (
@@ -70,7 +71,7 @@ func run(descriptors, address string, with []string) error {
 	return s.Serve(ln)
 }
 
-// readShop finds the file of the shop, and has reflection know it.
+// readShop returns the descriptor of shop.proto and registers it for reflection.
 func readShop(descriptors string) (protoreflect.FileDescriptor, error) {
 	text, err := os.ReadFile(descriptors)
 	if err != nil {
@@ -82,7 +83,7 @@ func readShop(descriptors string) (protoreflect.FileDescriptor, error) {
 	}
 	for _, f := range set.File {
 		if f.GetPackage() != "shop.v1" {
-			continue // protobuf's own are there
+			continue // the well-known protobuf files are already registered
 		}
 		file, err := protodesc.NewFile(f, protoregistry.GlobalFiles)
 		if err != nil {
@@ -93,7 +94,7 @@ func readShop(descriptors string) (protoreflect.FileDescriptor, error) {
 	return nil, fmt.Errorf("%s has no shop", descriptors)
 }
 
-// message is one of any type.
+// message is a protobuf message of any type.
 type message = dynamicpb.Message
 
 func field(m *message, name protoreflect.Name) protoreflect.FieldDescriptor {
@@ -161,10 +162,11 @@ func order(ctx context.Context, q, answer *message) (*message, error) {
 	return answer, nil
 }
 
-// prices sends as many as were asked for, and then ends, or does as the item says.
+// prices streams the requested number of prices. It then ends the stream, fails or blocks,
+// depending on the item.
 func prices(s grpc.ServerStream, q *message, kind protoreflect.MessageDescriptor) error {
 	if q.Get(field(q, "item")).String() == "endless" {
-		defer fmt.Println("ended") // the client has, or its connection
+		defer fmt.Println("ended") // the client canceled the call or disconnected
 	}
 	padding := make([]byte, q.Get(field(q, "bytes")).Int())
 	for i := range q.Get(field(q, "messages")).Int() {

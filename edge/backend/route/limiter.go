@@ -2,10 +2,10 @@ package route
 
 import "sync"
 
-// Limit names a limit on concurrent calls.
+// Limit identifies a limit on concurrent calls.
 type Limit string
 
-// The limits that reject a call.
+// The limits that can reject a call. The values are used as metric labels.
 const (
 	LimitTotal     Limit = "total"
 	LimitUser      Limit = "user"
@@ -13,21 +13,22 @@ const (
 	LimitTenant    Limit = "tenant"
 )
 
-// Limits lists all limits, for metrics.
+// Limits lists all limits, so that their metrics can be created in advance.
 var Limits = [...]Limit{LimitTotal, LimitUser, LimitAnonymous, LimitTenant}
 
-// A group of callers gets another slot only while more than one slot is free for every so
-// many slots that it holds. A user alone therefore stops at 1/2 of the slots, the anonymous
-// clients of a tenant at 4/5, and a tenant at 9/10.
+// These constants set how many slots a group of callers may hold for each slot that remains
+// free. On an otherwise idle node, a single user can take 1/2 of the slots, the anonymous
+// clients of a tenant 4/5, and a tenant 9/10.
 const (
 	heldPerFreeAnonymous = 4
 	heldPerFreeTenant    = 9
-	// streamWeight multiplies the free slots that a stream needs. Streams have no timeout,
-	// so they must stop earlier to leave room for the other calls of the same group.
+	// streamWeight multiplies the number of free slots that a streaming RPC requires.
+	// Streaming RPCs have no timeout, so they are limited sooner, to leave room for the
+	// group's other calls.
 	streamWeight = 2
 )
 
-// Caller identifies the client of a call.
+// Caller identifies the client that makes a call.
 type Caller struct{ Tenant, User, Session string }
 
 // group is a set of callers whose slots are counted together.
@@ -36,7 +37,8 @@ type group struct {
 	tenant, user, session string
 }
 
-// groups returns the groups of c. An anonymous session counts as a user of its own.
+// groups returns the groups that c belongs to. Each anonymous session counts as a separate
+// user.
 func (c Caller) groups() []group {
 	tenant := group{limit: LimitTenant, tenant: c.Tenant}
 	if c.User != "" {
@@ -45,8 +47,8 @@ func (c Caller) groups() []group {
 	return []group{{limit: LimitUser, tenant: c.Tenant, session: c.Session}, {limit: LimitAnonymous, tenant: c.Tenant}, tenant}
 }
 
-// Limiter bounds concurrent calls so that no user or tenant can take all slots. It is safe
-// for concurrent use.
+// Limiter limits concurrent calls so that no single user or tenant can take all slots. It
+// is safe for concurrent use.
 type Limiter struct {
 	rejected func(Limit)
 
@@ -62,8 +64,8 @@ func NewLimiter(slots int, rejected func(Limit)) *Limiter {
 	return &Limiter{slots: slots, rejected: rejected, held: make(map[group]int)}
 }
 
-// Acquire takes a slot, which the caller must Release. It does not wait. The error is an
-// actors.StatusError.
+// Acquire takes a slot without blocking. The caller must return the slot with Release. If
+// no slot is available, the error is a ports.StatusError.
 func (l *Limiter) Acquire(c Caller) error {
 	groups := c.groups()
 	l.mu.Lock()
@@ -75,7 +77,7 @@ func (l *Limiter) Acquire(c Caller) error {
 	return nil
 }
 
-// Release returns a slot.
+// Release returns a slot that was taken with Acquire.
 func (l *Limiter) Release(c Caller) {
 	groups := c.groups()
 	l.mu.Lock()
@@ -83,7 +85,8 @@ func (l *Limiter) Release(c Caller) {
 	l.add(groups, -1)
 }
 
-// checkStream reports whether a call that holds a slot may keep it as a stream.
+// checkStream returns an error if a call that already holds a slot exceeds the stricter
+// limit for streaming RPCs.
 func (l *Limiter) checkStream(c Caller) error {
 	groups := c.groups()
 	l.mu.Lock()
@@ -93,7 +96,7 @@ func (l *Limiter) checkStream(c Caller) error {
 	return l.check(groups, streamWeight)
 }
 
-// resize changes the number of slots. Calls in progress keep theirs.
+// resize changes the number of slots. Calls in progress keep their slots.
 func (l *Limiter) resize(slots int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,7 +125,8 @@ func (l *Limiter) check(groups []group, weight int) error {
 	return nil
 }
 
-// reserve returns how many slots a group that holds some must leave free for others.
+// reserve returns the number of slots that must stay free for other groups, given the
+// number of slots that g holds.
 func (g group) reserve(held, weight int) int {
 	switch g.limit {
 	case LimitAnonymous:
@@ -141,8 +145,8 @@ func (l *Limiter) reject(limit Limit) error {
 }
 
 var limitErrors = map[Limit]failure{
-	LimitTotal:     {503, "too many calls are under way on this node: try again later", true},
-	LimitUser:      {503, "too many calls of this user are under way: try again later", true},
-	LimitAnonymous: {503, "too many calls of anonymous clients are under way: try again later", true},
-	LimitTenant:    {503, "too many calls of this tenant are under way: try again later", true},
+	LimitTotal:     {503, "too many calls are in progress on this node; try again later", true},
+	LimitUser:      {503, "too many calls are in progress for this user; try again later", true},
+	LimitAnonymous: {503, "too many calls are in progress for anonymous clients; try again later", true},
+	LimitTenant:    {503, "too many calls are in progress for this tenant; try again later", true},
 }

@@ -19,13 +19,14 @@ const (
 	anyName    = "google.protobuf.Any"
 )
 
-// errData refuses what cannot be the message of a method.
-type errData struct{ error }
+// dataError reports that a client's data is not a valid request message for the method.
+type dataError struct{ error }
 
-func badData(format string, args ...any) error { return errData{fmt.Errorf(format, args...)} }
+func badData(format string, args ...any) error { return dataError{fmt.Errorf(format, args...)} }
 
-// encode makes the message of a method from what a client sent: JSON, or an Any of that
-// very type. packed says that it was an Any: the answer has to be one, too.
+// encode converts a client's data to the protobuf request message of a method. The data is
+// either JSON or an Any that contains the request type. packed is true if the data was a
+// binary Any, in which case the response must also be packed in an Any.
 func (s *schema) encode(data []byte, m protoreflect.MethodDescriptor) (message []byte, packed bool, err error) {
 	in := m.Input()
 	switch {
@@ -52,7 +53,8 @@ func (s *schema) encode(data []byte, m protoreflect.MethodDescriptor) (message [
 	return message, false, err
 }
 
-// isAny reports whether valid JSON is an object with the type of an Any.
+// isAny reports whether data is a JSON object with an "@type" field. data must be valid
+// JSON.
 func isAny(data []byte) bool {
 	if !bytes.Contains(data, []byte(`"@type"`)) {
 		return false
@@ -61,37 +63,39 @@ func isAny(data []byte) bool {
 	return json.Unmarshal(data, &o) == nil && o["@type"] != nil
 }
 
-// checkType keeps an Any from reaching a method that wants another type.
+// checkType returns an error if the type URL of an Any does not name the method's request
+// type.
 func checkType(url string, want protoreflect.MessageDescriptor) error {
 	if name := url[strings.LastIndexByte(url, '/')+1:]; name != string(want.FullName()) {
-		return badData("the method takes %s, not %.200q", want.FullName(), name)
+		return badData("the method expects a message of type %s, not %.200q", want.FullName(), name)
 	}
 	return nil
 }
 
-// decode converts a response to JSON, or packs it in an Any. The JSON includes zero values,
-// because a client without the schema cannot tell that a missing price is 0.
+// decode converts a response to JSON, or packs it in an Any. The JSON includes fields with
+// zero values, because a client without the schema cannot tell that an omitted field is
+// zero.
 func (s *schema) decode(message []byte, m protoreflect.MethodDescriptor, packed bool) ([]byte, error) {
 	if packed {
 		return proto.Marshal(&anypb.Any{TypeUrl: typePrefix + string(m.Output().FullName()), Value: message})
 	}
 	read := dynamicpb.NewMessage(m.Output())
 	if err := (proto.UnmarshalOptions{Resolver: s.types}).Unmarshal(message, read); err != nil {
-		return nil, errors.New("its answer is no " + string(m.Output().FullName()))
+		return nil, errors.New("the service's response is not a valid " + string(m.Output().FullName()))
 	}
 	text, err := protojson.MarshalOptions{Resolver: s.types, EmitDefaultValues: true}.Marshal(read)
 	if err != nil {
-		return nil, fmt.Errorf("its answer cannot be said in JSON: %s", cleanText(err))
+		return nil, fmt.Errorf("cannot convert the service's response to JSON: %s", cleanText(err))
 	}
 	b := bytes.NewBuffer(make([]byte, 0, len(text)))
-	if err := json.Compact(b, text); err != nil { // protojson puts spaces where it likes
+	if err := json.Compact(b, text); err != nil { // protojson inserts whitespace unpredictably
 		return nil, err
 	}
 	return b.Bytes(), nil
 }
 
-// cleanText is an error of protojson without its prefix, whose space changes from build to
-// build.
+// cleanText returns the message of a protojson error without its prefix. The space
+// character in that prefix varies between builds.
 func cleanText(err error) string {
 	_, text, found := strings.Cut(strings.ReplaceAll(err.Error(), "\u00a0", " "), "proto: ")
 	if !found {

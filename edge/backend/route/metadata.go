@@ -16,7 +16,8 @@ import (
 
 const userHeader = "Hw-User"
 
-// setMetadata tells the service who is calling. A client controls only the trace.
+// setMetadata sets the gRPC metadata that identifies the caller to the service. The client
+// controls only the trace context.
 func (c *call) setMetadata(h http.Header) {
 	c.route.backend.token.set(h)
 	h.Set("Hw-Tenant", c.Tenant)
@@ -30,8 +31,8 @@ func (c *call) setMetadata(h http.Header) {
 	for _, claim := range claims.Headers(c.Claims) {
 		h.Set(claim.Name, headerText(claim.Value))
 	}
-	// A call without a trace gets no traceparent. An invented parent that is not sampled
-	// would stop the service from recording its own spans.
+	// A call without a trace gets no traceparent. Generating an unsampled parent would stop
+	// the service from recording its own spans.
 	parent := trace.Parse(c.Trace)
 	if parent.IsValid() {
 		trace.Inject(c.Trace, h.Set)
@@ -41,8 +42,8 @@ func (c *call) setMetadata(h http.Header) {
 	h.Set("X-Request-Id", hex.EncodeToString(parent.Trace[:]))
 }
 
-// headerText returns text as printable ASCII, which gRPC requires of metadata. Other bytes,
-// and the percent sign, are written as %XX.
+// headerText escapes text as printable ASCII, which gRPC requires for metadata. All other
+// bytes, the percent sign, and a leading or trailing space are written as %XX.
 func headerText(text string) string {
 	var b strings.Builder
 	for i := range len(text) {
@@ -55,8 +56,8 @@ func headerText(text string) string {
 	return b.String()
 }
 
-// readUser returns the user that a service has named in the headers or the trailers of its
-// response, or "" if it has named none.
+// readUser returns the user ID from the hw-user header or trailer of a service's response,
+// or "" if there is none.
 func readUser(metadata []http.Header) (string, error) {
 	var values []string
 	for _, h := range metadata {

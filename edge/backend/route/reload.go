@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// Reload replaces the routes and reads their descriptor sets again. Calls in progress
-// continue, and still count against the limit of a route with the same pattern. If Reload
-// fails, nothing changes.
+// Reload replaces the routes and rereads their descriptor sets. Calls in progress continue,
+// and still count against the limit of the new route that has the same pattern. If Reload
+// returns an error, the routes are unchanged.
 func (t *Table) Reload(routes []Route) error {
 	entries, files, err := readRoutes(routes)
 	if err != nil {
@@ -47,7 +47,8 @@ func (t *Table) Reload(routes []Route) error {
 	return nil
 }
 
-// readRoutes parses the routes, and reads their descriptor sets into a map by path.
+// readRoutes parses the routes and reads their descriptor sets. The returned map is keyed
+// by file path.
 func readRoutes(routes []Route) (entries []*entry, files map[string]*schema, err error) {
 	files = make(map[string]*schema)
 	for _, r := range routes {
@@ -66,8 +67,8 @@ func readRoutes(routes []Route) (entries []*entry, files map[string]*schema, err
 	return entries, files, nil
 }
 
-// assignBackends gives each gRPC route its backend. Existing backends are reused with their
-// connections.
+// assignBackends assigns a backend to each gRPC route. It reuses existing backends, so that
+// their connections stay open.
 func (t *Table) assignBackends(entries []*entry) (map[backendKey]*backend, error) {
 	backends := make(map[backendKey]*backend)
 	for _, e := range entries {
@@ -86,7 +87,8 @@ func (t *Table) assignBackends(entries []*entry) (map[backendKey]*backend, error
 	return backends, nil
 }
 
-// limiterFor returns the limiter of the current route with the pattern of r, or a new one.
+// limiterFor returns the limiter of the existing route that has the same pattern as r, or a
+// new limiter if there is no such route.
 func (t *Table) limiterFor(r Route) *Limiter {
 	slots := cmp.Or(r.MaxInFlight, math.MaxInt32)
 	for _, e := range t.routes {

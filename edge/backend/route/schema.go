@@ -20,13 +20,13 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// schema is what a backend understands. It is immutable.
+// schema describes the services and message types of a backend. It is immutable.
 type schema struct {
 	files *protoregistry.Files
-	types *dynamicpb.Types // of files
+	types *dynamicpb.Types // the message types in files
 }
 
-// readSchema reads a file of descriptors, as protoc writes it.
+// readSchema reads a descriptor set file, as written by protoc.
 func readSchema(path string) (*schema, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -34,7 +34,7 @@ func readSchema(path string) (*schema, error) {
 	}
 	set := new(descriptorpb.FileDescriptorSet)
 	if err := proto.Unmarshal(raw, set); err != nil || len(set.File) == 0 {
-		return nil, fmt.Errorf("%s is no descriptor set: protoc --include_imports --descriptor_set_out makes one", path)
+		return nil, fmt.Errorf("%s is not a descriptor set; create one with protoc --include_imports --descriptor_set_out", path)
 	}
 	s, err := newSchema(set.File)
 	if err != nil {
@@ -43,21 +43,21 @@ func readSchema(path string) (*schema, error) {
 	return s, nil
 }
 
-// newSchema links files. Of those that they import, the ones of protobuf itself may be
-// absent.
+// newSchema links file descriptors into a schema. All imports must be included, except for
+// the well-known google/protobuf files.
 func newSchema(files []*descriptorpb.FileDescriptorProto) (*schema, error) {
 	byPath := make(map[string]bool)
 	for _, f := range files {
 		byPath[f.GetName()] = true
 	}
-	for i := 0; i < len(files); i++ { // files grows
+	for i := 0; i < len(files); i++ { // the loop appends to files
 		for _, path := range files[i].Dependency {
 			if byPath[path] {
 				continue
 			}
 			known, err := protoregistry.GlobalFiles.FindFileByPath(path)
 			if err != nil || !strings.HasPrefix(path, "google/protobuf/") {
-				return nil, fmt.Errorf("%s imports %s, which is absent: protoc needs --include_imports", files[i].GetName(), path)
+				return nil, fmt.Errorf("%s imports %s, which is missing; run protoc with --include_imports", files[i].GetName(), path)
 			}
 			byPath[path] = true
 			files = append(files, protodesc.ToFileDescriptorProto(known))
@@ -85,14 +85,14 @@ func (s *schema) service(name protoreflect.FullName) (protoreflect.ServiceDescri
 		return true
 	})
 	slices.Sort(all)
-	return nil, schemaError{fmt.Errorf("there is no service %s%s", name, spell.DidYouMean(string(name), all))}
+	return nil, schemaError{fmt.Errorf("unknown service %s%s", name, spell.DidYouMean(string(name), all))}
 }
 
-// errNoMethod refuses an rpc whose method the service does not have.
-var errNoMethod = errors.New("the service has no such method")
+// errNoMethod is returned if the service does not have the method that an RPC names.
+var errNoMethod = errors.New("unknown method")
 
-// method finds a method by its name. Clients may write GetOrder in the style of their own
-// language, as getOrder or get_order, unless that is ambiguous.
+// method looks up a method by name. A client may spell GetOrder in the style of its own
+// language, such as getOrder or get_order, unless that spelling is ambiguous.
 func (s *schema) method(service protoreflect.FullName, name protoreflect.Name) (protoreflect.MethodDescriptor, error) {
 	in, err := s.service(service)
 	if err != nil {
@@ -111,14 +111,14 @@ func (s *schema) method(service protoreflect.FullName, name protoreflect.Name) (
 	}
 	switch len(matches) {
 	case 0:
-		return nil, fmt.Errorf("%w: %s of %s", errNoMethod, name, service)
+		return nil, fmt.Errorf("%w %s in service %s", errNoMethod, name, service)
 	case 1:
 		return matches[0], nil
 	}
-	return nil, fmt.Errorf("%w: %s of %s is ambiguous: write %s or %s", errNoMethod, name, service, matches[0].Name(), matches[1].Name())
+	return nil, fmt.Errorf("%w %s in service %s; the name is ambiguous, so use %s or %s", errNoMethod, name, service, matches[0].Name(), matches[1].Name())
 }
 
-// foldName returns a name in lower case and without separators.
+// foldName returns name in lower case, without underscores and hyphens.
 func foldName(name protoreflect.Name) string {
 	return strings.Map(func(r rune) rune {
 		if r == '_' || r == '-' {
@@ -128,8 +128,8 @@ func foldName(name protoreflect.Name) string {
 	}, string(name))
 }
 
-// verify reports whether the schema has the service of a route, and its method if the route
-// names one.
+// verify returns an error if the schema lacks the route's service, or the route's method if
+// the route names a method.
 func (s *schema) verify(t target) error {
 	if _, err := s.service(t.service); err != nil || t.method == "" {
 		return err

@@ -12,14 +12,16 @@ import (
 	"hawser/actors/ports"
 )
 
-// The initial and the maximum interval at which a stream checks whether the client's outbox has room.
+// firstPause and maxPause are the initial and maximum intervals at which a streaming RPC
+// polls for room in the client's outbox.
 const (
 	firstPause = 2 * time.Millisecond
 	maxPause   = 100 * time.Millisecond
 )
 
-// forwardStream passes the messages of a stream to the client, each when the client has room
-// for it. It returns the metadata of the response.
+// forwardStream forwards the messages of a streaming RPC to the client. Before each
+// message, it waits until the client has room. It returns the response's headers and
+// trailers.
 func (c *call) forwardStream(procedure *client, request *connect.Request[raw], decode func([]byte) ([]byte, error)) ([]http.Header, error) {
 	c.streaming.Store(true)
 	if err := c.route.limiter.checkStream(c.caller()); err != nil {
@@ -45,18 +47,19 @@ func (c *call) forwardStream(procedure *client, request *connect.Request[raw], d
 		c.Answer(ports.Answer{Data: data, More: true})
 	}
 	if err := stream.Err(); err != nil {
-		if started && failureOf(err) == errAway {
-			return nil, errBroken
+		if started && failureOf(err) == errUnavailable {
+			return nil, errStreamBroken
 		}
 		return nil, err
 	}
 	return []http.Header{stream.ResponseHeader(), stream.ResponseTrailer()}, nil
 }
 
-// awaitRoom returns when the client allows another message and has room for it.
+// awaitRoom waits until the client has granted credit for another message and its outbox
+// has room for the message.
 func (c *call) awaitRoom(bytes int) error {
 	for pause := firstPause; c.streamCtx.Err() == nil; pause = min(2*pause, maxPause) {
-		var again <-chan time.Time // nil while only credit can help
+		var again <-chan time.Time // nil while waiting for credit
 		if c.credit.Load() > 0 {
 			if c.Room(bytes) {
 				return nil
@@ -72,19 +75,20 @@ func (c *call) awaitRoom(bytes int) error {
 	return c.streamCtx.Err()
 }
 
-// prefixBytes is the size of the flag and the length before each gRPC message.
+// prefixBytes is the size of the flag and length prefix of a gRPC message.
 const prefixBytes = 5
 
-// pacerKey is the context key by which backend.Do finds the pacer of a stream.
+// pacerKey is the context key under which backend.Do finds the pacer of a streaming RPC.
 type pacerKey struct{}
 
-// pacer is the response body of a stream. It waits for the client after the prefix of each
-// message. A stalled stream therefore holds one HTTP/2 window and no whole message, and the
-// end of the stream still reaches a client that has no credit left.
+// pacer wraps the response body of a streaming RPC. After it reads the prefix of a message,
+// it waits until the client can accept the message. A stalled stream therefore buffers one
+// HTTP/2 window but never a whole message. The end of the stream still reaches a client
+// that has no credit left.
 type pacer struct {
 	io.ReadCloser
 	call      *call
-	atMessage bool // the next Read begins a message
+	atMessage bool // the next Read starts at a message boundary
 }
 
 // Read implements io.Reader.
@@ -94,9 +98,9 @@ func (p *pacer) Read(b []byte) (int, error) {
 		return n, err
 	}
 	p.atMessage = false
-	size := maxAnswer // if the prefix is incomplete
+	size := maxResponseBytes // assume the maximum if the prefix is incomplete
 	if n >= prefixBytes {
-		size = int(min(binary.BigEndian.Uint32(b[1:]), maxAnswer))
+		size = int(min(binary.BigEndian.Uint32(b[1:]), maxResponseBytes))
 	}
 	if err := p.call.awaitRoom(size); err != nil {
 		return 0, err

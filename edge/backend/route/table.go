@@ -18,49 +18,51 @@ import (
 
 var _ ports.Router = (*Table)(nil)
 
-// Recorder counts calls; edge/observe/metrics implements it.
+// Recorder records metrics for routed calls. Package edge/observe/metrics implements it.
 type Recorder interface {
-	// Routed counts a gRPC call that has ended. code is the error that the client got, or 0.
+	// Routed records a completed gRPC call. code is the error code that the client
+	// received, or 0 on success.
 	Routed(code uint32, took time.Duration, trace string)
 }
 
-// Deps are the dependencies of a Table.
+// Deps holds the dependencies of a Table.
 type Deps struct {
 	Recorder Recorder
-	// Rejected counts a call that exceeded a limit. It may be nil.
+	// Rejected is called for each call that exceeds a limit. It may be nil.
 	Rejected func(Limit)
-	// Condition returns the function that receives the result of each check of a backend,
-	// which is nil if the backend works. See IsPermanent.
+	// Condition returns a function that receives the result of each health check of the
+	// named backend. The result is nil if the backend is healthy. See also IsPermanent.
 	Condition func(backend string) (report func(error))
-	// Request sends a request to a NATS subject. It calls done once, and does not block.
+	// Request sends a request to a NATS subject. It must not block, and must call done
+	// exactly once.
 	Request func(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error))
-	// Fallback is offered each permitted call whose method has no route, and reports whether
-	// it handles the call. It must not block. It may be nil.
+	// Fallback is called for each authorized call whose method has no route. It reports
+	// whether it has taken over the call, and must not block. Fallback may be nil.
 	Fallback func(ports.Call) bool
 }
 
-// Table routes rpc to services. It is safe for concurrent use.
+// Table routes client RPCs to services. It is safe for concurrent use.
 type Table struct {
 	// Immutable after New.
 	deps   Deps
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelCauseFunc
 
-	authenticates atomic.Bool    // a route does; written under mu
-	work          sync.WaitGroup // goroutines; added to under mu, while ctx has not ended
+	authenticates atomic.Bool    // true if any route authenticates connections; written under mu
+	work          sync.WaitGroup // running goroutines; incremented only under mu and before ctx is canceled
 
 	// Guarded by mu.
 	mu       sync.Mutex
 	routes   []*entry
-	calls    map[any][]*call // in progress, by connection
+	calls    map[any][]*call // calls in progress, by connection
 	accepted map[any]bool    // connections that a service has accepted without naming a user
 	backends map[backendKey]*backend
 }
 
-// backendKey is the settings that the routes of one backend have in common.
+// backendKey holds the settings that routes must have in common to share a backend.
 type backendKey struct{ origin, descriptors, token string }
 
-// entry is a Route in use.
+// entry is a Route together with its runtime state.
 type entry struct {
 	Route
 	target
@@ -68,7 +70,7 @@ type entry struct {
 	limiter *Limiter
 }
 
-// New returns a Table and starts to monitor its backends.
+// New returns a Table and starts monitoring its backends.
 func New(routes []Route, deps Deps) (*Table, error) {
 	t := &Table{deps: deps, calls: make(map[any][]*call), accepted: make(map[any]bool)}
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
@@ -79,7 +81,8 @@ func New(routes []Route, deps Deps) (*Table, error) {
 	return t, nil
 }
 
-// Close ends the calls in progress and rejects later calls.
+// Close cancels the calls in progress, waits for the Table's goroutines, and rejects any
+// later calls.
 func (t *Table) Close() {
 	t.mu.Lock()
 	t.cancel(errStopping)
@@ -87,8 +90,8 @@ func (t *Table) Close() {
 	t.work.Wait()
 }
 
-// Unusable returns an error for each backend whose calls fail because it has no healthy
-// address or no usable schema.
+// Unusable returns an error for each backend that cannot serve calls because it has no
+// healthy address or no usable schema.
 func (t *Table) Unusable() []error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,9 +109,9 @@ func (t *Table) Unusable() []error {
 	return all
 }
 
-// Call implements actors.Router.
+// Call implements ports.Router.
 func (t *Table) Call(c ports.Call) bool {
-	running, err := t.begin(c)
+	running, err := t.beginCall(c)
 	switch {
 	case err != nil:
 		c.Answer(ports.Answer{Err: err})
@@ -117,15 +120,15 @@ func (t *Table) Call(c ports.Call) bool {
 		return t.deps.Fallback != nil && t.deps.Fallback(c)
 	}
 	if err := running.route.limiter.Acquire(running.caller()); err != nil {
-		t.end(running, ports.Answer{Err: err})
+		t.endCall(running, ports.Answer{Err: err})
 		return true
 	}
 	finish := func(last ports.Answer) {
 		running.route.limiter.Release(running.caller())
-		t.end(running, last)
+		t.endCall(running, last)
 	}
 	if running.route.backend != nil {
-		go func() { finish(running.run()) }() // end calls t.work.Done
+		go func() { finish(running.run()) }() // endCall calls t.work.Done
 		return true
 	}
 	t.deps.Request(running.route.subjectFor(c.Method), c.Tenant, c.User, c.Session, c.Path, c.Trace, c.Data, func(data []byte, err error) {
@@ -138,8 +141,9 @@ func (t *Table) Call(c ports.Call) bool {
 	return true
 }
 
-// begin registers a call. It returns nil if the method has no route.
-func (t *Table) begin(c ports.Call) (*call, error) {
+// beginCall authorizes and registers a call. It returns nil and no error if the method has
+// no route.
+func (t *Table) beginCall(c ports.Call) (*call, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var e *entry
@@ -161,10 +165,10 @@ func (t *Table) begin(c ports.Call) (*call, error) {
 	return running, nil
 }
 
-// end removes a call and sends its last response.
-func (t *Table) end(c *call, last ports.Answer) {
+// endCall unregisters a call and sends its final response.
+func (t *Table) endCall(c *call, last ports.Answer) {
 	t.mu.Lock()
-	if last.Authenticated && c.User == "" && last.User == "" && c.ctx.Err() == nil { // otherwise Leave may have been called
+	if last.Authenticated && c.User == "" && last.User == "" && c.ctx.Err() == nil { // if ctx is canceled, the connection may already have been removed
 		t.accepted[c.Conn] = true
 	}
 	c.cancel(nil)
@@ -188,31 +192,32 @@ func (t *Table) end(c *call, last ports.Answer) {
 	c.Answer(last)
 }
 
-// release stops a backend after its last use. It requires that t.mu is held.
+// release drops a reference to a backend, and stops the backend if that was the last
+// reference. The caller must hold t.mu.
 func (t *Table) release(b *backend) {
 	if b.users--; b.users == 0 {
 		b.stop()
 	}
 }
 
-// Steer implements actors.Router.
+// Steer implements ports.Router.
 func (t *Table) Steer(conn any, id uint32, messages int, end bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.calls[conn] {
 		if c.ID == id && c.Stream > 0 && c.route.backend != nil {
-			c.steer(messages, end)
+			c.applyFlowControl(messages, end)
 			return
 		}
 	}
 }
 
-// EndStreams implements actors.Router.
+// EndStreams implements ports.Router.
 func (t *Table) EndStreams(conn any, why error) (ids []uint32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.calls[conn] {
-		c.endStream(why) // also ends a call that has yet to find out that its method streams
+		c.endStream(why) // also ends a call whose method is not yet known to be streaming
 		if c.streaming.Load() {
 			ids = append(ids, c.ID)
 		}
@@ -220,7 +225,7 @@ func (t *Table) EndStreams(conn any, why error) (ids []uint32) {
 	return ids
 }
 
-// Leave implements actors.Router.
+// Leave implements ports.Router.
 func (t *Table) Leave(conn any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,7 +235,7 @@ func (t *Table) Leave(conn any) {
 	}
 }
 
-// methodName returns the name of an rpc at a gRPC service.
+// methodName returns the gRPC method name for a client's RPC.
 func (e *entry) methodName(rpc string) protoreflect.Name {
 	if e.method != "" {
 		return e.method
@@ -238,7 +243,7 @@ func (e *entry) methodName(rpc string) protoreflect.Name {
 	return protoreflect.Name(lastPart(rpc))
 }
 
-// subjectFor returns the NATS subject of an rpc.
+// subjectFor returns the NATS subject for a client's RPC.
 func (e *entry) subjectFor(rpc string) string {
 	if prefix, ok := strings.CutSuffix(e.Subject, "*"); ok {
 		return prefix + lastPart(rpc)
@@ -246,5 +251,5 @@ func (e *entry) subjectFor(rpc string) string {
 	return e.Subject
 }
 
-// lastPart returns the part of an rpc's name after the last dot.
+// lastPart returns the part of an RPC name after the last dot.
 func lastPart(rpc string) string { return rpc[strings.LastIndexByte(rpc, '.')+1:] }

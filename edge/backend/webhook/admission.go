@@ -6,20 +6,22 @@ import (
 	"time"
 )
 
-// stalledAfter is how long a user or a tenant that has used up its share of the queue can
-// delay the journal reader without delivering an event.
+// stalledAfter is how long a user or tenant that has used up its share of the queue may
+// block the journal reader without any of its events being delivered.
 const stalledAfter = 2 * time.Second
 
-// Names of the users that several lanes share. No real user has these names.
+// Names of the pseudo-users that hold a tenant's anonymous sessions and its channels. No
+// real user can have these names.
 const (
 	anonymousUser = ""
 	channelsUser  = "\x00channels"
 )
 
-// origin says where an event belongs in the queue.
+// origin identifies the tenant, user and lane that an event belongs to.
 type origin struct{ tenant, user, lane string }
 
-// scope is a tenant, a user or a lane. Each scope contains the next one.
+// scope is a level of the queue's hierarchy. A tenant contains users, and a user contains
+// lanes.
 type scope int
 
 const (
@@ -29,19 +31,22 @@ const (
 	noScope
 )
 
-// idOf identifies a scope of o in a mark. It is a hash, so that its length is fixed.
+// idOf returns the ID under which a checkpoint stores the scope s of o. The ID is a hash,
+// so that it has a fixed length.
 func (o origin) idOf(s scope) string {
 	sum := sha256.Sum256([]byte([...]string{"t" + o.tenant, "u" + o.tenant + "/" + o.user, "l" + o.lane}[s]))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
-// checkRoom decides about the next event of an origin. If fits is false and overflowing is
-// a scope, that scope fails and has used up its share, so its events should stay in the
-// journal. If overflowing is noScope, the caller should wait for deliveries.
+// checkRoom reports whether the queue can accept the next event from an origin. If fits is
+// false and overflowing is noScope, the caller should wait for deliveries to free up room.
+// Any other value of overflowing names a scope that is failing and has used up its share.
+// That scope's events should stay in the journal.
 //
-// The shares depend on the free room, so that no scope can fill the queue: a user may have
-// as many events as there are free places, and a tenant nine times as many. Scopes narrower
-// than narrowest are not checked. The sizes of the scopes are multiplied by factor.
+// The shares depend on the free space, so that no scope can fill the queue. A user may have
+// as many events as there are free places, and a tenant may have nine times as many. Scopes
+// narrower than narrowest are not checked. The size of each scope is multiplied by factor
+// before the comparison.
 func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) (fits bool, overflowing scope) {
 	free := q.capacity - q.len()
 	t := q.tenants[o.tenant]
@@ -52,7 +57,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 		return false, laneScope
 	}
 	if u := t.users[o.user]; u != nil && narrowest >= userScope {
-		// A named user who fails gets a smaller share, which leaves room for several of them.
+		// A failing named user gets a smaller share, so that the queue has room for several
+		// such users.
 		fails := !u.isShared() && (u.breaker.isOpen() || u.failedLanes >= openAfter)
 		if size := factor * u.size; fails && 4*size >= free || size >= free && q.isStuck(&u.group, now) {
 			return false, userScope
@@ -69,7 +75,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 	return false, noScope
 }
 
-// isStuck reports whether waiting for a group would delay events that could be delivered.
+// isStuck reports whether a group is making no progress, so that waiting for it would delay
+// deliverable events of other groups.
 func (q *queue) isStuck(g *group, now time.Time) bool {
 	return !q.unreachable && (g.breaker.isOpen() || now.Sub(g.progress) >= stalledAfter)
 }

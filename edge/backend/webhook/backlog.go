@@ -10,29 +10,31 @@ import (
 )
 
 const (
-	// maxBacklogs is the number of backlogs of one receiver. Lanes may use half of them and
-	// users three quarters. Overflow: a wider scope gets the backlog, or the reader waits.
+	// maxBacklogs is the maximum number of backlogs per receiver. Lanes may use half of
+	// them, and users three quarters. Beyond those limits, the backlog is created for a
+	// wider scope, or the journal reader waits.
 	maxBacklogs = 100
-	// roomEvery is how often a reader that waits for room checks whether a scope has stalled.
-	roomEvery = 100 * time.Millisecond
-	// The pause between two catch-up passes is four times the duration of the first, within
-	// these limits, because each pass reads the whole journal.
-	catchUpFirst, catchUpMost = time.Second, time.Minute
+	// roomCheckInterval is how often a journal reader that is waiting for room checks
+	// whether a scope has stalled.
+	roomCheckInterval = 100 * time.Millisecond
+	// The pause after a catch-up pass is four times the duration of that pass, clamped to
+	// these limits. Passes are spaced out because each one reads the whole journal.
+	minCatchUpPause, maxCatchUpPause = time.Second, time.Minute
 )
 
-// backlog stands for the events of a failing tenant, user or lane that were left in the
-// journal, so that they do not fill the queue. readLoop skips these events. catchUpLoop
+// backlog represents the events of a failing tenant, user or lane that were left in the
+// journal so that they do not fill the queue. readLoop skips these events, and catchUpLoop
 // reads them when the scope has room again. An event belongs to the narrowest backlog that
 // contains it.
 type backlog struct {
-	from   position // the scope's events from here on have not been queued
+	from   position // position of the scope's first event that has not been queued
 	scope  scope
-	origin *origin // of one of the events; nil, like scope, until one has been read
-	active bool    // the current catch-up pass reads this backlog
+	origin *origin // origin of one of the events; origin and scope are unset until an event is read
+	active bool    // the current catch-up pass includes this backlog
 }
 
-// findBacklog returns the backlog that an event belongs to, or nil. nested is set if a wider
-// scope of the event has a backlog too. The caller holds mu.
+// findBacklog returns the backlog that an event belongs to, or nil. nested is true if a
+// wider scope of the event also has a backlog. The caller must hold mu.
 func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) {
 	if len(t.backlogs) == 0 {
 		return nil, false
@@ -49,18 +51,18 @@ func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) 
 	return found, false
 }
 
-// startBacklog leaves the events of a scope in the journal, from a position on. The caller
-// holds mu.
+// startBacklog starts leaving a scope's events in the journal, beginning at the given
+// position. The caller must hold mu.
 func (t *term) startBacklog(o origin, s scope, from position) {
 	if t.backlogs[o.idOf(s)] == nil {
-		t.log.Warn("a failing session, user or tenant has used up its share of the webhook queue; its further events wait in the journal",
+		t.log.Warn("a failing session, user or tenant has used up its share of the webhook queue; its remaining events wait in the journal",
 			"webhook", t.receiver.Name, "tenant", o.tenant, "user", strings.TrimPrefix(o.user, channelsUser))
 	}
 	t.backlogs[o.idOf(s)], t.changed = &backlog{from: from, scope: s, origin: &o}, true
 }
 
-// narrowestBacklog returns the narrowest scope for which a new backlog can be started.
-// The caller holds mu.
+// narrowestBacklog returns the narrowest scope for which a new backlog may be started. The
+// caller must hold mu.
 func (t *term) narrowestBacklog() scope {
 	switch n := len(t.backlogs); {
 	case n < maxBacklogs/2:
@@ -71,9 +73,9 @@ func (t *term) narrowestBacklog() scope {
 	return tenantScope
 }
 
-// awaitRoom waits until the queue has room for an event, and returns noScope, or until a
-// scope of the event overflows, and returns that scope. The caller holds mu, which is
-// released while waiting.
+// awaitRoom waits until the queue has room for an event, and then returns noScope. If one
+// of the event's scopes overflows first, it returns that scope. The caller must hold mu,
+// which awaitRoom releases while it waits.
 func (t *term) awaitRoom(ctx context.Context, o origin) (overflowing scope, err error) {
 	for {
 		fits, overflowing := t.queue.checkRoom(o, t.narrowestBacklog(), 1, time.Now())
@@ -81,7 +83,7 @@ func (t *term) awaitRoom(ctx context.Context, o origin) (overflowing scope, err 
 			return overflowing, nil
 		}
 		t.mu.Unlock()
-		timer := time.NewTimer(roomEvery)
+		timer := time.NewTimer(roomCheckInterval)
 		select {
 		case <-ctx.Done():
 		case <-t.room:
@@ -95,9 +97,10 @@ func (t *term) awaitRoom(ctx context.Context, o origin) (overflowing scope, err 
 	}
 }
 
-// catchUpLoop queues the events of backlogs whose scopes have room again, until ctx ends.
+// catchUpLoop periodically queues the events of backlogs whose scopes have room again. It
+// runs until ctx is canceled.
 func (t *term) catchUpLoop(ctx context.Context) {
-	pause := time.NewTimer(catchUpFirst)
+	pause := time.NewTimer(minCatchUpPause)
 	defer pause.Stop()
 	for {
 		select {
@@ -109,17 +112,18 @@ func (t *term) catchUpLoop(ctx context.Context) {
 		if t.activateBacklogs(began) {
 			t.catchUp(ctx)
 		}
-		pause.Reset(min(max(4*time.Since(began), catchUpFirst), catchUpMost))
+		pause.Reset(min(max(4*time.Since(began), minCatchUpPause), maxCatchUpPause))
 	}
 }
 
-// activateBacklogs selects the backlogs for the next pass, and reports whether there are any.
-// A scope must be down to half of its share, so that the pass makes progress.
+// activateBacklogs selects the backlogs for the next catch-up pass, and reports whether it
+// selected any. A scope must have drained to half of its share, so that the pass makes
+// progress.
 func (t *term) activateBacklogs(now time.Time) (found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.read.compare(t.mark.Next.position()) < 0 {
-		return false // readLoop has yet to queue the earlier events that the mark lists
+	if t.read.compare(t.checkpoint.Next.position()) < 0 {
+		return false // readLoop must first queue the undelivered events that the checkpoint lists
 	}
 	for _, b := range t.backlogs {
 		b.active = true
@@ -135,10 +139,11 @@ func (t *term) activateBacklogs(now time.Time) (found bool) {
 }
 
 // errCaughtUp ends a catch-up pass.
-var errCaughtUp = errors.New("webhook: the catch-up pass is complete")
+var errCaughtUp = errors.New("webhook: catch-up pass complete")
 
-// catchUp makes one pass over the journal. It ends when it has reached readLoop, which then
-// takes over the active backlogs' scopes, or when no backlog is active any more.
+// catchUp makes one pass over the journal. It ends when no backlog is active, or when it
+// reaches the position of readLoop. In the second case, the active backlogs are removed and
+// readLoop handles their scopes again.
 func (t *term) catchUp(ctx context.Context) {
 	events := newEventReader(t.receiver)
 	t.follow(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
@@ -168,7 +173,8 @@ func (t *term) catchUp(ctx context.Context) {
 	})
 }
 
-// addFromBacklog queues an event if it belongs to an active backlog. The caller holds mu.
+// addFromBacklog queues an event if it belongs to an active backlog. The caller must hold
+// mu.
 func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 	b, nested := t.findBacklog(c.origin, c.at)
 	if b == nil || !b.active {
@@ -183,10 +189,10 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 	case err != nil:
 		return err
 	case overflowing == noScope:
-		t.queue.pushed++ // a gap in the numbers keeps other events out of a range of dead letters
+		t.queue.pushed++ // skip a number, so that a dead-letter range cannot span unrelated events
 		t.queue.push(c.build(), time.Now())
 		t.queue.pushed++
-		nudge(t.wake)
+		notify(t.wake)
 	case overflowing > b.scope:
 		t.startBacklog(c.origin, overflowing, c.at)
 	default:
@@ -197,8 +203,9 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 	return nil
 }
 
-// countLostFromBacklogs reports the batches between from and batch, which the journal has
-// discarded, if an active backlog needed them. The caller holds mu.
+// countLostFromBacklogs is called when the journal has discarded the batches in [from,
+// batch). It reports the batches that an active backlog still needed. The caller must hold
+// mu.
 func (t *term) countLostFromBacklogs(from, batch uint64) {
 	needed := batch
 	for _, b := range t.backlogs {

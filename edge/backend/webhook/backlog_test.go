@@ -66,9 +66,9 @@ func TestFullQueue(t *testing.T) {
 			n.end()
 
 			// An earlier release reads only these members, and must not skip an undelivered event.
-			var released struct{ Next place }
+			var released struct{ Next storedPosition }
 			text, _, _ := w.Load(t.Context(), "crm")
-			if err := json.Unmarshal(text, &released); err != nil || released.Next != (place{1, 0}) {
+			if err := json.Unmarshal(text, &released); err != nil || released.Next != (storedPosition{1, 0}) {
 				t.Errorf("an earlier release would continue at %v (%v), want the first event", released.Next, err)
 			}
 
@@ -162,7 +162,7 @@ func TestReleasedMark(t *testing.T) {
 	}
 	w.start(t, x.Receiver)
 	x.await(t, 2)
-	await(t, "the mark is saved", func() bool { m := w.mark(t); return m.Waiting == 0 && m.Next == place{3, 0} })
+	await(t, "the mark is saved", func() bool { m := w.mark(t); return m.Waiting == 0 && m.Next == storedPosition{3, 0} })
 	if len(x.of("owed")) != 1 || len(x.of("next")) != 1 || eventsIn(w.mark(t).Dead) != 1 {
 		t.Errorf("got the events %+v and the mark %+v", x.events(), w.mark(t))
 	}
@@ -170,14 +170,14 @@ func TestReleasedMark(t *testing.T) {
 
 // TestMarkFits: the largest mark with backlogs is no larger than the largest without.
 func TestMarkFits(t *testing.T) {
-	far := place{1 << 30, 1 << 61}
-	plain, exact := new(mark), &mark{Failing: strings.Repeat("x", maxStatusBytes), Deferred: maxBacklogs}
-	plain.setProgress(progress{Next: far, Owed: slices.Repeat([]place{far}, maxOwed)})
-	p := progress{Next: far, Owed: slices.Repeat([]place{far}, maxOwedWithBacklogs), Backlogs: make(map[string]place)}
+	far := storedPosition{1 << 30, 1 << 61}
+	plain, exact := new(checkpoint), &checkpoint{Failing: strings.Repeat("x", maxStatusBytes), Deferred: maxBacklogs}
+	plain.setProgress(progress{Next: far, Owed: slices.Repeat([]storedPosition{far}, maxOwed)})
+	p := progress{Next: far, Owed: slices.Repeat([]storedPosition{far}, maxOwedWithBacklogs), Backlogs: make(map[string]storedPosition)}
 	for i := range maxBacklogs {
 		p.Backlogs[origin{tenant: fmt.Sprint(i)}.idOf(tenantScope)] = far
 	}
-	if exact.setProgress(p); len(exact.text()) > len(plain.text()) {
-		t.Errorf("got %d bytes, want at most %d", len(exact.text()), len(plain.text()))
+	if exact.setProgress(p); len(exact.encode()) > len(plain.encode()) {
+		t.Errorf("got %d bytes, want at most %d", len(exact.encode()), len(plain.encode()))
 	}
 }

@@ -6,33 +6,34 @@ import (
 )
 
 const (
-	// openAfter is the number of consecutive new failures that open a breaker.
+	// openAfter is the number of consecutive new failures that opens a circuit breaker.
 	openAfter = 3
-	// An open breaker allows one probe after each pause. The pause doubles from
-	// probeFirst to probeMost.
-	probeFirst, probeMost = time.Second, time.Minute
-	// The pause is shorter for an event that has no connection to earlier failures,
-	// because it will probably succeed: probeNew if it arrived after the last probe, and
-	// probeUntried otherwise.
+	// An open circuit breaker allows one probe after each pause. The pause starts at
+	// minProbePause and doubles up to maxProbePause.
+	minProbePause, maxProbePause = time.Second, time.Minute
+	// An event that is unrelated to the earlier failures will probably succeed, so its
+	// pause is shorter. The limit is probeNew if the event arrived after the last probe,
+	// and probeUntried otherwise.
 	probeNew, probeUntried = 2 * time.Second, 10 * time.Second
 )
 
-// breaker limits the requests for a user, a tenant or a whole receiver while they all
-// fail. Any success resets it to the zero value.
+// breaker is a circuit breaker. It limits the requests of a user, a tenant or a whole
+// receiver while all of those requests are failing. Any success resets it to the zero
+// value.
 type breaker struct {
-	// failures counts the sessions, users or tenants that have begun to fail since the
-	// last success. A repeated failure is not counted, because it is no evidence about
-	// the others.
+	// failures is the number of sessions, users or tenants that have started failing since
+	// the last success. A repeated failure is not counted, because it is no evidence that
+	// other sessions, users or tenants will fail.
 	failures int
-	since    time.Time // of the first of these failures
-	probes   int       // since the breaker opened
+	since    time.Time // time of the first counted failure
+	probes   int       // number of probes since the breaker opened
 	probed   time.Time // when the last probe started, or the breaker opened
 	retryAt  time.Time // end of the current pause
 }
 
 func (b *breaker) isOpen() bool { return b.failures >= openAfter }
 
-// addFailures counts new failures.
+// addFailures records n new failures.
 func (b *breaker) addFailures(n int, now time.Time) {
 	if b.isOpen() {
 		return
@@ -45,16 +46,17 @@ func (b *breaker) addFailures(n int, now time.Time) {
 	}
 }
 
-// startProbe begins the next pause if the breaker is open.
+// startProbe records a probe and starts the next pause. It does nothing if the breaker is
+// closed.
 func (b *breaker) startProbe(now time.Time) {
 	if b.isOpen() {
 		b.probes++
-		b.probed, b.retryAt = now, now.Add(backOff(probeFirst, probeMost, b.probes))
+		b.probed, b.retryAt = now, now.Add(backOff(minProbePause, maxProbePause, b.probes))
 	}
 }
 
-// probeAt returns when the breaker allows a probe, given the longest pause for it. The
-// result is zero if the breaker is closed.
+// probeAt returns the time at which the breaker allows the next probe, with the pause
+// capped at longest. It returns the zero time if the breaker is closed.
 func (b *breaker) probeAt(longest time.Duration) time.Time {
 	if !b.isOpen() {
 		return time.Time{}
@@ -62,28 +64,29 @@ func (b *breaker) probeAt(longest time.Duration) time.Time {
 	return earlier(b.retryAt, b.probed.Add(longest))
 }
 
-// pauseFor returns the longest pause for a probe with an event that arrived at a given
-// time. suspect means that the event belongs to a session or a user that fails.
+// pauseFor returns the maximum pause before a probe may carry an event that arrived at the
+// given time. suspect is true if the event belongs to a failing session or user.
 func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	switch {
 	case suspect:
-		return probeMost
+		return maxProbePause
 	case arrived.Before(b.probed):
 		return probeUntried
 	}
 	return probeNew
 }
 
-// backOff doubles first with each try, up to most, and subtracts a random part of up to half.
-func backOff(first, most time.Duration, tries int) time.Duration {
-	d := most
+// backOff returns an exponential backoff delay. The delay starts at first and doubles with
+// each try, up to limit. A random jitter of up to half the delay is subtracted.
+func backOff(first, limit time.Duration, tries int) time.Duration {
+	d := limit
 	if tries < 20 {
-		d = min(first<<max(tries-1, 0), most)
+		d = min(first<<max(tries-1, 0), limit)
 	}
 	return d - rand.N(d/2)
 }
 
-// earlier returns the earlier time. The zero time means never.
+// earlier returns the earlier of two times. The zero time means never.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -9,24 +9,24 @@ import (
 	"hawser/proto/names"
 )
 
-// channels knows which nodes follow a channel for their clients, as far as the receiver
-// wants to hear of it. It belongs to one goroutine.
+// channels tracks which nodes have subscribers on each channel that matches the receiver's
+// patterns. It is not safe for concurrent use.
 type channels struct {
 	patterns []string
-	nodes    map[channelKey]map[chapter]bool
-	held     map[chapter]map[channelKey]bool
+	nodes    map[channelKey]map[nodeIncarnation]bool
+	held     map[nodeIncarnation]map[channelKey]bool
 }
 
 type channelKey struct{ tenant, channel string }
 
-// chapter is one incarnation of a node.
-type chapter struct {
+// nodeIncarnation identifies one run of a node.
+type nodeIncarnation struct {
 	node        string
 	incarnation uint64
 }
 
-// change is a channel that was occupied or vacated. index is its place in the batch,
-// which does not depend on what other channels did.
+// change records that a channel became occupied or vacant. index is the event's index in
+// the batch, and does not depend on the changes to other channels.
 type change struct {
 	channelKey
 	kind  string
@@ -34,39 +34,40 @@ type change struct {
 }
 
 func newChannels(patterns []string) *channels {
-	return &channels{patterns: patterns, nodes: make(map[channelKey]map[chapter]bool), held: make(map[chapter]map[channelKey]bool)}
+	return &channels{patterns: patterns, nodes: make(map[channelKey]map[nodeIncarnation]bool), held: make(map[nodeIncarnation]map[channelKey]bool)}
 }
 
-// add notes a batch, and returns what changed by it, in the order of index. A chapter
-// that ends vacates the channels that its node followed.
+// add applies a journal batch and returns the resulting changes, sorted by index. When a
+// node's incarnation ends, the node is removed from all channels that it had subscribers
+// on.
 func (c *channels) add(b *clusterv1.JournalBatch) (all []change) {
 	if len(c.patterns) == 0 {
 		return nil
 	}
-	from := chapter{b.GetNode(), b.GetIncarnation()}
+	from := nodeIncarnation{b.GetNode(), b.GetIncarnation()}
 	for _, h := range b.GetHolds() {
 		key := channelKey{h.GetTenant(), h.GetChannel()}
 		if !slices.ContainsFunc(c.patterns, func(p string) bool { return names.Match(p, key.channel) }) {
 			continue
 		}
 		if h.GetEnded() {
-			all = c.leave(all, from, key)
+			all = c.removeNode(all, from, key)
 		} else {
-			all = c.enter(all, from, key)
+			all = c.addNode(all, from, key)
 		}
 	}
 	if s := b.GetState(); s == clusterv1.JournalState_JOURNAL_STATE_FENCED || s == clusterv1.JournalState_JOURNAL_STATE_SEALED {
 		for key := range c.held[from] {
-			all = c.leave(all, from, key)
+			all = c.removeNode(all, from, key)
 		}
 	}
 	slices.SortFunc(all, func(a, b change) int { return cmp.Compare(a.index, b.index) })
 	return all
 }
 
-func (c *channels) enter(all []change, from chapter, key channelKey) []change {
+func (c *channels) addNode(all []change, from nodeIncarnation, key channelKey) []change {
 	if c.nodes[key] == nil {
-		c.nodes[key] = make(map[chapter]bool)
+		c.nodes[key] = make(map[nodeIncarnation]bool)
 		all = append(all, change{key, ChannelOccupied, indexOf(key)})
 	}
 	if c.held[from] == nil {
@@ -76,7 +77,7 @@ func (c *channels) enter(all []change, from chapter, key channelKey) []change {
 	return all
 }
 
-func (c *channels) leave(all []change, from chapter, key channelKey) []change {
+func (c *channels) removeNode(all []change, from nodeIncarnation, key channelKey) []change {
 	if !c.nodes[key][from] {
 		return all
 	}
@@ -91,9 +92,11 @@ func (c *channels) leave(all []change, from chapter, key channelKey) []change {
 	return all
 }
 
-// indexOf is behind those of all records of a batch. A batch has a channel once.
+// indexOf returns the index of a channel's event in a batch. The index is greater than that
+// of any session record. A channel appears at most once in a batch, so a hash of its name
+// is sufficient.
 func indexOf(key channelKey) int {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(key.tenant + " " + key.channel)) // it never fails
+	_, _ = h.Write([]byte(key.tenant + " " + key.channel)) // never fails
 	return 1<<32 + int(h.Sum64()>>2)
 }

@@ -1,52 +1,57 @@
-// Package webhook tells applications over HTTP what happens to sessions. It reads the
-// journal of connections, so it knows also what became of those whose node died.
+// Package webhook notifies application backends of session and channel events over HTTP. It
+// derives the events from the cluster's session journal, so it also reports the sessions of
+// a node that has crashed.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Receiver: a URL that gets events, with its secrets and filters.
-//   - Event: what one record of the journal means for a session. Its id is made of the
-//     record, so that it is the same whichever node sends it.
-//   - Position: a record by the number of its batch in the journal, and its index there.
-//   - Lane: the events of one session that wait, in order. One request at a time has
-//     events of a lane.
-//   - Scope: a lane, a user or a tenant. The anonymous sessions of a tenant count as one
-//     user, and so do its channels.
-//   - Breaker: limits the requests of a user, a tenant or the receiver to occasional probes
-//     while they all fail.
-//   - Backlog: the events of a failing scope that stay in the journal, because the scope has
-//     used up its share of the queue.
-//   - Mark: what is saved of a receiver: how far it is, what is still owed to it before
-//     that, and what was given up.
-//   - Dead letter: an event that was given up. It is a position, and is read again from the
-//     journal when it is replayed.
-//   - Term: the time in which one node sends the events of a receiver.
+//   - A [Receiver] is a URL that receives events, together with its secrets and filters.
+//   - An event is the effect of one journal record on a session or a channel. Its ID is
+//     derived from the record, so the ID is the same regardless of which node sends the
+//     event.
+//   - A position identifies a journal record by its batch number and its index in the
+//     batch.
+//   - A lane is the ordered queue of events for one session or channel. At most one request
+//     for a lane is in flight at a time.
+//   - A scope is a lane, a user or a tenant. The anonymous sessions of a tenant count as
+//     one user, and the channels of a tenant count as another.
+//   - A circuit breaker limits a user, a tenant or the whole receiver to occasional probe
+//     requests while all of its requests are failing.
+//   - A backlog is the set of events that a failing scope leaves in the journal after it
+//     has used up its share of the queue.
+//   - A checkpoint is the saved state of a receiver. It holds the delivery position, the
+//     earlier events that are still undelivered, and the dead letters.
+//   - A dead letter is an event whose delivery was abandoned. Only its position is stored,
+//     and the event is read from the journal again when it is replayed.
+//   - A term is the period during which one node delivers the events of a receiver.
 //
-// # One node sends
+// # Single sender
 //
-// The node that leads the cluster sends. It saves marks only where the one before is
-// still its own, so another sender finds out within saveEvery. A new one reads the
-// journal from its begin, as what an event means depends on the connections before it,
-// and sends from the mark on. What was sent after the last mark is sent again, with the
-// same id.
+// The cluster leader delivers all events. It saves checkpoints with a compare-and-swap, so
+// a node that has been replaced as the sender detects this on its next save or check. A new
+// sender reads the journal from the beginning, because the meaning of a record depends on
+// earlier connections. It resumes delivery at the checkpoint. Events that were delivered
+// after the last checkpoint are sent again, with the same IDs.
 //
 // # Isolation
 //
-// Tenants take turns, and so do the users of a tenant (schedule.go). No user or tenant can
-// occupy all request slots or the whole queue (admission.go). A failure counts against the
-// smallest scope that explains it (outcome.go), so one failing user never opens the breaker
-// of a tenant.
+// Tenants are served in round-robin order, and so are the users within a tenant
+// (schedule.go). No user or tenant can occupy all request slots or the whole queue
+// (admission.go). A failure is attributed to the smallest scope that explains it
+// (outcome.go), so a single failing user never opens a tenant's circuit breaker.
 //
 // # Goroutines
 //
-//   - Run, of the caller, begins and ends the terms, and joins them.
-//   - Each term has one that reads the journal, one that reads it again for backlogs, one
-//     that starts requests, and one for each request.
+//   - Service.Run, which runs on the caller's goroutine, starts and stops the terms and
+//     waits for them.
+//   - Each term has four goroutines. They read the journal, reread it for backlogs, start
+//     requests, and save checkpoints. Each request also runs in its own goroutine.
 //
-// # Queues and their overflows
+// # Limits
 //
-//	events of a receiver that wait   maxWaiting     the others stay in the journal
-//	backlogs                         maxBacklogs    the reader waits for room
-//	requests to a receiver           Concurrency    wait for their turn
-//	what is owed, in a mark          maxOwed        later events may be sent again by the next node
-//	dead letters, in a mark          maxDead        ranges merge, and a replay sends what is between
+//	resource                            limit        when exceeded
+//	queued events per receiver          maxWaiting   further events stay in the journal
+//	backlogs                            maxBacklogs  the journal reader waits for room
+//	concurrent requests per receiver    Concurrency  further requests wait
+//	undelivered events in a checkpoint  maxOwed      the next sender may repeat later events
+//	dead-letter ranges in a checkpoint  maxDead      ranges merge; a replay also sends the events between them
 package webhook

@@ -14,57 +14,58 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Types of events.
+// Session event types.
 const (
-	SessionOpened   = "session.opened"   // it has a connection
-	SessionMoved    = "session.moved"    // it has one on another node than before
-	SessionClosed   = "session.closed"   // it has none any more
-	SessionReplaced = "session.replaced" // an older one ended, and it has a newer
+	SessionOpened   = "session.opened"   // the session has connected
+	SessionMoved    = "session.moved"    // the session has resumed on a different node
+	SessionClosed   = "session.closed"   // the session's current connection has ended
+	SessionReplaced = "session.replaced" // a connection has ended after a newer connection replaced it
 )
 
-// Types of events of channels, for receivers with Channels.
+// Channel event types. They are sent only to receivers that set Channels.
 const (
-	ChannelOccupied = "channel.occupied" // it has a subscriber
-	ChannelVacated  = "channel.vacated"  // it has none any more
+	ChannelOccupied = "channel.occupied" // the channel gained its first subscriber
+	ChannelVacated  = "channel.vacated"  // the channel lost its last subscriber
 )
 
-// Types are all types of events.
+// Types lists all event types.
 var Types = []string{SessionOpened, SessionMoved, SessionClosed, SessionReplaced, ChannelOccupied, ChannelVacated}
 
-// position is a record of the journal.
+// position identifies a record in the journal.
 type position struct {
-	batch uint64 // number in the stream
-	index int    // in the batch
+	batch uint64 // sequence number in the JetStream stream
+	index int    // index within the batch
 }
 
 func (p position) compare(q position) int {
 	return cmp.Or(cmp.Compare(p.batch, q.batch), cmp.Compare(p.index, q.index))
 }
 
-// event is one that waits to be sent.
+// event is a webhook event that is waiting to be delivered.
 type event struct {
 	origin
 	at     position
 	id     string
-	time   time.Time // from which it grows old: when it happened, or was to be replayed
+	time   time.Time // start of the event's age: when it occurred, or when its replay was requested
 	body   json.RawMessage
-	replay bool // it was a dead letter
+	replay bool // the event is a replayed dead letter
 
-	// Of the queue.
-	place  *list.Element
-	tries  int
-	number uint64 // counts the events of a term
+	// These fields are managed by the queue.
+	element *list.Element
+	tries   int
+	number  uint64 // sequence number of the event within the term
 }
 
-// message is the JSON of an event, as Standard Webhooks recommends it.
+// message is the JSON body of a session event, in the form that the Standard Webhooks
+// specification recommends.
 type message struct {
 	Type      string  `json:"type"`
-	ID        string  `json:"id"` // as the header webhook-id of a request with this event only
+	ID        string  `json:"id"` // equals the webhook-id header if the request has only this event
 	Timestamp string  `json:"timestamp"`
 	Data      session `json:"data"`
 }
 
-// channelMessage is that of an event of a channel.
+// channelMessage is the JSON body of a channel event.
 type channelMessage struct {
 	Type      string `json:"type"`
 	ID        string `json:"id"`
@@ -75,32 +76,34 @@ type channelMessage struct {
 	} `json:"data"`
 }
 
-// timeForm is RFC 3339 with milliseconds.
-const timeForm = "2006-01-02T15:04:05.000Z"
+// timeFormat is RFC 3339 with milliseconds.
+const timeFormat = "2006-01-02T15:04:05.000Z"
 
-// session is the data of events of sessions, named as journal.SessionEvent has it.
+// session is the data of a session event. The field names match those of
+// journal.SessionEvent.
 type session struct {
 	Tenant     string `json:"tenant"`
 	Session    string `json:"session"`
 	User       string `json:"user,omitempty"`
 	Generation uint64 `json:"generation"`
 	Node       string `json:"node"`
-	// Claims of the user's token that auth.app_claims names.
+	// AppClaims holds the token claims that auth.app_claims selects.
 	AppClaims json.RawMessage `json:"app_claims,omitempty"`
-	// Of opened and moved.
+	// These fields are set for session.opened and session.moved.
 	Resumed bool   `json:"resumed,omitempty"`
 	From    string `json:"from,omitempty"`
 	Remote  string `json:"remote,omitempty"`
 	Client  string `json:"client,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Of opened: the connection was reported as node_lost, but stayed open.
+	// Restored is set for session.opened if the connection was reported as node_lost but
+	// had actually stayed open.
 	Restored bool `json:"restored,omitempty"`
-	// Of closed and replaced.
+	// These fields are set for session.closed and session.replaced.
 	Cause string `json:"cause,omitempty"`
 	Code  uint32 `json:"code,omitempty"`
 }
 
-// newEvent makes the event of one record.
+// newEvent builds the event for a session record.
 func newEvent(kind string, b *clusterv1.JournalBatch, r *clusterv1.JournalRecord, at position) *event {
 	data := session{Tenant: r.GetTenant(), Session: r.GetSession(), User: r.GetUser(), Generation: r.GetGeneration(), Node: b.GetNode(),
 		Restored: r.GetPriorConn() != 0, Resumed: r.GetResumed(), From: r.GetFrom(), Remote: r.GetRemote(), Client: r.GetClientName(), Version: r.GetClientVersion(), AppClaims: claims.Object(r.GetAppClaims())}
@@ -108,29 +111,29 @@ func newEvent(kind string, b *clusterv1.JournalBatch, r *clusterv1.JournalRecord
 		data.Cause, data.Code = cause.Code(r.GetCause()).String(), r.GetCause()
 	}
 	e := &event{at: at, id: idOf(b, at.index), origin: originOfSession(r), time: time.UnixMilli(r.GetTimeMs()).UTC()}
-	body, err := json.Marshal(message{Type: kind, ID: e.id, Timestamp: e.time.Format(timeForm), Data: data})
+	body, err := json.Marshal(message{Type: kind, ID: e.id, Timestamp: e.time.Format(timeFormat), Data: data})
 	if err != nil {
-		panic("webhook: event: " + err.Error()) // strings, numbers and valid JSON always marshal
+		panic("webhook: cannot encode event: " + err.Error()) // cannot happen for strings, numbers and valid JSON
 	}
 	e.body = body
 	return e
 }
 
-// newChannelEvent makes the event of a channel that a batch occupied or vacated.
+// newChannelEvent builds the event for a channel that became occupied or vacant.
 func newChannelEvent(c change, b *clusterv1.JournalBatch, at position) *event {
 	e := &event{at: at, id: idOf(b, at.index), origin: originOfChannel(c), time: time.UnixMilli(b.GetTimeMs()).UTC()}
-	m := channelMessage{Type: c.kind, ID: e.id, Timestamp: e.time.Format(timeForm)}
+	m := channelMessage{Type: c.kind, ID: e.id, Timestamp: e.time.Format(timeFormat)}
 	m.Data.Tenant, m.Data.Channel = c.tenant, c.channel
 	body, err := json.Marshal(m)
 	if err != nil {
-		panic("webhook: event: " + err.Error()) // strings always marshal
+		panic("webhook: cannot encode event: " + err.Error()) // cannot happen for strings
 	}
 	e.body = body
 	return e
 }
 
-// idOf is the same for a record on every node, and has no dot: see Standard Webhooks
-// on what is signed.
+// idOf returns the event ID for a record. Every node computes the same ID. The ID contains
+// no dot, because Standard Webhooks uses dots as separators in the signed content.
 func idOf(b *clusterv1.JournalBatch, index int) string {
 	text := []byte(b.GetNode() + "/")
 	for _, n := range []uint64{b.GetIncarnation(), b.GetNumber(), uint64(b.GetTimeMs()), uint64(index)} {

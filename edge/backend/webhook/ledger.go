@@ -7,27 +7,28 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// ledger knows which connection of each session is the newest, and so what a record
-// means for its session. It belongs to one goroutine, and must get the journal from its
-// begin.
+// ledger tracks the newest connection of each session, which determines the event type of
+// each record. It must be given the journal from the beginning. It is not safe for
+// concurrent use.
 type ledger struct {
 	seed     maphash.Seed
-	sessions map[uint64]seat // by a hash of tenant and session: there may be millions
+	sessions map[uint64]sessionState // keyed by a hash of tenant and session, because there may be millions
 }
 
-// seat is a session with a connection.
-type seat struct {
-	newest     uint64 // hash of the connection; 0: it has ended
-	generation uint64 // of newest
-	open       int    // connections without an end
+// sessionState is the state of a session that has at least one open connection.
+type sessionState struct {
+	newest     uint64 // hash of the newest connection, or 0 if that connection has ended
+	generation uint64 // generation of the newest connection
+	open       int    // number of connections that have no close record yet
 }
 
 func newLedger() *ledger {
-	return &ledger{seed: maphash.MakeSeed(), sessions: make(map[uint64]seat)}
+	return &ledger{seed: maphash.MakeSeed(), sessions: make(map[uint64]sessionState)}
 }
 
-// add notes one record, and returns the type of its event. The client of a node that
-// died is back long before the node's records are closed: that ends no session.
+// add applies one record and returns its event type. When a node crashes, its clients
+// reconnect long before its connections are recorded as closed. Such a late close record
+// yields SessionReplaced, not SessionClosed.
 func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kind string) {
 	key, conn := l.sessionOf(r), l.connOf(b, r)
 	s := l.sessions[key]
@@ -43,7 +44,7 @@ func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kin
 	}
 	kind = SessionClosed
 	switch {
-	case s.open == 0: // it opened before all that the journal has
+	case s.open == 0: // the connection opened before the oldest record in the journal
 		return kind
 	case s.newest != conn:
 		kind = SessionReplaced
@@ -58,13 +59,13 @@ func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kin
 	return kind
 }
 
-// sessionOf is a hash of the session of a record.
+// sessionOf returns a hash that identifies the session of a record.
 func (l *ledger) sessionOf(r *clusterv1.JournalRecord) uint64 {
 	return maphash.String(l.seed, r.GetSession()) ^ bits.RotateLeft64(maphash.String(l.seed, r.GetTenant()), 1)
 }
 
-// connOf is a hash of the connection of a record, above 0.
+// connOf returns a nonzero hash that identifies the connection of a record.
 func (l *ledger) connOf(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) uint64 {
-	const odd = 0x9e3779b97f4a7c15 // spreads small numbers
+	const odd = 0x9e3779b97f4a7c15 // spreads small numbers over all 64 bits
 	return max(1, maphash.String(l.seed, b.GetNode())^b.GetIncarnation()*odd^bits.RotateLeft64(r.GetConn()*odd, 32))
 }

@@ -6,16 +6,17 @@ import (
 )
 
 const (
-	// The pause after a lane has failed doubles from laneRetryFirst to laneRetryMost.
-	laneRetryFirst, laneRetryMost = 2 * time.Second, 5 * time.Minute
-	// maxRetryAfter is the longest pause that a receiver can ask for.
+	// The retry delay of a failed lane starts at minLaneRetry and doubles up to
+	// maxLaneRetry.
+	minLaneRetry, maxLaneRetry = 2 * time.Second, 5 * time.Minute
+	// maxRetryAfter is the longest delay that a receiver can request with Retry-After.
 	maxRetryAfter = time.Hour
 )
 
-// recordSuccess removes the events of a request that the receiver accepted, and closes the
-// breakers that the request passed.
+// recordSuccess removes the events of a successful request from the queue. It closes the
+// circuit breakers of the request's users, of its tenant and of the receiver.
 func (q *queue) recordSuccess(r *request, now time.Time) {
-	q.countFlying(r, -1)
+	q.countInFlight(r, -1)
 	for _, e := range r.events {
 		q.drop(e)
 	}
@@ -35,18 +36,19 @@ func (q *queue) recordSuccess(r *request, now time.Time) {
 // recordFailure returns the events of a failed request to the queue. It attributes the
 // failure to the smallest scope that explains it: a lane, a user, a tenant or the receiver.
 func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
-	q.countFlying(r, -1)
+	q.countInFlight(r, -1)
 	if q.unreachable = f.unreachable; f.unreachable {
 		for _, l := range r.lanes {
 			q.requeue(l)
 		}
 		q.breaker.addFailures(openAfter, now)
-		q.hold = later(q.hold, now.Add(backOff(probeFirst, probeMost, q.breaker.probes)))
+		q.hold = later(q.hold, now.Add(backOff(minProbePause, maxProbePause, q.breaker.probes)))
 		q.setDown(f.err, q.breaker.since)
 		return
 	}
 	u, t := r.users[0], r.users[0].tenant
-	// The receiver has accepted other events since this user or tenant began to fail.
+	// The failure is isolated if the receiver has accepted other events since this user or
+	// tenant started failing.
 	isolated := len(r.users) == 1 && u.failedLanes > 0 && q.succeeded.After(u.failedSince) ||
 		t.breaker.failures > 0 && q.succeeded.After(t.breaker.since)
 	q.countFailure(r, f, now)
@@ -65,18 +67,19 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 		u.hold = later(u.hold, retryAfter)
 	}
 	for _, l := range r.lanes {
-		if !l.failed || q.isProbing(u) { // the breaker sets the pace
+		if !l.failed || q.isProbing(u) { // the circuit breaker controls the retry rate
 			q.requeue(l)
 			continue
 		}
-		l.rest = later(retryAfter, now.Add(backOff(laneRetryFirst, laneRetryMost, l.events[0].tries)))
-		q.wakeAt = earlier(q.wakeAt, l.rest)
-		q.move(l, &q.resting)
+		l.retryAt = later(retryAfter, now.Add(backOff(minLaneRetry, maxLaneRetry, l.events[0].tries)))
+		q.wakeAt = earlier(q.wakeAt, l.retryAt)
+		q.move(l, &q.retrying)
 	}
 }
 
-// countFailure marks the lanes and users of a failed request, and informs the breakers. The
-// events of a batch are retried one by one, because it is unknown which of them failed.
+// countFailure marks the lanes and users of a failed request, and updates the circuit
+// breakers. The events of a failed batch are retried individually, because it is not known
+// which event caused the failure.
 func (q *queue) countFailure(r *request, f *failure, now time.Time) {
 	l, u, t := r.lanes[0], r.users[0], r.users[0].tenant
 	countForTenant := func() {
@@ -110,8 +113,9 @@ func (q *queue) countFailure(r *request, f *failure, now time.Time) {
 	}
 }
 
-// updateDown marks the receiver as down if requests for several users have failed and none
-// has succeeded since. If all clients are anonymous, several sessions count as several users.
+// updateDown marks the receiver as down if requests for several users have failed and no
+// request has succeeded since. If all clients are anonymous, each session counts as a
+// separate user.
 func (q *queue) updateDown(u *user, err error) {
 	t := u.tenant
 	switch {
@@ -131,8 +135,8 @@ func (q *queue) setDown(err error, since time.Time) {
 	q.down = err
 }
 
-// failingError describes the users whose events fail while the receiver is not down. It is
-// nil if there are none.
+// failingError returns an error that describes the users whose events are failing. It
+// returns nil if there are no such users, or if the whole receiver is down.
 func (q *queue) failingError() error {
 	var worst *user
 	for u := range q.failing {
@@ -149,7 +153,7 @@ func (q *queue) failingError() error {
 	return fmt.Errorf("events of %d users, including %s: %w", len(q.failing), worst.describe(), worst.err)
 }
 
-// describe names a user for operators.
+// describe returns a description of the user for log and status messages.
 func (u *user) describe() string {
 	switch u.name {
 	case anonymousUser:

@@ -15,21 +15,23 @@ import (
 )
 
 const (
-	// maxAnswer is how much of an answer is read. What it says does not matter.
-	maxAnswer = 4 << 10 // bytes
-	userAgent = "hawser-webhook"
-	jsonType  = "application/json"
+	// maxResponseBytes is the amount of a response body that is read. The content is
+	// ignored.
+	maxResponseBytes = 4 << 10
+	userAgent        = "hawser-webhook"
+	jsonType         = "application/json"
 )
 
-// failure is why a receiver did not take a request.
+// failure describes why a receiver did not accept a request.
 type failure struct {
 	err         error
-	unreachable bool          // no connection could be made
-	unavailable bool          // the status is about the receiver, and usually not about the events
-	wait        time.Duration // how long it wants to be left alone
+	unreachable bool          // no connection could be established
+	unavailable bool          // the status usually indicates a problem with the receiver, not with the events
+	wait        time.Duration // how long the receiver requested to wait before a retry
 }
 
-// post sends some events of one tenant to a receiver; nil: it took them.
+// post sends events of one tenant to a receiver. It returns nil if the receiver accepted
+// them.
 func post(ctx context.Context, client *http.Client, r Receiver, events []*event) *failure {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
@@ -39,24 +41,25 @@ func post(ctx context.Context, client *http.Client, r Receiver, events []*event)
 		return &failure{err: err, unreachable: true}
 	}
 	now := time.Now()
-	// Standard Webhooks names the headers in lower case; HTTP does not care.
+	// Standard Webhooks spells these headers in lower case, but HTTP header names are
+	// case-insensitive.
 	request.Header.Set("Webhook-Id", id)
 	request.Header.Set("Webhook-Timestamp", strconv.FormatInt(now.Unix(), 10))
 	request.Header.Set("Webhook-Signature", sign(r.Secrets, id, now, body))
 	request.Header.Set("Content-Type", jsonType)
 	request.Header.Set("User-Agent", userAgent)
 	request.Header.Set("Accept-Encoding", "identity")
-	answer, err := client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return failureOf(err)
 	}
-	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, maxAnswer) // the status has been said
-	return judge(answer)
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // only the status matters
+	return classifyResponse(response)
 }
 
-// requestOf returns the id and the body of a request: an event, or where the receiver
-// takes several a list of them.
+// requestOf returns the ID and the body of a request. The body is a single event, or a JSON
+// array of events if the receiver has batching enabled.
 func requestOf(r Receiver, events []*event) (id string, body []byte) {
 	if r.Batch == 1 {
 		return events[0].id, events[0].body
@@ -75,10 +78,10 @@ func requestOf(r Receiver, events []*event) (id string, body []byte) {
 	return id, append(body, ']')
 }
 
-// failureOf classifies a request that got no response.
+// failureOf classifies the error of a request that received no response.
 func failureOf(err error) *failure {
 	if request, ok := errors.AsType[*url.Error](err); ok {
-		err = request.Err // without the URL, which may contain a secret
+		err = request.Err // omit the URL, which may contain a secret
 	}
 	if _, unreachable := errors.AsType[*outbound.UnreachableError](err); unreachable {
 		return &failure{err: err, unreachable: true}
@@ -89,19 +92,20 @@ func failureOf(err error) *failure {
 	return &failure{err: err}
 }
 
-// judge reads an answer as Standard Webhooks says: 2xx is the only success.
-func judge(answer *http.Response) *failure {
-	code := answer.StatusCode
+// classifyResponse returns the failure that a response indicates, or nil for success. As
+// Standard Webhooks specifies, only a 2xx status is a success.
+func classifyResponse(response *http.Response) *failure {
+	code := response.StatusCode
 	if code >= 200 && code < 300 {
 		return nil
 	}
-	f := &failure{err: fmt.Errorf("status %d %s", code, http.StatusText(code)), wait: retryAfter(answer.Header.Get("Retry-After"))}
+	f := &failure{err: fmt.Errorf("status %d %s", code, http.StatusText(code)), wait: retryAfter(response.Header.Get("Retry-After"))}
 	switch {
 	case code >= 300 && code < 400:
-		f.err = fmt.Errorf("status %d: redirects are not followed, so set url to the target of the redirect", code)
+		f.err = fmt.Errorf("status %d: redirects are not followed; set url to the redirect target", code)
 		f.unavailable = true
 	case code == http.StatusGone:
-		f.err = errors.New("status 410 Gone: the receiver wants no more events, so remove it from webhooks")
+		f.err = errors.New("status 410 Gone: the receiver no longer accepts events; remove it from webhooks in the configuration")
 		f.unavailable, f.wait = true, maxRetryAfter
 	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable:
 		f.unavailable = true
@@ -109,7 +113,7 @@ func judge(answer *http.Response) *failure {
 	return f
 }
 
-// retryAfter reads the header, as seconds or a date.
+// retryAfter parses a Retry-After header, which holds either a number of seconds or a date.
 func retryAfter(text string) time.Duration {
 	if seconds, err := strconv.Atoi(text); err == nil {
 		return time.Duration(min(max(seconds, 0), int(maxRetryAfter/time.Second))) * time.Second

@@ -8,21 +8,21 @@ import (
 )
 
 const (
-	// minSummarized is the fewest undelivered events of a user or a tenant that a mark
-	// records as a backlog instead of listing them.
+	// minSummarized is the minimum number of undelivered events at which a checkpoint may
+	// record a user or tenant as a backlog instead of listing each event.
 	minSummarized = 20
-	// maxStatusBytes bounds each of the error texts in a mark.
+	// maxStatusBytes is the maximum length of each error message in a checkpoint.
 	maxStatusBytes = 600
 )
 
-// snapshot returns the current mark. The caller holds mu.
-func (t *term) snapshot(now time.Time) *mark {
-	m := *t.mark
+// snapshot returns a checkpoint of the current state. The caller must hold mu.
+func (t *term) snapshot(now time.Time) *checkpoint {
+	m := *t.checkpoint
 	if t.read.compare(m.Next.position()) >= 0 {
-		m.Next = placeOf(t.read)
-		clear(t.owed) // any that remain are no longer in the journal
+		m.Next = storePosition(t.read)
+		clear(t.owed) // any remaining events are no longer in the journal
 		if t.replays == 0 {
-			t.mark.Replay, m.Replay = nil, nil
+			t.checkpoint.Replay, m.Replay = nil, nil
 		}
 	}
 	m.setProgress(t.progress(m.Next, now))
@@ -47,27 +47,27 @@ func statusText(err error) string {
 	return text[:min(len(text), maxStatusBytes)]
 }
 
-// progress describes the undelivered events before next. The caller holds mu.
-func (t *term) progress(next place, now time.Time) progress {
-	p := progress{Next: next, Backlogs: make(map[string]place)}
+// progress returns the undelivered events before next. The caller must hold mu.
+func (t *term) progress(next storedPosition, now time.Time) progress {
+	p := progress{Next: next, Backlogs: make(map[string]storedPosition)}
 	for id, b := range t.backlogs {
-		p.Backlogs[id] = placeOf(b.from)
+		p.Backlogs[id] = storePosition(b.from)
 	}
 	var summarized map[*group]string
 	if t.queue.len()+len(t.owed) > maxOwedWithBacklogs {
 		summarized = t.queue.largestStuckGroups(max(0, min(maxBacklogs/4, maxBacklogs-len(t.backlogs))), now)
 	}
-	most := maxOwed
+	limit := maxOwed
 	if len(p.Backlogs)+len(summarized) > 0 {
-		most = maxOwedWithBacklogs
+		limit = maxOwedWithBacklogs
 	}
-	// An event that does not fit into Owed lowers Next, so that the events after it are sent
-	// again if this node fails.
+	// If an event does not fit in Owed, move Next back to it. The events after it will then
+	// be sent again if this node fails.
 	owe := func(at position) {
-		if len(p.Owed) < most {
-			p.Owed = append(p.Owed, placeOf(at))
+		if len(p.Owed) < limit {
+			p.Owed = append(p.Owed, storePosition(at))
 		} else if at.compare(p.Next.position()) < 0 {
-			p.Next = placeOf(at)
+			p.Next = storePosition(at)
 		}
 	}
 	for at := t.queue.waiting.Front(); at != nil; at = at.Next() {
@@ -82,7 +82,7 @@ func (t *term) progress(next place, now time.Time) progress {
 				break
 			}
 		} else if from, known := p.Backlogs[id]; !known || e.at.compare(from.position()) < 0 {
-			p.Backlogs[id] = placeOf(e.at)
+			p.Backlogs[id] = storePosition(e.at)
 		}
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(t.owed), position.compare) {
@@ -91,9 +91,10 @@ func (t *term) progress(next place, now time.Time) progress {
 	return p
 }
 
-// largestStuckGroups returns the ids of the failing tenants and users with the most events.
-// Listing their events would crowd those of other users out of the mark.
-func (q *queue) largestStuckGroups(most int, now time.Time) map[*group]string {
+// largestStuckGroups returns the scope IDs of the failing tenants and users that have the
+// most queued events. Listing their events individually would leave no room in the
+// checkpoint for the events of other users.
+func (q *queue) largestStuckGroups(limit int, now time.Time) map[*group]string {
 	type stuck struct {
 		*group
 		origin origin
@@ -101,7 +102,7 @@ func (q *queue) largestStuckGroups(most int, now time.Time) map[*group]string {
 	}
 	var all []stuck
 	for _, t := range q.tenants {
-		if t.size >= minSummarized && t.breaker.isOpen() && len(t.users) > most && !q.unreachable {
+		if t.size >= minSummarized && t.breaker.isOpen() && len(t.users) > limit && !q.unreachable {
 			all = append(all, stuck{&t.group, origin{tenant: t.name}, tenantScope})
 			continue
 		}
@@ -113,7 +114,7 @@ func (q *queue) largestStuckGroups(most int, now time.Time) map[*group]string {
 	}
 	slices.SortFunc(all, func(a, b stuck) int { return cmp.Compare(b.size, a.size) })
 	ids := make(map[*group]string)
-	for _, s := range all[:min(len(all), most)] {
+	for _, s := range all[:min(len(all), limit)] {
 		ids[s.group] = s.origin.idOf(s.scope)
 	}
 	return ids

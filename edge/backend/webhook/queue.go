@@ -5,43 +5,43 @@ import (
 	"time"
 )
 
-// maxWaiting is the number of events of one receiver that are kept in memory. The others
-// stay in the journal.
+// maxWaiting is the maximum number of events per receiver that are kept in memory. Further
+// events stay in the journal.
 const maxWaiting = 10_000
 
-// queue holds the undelivered events of one receiver, grouped by tenant, user and lane.
-// It has no clock and no lock; the caller supplies both.
+// queue holds the undelivered events of one receiver, grouped by tenant, user and lane. It
+// neither reads the clock nor locks. The caller passes the time and provides the locking.
 type queue struct {
 	concurrency, batch int
-	capacity           int // events
+	capacity           int // maximum number of events
 
-	waiting  list.List     // of *event, in journal order, including events in flight
-	inserted *list.Element // the last event that was inserted before the end of waiting
+	waiting  list.List     // holds *event in journal order, including events in flight
+	inserted *list.Element // the last event that was inserted out of order
 	pushed   uint64
 	tenants  map[string]*tenant
 	lanes    map[string]*lane
-	ready    list.List // of *tenant with a ready user, in the order of their turns
-	resting  list.List // of *lane that waits for a retry
-	wakeAt   time.Time // no resting lane is due before this time
-	flying   int       // requests in flight
-	suspects int       // requests in flight for lanes or users that fail
+	ready    list.List // holds each *tenant that has a ready user, in round-robin order
+	retrying list.List // holds each *lane that is waiting for a retry
+	wakeAt   time.Time // no lane in retrying is due before this time
+	inFlight int       // requests in flight
+	suspects int       // requests in flight for failing lanes or users
 
 	breaker     breaker
 	hold        time.Time // no request starts before this time
 	unreachable bool      // the last request could not connect
 	succeeded   time.Time // when the last request succeeded
-	hasUsers    bool      // the queue has seen an event of a named user
+	hasUsers    bool      // an event of a named user has been queued
 	down        error     // why the receiver accepts no events, or nil
 	downSince   time.Time
-	failing     map[*user]bool // users with a failed lane
+	failing     map[*user]bool // users that have a failed lane
 }
 
-// group is the state that tenants and users have in common.
+// group holds the state that is common to tenants and users.
 type group struct {
 	name     string
 	size     int           // events in the queue
-	flying   int           // requests in flight
-	turn     *list.Element // in the parent's ready list; nil if nothing is ready
+	inFlight int           // requests in flight
+	turn     *list.Element // element of the parent's ready list; nil if the group is not ready
 	progress time.Time     // when the group was created, or a request last succeeded
 	breaker  breaker
 	hold     time.Time // no request starts before this time
@@ -50,35 +50,35 @@ type group struct {
 type tenant struct {
 	group
 	users map[string]*user
-	ready list.List // of *user with a ready lane, in the order of their turns
+	ready list.List // holds each *user that has a ready lane, in round-robin order
 }
 
-// user holds the lanes of one user. The anonymous sessions of a tenant share one user, and
-// so do its channels.
+// user holds the lanes of one user. The anonymous sessions of a tenant share one
+// pseudo-user, and the channels of a tenant share another.
 type user struct {
 	group
 	tenant         *tenant
-	fresh, retries list.List // of *lane that is ready, and has not or has failed
-	retryNext      bool      // fresh and retries take turns
+	fresh, retries list.List // ready lanes; retries holds the lanes that have failed
+	retryNext      bool      // alternates between fresh and retries
 	failedLanes    int
-	failedSince    time.Time // since when failedLanes is above 0
-	lastFailed     bool      // the last request with events of this user failed
-	err            error     // of the last failed request
+	failedSince    time.Time // when failedLanes last became nonzero
+	lastFailed     bool      // the last request with this user's events failed
+	err            error     // error of the last failed request
 }
 
 func (u *user) isShared() bool { return u.name == anonymousUser || u.name == channelsUser }
 
-// lane holds the events of one session or channel, in order. At most one request at a time
-// has events of a lane.
+// lane holds the events of one session or channel, in order. At most one request for a lane
+// is in flight at a time.
 type lane struct {
 	user    *user
 	events  []*event
-	in      *list.List // nil while a request is in flight
-	place   *list.Element
+	list    *list.List // the list that holds the lane; nil while a request is in flight
+	element *list.Element
 	arrived time.Time // when the lane was created
-	rest    time.Time // until when it stays in queue.resting
-	failed  bool      // its last request, with a single event, failed
-	alone   bool      // it was in a batch that failed, so its next event is sent by itself
+	retryAt time.Time // when the lane leaves queue.retrying
+	failed  bool      // the lane's last single-event request failed
+	alone   bool      // the lane was part of a failed batch, so its next event is sent alone
 }
 
 func newQueue(concurrency, batch int) *queue {
@@ -88,7 +88,7 @@ func newQueue(concurrency, batch int) *queue {
 
 func (q *queue) len() int { return q.waiting.Len() }
 
-// oldest returns the first event in journal order, or nil.
+// oldest returns the first event in journal order, or nil if the queue is empty.
 func (q *queue) oldest() *event {
 	if first := q.waiting.Front(); first != nil {
 		return first.Value.(*event)
@@ -114,11 +114,12 @@ func (q *queue) push(e *event, now time.Time) {
 	q.hasUsers = q.hasUsers || !l.user.isShared()
 }
 
-// insertInOrder adds an event to waiting. Only the events of a backlog arrive out of order.
+// insertInOrder adds an event to q.waiting, keeping the list in journal order. Only events
+// from a backlog arrive out of order.
 func (q *queue) insertInOrder(e *event) {
 	isBefore := func(at *list.Element) bool { return at.Value.(*event).at.compare(e.at) <= 0 }
 	if last := q.waiting.Back(); last == nil || isBefore(last) {
-		e.place = q.waiting.PushBack(e)
+		e.element = q.waiting.PushBack(e)
 		return
 	}
 	at := q.inserted
@@ -128,8 +129,8 @@ func (q *queue) insertInOrder(e *event) {
 	for isBefore(at) {
 		at = at.Next()
 	}
-	e.place = q.waiting.InsertBefore(e, at)
-	q.inserted = e.place
+	e.element = q.waiting.InsertBefore(e, at)
+	q.inserted = e.element
 }
 
 func (q *queue) userOf(o origin, now time.Time) *user {
@@ -144,12 +145,12 @@ func (q *queue) userOf(o origin, now time.Time) *user {
 	return t.users[o.user]
 }
 
-// preferAsProbe makes a new lane the next probe of each open breaker, so that it does not
-// wait behind the lanes that opened the breaker.
+// preferAsProbe makes a new lane the next probe for each open circuit breaker, so that the
+// lane does not wait behind the lanes that opened the breaker.
 func (q *queue) preferAsProbe(l *lane) {
 	u, t := l.user, l.user.tenant
 	if u.breaker.isOpen() {
-		u.fresh.MoveToFront(l.place)
+		u.fresh.MoveToFront(l.element)
 		u.retryNext = false
 	}
 	if l.isSuspect() {
@@ -163,26 +164,29 @@ func (q *queue) preferAsProbe(l *lane) {
 	}
 }
 
-// isSuspect reports whether earlier failures make it likely that the lane's next request fails.
+// isSuspect reports whether earlier failures suggest that the lane's next request will
+// fail.
 func (l *lane) isSuspect() bool {
 	u := l.user
 	return l.failed || u.breaker.isOpen() || u.failedLanes > 0 && u.lastFailed && !u.isShared()
 }
 
-// move puts a lane at the end of a list, or into none, and updates the ready lists.
+// move appends a lane to the given list, after removing it from its current list. to may be
+// nil. move also updates the ready lists.
 func (q *queue) move(l *lane, to *list.List) {
-	if l.in != nil {
-		l.in.Remove(l.place)
+	if l.list != nil {
+		l.list.Remove(l.element)
 	}
-	if l.in, l.place = to, nil; to != nil {
-		l.place = to.PushBack(l)
+	if l.list, l.element = to, nil; to != nil {
+		l.element = to.PushBack(l)
 	}
 	u, t := l.user, l.user.tenant
 	u.setReady(&t.ready, u, u.fresh.Len()+u.retries.Len() > 0)
 	t.setReady(&q.ready, t, t.ready.Len() > 0)
 }
 
-// setReady adds the group's owner to a ready list, or removes it.
+// setReady adds owner to the given ready list if ready is true, and removes it otherwise.
+// owner is the tenant or user that embeds g.
 func (g *group) setReady(turns *list.List, owner any, ready bool) {
 	switch {
 	case ready && g.turn == nil:
@@ -202,28 +206,29 @@ func (q *queue) requeue(l *lane) {
 	}
 }
 
-// wake requeues the resting lanes that are due.
-func (q *queue) wake(now time.Time) {
+// requeueDue requeues the lanes whose retry time has come.
+func (q *queue) requeueDue(now time.Time) {
 	if q.wakeAt.IsZero() || now.Before(q.wakeAt) {
 		return
 	}
 	q.wakeAt = time.Time{}
-	for at := q.resting.Front(); at != nil; {
+	for at := q.retrying.Front(); at != nil; {
 		l := at.Value.(*lane)
-		if at = at.Next(); now.Before(l.rest) {
-			q.wakeAt = earlier(q.wakeAt, l.rest)
+		if at = at.Next(); now.Before(l.retryAt) {
+			q.wakeAt = earlier(q.wakeAt, l.retryAt)
 		} else {
 			q.requeue(l)
 		}
 	}
 }
 
-// drop removes the first event of a lane, and any lane, user or tenant that becomes empty.
+// drop removes e, which must be the first event of its lane. It also removes any lane, user
+// or tenant that becomes empty.
 func (q *queue) drop(e *event) {
-	if q.inserted == e.place {
-		q.inserted = e.place.Prev()
+	if q.inserted == e.element {
+		q.inserted = e.element.Prev()
 	}
-	q.waiting.Remove(e.place)
+	q.waiting.Remove(e.element)
 	l := q.lanes[e.lane]
 	u, t := l.user, l.user.tenant
 	if l.failed {
@@ -244,8 +249,8 @@ func (q *queue) drop(e *event) {
 	}
 }
 
-// removeExpired removes and returns the events from before a given time that have failed,
-// or that an open breaker holds back.
+// removeExpired removes and returns the events that are older than the given time and have
+// either failed or are held back by an open circuit breaker.
 func (q *queue) removeExpired(before time.Time) (expired []*event) {
 	for at := q.waiting.Front(); at != nil; {
 		e := at.Value.(*event)
@@ -257,7 +262,7 @@ func (q *queue) removeExpired(before time.Time) (expired []*event) {
 		if e.tries == 0 && !q.isProbing(l.user) || l.events[0] != e {
 			break
 		}
-		if l.in == nil {
+		if l.list == nil {
 			continue // in flight
 		}
 		expired = append(expired, e)
@@ -268,7 +273,7 @@ func (q *queue) removeExpired(before time.Time) (expired []*event) {
 	return expired
 }
 
-// isProbing reports whether a breaker limits the requests of a user.
+// isProbing reports whether an open circuit breaker limits the user's requests.
 func (q *queue) isProbing(u *user) bool {
 	return u.breaker.isOpen() || u.tenant.breaker.isOpen() || q.breaker.isOpen()
 }

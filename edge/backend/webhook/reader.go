@@ -6,16 +6,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// candidate is an event that the receiver subscribes to, before its body is built.
+// candidate is an event that passes the receiver's filters but whose body has not been
+// built yet.
 type candidate struct {
 	origin
 	at    position
 	build func() *event
 }
 
-// eventReader turns journal batches into events. It must be given the journal from its
-// start, because the meaning of a record depends on earlier records. It belongs to one
-// goroutine.
+// eventReader converts journal batches to events. It must be given the journal from the
+// beginning, because the meaning of a record depends on earlier records. It is not safe for
+// concurrent use.
 type eventReader struct {
 	receiver Receiver
 	ledger   *ledger
@@ -26,20 +27,20 @@ func newEventReader(r Receiver) *eventReader {
 	return &eventReader{r, newLedger(), newChannels(r.Channels)}
 }
 
-// read returns the events of a batch in order. If the caller stops early, it must not use
-// the reader again.
+// read returns the events of a batch in order. If the caller stops iterating early, it must
+// not use the reader again.
 func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[candidate] {
 	return func(yield func(candidate) bool) {
 		for i, record := range b.GetRecords() {
 			kind, at := r.ledger.add(b, record), position{batch, i}
-			if r.receiver.wants(kind, record.GetTenant()) &&
+			if r.receiver.accepts(kind, record.GetTenant()) &&
 				!yield(candidate{originOfSession(record), at, func() *event { return newEvent(kind, b, record, at) }}) {
 				return
 			}
 		}
 		for _, c := range r.channels.add(b) {
 			at := position{batch, c.index}
-			if r.receiver.wants(c.kind, c.tenant) && !yield(candidate{originOfChannel(c), at, func() *event { return newChannelEvent(c, b, at) }}) {
+			if r.receiver.accepts(c.kind, c.tenant) && !yield(candidate{originOfChannel(c), at, func() *event { return newChannelEvent(c, b, at) }}) {
 				return
 			}
 		}

@@ -12,28 +12,33 @@ import (
 	"hawser/proto/names"
 )
 
-// Receiver is a URL that gets events. Its slices must not be changed.
+// Receiver describes a URL that receives events. Its slices must not be modified.
 type Receiver struct {
-	// Name is in marks, logs and commands: a token, unique.
+	// Name identifies the receiver in checkpoints, logs and commands. It must be unique,
+	// and may contain only letters, digits, _ and -.
 	Name string
 	URL  string
-	// Secrets sign each request, the newest first. See ParseSecret.
+	// Secrets holds the keys that sign each request, newest first. See ParseSecret.
 	Secrets [][]byte
-	// Events are the types that it gets, Tenants the tenants; empty: all.
+	// Events and Tenants restrict the receiver to the listed event types and tenants. An
+	// empty list allows all.
 	Events, Tenants []string
-	// Channels are patterns of those whose events it gets; empty: none.
+	// Channels lists the patterns of the channels whose events are sent. If it is empty, no
+	// channel events are sent.
 	Channels []string
-	// Batch is how many events a request has at most; 1: each is a request of its own.
+	// Batch is the maximum number of events per request. If it is 1, each event is sent in
+	// its own request.
 	Batch int
-	// Concurrency is how many requests are under way at a time.
+	// Concurrency is the maximum number of requests in flight.
 	Concurrency int
-	// Timeout bounds a request, to the end of the answer.
+	// Timeout is the timeout for a request, including reading the response.
 	Timeout time.Duration
-	// GiveUp is how old an event may become while the receiver refuses it.
+	// GiveUp is the age at which an event that the receiver keeps rejecting becomes a dead
+	// letter.
 	GiveUp time.Duration
 }
 
-// Defaults of a Receiver.
+// Default values for Receiver.
 const (
 	DefaultBatch       = 1
 	DefaultConcurrency = 8
@@ -41,44 +46,43 @@ const (
 	DefaultGiveUp      = 72 * time.Hour
 )
 
-// secretPrefix is in front of the secrets of Standard Webhooks, and of what is
-// signed with them.
+// Standard Webhooks defines these prefixes for secrets and for signatures.
 const (
 	secretPrefix    = "whsec_"
 	signatureScheme = "v1"
 )
 
-// NewSecret returns a secret for ParseSecret.
+// NewSecret generates a random secret in the format that ParseSecret accepts.
 func NewSecret() string {
 	key := make([]byte, 32)
-	_, _ = rand.Read(key) // it never fails
+	_, _ = rand.Read(key) // never fails
 	return secretPrefix + base64.StdEncoding.EncodeToString(key)
 }
 
-// ParseSecret reads a secret as Standard Webhooks writes it: whsec_ and 24 to 64
-// bytes in base64. Errors do not have the secret.
+// ParseSecret parses a secret in the Standard Webhooks format, which is whsec_ followed by
+// 24 to 64 bytes in base64. Its errors never include the secret.
 func ParseSecret(text string) ([]byte, error) {
 	encoded, ok := strings.CutPrefix(strings.TrimSpace(text), secretPrefix)
 	if !ok {
-		return nil, errors.New("want whsec_ in front")
+		return nil, errors.New("the secret must start with whsec_")
 	}
 	key, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
-		return nil, errors.New("want base64 behind whsec_")
+		return nil, errors.New("the secret must be valid base64 after whsec_")
 	}
 	if len(key) < 24 || len(key) > 64 {
-		return nil, fmt.Errorf("want 24 to 64 bytes in base64, it has %d", len(key))
+		return nil, fmt.Errorf("the secret must contain 24 to 64 bytes in base64, but it contains %d", len(key))
 	}
 	return key, nil
 }
 
-// wants reports whether the receiver gets an event.
-func (r Receiver) wants(kind, tenant string) bool {
+// accepts reports whether an event passes the receiver's filters.
+func (r Receiver) accepts(kind, tenant string) bool {
 	return (len(r.Events) == 0 || slices.Contains(r.Events, kind)) && (len(r.Tenants) == 0 || slices.Contains(r.Tenants, tenant))
 }
 
-// shown is the URL as logs and operators get it: without a password and a query.
-func (r Receiver) shown() string {
+// redactedURL returns the URL without its password and query, for logs and status output.
+func (r Receiver) redactedURL() string {
 	url, _, _ := strings.Cut(r.URL, "?")
 	return names.RedactURLs(url)
 }

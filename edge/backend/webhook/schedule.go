@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// lookAhead is how many lanes are examined for each event that fits into a batch.
+// lookAhead is the number of lanes that are examined for each event that a batch can hold.
 const lookAhead = 4
 
-// rescanAfter is how long a tenant with an open breaker is skipped if none of its users was
-// eligible, so that searching its users does not slow down the requests of other tenants.
+// rescanAfter is how long a tenant with an open circuit breaker is skipped after none of
+// its users was eligible. This keeps the search through its users from slowing down other
+// tenants.
 const rescanAfter = 50 * time.Millisecond
 
-// request is one HTTP request with events of one tenant, in journal order.
+// request is one HTTP request. It holds events of a single tenant, in journal order.
 type request struct {
 	events  []*event
 	lanes   []*lane
@@ -20,21 +21,22 @@ type request struct {
 	suspect bool // counted in queue.suspects
 }
 
-// nextRequest starts the next request. Tenants take turns, and so do the users of a
-// tenant. If no request can start, next is the earliest time at which one can; it is zero
-// if that depends on a new event or on the end of a request.
+// nextRequest starts the next request. Tenants are served in round-robin order, and so are
+// the users within a tenant. If no request can start now, next is the earliest time at
+// which a request can start. next is zero if the queue is waiting for a new event or for a
+// request to end.
 func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
-	if q.flying >= q.concurrency || q.unreachable && q.flying > 0 || q.len() == 0 {
+	if q.inFlight >= q.concurrency || q.unreachable && q.inFlight > 0 || q.len() == 0 {
 		return nil, time.Time{}
 	}
 	if at := later(q.hold, q.breaker.probeAt(probeNew)); now.Before(at) {
 		return nil, at
 	}
-	q.wake(now)
+	q.requeueDue(now)
 	next = q.wakeAt
 	for turn := q.ready.Front(); turn != nil; turn = turn.Next() {
 		t := turn.Value.(*tenant)
-		if t.flying >= q.slotsOf(t) {
+		if t.inFlight >= q.slotsOf(t) {
 			continue
 		}
 		if at := later(t.hold, t.breaker.probeAt(probeNew)); now.Before(at) {
@@ -55,11 +57,12 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 	return nil, next
 }
 
-// The limits on concurrent requests apply before any request has failed, because a
-// request that hangs occupies its slot until the timeout.
+// The following concurrency limits apply even before any request has failed, because a
+// request that hangs occupies its slot until it times out.
 
-// slotsOf returns how many requests a tenant may have in flight. One slot stays free for
-// other tenants, unless that would leave too few to separate the tenant's own users.
+// slotsOf returns the number of requests that a tenant may have in flight. One slot is
+// reserved for other tenants, unless too few slots would remain to isolate the tenant's own
+// users from each other.
 func (q *queue) slotsOf(t *tenant) int {
 	switch {
 	case t.breaker.isOpen() && q.concurrency >= 4:
@@ -70,17 +73,19 @@ func (q *queue) slotsOf(t *tenant) int {
 	return q.concurrency
 }
 
-// hasSlot reports whether a user may start another request. A named user gets at most
-// half of the slots that the tenant's other users leave; a shared user gets all but one.
+// hasSlot reports whether a user may start another request. A named user may take at most
+// half of the slots that the tenant's other users are not using. A shared pseudo-user may
+// take all slots except one.
 func (q *queue) hasSlot(u *user) bool {
 	slots := q.slotsOf(u.tenant)
 	if u.isShared() {
-		return u.flying == 0 || u.flying < slots-1
+		return u.inFlight == 0 || u.inFlight < slots-1
 	}
-	return u.flying == 0 || u.flying < slots-u.tenant.flying
+	return u.inFlight == 0 || u.inFlight < slots-u.tenant.inFlight
 }
 
-// nextLane returns a lane of the user that can be sent now, or else the time at which one can.
+// nextLane returns one of the user's lanes that can be sent now. If there is none, it
+// returns the earliest time at which a lane can be sent.
 func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 	if !q.hasSlot(u) {
 		return nil, time.Time{}
@@ -105,8 +110,8 @@ func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 	return nil, next
 }
 
-// allowedFrom returns when the breakers allow a request for a lane. possible is false if
-// another request has to end first.
+// allowedFrom returns the time at which the circuit breakers allow a request for a lane.
+// possible is false if another request must end first.
 func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	u, t := l.user, l.user.tenant
 	if (l.failed || u.breaker.isOpen()) && q.suspects >= max(1, q.concurrency/2) {
@@ -114,22 +119,23 @@ func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	}
 	arrived := l.arrived
 	if t.breaker.isOpen() && len(q.tenants) > 1 {
-		arrived = time.Time{} // new events of other tenants are better probes
+		arrived = time.Time{} // new events from other tenants make better probes
 	}
-	// A failing user's new sessions are the best probes if there is no other user.
+	// If there is no other user, the new sessions of a failing user are the best available
+	// probes.
 	suspect := l.failed || l.isSuspect() && (len(q.tenants) > 1 || len(t.users) > 1)
 	from, possible = u.hold, true
-	check := func(b *breaker, flying int, arrived time.Time, suspect bool) {
+	check := func(b *breaker, inFlight int, arrived time.Time, suspect bool) {
 		from = later(from, b.probeAt(b.pauseFor(arrived, suspect)))
-		possible = possible && !(b.isOpen() && suspect && flying > 0)
+		possible = possible && !(b.isOpen() && suspect && inFlight > 0)
 	}
-	check(&u.breaker, u.flying, l.arrived, l.failed)
-	check(&t.breaker, t.flying, l.arrived, suspect)
-	check(&q.breaker, q.flying, arrived, suspect)
+	check(&u.breaker, u.inFlight, l.arrived, l.failed)
+	check(&t.breaker, t.inFlight, l.arrived, suspect)
+	check(&q.breaker, q.inFlight, arrived, suspect)
 	return from, possible
 }
 
-// start builds the request that begins with a lane.
+// start builds a request that begins with the given lane, and counts it as in flight.
 func (q *queue) start(first *lane, now time.Time) *request {
 	u, t := first.user, first.user.tenant
 	r := &request{suspect: first.failed || u.breaker.isOpen()}
@@ -145,7 +151,7 @@ func (q *queue) start(first *lane, now time.Time) *request {
 	for _, b := range []*breaker{&u.breaker, &t.breaker, &q.breaker} {
 		b.startProbe(now)
 	}
-	q.countFlying(r, 1)
+	q.countInFlight(r, 1)
 	for _, u := range r.users {
 		if u.turn != nil {
 			t.ready.MoveToBack(u.turn)
@@ -157,7 +163,8 @@ func (q *queue) start(first *lane, now time.Time) *request {
 	return r
 }
 
-// fillBatch adds more lanes of a user, and then those of the tenant's other users.
+// fillBatch fills a request with more lanes of the first user, and then with lanes of the
+// tenant's other users.
 func (q *queue) fillBatch(r *request, first *user) {
 	budget := lookAhead * q.batch
 	addLanes := func(u *user) {
@@ -179,26 +186,27 @@ func (q *queue) fillBatch(r *request, first *user) {
 	}
 }
 
-// canShareBatch reports whether the user's events may be sent together with those of other
-// users. A user who fails can thus spoil only one shared batch.
-func (u *user) canShareBatch() bool { return u.flying == 0 && u.failedLanes == 0 && !u.lastFailed }
+// canShareBatch reports whether the user's events may be batched with other users' events.
+// The conditions ensure that a failing user causes at most one shared batch to fail.
+func (u *user) canShareBatch() bool { return u.inFlight == 0 && u.failedLanes == 0 && !u.lastFailed }
 
-// addLane adds up to most events of a lane to a request.
-func (q *queue) addLane(r *request, l *lane, most int) {
+// addLane adds up to limit events from a lane to a request.
+func (q *queue) addLane(r *request, l *lane, limit int) {
 	q.move(l, nil)
-	r.events, r.lanes = append(r.events, l.events[:min(len(l.events), most)]...), append(r.lanes, l)
+	r.events, r.lanes = append(r.events, l.events[:min(len(l.events), limit)]...), append(r.lanes, l)
 	if n := len(r.users); n == 0 || r.users[n-1] != l.user {
 		r.users = append(r.users, l.user)
 	}
 }
 
-// countFlying counts a request that starts (1) or ends (-1).
-func (q *queue) countFlying(r *request, change int) {
-	if q.flying += change; r.suspect {
+// countInFlight updates the in-flight counters. change is 1 when a request starts and -1
+// when it ends.
+func (q *queue) countInFlight(r *request, change int) {
+	if q.inFlight += change; r.suspect {
 		q.suspects += change
 	}
-	r.users[0].tenant.flying += change
+	r.users[0].tenant.inFlight += change
 	for _, u := range r.users {
-		u.flying += change
+		u.inFlight += change
 	}
 }

@@ -17,66 +17,70 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Extent is what a journal has.
+// Extent describes the current contents of the journal.
 type Extent struct {
-	Stream      string // distinguishes it from another one that had its place before
-	First, Last uint64 // numbers of its batches
+	Stream      string // identifies the JetStream stream, and changes if the stream is recreated
+	First, Last uint64 // numbers of the first and last batch
 }
 
-// Journal is where all nodes write down what happens to sessions.
+// Journal is the cluster's log of session events.
 type Journal interface {
-	// Extent says what there is now.
+	// Extent returns the current extent of the journal.
 	Extent(ctx context.Context) (Extent, error)
-	// Follow calls fn for each batch from a number on, in order, and returns at the end.
+	// Follow calls fn for each batch in order, starting at batch number from. It returns
+	// when it reaches the end of the journal.
 	Follow(ctx context.Context, from uint64, fn func(number uint64, b *clusterv1.JournalBatch) error) error
 }
 
-// Marks keeps a text for each receiver, for all nodes.
+// Marks stores one checkpoint for each receiver. All nodes share the store.
 type Marks interface {
-	// Load returns the text with its number; 0: there is none.
+	// Load returns a receiver's checkpoint and its revision number. The number is 0 if
+	// there is no checkpoint.
 	Load(ctx context.Context, receiver string) (text []byte, number uint64, err error)
-	// Save replaces the text that has the number. ErrOvertaken: it has another by now.
+	// Save replaces the checkpoint if its revision number still equals number, and returns
+	// the new revision number. Otherwise it returns ErrConflict.
 	Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error)
 }
 
-// ErrOvertaken is returned by Marks.Save when another node has saved meanwhile, or an
-// operator.
-var ErrOvertaken = errors.New("another node sends now")
+// ErrOvertaken is returned when a checkpoint cannot be saved because another node or an
+// operator has changed it.
+var ErrOvertaken = errors.New("the delivery progress was changed by another node")
 
-// Condition is something that is wrong for a while, and gets a line in the log when it
-// begins and when it is over.
+// Condition tracks a problem that lasts for some time. It logs one line when the problem
+// begins and another when it ends.
 type Condition interface {
-	// Report says what is wrong now; nil: nothing.
+	// Report records the current error, or nil if the problem is not present.
 	Report(err error, attrs ...any)
 }
 
-// Deps are the dependencies of a Service. All exported fields are required.
+// Deps holds the dependencies of a Service. All exported fields are required.
 type Deps struct {
-	Node    string      // id of this node
-	Leads   func() bool // this node sends
+	Node    string      // ID of this node
+	Leads   func() bool // reports whether this node is the sender
 	Journal Journal
 	Marks   Marks
-	// Condition makes one about a receiver, with the line for its begin.
+	// Condition creates a Condition for a receiver. began is the message to log when the
+	// problem begins.
 	Condition func(began, receiver string) Condition
-	Logger    *slog.Logger // it bounds lines that repeat
+	Logger    *slog.Logger // must rate-limit repeated lines
 
-	// Tests can set these.
-	capacity int         // of each queue; 0 means maxWaiting
-	tls      *tls.Config // nil means the system's roots
+	// These fields are for tests.
+	capacity int         // capacity of each queue; 0 means maxWaiting
+	tls      *tls.Config // nil means the system's root certificates
 }
 
-// Service sends events to receivers while this node is the one that does. Its methods
-// may be called from any goroutine.
+// Service delivers events to the receivers while this node is the cluster leader. It is
+// safe for concurrent use.
 type Service struct {
 	deps    Deps
-	changed chan struct{} // to Run; capacity 1, never closed
+	changed chan struct{} // wakes Run; capacity 1, never closed
 
 	mu        sync.Mutex
 	receivers []Receiver         // guarded by mu
-	senders   map[string]*sender // guarded by mu; by name, also of receivers that are gone
+	senders   map[string]*sender // guarded by mu; keyed by name, and includes removed receivers
 }
 
-// sender sends to one receiver, term by term.
+// sender delivers events to one receiver, across any number of terms.
 type sender struct {
 	receiver Receiver
 	node     string
@@ -88,27 +92,27 @@ type sender struct {
 	current  atomic.Pointer[term]
 	*counts
 
-	silent, refuses, unread, lagging Condition
+	receiverDown, usersFailing, readFailing, saveFailing Condition
 }
 
-// counts are of all terms of a receiver on this node.
+// counts holds a receiver's counters for all terms on this node.
 type counts struct{ sent, failed, dead, lost atomic.Uint64 }
 
-// leadEvery is how often Run asks whether this node sends, and restTerm how long it
-// waits after a term that failed.
+// leaderCheckInterval is how often Run checks whether this node is the leader.
+// termRetryDelay is the delay before a new term starts after a term has failed.
 const (
-	leadEvery = ticks.Step
-	restTerm  = time.Second
+	leaderCheckInterval = ticks.Step
+	termRetryDelay      = time.Second
 )
 
-// New returns a service for some receivers, which are valid.
+// New returns a Service for the given receivers, which must already be validated.
 func New(d Deps, receivers []Receiver) *Service {
 	s := &Service{deps: d, changed: make(chan struct{}, 1), senders: make(map[string]*sender)}
 	s.Reload(receivers)
 	return s
 }
 
-// Reload replaces the receivers. One that stays as it is goes on undisturbed.
+// Reload replaces the receivers. Delivery to an unchanged receiver is not interrupted.
 func (s *Service) Reload(receivers []Receiver) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,20 +125,20 @@ func (s *Service) Reload(receivers []Receiver) {
 		next := &sender{receiver: r, node: s.deps.Node, journal: s.deps.Journal, marks: s.deps.Marks, log: s.deps.Logger,
 			capacity: cmp.Or(s.deps.capacity, maxWaiting), tls: s.deps.tls, counts: new(counts)}
 		if old != nil {
-			next.counts, next.silent, next.refuses, next.unread, next.lagging = old.counts, old.silent, old.refuses, old.unread, old.lagging
+			next.counts, next.receiverDown, next.usersFailing, next.readFailing, next.saveFailing = old.counts, old.receiverDown, old.usersFailing, old.readFailing, old.saveFailing
 		} else {
-			next.silent = s.deps.Condition("a webhook receiver accepts no events; they stay queued", r.Name)
-			next.refuses = s.deps.Condition("a webhook receiver rejects the events of some users", r.Name)
-			next.unread = s.deps.Condition("the journal cannot be read for a webhook", r.Name)
-			next.lagging = s.deps.Condition("it cannot be saved how far a webhook is", r.Name)
+			next.receiverDown = s.deps.Condition("webhook receiver is down; events remain queued", r.Name)
+			next.usersFailing = s.deps.Condition("webhook receiver is rejecting the events of some users", r.Name)
+			next.readFailing = s.deps.Condition("cannot read the journal for a webhook", r.Name)
+			next.saveFailing = s.deps.Condition("cannot save webhook delivery progress", r.Name)
 		}
 		s.senders[r.Name] = next
 	}
-	nudge(s.changed)
+	notify(s.changed)
 }
 
-// wanted are the senders of this node now.
-func (s *Service) wanted() map[string]*sender {
+// desiredSenders returns the senders that should be running on this node now.
+func (s *Service) desiredSenders() map[string]*sender {
 	all := make(map[string]*sender)
 	if !s.deps.Leads() {
 		return all
@@ -147,7 +151,7 @@ func (s *Service) wanted() map[string]*sender {
 	return all
 }
 
-// Run sends until ctx ends.
+// Run delivers events until ctx is canceled.
 func (s *Service) Run(ctx context.Context) {
 	type running struct {
 		sender *sender
@@ -160,13 +164,13 @@ func (s *Service) Run(ctx context.Context) {
 		<-r.done
 		delete(active, name)
 	}
-	ticker := ticks.New(leadEvery)
+	ticker := ticks.New(leaderCheckInterval)
 	defer ticker.Stop()
 	for {
-		wanted := s.wanted()
+		wanted := s.desiredSenders()
 		for name, r := range active {
 			if wanted[name] != r.sender {
-				r.stop() // all at once: each may take its time
+				r.stop() // stop all senders before waiting, because each may be slow to exit
 			}
 		}
 		for name, r := range active {
@@ -174,12 +178,12 @@ func (s *Service) Run(ctx context.Context) {
 				end(name, r)
 			}
 		}
-		for name, one := range wanted {
+		for name, snd := range wanted {
 			if active[name] == nil {
 				term, stop := context.WithCancel(ctx)
-				r := &running{one, stop, make(chan struct{})}
+				r := &running{snd, stop, make(chan struct{})}
 				active[name] = r
-				go func() { defer close(r.done); one.run(term) }()
+				go func() { defer close(r.done); snd.run(term) }()
 			}
 		}
 		select {
@@ -197,51 +201,51 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// run serves term after term until ctx ends.
+// run starts a new term each time the previous term ends, until ctx is canceled.
 func (s *sender) run(ctx context.Context) {
 	for {
 		err := s.serve(ctx)
 		if ctx.Err() != nil {
-			s.silent.Report(nil) // it is for another node to say
-			s.refuses.Report(nil)
-			s.unread.Report(nil)
-			s.lagging.Report(nil)
+			s.receiverDown.Report(nil) // the next sender reports any problem that persists
+			s.usersFailing.Report(nil)
+			s.readFailing.Report(nil)
+			s.saveFailing.Report(nil)
 			return
 		}
 		if !errors.Is(err, ErrOvertaken) {
-			s.unread.Report(err)
+			s.readFailing.Report(err)
 		}
-		rest := time.NewTimer(restTerm)
+		delay := time.NewTimer(termRetryDelay)
 		select {
 		case <-ctx.Done():
-		case <-rest.C:
+		case <-delay.C:
 		}
-		rest.Stop()
+		delay.Stop()
 	}
 }
 
-// Stats are the figures of all receivers on this node.
+// Stats holds the totals for all receivers on this node.
 type Stats struct {
-	Sent     uint64        // events that a receiver took
-	Failed   uint64        // requests that none took
-	Dead     uint64        // events that were given up
-	Lost     uint64        // batches that the journal forgot before they were read
-	Waiting  int           // events in memory that wait
-	Oldest   time.Duration // age of the oldest of them
-	Down     int           // receivers that take nothing
-	Failing  int           // users whose events fail
-	Backlogs int           // failing sessions, users or tenants whose further events wait in the journal
+	Sent     uint64        // events that a receiver accepted
+	Failed   uint64        // requests that failed
+	Dead     uint64        // events that became dead letters
+	Lost     uint64        // batches that the journal discarded before they were read
+	Waiting  int           // undelivered events in memory
+	Oldest   time.Duration // age of the oldest undelivered event in memory
+	Down     int           // receivers that accept no events
+	Failing  int           // users whose events are failing
+	Backlogs int           // failing sessions, users or tenants with events left in the journal
 }
 
-// Stats returns the figures.
+// Stats returns the current totals.
 func (s *Service) Stats() (all Stats) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, one := range s.senders {
-		all.Sent, all.Failed = all.Sent+one.sent.Load(), all.Failed+one.failed.Load()
-		all.Dead, all.Lost = all.Dead+one.dead.Load(), all.Lost+one.lost.Load()
-		t := one.current.Load()
+	for _, snd := range s.senders {
+		all.Sent, all.Failed = all.Sent+snd.sent.Load(), all.Failed+snd.failed.Load()
+		all.Dead, all.Lost = all.Dead+snd.dead.Load(), all.Lost+snd.lost.Load()
+		t := snd.current.Load()
 		if t == nil {
 			continue
 		}
@@ -259,56 +263,56 @@ func (s *Service) Stats() (all Stats) {
 	return all
 }
 
-// Status is how a receiver is, as the node that sends saved it.
+// Status is the delivery status of a receiver, as last saved by the sending node.
 type Status struct {
 	Name, URL string
-	Node      string    // that sends; "": none has yet
-	Saved     time.Time // when this was so
+	Node      string    // the sending node; empty if delivery has never started
+	Saved     time.Time // when this status was saved
 	Waiting   int
-	Oldest    time.Time // when the oldest event that waits happened; zero: none waits
-	Down      string    // why it takes nothing; "": it does
+	Oldest    time.Time // time of the oldest undelivered event; zero if there is none
+	Down      string    // why the receiver accepts no events; empty if it is up
 	DownSince time.Time
-	Failing   string // whose events fail while the receiver is not down
-	Backlogs  int    // failing sessions, users or tenants whose further events wait in the journal
-	Dead      int    // events that were given up
-	Replaying int    // events that were, and are sent after all
+	Failing   string // describes the users whose events fail, if the receiver is not down
+	Backlogs  int    // failing sessions, users or tenants with events left in the journal
+	Dead      int    // number of dead letters
+	Replaying int    // number of dead letters that are being replayed
 }
 
-// Statuses returns all receivers, in the order of the configuration.
+// Statuses returns the status of each receiver, in configuration order.
 func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
 	s.mu.Lock()
 	receivers := slices.Clone(s.receivers)
 	s.mu.Unlock()
 	all := []Status{}
 	for _, r := range receivers {
-		one := Status{Name: r.Name, URL: r.shown()}
+		status := Status{Name: r.Name, URL: r.redactedURL()}
 		text, number, err := s.deps.Marks.Load(ctx, r.Name)
 		if err != nil {
 			return nil, err
 		}
 		if number > 0 {
-			m, err := parseMark(text)
+			m, err := parseCheckpoint(text)
 			if err != nil {
 				return nil, err
 			}
-			one.Node, one.Saved, one.Waiting, one.Oldest, one.Down, one.DownSince = m.Node, m.Saved, m.Waiting, m.Oldest, m.Down, m.DownSince
-			one.Failing, one.Backlogs = m.Failing, m.Deferred
-			one.Dead, one.Replaying = eventsIn(m.Dead), eventsIn(m.Replay)
+			status.Node, status.Saved, status.Waiting, status.Oldest, status.Down, status.DownSince = m.Node, m.Saved, m.Waiting, m.Oldest, m.Down, m.DownSince
+			status.Failing, status.Backlogs = m.Failing, m.Deferred
+			status.Dead, status.Replaying = eventsIn(m.Dead), eventsIn(m.Replay)
 		}
-		all = append(all, one)
+		all = append(all, status)
 	}
 	return all, nil
 }
 
-// ErrUnknown is returned for a receiver that the configuration does not have.
-var ErrUnknown = errors.New("no webhook has this name")
+// ErrUnknown is returned if the named receiver is not in the configuration.
+var ErrUnknown = errors.New("unknown webhook")
 
-// replayTries bounds how often the mark is read again, as its node saves it once in
-// saveEvery.
+// replayTries is the number of times that Replay tries to update the checkpoint. An attempt
+// can conflict with the sending node, which saves the checkpoint every saveInterval.
 const replayTries = 10
 
-// Replay has the dead letters of a receiver sent again, by the node that sends, and
-// returns how many events they are. A receiver that is down is tried at once.
+// Replay marks a receiver's dead letters for redelivery by the sending node, and returns
+// the number of events. If the receiver is down, delivery is retried immediately.
 func (s *Service) Replay(ctx context.Context, name string) (events int, err error) {
 	s.mu.Lock()
 	known := slices.ContainsFunc(s.receivers, func(r Receiver) bool { return r.Name == name })
@@ -321,14 +325,14 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 		if err != nil || number == 0 {
 			return 0, err
 		}
-		m, err := parseMark(text)
+		m, err := parseCheckpoint(text)
 		if err != nil {
 			return 0, err
 		}
 		events = m.replay(time.Now().UTC())
-		if _, err = s.deps.Marks.Save(ctx, name, m.text(), number); !errors.Is(err, ErrOvertaken) {
+		if _, err = s.deps.Marks.Save(ctx, name, m.encode(), number); !errors.Is(err, ErrOvertaken) {
 			return events, err
 		}
 	}
-	return 0, fmt.Errorf("webhook %s: its mark changes all the time: try again", name)
+	return 0, fmt.Errorf("webhook %s: cannot start the replay because the delivery progress keeps changing; try again", name)
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// sign returns the header webhook-signature: a signature for each secret, so that a
-// receiver that knows one of them is content.
+// sign returns the value of the webhook-signature header. It contains one signature per
+// secret, so that a receiver can verify the request with any of the secrets.
 func sign(secrets [][]byte, id string, at time.Time, body []byte) string {
 	var all []string
 	for _, secret := range secrets {

@@ -12,42 +12,45 @@ import (
 )
 
 const (
-	// readEvery is how often the journal is asked for more.
-	readEvery = 200 * time.Millisecond
-	// A mark is saved so often, and after so many events at the latest. What was sent
-	// since is sent twice when the node dies.
-	saveEvery = 200 * time.Millisecond
-	saveAfter = 200 // events
-	// lookEvery is how often sendLoop looks for events to give up, and saveLoop for the
-	// mark of another node, when there is nothing else to do.
-	lookEvery = time.Second
-	// lastWords is how long requests under way may take once a term is over.
-	lastWords = 3 * time.Second
+	// readInterval is how often the journal is polled for new batches.
+	readInterval = 200 * time.Millisecond
+	// A checkpoint is saved every saveInterval, or sooner after saveAfter events have been
+	// delivered. If the node crashes, the events that were delivered since the last save
+	// are sent again.
+	saveInterval = 200 * time.Millisecond
+	saveAfter    = 200 // events
+	// idleCheckInterval is how often the loops run when they are idle. sendLoop then checks
+	// for expired events, and saveLoop checks whether another node has changed the
+	// checkpoint.
+	idleCheckInterval = time.Second
+	// shutdownGrace is how long requests in flight may continue after a term ends. It is
+	// also the timeout for the final save.
+	shutdownGrace = 3 * time.Second
 )
 
-// term is the time in which this node sends the events of one receiver.
+// term holds the state of one period during which this node delivers a receiver's events.
 type term struct {
 	*sender
-	client *http.Client
-	wake   chan struct{} // to sendLoop; capacity 1, never closed
-	due    chan struct{} // to saveLoop; capacity 1, never closed
-	room   chan struct{} // to a reader that waits for room; capacity 1, never closed
-	posts  sync.WaitGroup
-	looked time.Time // at the mark of others; owned by saveLoop
+	client    *http.Client
+	wake      chan struct{} // wakes sendLoop; capacity 1, never closed
+	due       chan struct{} // wakes saveLoop; capacity 1, never closed
+	room      chan struct{} // wakes a journal reader that is waiting for room; capacity 1, never closed
+	posts     sync.WaitGroup
+	checkedAt time.Time // last check for changes by another node; owned by saveLoop
 
-	mu       sync.Mutex
-	queue    *queue              // guarded by mu, as all below
-	mark     *mark               // as it was loaded, except for Dead and Replay; Next is the exact one
-	number   uint64              // of mark, for the next Save
-	read     position            // all before it was sent or given up, or is in queue, owed or a backlog
-	owed     map[position]bool   // of mark, and not read again yet
-	replays  int                 // dead letters in queue
-	changed  bool                // since the last Save
-	unsaved  int                 // events that were sent since
-	backlogs map[string]*backlog // by origin.idOf
+	mu         sync.Mutex
+	queue      *queue              // this and all following fields are guarded by mu
+	checkpoint *checkpoint         // as loaded, except for Dead and Replay; Next is taken from Exact if present
+	number     uint64              // revision of the checkpoint, for the next Save
+	read       position            // each earlier event is delivered, dead, queued, owed or in a backlog
+	owed       map[position]bool   // undelivered events from the checkpoint that have not been reread yet
+	replays    int                 // number of replayed dead letters in queue
+	changed    bool                // the state has changed since the last Save
+	unsaved    int                 // events delivered since the last Save
+	backlogs   map[string]*backlog // keyed by origin.idOf
 }
 
-// serve sends events until ctx ends, or until it cannot go on.
+// serve runs one term. It delivers events until ctx is canceled or an error ends the term.
 func (s *sender) serve(ctx context.Context) error {
 	transport, err := outbound.New(outbound.Config{URL: s.receiver.URL, Proxy: http.ProxyFromEnvironment, TLS: s.tls})
 	if err != nil {
@@ -65,26 +68,27 @@ func (s *sender) serve(ctx context.Context) error {
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	posting, abort := context.WithCancel(context.WithoutCancel(ctx))
+	requestCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	var loops sync.WaitGroup
 	loops.Go(func() { t.readLoop(ctx) })
 	loops.Go(func() { t.catchUpLoop(ctx) })
-	loops.Go(func() { t.sendLoop(ctx, posting) })
+	loops.Go(func() { t.sendLoop(ctx, requestCtx) })
 	t.saveLoop(ctx, cancel)
-	timer := time.AfterFunc(lastWords, abort)
+	timer := time.AfterFunc(shutdownGrace, abort)
 	loops.Wait()
 	t.posts.Wait()
 	timer.Stop()
 	if cause := context.Cause(ctx); !errors.Is(cause, ErrOvertaken) {
-		last, done := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
+		last, done := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 		defer done()
-		_ = t.save(last) // the next term sends more twice without it
+		_ = t.save(last) // on failure, the next term only repeats more events
 	}
 	return context.Cause(ctx)
 }
 
-// load reads the mark. A receiver without one begins with what happens from now on.
+// load reads the receiver's checkpoint. If there is none, delivery starts at the current
+// end of the journal.
 func (t *term) load(ctx context.Context) error {
 	extent, err := t.journal.Extent(ctx)
 	if err != nil {
@@ -95,27 +99,27 @@ func (t *term) load(ctx context.Context) error {
 		return err
 	}
 	if number == 0 {
-		t.mark = &mark{Stream: extent.Stream, Next: place{extent.Last + 1, 0}}
+		t.checkpoint = &checkpoint{Stream: extent.Stream, Next: storedPosition{extent.Last + 1, 0}}
 		if err := t.save(ctx); err != nil {
 			return err
 		}
-		t.log.Info("webhook begins: it gets what happens from now on", "webhook", t.receiver.Name, "url", t.receiver.shown())
+		t.log.Info("new webhook started; it receives only events that occur from now on", "webhook", t.receiver.Name, "url", t.receiver.redactedURL())
 		return nil
 	}
-	if t.mark, err = parseMark(text); err != nil {
+	if t.checkpoint, err = parseCheckpoint(text); err != nil {
 		return err
 	}
 	t.number = number
-	p := t.mark.getProgress()
-	t.mark.Next, t.mark.Owed = p.Next, p.Owed
+	p := t.checkpoint.getProgress()
+	t.checkpoint.Next, t.checkpoint.Owed = p.Next, p.Owed
 	switch {
-	case t.mark.Stream != extent.Stream:
-		t.log.Warn("the journal is another one than before: the webhook gets all that it has", "webhook", t.receiver.Name)
-		t.mark, p = &mark{Stream: extent.Stream, Next: place{1, 0}}, progress{}
-	case t.mark.Next[0] > extent.Last+1: // it has lost its end, or a server that was frozen answered
-		t.mark.Next = place{extent.Last + 1, 0}
+	case t.checkpoint.Stream != extent.Stream:
+		t.log.Warn("the journal was recreated; sending all of its events to the webhook", "webhook", t.receiver.Name)
+		t.checkpoint, p = &checkpoint{Stream: extent.Stream, Next: storedPosition{1, 0}}, progress{}
+	case t.checkpoint.Next[0] > extent.Last+1: // the journal lost its latest batches, or a stale NATS server responded
+		t.checkpoint.Next = storedPosition{extent.Last + 1, 0}
 	}
-	for _, p := range t.mark.Owed {
+	for _, p := range t.checkpoint.Owed {
 		t.owed[p.position()] = true
 	}
 	for id, from := range p.Backlogs {
@@ -124,8 +128,9 @@ func (t *term) load(ctx context.Context) error {
 	return nil
 }
 
-// follow passes the journal's batches to read, from the start and then as they are written,
-// until ctx ends or read returns errCaughtUp. from is the number that was expected next.
+// follow calls read for each journal batch, starting at the beginning and continuing as new
+// batches are written. It returns when ctx is canceled or read returns errCaughtUp. The
+// from argument of read is the batch number that was expected.
 func (t *term) follow(ctx context.Context, read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
 	from, pause := uint64(1), time.NewTimer(0)
 	defer pause.Stop()
@@ -143,45 +148,46 @@ func (t *term) follow(ctx context.Context, read func(from, batch uint64, b *clus
 		if errors.Is(err, errCaughtUp) || ctx.Err() != nil {
 			return
 		}
-		t.unread.Report(err)
-		pause.Reset(readEvery)
+		t.readFailing.Report(err)
+		pause.Reset(readInterval)
 	}
 }
 
-// readLoop queues the journal's events until ctx ends.
+// readLoop reads the journal and queues its events until ctx is canceled.
 func (t *term) readLoop(ctx context.Context) {
 	events := newEventReader(t.receiver)
 	t.follow(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.countLost(max(from, t.mark.Next[0]), batch)
+		t.countLost(max(from, t.checkpoint.Next[0]), batch)
 		for c := range events.read(batch, b) {
 			if err := t.add(ctx, c); err != nil {
 				return err
 			}
 		}
 		t.read = position{batch + 1, 0}
-		t.changed = t.changed || batch >= t.mark.Next[0] && len(b.GetRecords()) > 0
+		t.changed = t.changed || batch >= t.checkpoint.Next[0] && len(b.GetRecords()) > 0
 		return nil
 	})
 }
 
-// countLost reports the batches from from up to batch, which the journal discarded before
-// they were read.
+// countLost counts and logs the batches in [from, batch), which the journal discarded
+// before they were read.
 func (t *term) countLost(from, batch uint64) {
 	if batch <= from {
 		return
 	}
 	t.lost.Add(batch - from)
-	t.log.Error("the journal discarded records before the webhook delivered them: raise journal.age or journal.bytes, or find out why the receiver is slow",
+	t.log.Error("the journal discarded records before the webhook delivered them; raise journal.age or journal.bytes, or find out why the receiver is slow",
 		"webhook", t.receiver.Name, "batches", batch-from)
 }
 
-// add queues an event unless it was delivered or belongs to a backlog. The caller holds mu.
+// add queues an event, unless the event was already delivered or belongs to a backlog. The
+// caller must hold mu.
 func (t *term) add(ctx context.Context, c candidate) error {
-	asked, replay := time.Time{}, false
-	if c.at.compare(t.mark.Next.position()) < 0 && !t.owed[c.at] {
-		if asked, replay = t.mark.replayed(c.at); !replay {
+	requestedAt, replay := time.Time{}, false
+	if c.at.compare(t.checkpoint.Next.position()) < 0 && !t.owed[c.at] {
+		if requestedAt, replay = t.checkpoint.replayRequested(c.at); !replay {
 			return nil
 		}
 	}
@@ -198,11 +204,11 @@ func (t *term) add(ctx context.Context, c candidate) error {
 		default:
 			e := c.build()
 			if replay {
-				e.replay, e.time = true, asked
+				e.replay, e.time = true, requestedAt
 				t.replays++
 			}
 			t.queue.push(e, time.Now())
-			nudge(t.wake)
+			notify(t.wake)
 		}
 	}
 	delete(t.owed, c.at)
@@ -210,8 +216,9 @@ func (t *term) add(ctx context.Context, c candidate) error {
 	return nil
 }
 
-// sendLoop begins requests until ctx ends. They may go on until posting does.
-func (t *term) sendLoop(ctx, posting context.Context) {
+// sendLoop starts requests until ctx is canceled. The requests may continue until
+// requestCtx is canceled.
+func (t *term) sendLoop(ctx, requestCtx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -221,53 +228,54 @@ func (t *term) sendLoop(ctx, posting context.Context) {
 		case <-t.wake:
 		case <-timer.C:
 		}
-		timer.Reset(t.sendReady(posting, time.Now()))
+		timer.Reset(t.sendReady(requestCtx, time.Now()))
 	}
 }
 
-// sendReady begins all requests that can be made now, and returns when to look again.
-func (t *term) sendReady(posting context.Context, now time.Time) time.Duration {
+// sendReady starts all requests that are allowed now, and returns how long to wait before
+// the next check.
+func (t *term) sendReady(requestCtx context.Context, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.queue.removeExpired(now.Add(-t.receiver.GiveUp)) {
-		t.bury(e)
+		t.abandon(e)
 	}
 	for {
 		r, next := t.queue.nextRequest(now)
 		if r != nil {
-			t.posts.Go(func() { t.deliver(posting, r) })
+			t.posts.Go(func() { t.deliver(requestCtx, r) })
 			continue
 		}
 		if next.IsZero() {
-			return lookEvery
+			return idleCheckInterval
 		}
-		return min(max(next.Sub(now), time.Millisecond), lookEvery)
+		return min(max(next.Sub(now), time.Millisecond), idleCheckInterval)
 	}
 }
 
-// bury gives an event up. The caller has mu.
-func (t *term) bury(e *event) {
-	t.mark.bury(e)
-	t.gone(e)
+// abandon turns an event into a dead letter. The caller must hold mu.
+func (t *term) abandon(e *event) {
+	t.checkpoint.addDeadLetter(e)
+	t.recordRemoval(e)
 	t.dead.Add(1)
 	t.reportState(nil)
-	t.log.Warn("webhook events are given up, as the receiver refuses them for too long; hawser webhook replay sends them again", "webhook", t.receiver.Name)
+	t.log.Warn("webhook events were abandoned because the receiver rejected them for too long; run hawser webhook replay to resend them", "webhook", t.receiver.Name)
 }
 
-// gone notes that an event waits no more. The caller has mu.
-func (t *term) gone(e *event) {
+// recordRemoval records that an event has left the queue. The caller must hold mu.
+func (t *term) recordRemoval(e *event) {
 	if t.changed = true; e.replay {
 		t.replays--
 	}
-	nudge(t.room)
+	notify(t.room)
 }
 
-// deliver makes one request, and notes what became of it.
+// deliver sends one request and records its outcome.
 func (t *term) deliver(ctx context.Context, r *request) {
 	events := r.events
 	f := post(ctx, t.client, t.receiver, events)
 	if f != nil && ctx.Err() != nil {
-		return // the term is over, and has cut it off
+		return // the request was aborted because the term has ended
 	}
 	now := time.Now()
 	t.mu.Lock()
@@ -275,10 +283,10 @@ func (t *term) deliver(ctx context.Context, r *request) {
 		t.sent.Add(uint64(len(events)))
 		t.queue.recordSuccess(r, now)
 		if t.unsaved += len(events); t.unsaved >= saveAfter {
-			nudge(t.due)
+			notify(t.due)
 		}
 		for _, e := range events {
-			t.gone(e)
+			t.recordRemoval(e)
 		}
 	} else {
 		t.failed.Add(1)
@@ -287,25 +295,25 @@ func (t *term) deliver(ctx context.Context, r *request) {
 	}
 	t.reportState(f)
 	t.mu.Unlock()
-	nudge(t.wake)
+	notify(t.wake)
 }
 
-// reportState updates the conditions in the log after a request has ended, with the
-// failure f or without one. The caller holds mu.
+// reportState updates the logged conditions after a request has ended. f is nil unless the
+// request failed. The caller must hold mu.
 func (t *term) reportState(f *failure) {
 	q := t.queue
-	t.silent.Report(q.down)
+	t.receiverDown.Report(q.down)
 	if q.down != nil || len(q.failing) == 0 {
-		t.refuses.Report(nil)
+		t.usersFailing.Report(nil)
 	} else if f != nil {
-		t.refuses.Report(q.failingError())
+		t.usersFailing.Report(q.failingError())
 	}
 }
 
-// saveLoop saves the mark now and then, until ctx ends. It ends the term when the mark
-// is of another node by now.
+// saveLoop saves the checkpoint periodically until ctx is canceled. It ends the term if
+// another node has changed the checkpoint.
 func (t *term) saveLoop(ctx context.Context, end context.CancelCauseFunc) {
-	ticker := time.NewTicker(saveEvery)
+	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -320,30 +328,30 @@ func (t *term) saveLoop(ctx context.Context, end context.CancelCauseFunc) {
 			return
 		}
 		if ctx.Err() == nil {
-			t.lagging.Report(err)
+			t.saveFailing.Report(err)
 		}
 	}
 }
 
-// save saves the mark if it has changed, and else looks now and then whether it still
-// is this node's.
+// save saves the checkpoint if the state has changed. Otherwise it occasionally checks
+// whether another node has changed the stored checkpoint.
 func (t *term) save(ctx context.Context) error {
 	t.mu.Lock()
 	if !t.changed && t.number > 0 {
-		number, look := t.number, time.Since(t.looked) >= lookEvery
+		number, due := t.number, time.Since(t.checkedAt) >= idleCheckInterval
 		t.mu.Unlock()
-		if !look {
+		if !due {
 			return nil
 		}
 		_, now, err := t.marks.Load(ctx, t.receiver.Name)
 		if err == nil && now != number {
 			return ErrOvertaken
 		}
-		t.looked = time.Now()
+		t.checkedAt = time.Now()
 		return err
 	}
 	t.changed, t.unsaved = false, 0
-	text, number := t.snapshot(time.Now()).text(), t.number
+	text, number := t.snapshot(time.Now()).encode(), t.number
 	t.mu.Unlock()
 	number, err := t.marks.Save(ctx, t.receiver.Name, text, number)
 	t.mu.Lock()
@@ -356,8 +364,9 @@ func (t *term) save(ctx context.Context) error {
 	return nil
 }
 
-// nudge wakes a loop; one that is awake comes round again.
-func nudge(c chan struct{}) {
+// notify wakes the loop that receives from c, without blocking. A loop that is already
+// running will run one more iteration.
+func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

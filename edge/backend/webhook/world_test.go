@@ -83,13 +83,13 @@ func (w *world) Save(_ context.Context, name string, text []byte, number uint64)
 	return w.number, nil
 }
 
-func (w *world) mark(t testing.TB) *mark {
+func (w *world) mark(t testing.TB) *checkpoint {
 	t.Helper()
 	text, number, _ := w.Load(t.Context(), "crm")
 	if number == 0 {
 		return nil
 	}
-	m, err := parseMark(text)
+	m, err := parseCheckpoint(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,160 @@
+package webhook
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// maxOwed is the maximum number of undelivered events before Next that a checkpoint
+	// lists. If there are more, Next is moved back.
+	maxOwed = 1000
+	// maxOwedWithBacklogs replaces maxOwed if there are backlogs, so that the checkpoint
+	// stays within its size limit.
+	maxOwedWithBacklogs = 750
+	// maxDead is the maximum number of dead-letter ranges in a checkpoint.
+	maxDead = 200
+)
+
+// checkpoint is the saved delivery state of a receiver. It is stored as JSON.
+type checkpoint struct {
+	// Stream identifies the journal's JetStream stream. Positions are valid only within
+	// that stream.
+	Stream string `json:"stream"`
+	// Next is the position at which delivery resumes.
+	Next storedPosition `json:"next"`
+	// Owed lists the events before Next that have not been delivered.
+	Owed []storedPosition `json:"owed,omitempty"`
+	// Exact supersedes Next and Owed if there are backlogs. Next is then set to the first
+	// undelivered event, so an earlier release that ignores Exact repeats events but does
+	// not lose any.
+	Exact *progress `json:"exact,omitempty"`
+	// Dead lists the events whose delivery was abandoned. Replay lists the dead letters
+	// that an operator has requested to send again.
+	Dead   []deadRange `json:"dead,omitempty"`
+	Replay []deadRange `json:"replay,omitempty"`
+
+	// The remaining fields are status information for operators. Node is the sending node.
+	Node      string    `json:"node"`
+	Saved     time.Time `json:"saved"`
+	Waiting   int       `json:"waiting"`
+	Oldest    time.Time `json:"oldest,omitzero"`
+	Down      string    `json:"down,omitempty"` // why the receiver accepts no events
+	DownSince time.Time `json:"down_since,omitzero"`
+	Failing   string    `json:"failing,omitempty"`  // describes the users whose events fail, if the receiver is not down
+	Deferred  int       `json:"deferred,omitempty"` // number of backlogs
+}
+
+// progress identifies the undelivered events. They are all events from Next onward, the
+// events in Owed, and the events of each backlog from its position onward.
+type progress struct {
+	Next     storedPosition            `json:"next"`
+	Owed     []storedPosition          `json:"owed,omitempty"`
+	Backlogs map[string]storedPosition `json:"backlogs"` // keyed by origin.idOf
+}
+
+// getProgress returns the most precise progress that the checkpoint contains.
+func (m *checkpoint) getProgress() progress {
+	if m.Exact != nil {
+		return *m.Exact
+	}
+	return progress{Next: m.Next, Owed: m.Owed}
+}
+
+func (m *checkpoint) setProgress(p progress) {
+	if m.Next, m.Owed, m.Exact = p.Next, p.Owed, nil; len(p.Backlogs) == 0 {
+		return
+	}
+	undelivered := slices.Concat([]storedPosition{p.Next}, p.Owed, slices.Collect(maps.Values(p.Backlogs)))
+	m.Next = slices.MinFunc(undelivered, func(a, b storedPosition) int { return a.position().compare(b.position()) })
+	m.Owed, m.Exact = nil, &p
+}
+
+// storedPosition is the JSON form of a position: [batch, index].
+type storedPosition [2]uint64
+
+func storePosition(p position) storedPosition { return storedPosition{p.batch, uint64(p.index)} }
+func (p storedPosition) position() position   { return position{p[0], int(p[1])} }
+func (l deadRange) contains(p position) bool {
+	return p.compare(l.From.position()) >= 0 && p.compare(l.To.position()) <= 0
+}
+
+// deadRange is a range of consecutive dead letters. Both ends are inclusive.
+type deadRange struct {
+	From   storedPosition `json:"from"`
+	To     storedPosition `json:"to"`
+	Events int            `json:"events"`
+	First  time.Time      `json:"first"`          // when the oldest event occurred
+	Asked  time.Time      `json:"asked,omitzero"` // when the replay was requested
+
+	last uint64 // event.number of To; valid only in the term that created the range
+}
+
+func parseCheckpoint(text []byte) (*checkpoint, error) {
+	m := new(checkpoint)
+	if err := json.Unmarshal(text, m); err != nil {
+		return nil, fmt.Errorf("webhook: cannot parse the saved delivery progress: %w", err)
+	}
+	return m, nil
+}
+
+func (m *checkpoint) encode() []byte {
+	text, err := json.Marshal(m)
+	if err != nil {
+		panic("webhook: cannot encode checkpoint: " + err.Error()) // cannot happen for numbers and strings
+	}
+	return text
+}
+
+// addDeadLetter records e as a dead letter. If e directly follows the last range, that
+// range is extended. If there are too many ranges, the two oldest are merged into a range
+// that also covers the events between them.
+func (m *checkpoint) addDeadLetter(e *event) {
+	if n := len(m.Dead); n > 0 && m.Dead[n-1].last != 0 && m.Dead[n-1].last+1 == e.number {
+		last := &m.Dead[n-1]
+		last.To, last.last, last.Events = storePosition(e.at), e.number, last.Events+1
+		return
+	}
+	m.Dead = append(m.Dead, deadRange{From: storePosition(e.at), To: storePosition(e.at), Events: 1, First: e.time, last: e.number})
+	if len(m.Dead) > maxDead {
+		slices.SortFunc(m.Dead, func(a, b deadRange) int { return a.From.position().compare(b.From.position()) })
+		a, b := m.Dead[0], m.Dead[1]
+		if b.To.position().compare(a.To.position()) < 0 {
+			b.To = a.To
+		}
+		b.From, b.First, b.Events = a.From, a.First, a.Events+b.Events
+		m.Dead = slices.Delete(m.Dead, 0, 1)
+		m.Dead[0] = b
+	}
+}
+
+// replayRequested reports whether the event at p is a dead letter that is to be replayed,
+// and returns the time of the replay request.
+func (m *checkpoint) replayRequested(p position) (requestedAt time.Time, ok bool) {
+	i := slices.IndexFunc(m.Replay, func(l deadRange) bool { return l.contains(p) })
+	if i < 0 {
+		return time.Time{}, false
+	}
+	return m.Replay[i].Asked, true
+}
+
+// replay marks all dead letters for replay and returns their number.
+func (m *checkpoint) replay(now time.Time) (events int) {
+	for _, l := range m.Dead {
+		l.Asked = now
+		m.Replay = append(m.Replay, l)
+		events += l.Events
+	}
+	m.Dead = nil
+	return events
+}
+
+func eventsIn(all []deadRange) (n int) {
+	for _, l := range all {
+		n += l.Events
+	}
+	return n
+}
