@@ -13,7 +13,7 @@ import (
 	"hawser/proto/names"
 )
 
-// The algorithms, by their names in RFC 7518 §3.1 and RFC 8037 §3.1.
+// The supported algorithms, named as in RFC 7518 §3.1 and RFC 8037 §3.1.
 const (
 	HS256 = "HS256"
 	HS384 = "HS384"
@@ -30,8 +30,8 @@ const (
 	EdDSA = "EdDSA"
 )
 
-// The algorithms of each type of key, the usual one first. A key is never used
-// with an algorithm of another type (CVE-2015-9235).
+// The algorithms for each key type, with the most common algorithm first. A key is never
+// used with an algorithm of another type (CVE-2015-9235).
 var (
 	secretMethods  = []jwt.SigningMethod{jwt.SigningMethodHS256, jwt.SigningMethodHS384, jwt.SigningMethodHS512}
 	rsaMethods     = []jwt.SigningMethod{jwt.SigningMethodRS256, jwt.SigningMethodRS384, jwt.SigningMethodRS512, jwt.SigningMethodPS256, jwt.SigningMethodPS384, jwt.SigningMethodPS512}
@@ -41,7 +41,7 @@ var (
 	ed25519Methods = []jwt.SigningMethod{jwt.SigningMethodEdDSA}
 )
 
-// Algorithms lists what tokens may be signed with.
+// Algorithms returns the names of all supported signature algorithms.
 func Algorithms() []string {
 	var all []string
 	for _, methods := range [][]jwt.SigningMethod{secretMethods, rsaMethods, p256Methods, p384Methods, p521Methods, ed25519Methods} {
@@ -50,7 +50,7 @@ func Algorithms() []string {
 	return all
 }
 
-// KeyAlgorithms lists what GenerateKey makes keys for.
+// KeyAlgorithms returns the algorithms for which GenerateKey can generate a key.
 func KeyAlgorithms() []string { return []string{HS256, ES256, RS256, EdDSA} }
 
 func algorithmsOf(methods []jwt.SigningMethod) []string {
@@ -61,15 +61,16 @@ func algorithmsOf(methods []jwt.SigningMethod) []string {
 	return names
 }
 
-// key verifies tokens of the algorithms of its type.
+// key is a verification key together with the algorithms that it may be used with.
 type key struct {
-	methods []jwt.SigningMethod // at least one; the first is what Mint signs with
-	// material is []byte, *ecdsa.PublicKey, *rsa.PublicKey or
-	// ed25519.PublicKey, as methods want it.
+	methods []jwt.SigningMethod // never empty; Mint signs with the first
+	// material is a []byte, *ecdsa.PublicKey, *rsa.PublicKey or ed25519.PublicKey,
+	// depending on the algorithms.
 	material any
 }
 
-// method is the one for an algorithm, nil when the key does not take it.
+// method returns the signing method for an algorithm, or nil if the key does not support
+// the algorithm.
 func (k key) method(alg string) jwt.SigningMethod {
 	for _, m := range k.methods {
 		if m.Alg() == alg {
@@ -79,20 +80,20 @@ func (k key) method(alg string) jwt.SigningMethod {
 	return nil
 }
 
-// only narrows the key to one algorithm, as the alg of a JWK does.
-func (k key) only(alg string) (key, error) {
+// restrictTo restricts the key to a single algorithm, as the alg field of a JWK requires.
+// An empty alg leaves the key unchanged.
+func (k key) restrictTo(alg string) (key, error) {
 	if alg == "" {
 		return k, nil
 	}
 	m := k.method(canonical(alg))
 	if m == nil {
-		return key{}, fmt.Errorf("alg %q: want one of %v for its type", names.Clip(alg), algorithmsOf(k.methods))
+		return key{}, fmt.Errorf("alg %q does not match the key type; it must be one of %v", names.Clip(alg), algorithmsOf(k.methods))
 	}
 	return key{[]jwt.SigningMethod{m}, k.material}, nil
 }
 
-// canonical takes Ed25519, the newer name of EdDSA with that curve (RFC 9864
-// §2.2), for the older one.
+// canonical maps the algorithm name Ed25519 (RFC 9864 §2.2) to its older name, EdDSA.
 func canonical(alg string) string {
 	if alg == "Ed25519" {
 		return EdDSA
@@ -100,8 +101,8 @@ func canonical(alg string) string {
 	return alg
 }
 
-// secretKey is a shared secret. RFC 7518 §3.2: the secret is at least as long
-// as the hash, so a short one is for HS256 alone.
+// secretKey returns the key for a shared secret. RFC 7518 §3.2 requires the secret to be at
+// least as long as the hash, so a short secret can be used only with HS256.
 func secretKey(secret string) key {
 	long := slices.IndexFunc(secretMethods, func(m jwt.SigningMethod) bool {
 		return m.(*jwt.SigningMethodHMAC).Hash.Size() > len(secret)
@@ -112,20 +113,20 @@ func secretKey(secret string) key {
 	return key{secretMethods[:max(long, 1)], []byte(secret)}
 }
 
-// RSA key sizes. Below is forgeable (NIST SP 800-131A); above, one forged
-// token costs the node a millisecond.
+// The accepted RSA key sizes. Smaller keys are insecure (NIST SP 800-131A). With larger
+// keys, checking one forged token would cost the node a millisecond.
 const (
 	minRSABits = 2048
 	maxRSABits = 8192
 )
 
-// publicKey wraps a public key, refusing those that are weak or of a type that
-// no algorithm here takes.
+// publicKey returns the key for a public key. It returns an error if the key is weak or has
+// an unsupported type.
 func publicKey(public any) (key, error) {
 	switch k := public.(type) {
 	case *rsa.PublicKey:
 		if n := k.N.BitLen(); n < minRSABits || n > maxRSABits {
-			return key{}, fmt.Errorf("RSA key has %d bits: want %d to %d", n, minRSABits, maxRSABits)
+			return key{}, fmt.Errorf("the RSA key has %d bits; it must have between %d and %d", n, minRSABits, maxRSABits)
 		}
 		return key{rsaMethods, k}, nil
 	case *ecdsa.PublicKey:
@@ -137,10 +138,10 @@ func publicKey(public any) (key, error) {
 		case elliptic.P521():
 			return key{p521Methods, k}, nil
 		}
-		return key{}, fmt.Errorf("curve %s: want P-256, P-384 or P-521", k.Curve.Params().Name)
+		return key{}, fmt.Errorf("unsupported curve %s; use P-256, P-384 or P-521", k.Curve.Params().Name)
 	case ed25519.PublicKey:
 		return key{ed25519Methods, k}, nil
 	default:
-		return key{}, fmt.Errorf("key type %T: want RSA, EC or Ed25519", public)
+		return key{}, fmt.Errorf("unsupported key type %T; use RSA, EC or Ed25519", public)
 	}
 }

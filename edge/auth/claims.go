@@ -15,55 +15,58 @@ import (
 	"hawser/proto/names"
 )
 
-// Limits of the claims.
+// Limits on claims.
 const (
-	maxPatterns  = 64            // subscribe and publish together
-	maxAudiences = 256           // entries of aud, and of the tenant's claim; Keycloak lists a realm's clients
-	maxNumeric   = 253402300799. // s; 9999-12-31T23:59:59Z, the last year time formats can print
+	maxPatterns  = 64            // subscribe and publish patterns combined
+	maxAudiences = 256           // entries in aud or the tenant claim; Keycloak lists all clients of a realm
+	maxNumeric   = 253402300799. // in seconds; 9999-12-31T23:59:59Z, the last time with a four-digit year
 )
 
-// claims is what we read of the payload.
+// claims holds the claims that hawser reads from a token's payload.
 type claims struct {
 	user               string
 	issuer             string
 	audience           []string
-	client             string   // the client that the token was made for, where aud is absent
-	tenants            []string // of the tenant's claim; nil when absent
+	client             string   // the OAuth client that the token was issued to; set only if aud is absent
+	tenants            []string // values of the tenant claim; nil if the claim is absent
 	expires            time.Time
 	notBefore          time.Time
 	issuedAt           time.Time
 	subscribe, publish []string
-	ignored            error // why a pattern was left out of subscribe or publish; nil if none was
+	ignored            error // why an invalid pattern was dropped from subscribe or publish, or nil
 }
 
-// claimNames are where a provider puts what has no registered claim.
+// claimNames holds the names of the custom claims that a provider uses for the tenant and
+// the permissions.
 type claimNames struct {
-	tenant      string // "" when no claim is read
+	tenant      string // empty if no tenant claim is read
 	permissions string
 }
 
-// The claims of tokens that are made for hawser.
+// The default names of the custom claims.
 const (
 	tenantClaim      = "tenant"
 	permissionsClaim = "hw"
 )
 
-// object is a JSON object with exact names. Decoding into a struct would take
-// "SUB" for "sub", and a claim that users may choose for one they may not.
+// object is a JSON object whose field names are matched exactly. Decoding into a struct
+// would match "SUB" to "sub", which could let a user-controlled claim override a trusted
+// claim.
 type object map[string]json.RawMessage
 
 func parseObject(raw []byte) (object, error) {
 	if !utf8.Valid(raw) {
-		return nil, errors.New("is not UTF-8")
+		return nil, errors.New("not valid UTF-8")
 	}
 	var o object
 	if err := json.Unmarshal(raw, &o); err != nil || o == nil {
-		return nil, errors.New("is not a JSON object")
+		return nil, errors.New("not a JSON object")
 	}
 	return o, nil
 }
 
-// parseClaims reads and checks what needs no clock.
+// parseClaims parses a token's payload and runs the checks that do not depend on the
+// current time.
 func parseClaims(raw []byte, at claimNames) (claims, error) {
 	o, err := parseObject(raw)
 	if err != nil {
@@ -74,7 +77,7 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 		return claims{}, err
 	}
 	if c.user == "" {
-		return claims{}, errors.New("has no sub: want the user's id there")
+		return claims{}, errors.New("the sub claim is missing; it must contain the user ID")
 	}
 	if err := names.CheckUser(c.user); err != nil {
 		return claims{}, fmt.Errorf("sub: %w", err)
@@ -97,8 +100,9 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 	return c, o.permissions(&c, at.permissions)
 }
 
-// client is the client that asked for the token: client_id in access tokens of
-// Cognito, which have no aud, and azp in those of Keycloak, which may have none.
+// client returns the OAuth client that the token was issued to. Amazon Cognito access
+// tokens have no aud and name the client in client_id. Keycloak tokens may have no aud and
+// name the client in azp.
 func (o object) client() string {
 	for _, name := range []string{"client_id", "azp"} {
 		if id, err := o.text(name); err == nil && id != "" {
@@ -108,7 +112,7 @@ func (o object) client() string {
 	return ""
 }
 
-// tenants reads the tenant's claim: a text, a whole number or a list of texts.
+// tenants reads the tenant claim, which may be a string, an integer or a list of strings.
 func (o object) tenants(name string) ([]string, error) {
 	if name == "" {
 		return nil, nil
@@ -121,9 +125,10 @@ func (o object) tenants(name string) ([]string, error) {
 	return within.list(last, maxAudiences)
 }
 
-// lookup finds a claim by its name, which may be a URL, or by names with dots
-// between that lead into objects, as app_metadata.tenant. It returns the object
-// that has the claim, and the claim's name there. A claim of the whole name wins.
+// lookup finds a claim. path is either a claim name, which may be a URL, or a dotted path
+// into nested objects, such as app_metadata.tenant. A claim whose name equals the whole
+// path takes precedence. lookup returns the object that contains the claim, and the claim's
+// name in that object.
 func (o object) lookup(path string) (within object, name string) {
 	if _, found := o[path]; found {
 		return o, path
@@ -143,7 +148,7 @@ func (o object) lookup(path string) (within object, name string) {
 	return nil, path
 }
 
-// times reads the NumericDate claims of RFC 7519 §2.
+// times reads the exp, nbf and iat claims, which are NumericDate values (RFC 7519 §2).
 func (o object) times(c *claims) error {
 	var errs [3]error
 	c.expires, errs[0] = o.date("exp")
@@ -152,7 +157,7 @@ func (o object) times(c *claims) error {
 	return cmp.Or(errs[:]...)
 }
 
-// permissions reads the claim of channel patterns.
+// permissions reads the claim that holds the channel patterns.
 func (o object) permissions(c *claims, name string) error {
 	within, last := o.lookup(name)
 	raw, found := within[last]
@@ -161,7 +166,7 @@ func (o object) permissions(c *claims, name string) error {
 	}
 	hw, err := parseObject(raw)
 	if err != nil {
-		return fmt.Errorf("%s %w", names.Clip(last), err)
+		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
 	if c.subscribe, err = hw.list("sub", maxPatterns); err != nil {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)
@@ -172,7 +177,8 @@ func (o object) permissions(c *claims, name string) error {
 	if err := checkPatternCount(c.subscribe, c.publish); err != nil {
 		return err
 	}
-	// An invalid name fails only its own grant, so that the user can still connect.
+	// An invalid pattern is dropped instead of invalidating the token, so that the user can
+	// still connect.
 	isInvalid := func(pattern string) bool {
 		err := names.CheckPattern(pattern)
 		c.ignored = cmp.Or(c.ignored, err)
@@ -189,7 +195,7 @@ func isEmptyArray(raw json.RawMessage) bool {
 
 func checkPatternCount(subscribe, publish []string) error {
 	if n := len(subscribe) + len(publish); n > maxPatterns {
-		return fmt.Errorf("hw has %d patterns: want at most %d", n, maxPatterns)
+		return fmt.Errorf("the permissions contain %d patterns; the limit is %d", n, maxPatterns)
 	}
 	return nil
 }
@@ -201,14 +207,14 @@ func checkPatterns(subscribe, publish []string) error {
 	for _, patterns := range [][]string{subscribe, publish} {
 		for _, p := range patterns {
 			if err := names.CheckPattern(p); err != nil {
-				return fmt.Errorf("hw: %w", err)
+				return fmt.Errorf("permissions: %w", err)
 			}
 		}
 	}
 	return nil
 }
 
-// text is a string member; absent and null are "".
+// text returns the value of a string field. It returns "" if the field is absent or null.
 func (o object) text(name string) (string, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
@@ -221,8 +227,8 @@ func (o object) text(name string) (string, error) {
 	return s, nil
 }
 
-// id reads a string, or the digits of a whole number such as 17, -17 or 17.0. The API and hooks
-// have the same rule for a user id.
+// id returns the value of a string field, or the digits of an integer such as 17, -17 or
+// 17.0. The API and hooks apply the same rule to user IDs.
 func (o object) id(name string) (string, error) {
 	whole, fraction, _ := strings.Cut(string(o[name]), ".")
 	if whole != "" && strings.Trim(whole, "-0123456789") == "" && strings.Trim(fraction, "0") == "" {
@@ -233,8 +239,9 @@ func (o object) id(name string) (string, error) {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// list is a member that is a string or a list of strings, as aud is.
-func (o object) list(name string, most int) ([]string, error) {
+// list returns the value of a field that is either a string or a list of strings, such as
+// aud.
+func (o object) list(name string, limit int) ([]string, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
 		return nil, nil
@@ -243,12 +250,12 @@ func (o object) list(name string, most int) ([]string, error) {
 		s, err := o.text(name)
 		return []string{s}, err
 	}
-	var all []*string // pointers, since null would pass for ""
+	var all []*string // pointers, so that null can be distinguished from ""
 	if err := json.Unmarshal(raw, &all); err != nil {
-		return nil, fmt.Errorf("%s is neither a string nor a list of strings", name)
+		return nil, fmt.Errorf("%s must be a string or a list of strings", name)
 	}
-	if len(all) > most {
-		return nil, fmt.Errorf("%s has %d entries: want at most %d", name, len(all), most)
+	if len(all) > limit {
+		return nil, fmt.Errorf("%s has %d entries; the limit is %d", name, len(all), limit)
 	}
 	list := make([]string, len(all))
 	for i, s := range all {
@@ -260,7 +267,8 @@ func (o object) list(name string, most int) ([]string, error) {
 	return list, nil
 }
 
-// date is seconds since 1970, maybe with a fraction; absent is the zero time.
+// date returns the value of a field that holds seconds since 1970, possibly with a
+// fraction. It returns the zero time if the field is absent.
 func (o object) date(name string) (time.Time, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
@@ -271,7 +279,7 @@ func (o object) date(name string) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("%s is not a number", name)
 	}
 	if s < 0 || s > maxNumeric {
-		return time.Time{}, fmt.Errorf("%s is out of range: want seconds since 1970", name)
+		return time.Time{}, fmt.Errorf("%s is out of range; it must be in seconds since 1970", name)
 	}
 	whole, fraction := math.Modf(s)
 	return time.Unix(int64(whole), int64(fraction*1e9)), nil

@@ -11,112 +11,117 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultJWKSRefresh     = 15 * time.Minute
 	DefaultJWKSMinInterval = 30 * time.Second
-	DefaultJWKSTimeout     = 5 * time.Second // below the client's connect timeout of 10s
+	DefaultJWKSTimeout     = 5 * time.Second // below the clients' connect timeout of 10s
 	DefaultLeeway          = 30 * time.Second
-	DefaultMaxTokenBytes   = 16 << 10 // one of Microsoft Entra with the most groups, 200, has 11 KB
+	DefaultMaxTokenBytes   = 16 << 10 // a Microsoft Entra token with the maximum of 200 groups is 11 KB
 )
 
-// Limits of Config.
+// Limits on Config.
 const (
-	minSecretBytes = 32               // RFC 7518 §3.2: an HS256 key is at least as long as its hash
-	maxLeeway      = 10 * time.Minute // more is a broken clock, to be repaired and not forgiven
-	minTokenBytes  = 256              // no signed token with our claims is shorter
+	minSecretBytes = 32               // RFC 7518 §3.2: an HS256 key must be at least as long as the hash
+	maxLeeway      = 10 * time.Minute // a larger clock skew should be fixed, not tolerated
+	minTokenBytes  = 256              // no signed token with the required claims is shorter
 	maxTokenBytes  = 1 << 20
 	maxStaticKeys  = 16
 )
 
-// Config decides which tokens are accepted. Start from DefaultConfig and add at least
-// one source of keys: HMACSecret, PublicKeys or JWKSURL. Several may be used together.
+// Config determines which tokens are accepted. Start from DefaultConfig and add at least
+// one source of keys: HMACSecret, PublicKeys or JWKSURL. The sources can be combined.
 type Config struct {
-	// HMACSecret verifies HS256 tokens. At least 32 bytes; with 48 also HS384, with 64
-	// also HS512. Every holder of it can also mint tokens, so prefer a public key when
-	// the issuer is another party. Default empty: none of these is accepted.
+	// HMACSecret verifies HS256 tokens and must have at least 32 bytes. A secret of 48
+	// bytes also verifies HS384, and a secret of 64 bytes also verifies HS512. Anyone who
+	// has the secret can mint tokens, so prefer a public key if the issuer is a third
+	// party. If it is empty, HMAC tokens are rejected.
 	HMACSecret string
-	// HMACPrevious is the secret before the last rotation; tokens signed with
-	// it stay good. Drop it after the longest expiry has passed. Default empty.
+	// HMACPrevious is the previous secret after a rotation. Tokens that were signed with it
+	// remain valid. Remove it once all of those tokens have expired.
 	HMACPrevious string
 
-	// PublicKeys verify tokens of the algorithms of their type: RSA keys those of
-	// RS256 to PS512, EC keys those of their curve, Ed25519 keys EdDSA. At most 16.
+	// PublicKeys lists up to 16 public keys. An RSA key verifies RS256 through PS512, an EC
+	// key verifies the algorithm for its curve, and an Ed25519 key verifies EdDSA.
 	PublicKeys []PublicKey
 
-	// JWKSURL is where the issuer publishes its keys (RFC 7517). https, or
-	// http on loopback. Default empty: no key set.
+	// JWKSURL is the URL at which the issuer publishes its key set (RFC 7517). It must use
+	// https, or http with a loopback address. If it is empty, no key set is fetched.
 	JWKSURL string
-	// JWKSRefresh is how often the key set is fetched. Default 15m, at least
-	// 1s. Shorter drops a withdrawn key sooner. New keys do not wait for it: a token that
-	// names an unknown one causes a fetch.
+	// JWKSRefresh is how often the key set is fetched. The default is 15m and the minimum
+	// is 1s. A shorter interval removes revoked keys sooner. New keys do not depend on this
+	// interval, because a token with an unknown key ID triggers a fetch.
 	JWKSRefresh time.Duration
-	// JWKSMinInterval is the least time between two fetches caused by unknown key ids,
-	// however many tokens name them. Default 30s. Shorter finds a new key sooner while
-	// forged key ids arrive; longer spares the issuer. At most 1h.
+	// JWKSMinInterval is the minimum time between fetches that are triggered by unknown key
+	// IDs. The default is 30s and the maximum is 1h. A shorter interval finds a new key
+	// sooner while forged key IDs are arriving. A longer interval reduces the load on the
+	// issuer.
 	JWKSMinInterval time.Duration
-	// JWKSTimeout bounds one fetch, connection and body included. Default
-	// 5s, at most 1m. Keep it below the time a client is given to connect.
+	// JWKSTimeout is the timeout for one fetch, including connecting and reading the body.
+	// The default is 5s and the maximum is 1m. Keep it below the clients' connect timeout.
 	JWKSTimeout time.Duration
 
-	// Algorithms narrows what keys may be used for, to some of Algorithms().
-	// Default empty: whatever the configured keys are for.
+	// Algorithms restricts the accepted algorithms to a subset of Algorithms(). If it is
+	// empty, every algorithm that the configured keys support is accepted.
 	Algorithms []string
 
-	// Issuers are the iss that are accepted. Default empty: any.
+	// Issuers lists the accepted values of the iss claim. If it is empty, any issuer is
+	// accepted.
 	Issuers []string
-	// Audiences are what aud must hold one of; in a token without aud, its
-	// client_id or azp counts. With it, the tenant may come from the claim
-	// "tenant" as well as from aud. Default empty: aud must name the tenant (see
-	// the package comment).
+	// Audiences lists the accepted audiences. The aud claim must contain one of them. If a
+	// token has no aud, its client_id or azp claim is used instead. When Audiences is set,
+	// the tenant may come from the "tenant" claim as well as from aud. When it is empty,
+	// aud must name the tenant. See the package documentation.
 	Audiences []string
-	// Tenant is the tenant of all tokens, whatever their claims. Default empty: each
-	// names its own. With a JWKSURL it wants Audiences, as TenantClaim does.
+	// Tenant assigns all tokens to a single tenant. If it is empty, each token names its
+	// own tenant. If JWKSURL is set, Tenant and TenantClaim both require Audiences.
 	Tenant string
-	// TenantClaim is the claim that names the tenant, as a string or a list: a
-	// name, which may be a URL, or names with dots between that lead into objects.
-	// Default empty: see Audiences.
+	// TenantClaim is the claim that names the tenant, as a string or a list. It is either a
+	// claim name, which may be a URL, or a dotted path into nested objects. If it is empty,
+	// the rules described for Audiences apply.
 	TenantClaim string
-	// PermissionsClaim is the claim with the channel patterns, written like
-	// TenantClaim. Default "hw".
+	// PermissionsClaim is the claim that holds the channel patterns. It has the same syntax
+	// as TenantClaim. The default is "hw".
 	PermissionsClaim string
 
-	// Leeway forgives clocks that differ, for exp, nbf and iat. Default 30s,
-	// at most 10m.
+	// Leeway is the clock skew that is tolerated when checking exp, nbf and iat. The
+	// default is 30s and the maximum is 10m.
 	Leeway time.Duration
-	// RequireExpiry refuses tokens without exp. Default true. Without exp a
-	// stolen token is good for ever.
+	// RequireExpiry rejects tokens that have no exp claim. The default is true, because a
+	// stolen token without exp is valid forever.
 	RequireExpiry bool
-	// AllowAnonymous lets clients without a token in, with no user and no
-	// permissions. Default false. A token that is sent must still be good.
+	// AllowAnonymous admits clients that send no token. They have no user and no
+	// permissions. If a client does send a token, the token must be valid. The default is
+	// false.
 	AllowAnonymous bool
-	// MaxTokenBytes is the longest token that is parsed. Default 16384, 256 to
-	// 1048576. Longer leaves room for claims that hawser does not read.
+	// MaxTokenBytes is the maximum length of a token. It must be between 256 and 1048576,
+	// and the default is 16384. A larger limit leaves room for claims that hawser does not
+	// read.
 	MaxTokenBytes int
-	// PublicClaims are the claims of a token that other clients may see, such as
-	// name and picture: at most 16, and MaxPublicBytes of JSON together. What does
-	// not fit is left out. Default empty: none.
+	// PublicClaims lists up to 16 claims that other clients may see, such as name and
+	// picture. Their JSON is limited to MaxPublicBytes in total, and a claim that does not
+	// fit is omitted. By default, no claims are public.
 	PublicClaims []string
-	// AppClaims are those that applications hear of with what a client does, such as its
-	// role. No other client sees them.
+	// AppClaims lists the claims, such as a role, that the backend receives with each
+	// action of a client. Other clients do not see them.
 	AppClaims []string
 }
 
-// PublicKey is one key that verifies tokens.
+// PublicKey is a statically configured key that verifies tokens.
 type PublicKey struct {
-	// ID is the kid of the tokens it signs. Empty: it is tried for each token
-	// of its algorithm whose kid names no other key. At most 4 keys may be
-	// without one, and none beside a JWKSURL, where an unknown kid means that
-	// the key set is to be fetched.
+	// ID is the kid of the tokens that this key verifies. If it is empty, the key is tried
+	// for every token with a matching algorithm whose kid does not name another key. At
+	// most 4 keys may have an empty ID. If JWKSURL is set, every key needs an ID, because
+	// an unknown kid then triggers a fetch of the key set.
 	ID string
-	// PEM is a PKIX "PUBLIC KEY", PKCS #1 "RSA PUBLIC KEY" or a
-	// "CERTIFICATE", of which only the key is used. RSA of at least 2048 bits,
+	// PEM is a PKIX "PUBLIC KEY", a PKCS #1 "RSA PUBLIC KEY" or a "CERTIFICATE". Only the
+	// public key of a certificate is used. The key must be RSA with at least 2048 bits,
 	// P-256, P-384, P-521 or Ed25519.
 	PEM string
 }
 
-// DefaultConfig is every default. It has no keys, so it validates only once
-// some are added.
+// DefaultConfig returns a Config with the default values. It has no keys, so it is not
+// valid until a key is added or AllowAnonymous is set.
 func DefaultConfig() Config {
 	return Config{
 		JWKSRefresh:     DefaultJWKSRefresh,
@@ -128,8 +133,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
-// It never repeats a secret.
+// Validate returns an error for the first invalid field. The error names the configuration
+// key, its value and the accepted range, but never includes a secret.
 func (c Config) Validate() error {
 	for _, check := range []func() error{c.checkSources, c.checkJWKS, c.checkTenants, c.checkRules, c.checkPublicClaims} {
 		if err := check(); err != nil {
@@ -142,19 +147,19 @@ func (c Config) Validate() error {
 
 func (c Config) checkSources() error {
 	if c.HMACSecret == "" && len(c.PublicKeys) == 0 && c.JWKSURL == "" && !c.AllowAnonymous {
-		return fmt.Errorf("auth: no keys: set HMACSecret, PublicKeys or JWKSURL, or AllowAnonymous")
+		return fmt.Errorf("auth: no keys are configured; set auth.hmac_secret, auth.public_keys, auth.jwks_url or auth.allow_anonymous")
 	}
 	if c.HMACSecret != "" && len(c.HMACSecret) < minSecretBytes {
-		return fmt.Errorf("auth: HMACSecret has %d bytes: want at least %d", len(c.HMACSecret), minSecretBytes)
+		return fmt.Errorf("auth.hmac_secret has %d bytes; it must have at least %d", len(c.HMACSecret), minSecretBytes)
 	}
 	if c.HMACPrevious == "" {
 		return nil
 	}
 	if c.HMACSecret == "" {
-		return fmt.Errorf("auth: HMACPrevious is set without HMACSecret: want the current secret too")
+		return fmt.Errorf("auth.hmac_previous is set without auth.hmac_secret; set the current secret too")
 	}
 	if len(c.HMACPrevious) < minSecretBytes {
-		return fmt.Errorf("auth: HMACPrevious has %d bytes: want at least %d", len(c.HMACPrevious), minSecretBytes)
+		return fmt.Errorf("auth.hmac_previous has %d bytes; it must have at least %d", len(c.HMACPrevious), minSecretBytes)
 	}
 	return nil
 }
@@ -167,28 +172,28 @@ func (c Config) checkJWKS() error {
 		return err
 	}
 	if c.JWKSRefresh < time.Second {
-		return fmt.Errorf("auth: JWKSRefresh %v: want at least 1s", c.JWKSRefresh)
+		return fmt.Errorf("auth.jwks_refresh is %v; it must be at least 1s", c.JWKSRefresh)
 	}
 	if c.JWKSMinInterval <= 0 || c.JWKSMinInterval > time.Hour {
-		return fmt.Errorf("auth: JWKSMinInterval %v: want above 0 and at most 1h", c.JWKSMinInterval)
+		return fmt.Errorf("auth: JWKSMinInterval is %v; it must be greater than 0 and at most 1h", c.JWKSMinInterval)
 	}
 	if c.JWKSTimeout <= 0 || c.JWKSTimeout > time.Minute {
-		return fmt.Errorf("auth: JWKSTimeout %v: want above 0 and at most 1m", c.JWKSTimeout)
+		return fmt.Errorf("auth.jwks_timeout is %v; it must be greater than 0 and at most 1m", c.JWKSTimeout)
 	}
 	return nil
 }
 
-// checkKeySetURL refuses plain http: a machine on the path could put a key of its own
-// into the set.
+// checkKeySetURL validates the URL of a key set. It rejects plain HTTP except on loopback,
+// because an attacker on the network path could insert a key into the set.
 func checkKeySetURL(raw string) error {
 	u, err := url.Parse(raw)
 	if err != nil || u.Host == "" {
-		return fmt.Errorf("auth: JWKSURL %q: want a URL such as https://id.example/.well-known/jwks.json", raw)
+		return fmt.Errorf("auth.jwks_url %q must be a URL such as https://id.example/.well-known/jwks.json", raw)
 	}
 	if u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname()) {
 		return nil
 	}
-	return fmt.Errorf("auth: JWKSURL %q: want https, or http on loopback", raw)
+	return fmt.Errorf("auth.jwks_url %q must use https, or http with a loopback address", raw)
 }
 
 func isLoopback(host string) bool {
@@ -196,28 +201,30 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// checkTenants refuses to take each token of a provider for a tenant's: the provider
-// signs those of other applications with the same keys, Google those of all its users.
+// checkTenants validates Tenant and TenantClaim. With a key set, both require Audiences,
+// because a provider signs the tokens of other applications with the same keys. Google, for
+// example, uses the same keys for all of its users.
 func (c Config) checkTenants() error {
 	if c.Tenant == "" && c.TenantClaim == "" {
 		return nil
 	}
 	if c.Tenant != "" && c.TenantClaim != "" {
-		return fmt.Errorf("auth: Tenant and TenantClaim are both set: want one")
+		return fmt.Errorf("auth.tenant and auth.tenant_claim cannot be used together")
 	}
 	if c.JWKSURL != "" && len(c.Audiences) == 0 {
-		return fmt.Errorf("auth: Tenant or TenantClaim with JWKSURL, but without Audiences: want the audience, or any application's tokens are good")
+		return fmt.Errorf("auth.audience is required if auth.jwks_url is used with auth.tenant or auth.tenant_claim; otherwise the provider's tokens for any application would be accepted")
 	}
 	if c.Tenant == "" {
 		return nil
 	}
 	if err := names.CheckTenant(c.Tenant); err != nil {
-		return fmt.Errorf("auth: Tenant: %w", err)
+		return fmt.Errorf("auth.tenant: %w", err)
 	}
 	return nil
 }
 
-// claimNames are the claims that are read. With Tenant, none names another.
+// claimNames returns the names of the custom claims to read. If Tenant is set, no tenant
+// claim is read.
 func (c Config) claimNames() claimNames {
 	at := claimNames{tenant: cmp.Or(c.TenantClaim, tenantClaim), permissions: cmp.Or(c.PermissionsClaim, permissionsClaim)}
 	if c.Tenant != "" {
@@ -229,19 +236,19 @@ func (c Config) claimNames() claimNames {
 func (c Config) checkRules() error {
 	for _, alg := range c.Algorithms {
 		if !slices.Contains(Algorithms(), alg) {
-			return fmt.Errorf("auth: Algorithms has %q: want any of %v", alg, Algorithms())
+			return fmt.Errorf("auth.algorithms contains %q; the supported algorithms are %v", alg, Algorithms())
 		}
 	}
 	if c.Leeway < 0 || c.Leeway > maxLeeway {
-		return fmt.Errorf("auth: Leeway %v: want 0 to %v", c.Leeway, maxLeeway)
+		return fmt.Errorf("auth.leeway is %v; it must be between 0 and %v", c.Leeway, maxLeeway)
 	}
 	if c.MaxTokenBytes < minTokenBytes || c.MaxTokenBytes > maxTokenBytes {
-		return fmt.Errorf("auth: MaxTokenBytes %d: want %d to %d", c.MaxTokenBytes, minTokenBytes, maxTokenBytes)
+		return fmt.Errorf("auth.max_token_bytes is %d; it must be between %d and %d", c.MaxTokenBytes, minTokenBytes, maxTokenBytes)
 	}
 	return nil
 }
 
-// allows reports whether keys of this algorithm may be used.
+// allows reports whether the configuration permits an algorithm.
 func (c Config) allows(alg string) bool {
 	return len(c.Algorithms) == 0 || slices.Contains(c.Algorithms, alg)
 }

@@ -1,57 +1,63 @@
-// Package auth verifies the JSON Web Tokens of clients and mints them for development.
-// It also seals the resume tokens that carry a session from one connection to the next.
+// Package auth verifies the JSON Web Tokens that clients present, and mints tokens for
+// development. It also signs and verifies resume tokens, which carry a session from one
+// connection to the next.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Token: a signed JWT (RFC 7519) from the application's identity provider.
-//   - Key: verifies tokens, with exactly one algorithm. Key id: the name by which a token
-//     refers to its key (kid). Key set: the keys at Config.JWKSURL.
-//   - Resume token: a sealed record of a session, opaque to the client.
-//   - Reason: why a token was refused, from a fixed list.
+//   - A token is a signed JWT (RFC 7519) from the application's identity provider.
+//   - A key verifies token signatures. It can be used only with the algorithms of its own
+//     type. A token selects a key by its key ID (kid).
+//   - The key set is the JWKS document at Config.JWKSURL.
+//   - A resume token is a signed record that identifies a session. Clients treat it as
+//     opaque.
+//   - A [Reason] is the result of a verification, taken from a fixed list.
 //
-// # What a token must say
+// # Claims
 //
 //	{
-//	  "sub": "ann",                  the user; required, see names.CheckUser
-//	  "aud": "hawser:demo",          the tenant, as "hawser:<tenant>" or "<tenant>"; string or list
-//	  "exp": 1790000000,             required unless Config.RequireExpiry is off
-//	  "nbf": …, "iat": …,            optional; not in the future
-//	  "iss": "https://id.example",   must be one of Config.Issuers when there are any
-//	  "hw": {"sub": ["room.*"], "pub": ["room.>"]}   optional permissions, at most 64 patterns
+//	  "sub": "ann",                   the user ID; required, see names.CheckUser
+//	  "aud": "hawser:demo",           the tenant, as "hawser:<tenant>" or "<tenant>"; a string or a list
+//	  "exp": 1790000000,              required unless Config.RequireExpiry is false
+//	  "nbf": …, "iat": …,             optional; must not be in the future
+//	  "iss": "https://id.example",    must be listed in Config.Issuers, unless that list is empty
+//	  "hw": {"sub": ["room.*"], "pub": ["room.>"]}    optional permissions; at most 64 patterns
 //	}
 //
-// A pattern that is not valid grants nothing and is logged. It does not invalidate the token.
+// An invalid pattern is logged and grants nothing. It does not invalidate the token.
 //
-// The tenant is that of the path, /ws/{tenant}. Some identity providers put the name of an
-// API into aud: list these names in Config.Audiences. Then aud must hold one of them, and
-// the tenant may come from the claim "tenant" (string or list). Without Config.Audiences
-// that claim grants nothing, since the provider's tokens for another service may have it.
-// In either case a token whose "tenant" is another one is refused. The name of an API is
-// never that of a tenant.
+// A client selects its tenant in the URL path, /ws/{tenant}, and the token must be valid
+// for that tenant. Some identity providers put the name of an API in aud. List such names
+// in Config.Audiences. The aud claim must then contain one of those names, and the tenant
+// may be given in the "tenant" claim, as a string or a list. Without Config.Audiences, the
+// "tenant" claim grants nothing, because the provider's tokens for other services might
+// contain it too. In either case, a token is rejected if its "tenant" claim names a
+// different tenant. An API name is never accepted as a tenant name.
 //
-// For providers with another claim for the tenant, or none, there are Config.TenantClaim and
-// Config.Tenant. A token of hawser itself, with the aud "hawser:<tenant>", is accepted beside
-// them, for that tenant only.
+// If a provider stores the tenant in a different claim, set Config.TenantClaim. If it has
+// no such claim, set Config.Tenant. With either setting, a token that has the audience
+// "hawser:<tenant>" is still accepted, but only for that tenant.
 //
 // # Goroutines
 //
-//   - remoteKeys.refreshLoop: the only one, and only with Config.JWKSURL. Verifier.Open
-//     starts it, Verifier.Close joins it. It fetches the key set, and then completes the
-//     verifications that wait for it.
+// The only goroutine is remoteKeys.refreshLoop, which runs if Config.JWKSURL is set.
+// Verifier.Open starts it, and Verifier.Close waits for it. It fetches the key set and then
+// completes the verifications that were waiting for the fetch.
 //
-// All else runs on the caller's goroutine and never blocks. Key rings are immutable and
-// replaced as a whole.
+// Everything else runs on the caller's goroutine and never blocks. Key rings are immutable
+// and are replaced as a whole.
 //
-// # Queues and their overflows
+// # Limits
 //
-//	verifications that wait for the key set   maxWaiting   ReasonOverflow: the client gets 503 and may try again
+// At most maxWaiting verifications can wait for the key set. Further verifications fail
+// with ReasonOverflow, so the client receives 503 and can retry.
 //
-// # What it refuses to do
+// # Deliberate omissions
 //
-//   - Take the algorithm from the token (CVE-2015-9235): the key decides it, and a token
-//     that states another is refused.
-//   - Follow jku, jwk, x5u or x5c. A kid is only looked up in a map.
-//   - Decrypt tokens (JWE), take symmetric keys from a key set, or ask the issuer about
-//     single tokens (introspection).
-//   - Keep a list of revoked tokens: use a short expiry, which also ends live connections.
+//   - The token does not choose its algorithm (CVE-2015-9235). The key determines the
+//     allowed algorithms, and a token that names any other algorithm is rejected.
+//   - The jku, jwk, x5u and x5c headers are ignored. A kid is used only as a map key.
+//   - Encrypted tokens (JWE), symmetric keys in a key set, and token introspection are not
+//     supported.
+//   - There is no revocation list. Use a short expiry instead, which also closes live
+//     connections.
 package auth

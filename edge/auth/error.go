@@ -8,11 +8,11 @@ import (
 	"hawser/actors/ports"
 )
 
-// Reason is the outcome of one verification, for metrics: a fixed list, so
-// that it can be a label.
+// Reason is the result of a verification. The set of values is fixed, so that it can be
+// used as a metric label.
 type Reason uint8
 
-// The reasons, in the order in which the checks run.
+// The possible results, in the order in which the checks run.
 const (
 	ReasonOK Reason = iota
 	ReasonMissing
@@ -32,25 +32,26 @@ const (
 	reasonCount
 )
 
-// reasons is the table that String, Sentence and Reasons read.
+// reasons holds the metric label and the description of each Reason.
 var reasons = [reasonCount]struct{ name, sentence string }{
-	ReasonOK:              {"ok", "the token is good, or none was needed"},
-	ReasonMissing:         {"missing", "the client sent no token and anonymous clients are not allowed"},
-	ReasonTooLong:         {"too_long", "the token is longer than the limit; it was not parsed"},
+	ReasonOK:              {"ok", "the token is valid, or no token was required"},
+	ReasonMissing:         {"missing", "the client sent no token, and anonymous clients are not allowed"},
+	ReasonTooLong:         {"too_long", "the token exceeds the length limit and was not parsed"},
 	ReasonMalformed:       {"malformed", "the token is not a signed JWT in compact form"},
-	ReasonOverflow:        {"overflow", "too many verifications wait for the key set; the client may try again"},
-	ReasonKeysUnavailable: {"keys_unavailable", "the key set cannot be fetched now; the client may try again"},
-	ReasonUnknownKey:      {"unknown_key", "no key has the id that the token names"},
-	ReasonBadSignature:    {"bad_signature", "the signature is not by the key, or of an algorithm that the key does not take"},
-	ReasonBadClaims:       {"bad_claims", "a claim is missing, of the wrong type or out of range"},
-	ReasonExpired:         {"expired", "the token's exp has passed"},
-	ReasonNotYet:          {"not_yet", "the token's nbf or iat is in the future"},
-	ReasonWrongIssuer:     {"wrong_issuer", "the token's iss is not the configured issuer"},
-	ReasonWrongAudience:   {"wrong_audience", "the token's aud lacks the configured audience"},
-	ReasonWrongTenant:     {"wrong_tenant", "the token is for another tenant than the path"},
+	ReasonOverflow:        {"overflow", "too many verifications are waiting for the key set; the client can retry"},
+	ReasonKeysUnavailable: {"keys_unavailable", "the key set cannot be fetched at the moment; the client can retry"},
+	ReasonUnknownKey:      {"unknown_key", "no key matches the token's key ID"},
+	ReasonBadSignature:    {"bad_signature", "the signature is invalid, or the key does not support the token's algorithm"},
+	ReasonBadClaims:       {"bad_claims", "a claim is missing, has the wrong type or is out of range"},
+	ReasonExpired:         {"expired", "the token has expired"},
+	ReasonNotYet:          {"not_yet", "the token's nbf or iat claim is in the future"},
+	ReasonWrongIssuer:     {"wrong_issuer", "the token's iss claim is not a configured issuer"},
+	ReasonWrongAudience:   {"wrong_audience", "the token's aud claim does not contain a configured audience"},
+	ReasonWrongTenant:     {"wrong_tenant", "the token is not valid for the tenant in the URL path"},
 }
 
-// Reasons lists all reasons, for metrics that start at zero and for the docs.
+// Reasons returns all reasons, for the documentation and so that their metrics can be
+// created in advance.
 func Reasons() []Reason {
 	all := make([]Reason, reasonCount)
 	for i := range all {
@@ -59,7 +60,7 @@ func Reasons() []Reason {
 	return all
 }
 
-// String is the metric label, such as "bad_signature".
+// String returns the metric label, such as "bad_signature".
 func (r Reason) String() string {
 	if r >= reasonCount {
 		return fmt.Sprintf("reason_%d", uint8(r))
@@ -67,7 +68,7 @@ func (r Reason) String() string {
 	return reasons[r].name
 }
 
-// Sentence explains the reason to an operator.
+// Sentence returns a description of the reason for operators.
 func (r Reason) Sentence() string {
 	if r >= reasonCount {
 		return "unknown reason"
@@ -75,29 +76,30 @@ func (r Reason) Sentence() string {
 	return reasons[r].sentence
 }
 
-// Status codes of an Error; their meaning is HTTP's.
+// The status codes of an Error. They have the same meaning as in HTTP.
 const (
 	codeUnauthorized = 401
 	codeUnavailable  = 503
 )
 
-// Error is why a token was refused.
+// Error describes why a token was rejected.
 type Error struct {
 	Reason Reason
-	// Temporary is true when the same token may be accepted later: the client should
-	// try again and need not ask for a new one.
+	// Temporary is true if the same token may be accepted later. The client should retry,
+	// and does not need a new token.
 	Temporary bool
-	// Message is for the client's developer. It reveals nothing of the server's keys
-	// and never holds the token.
+	// Message is intended for the client's developer. It never contains the token or any
+	// information about the server's keys.
 	Message string
 }
 
 var _ ports.StatusError = (*Error)(nil)
 
-// Error is the message.
+// Error returns e.Message.
 func (e *Error) Error() string { return e.Message }
 
-// Status is 503 when the error is temporary, else 401.
+// Status implements ports.StatusError. The code is 503 if the error is temporary, and 401
+// otherwise.
 func (e *Error) Status() (code uint32, message string, temporary bool) {
 	if e.Temporary {
 		return codeUnavailable, e.Message, true
@@ -105,8 +107,9 @@ func (e *Error) Status() (code uint32, message string, temporary bool) {
 	return codeUnauthorized, e.Message, false
 }
 
-// ReasonOf is the reason in err: ReasonOK for nil. Errors of this package's
-// verifications are all *Error; of a foreign one it says ReasonMalformed.
+// ReasonOf returns the Reason of a verification error, or ReasonOK if err is nil. All
+// verification errors from this package have type *Error. For any other error, it returns
+// ReasonMalformed.
 func ReasonOf(err error) Reason {
 	if err == nil {
 		return ReasonOK
@@ -118,18 +121,18 @@ func ReasonOf(err error) Reason {
 	return ReasonMalformed
 }
 
-// refuse makes a final error.
-func refuse(reason Reason, format string, args ...any) *Error {
+// permanentError returns an Error that retrying with the same token will not resolve.
+func permanentError(reason Reason, format string, args ...any) *Error {
 	return &Error{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// postpone makes a temporary error.
-func postpone(reason Reason, format string, args ...any) *Error {
+// temporaryError returns an Error after which the client can retry with the same token.
+func temporaryError(reason Reason, format string, args ...any) *Error {
 	return &Error{Reason: reason, Temporary: true, Message: fmt.Sprintf(format, args...)}
 }
 
-// about is a duration in one unit, for people: "42s", "3m", "5h", "12d".
-func about(d time.Duration) string {
+// formatDuration formats a duration with a single unit, such as "42s", "3m", "5h" or "12d".
+func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < time.Minute:

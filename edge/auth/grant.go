@@ -5,23 +5,25 @@ import (
 	"encoding/binary"
 )
 
-// grantMark begins what the tag of a grant is of, where a resume token has its version:
-// so neither can stand for the other.
-const grantMark = 'g'
+// grantPrefix is the first byte of the signed content of a grant. A resume token has its
+// version number in that position, so a grant cannot be used as a resume token, or vice
+// versa.
+const grantPrefix = 'g'
 
-// Grant returns the proof that an application has subscribed a session to a channel. With
-// another session it is worth nothing. since is a number of the caller's, such as a time; it
-// stands in the grant behind the tag, unless it is 0.
+// Grant returns signed proof that the backend has subscribed a session to a channel. The
+// grant is not valid for any other session. since is a number chosen by the caller, such as
+// a timestamp. Unless it is 0, it is stored in the grant after the authentication tag.
 func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
-	room := make([]byte, 0, sha256.Size+binary.MaxVarintLen64)
-	b := r.signers[0].appendTag(room, grantBody(tenant, session, channel, since))
+	buf := make([]byte, 0, sha256.Size+binary.MaxVarintLen64)
+	b := r.signers[0].appendTag(buf, grantBody(tenant, session, channel, since))
 	if since != 0 {
 		b = binary.AppendVarint(b, since)
 	}
 	return base64url.EncodeToString(b)
 }
 
-// Granted returns since; ok is false when grant is not that of the session and the channel.
+// Granted verifies a grant and returns the since value that was passed to Grant. ok is
+// false if the grant was not issued for this tenant, session and channel.
 func (r *Resumer) Granted(tenant, session, channel, grant string) (since int64, ok bool) {
 	b, err := base64url.DecodeString(grant)
 	if err != nil || len(b) < resumeTagBytes {
@@ -34,11 +36,11 @@ func (r *Resumer) Granted(tenant, session, channel, grant string) (since int64, 
 			return 0, false
 		}
 	}
-	return since, r.sealed(grantBody(tenant, session, channel, since), tag)
+	return since, r.verifyTag(grantBody(tenant, session, channel, since), tag)
 }
 
 func grantBody(tenant, session, channel string, since int64) []byte {
-	b := binary.AppendVarint([]byte{grantMark}, since)
+	b := binary.AppendVarint([]byte{grantPrefix}, since)
 	for _, s := range []string{tenant, session, channel} {
 		b = binary.AppendUvarint(b, uint64(len(s)))
 		b = append(b, s...)

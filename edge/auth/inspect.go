@@ -9,41 +9,43 @@ import (
 	"hawser/actors/ports"
 )
 
-// Inspection explains a token to a person. The fields of an unverified token are its
-// own claims, and prove nothing.
+// Inspection is a human-readable analysis of a token. Unless the token has been verified,
+// the fields only repeat its claims and must not be trusted.
 type Inspection struct {
 	Algorithm string     `json:"algorithm,omitempty"`
 	KeyID     string     `json:"key_id,omitempty"`
 	Issuer    string     `json:"issuer,omitempty"`
 	User      string     `json:"user,omitempty"`
 	Audience  []string   `json:"audience,omitempty"`
-	Tenants   []string   `json:"tenants,omitempty"` // that aud and the claim "tenant" may mean
+	Tenants   []string   `json:"tenants,omitempty"` // possible tenants, from aud and the tenant claim
 	IssuedAt  *time.Time `json:"issued_at,omitempty"`
 	NotBefore *time.Time `json:"not_before,omitempty"`
 	Expires   *time.Time `json:"expires,omitempty"`
 	Subscribe []string   `json:"subscribe,omitempty"`
 	Publish   []string   `json:"publish,omitempty"`
 
-	// Verified is true when keys were tried, which only Verifier.Inspect does. Without,
-	// Accepted is false and Message is about the token's form alone.
+	// Verified is true if the token was checked against keys, which only Verifier.Inspect
+	// does. If it is false, Accepted is false and Message describes only the token's
+	// format.
 	Verified bool   `json:"verified"`
 	Accepted bool   `json:"accepted"`
-	Reason   string `json:"reason"`  // a Reason's name
-	Message  string `json:"message"` // one sentence
-	// Checks are the steps in the order they ran, up to the one that failed.
+	Reason   string `json:"reason"`  // the name of a Reason
+	Message  string `json:"message"` // a one-sentence explanation
+	// Checks lists the verification steps in order, up to and including the step that
+	// failed.
 	Checks []Check `json:"checks,omitempty"`
 
-	ignored error // why a grant is ignored
+	ignored error // why a grant in the token is ignored, or nil
 }
 
 // Check is one step of a verification.
 type Check struct {
 	Name   string `json:"name"`
 	Passed bool   `json:"passed"`
-	Detail string `json:"detail,omitempty"` // why it failed
+	Detail string `json:"detail,omitempty"` // why the step failed
 }
 
-// steps are the checks in order, each with the reasons that fail it.
+// steps lists the verification steps in order, each with the reasons for which it can fail.
 var steps = []struct {
 	name  string
 	fails []Reason
@@ -58,40 +60,40 @@ var steps = []struct {
 	{"tenant", []Reason{ReasonWrongTenant}},
 }
 
-// Inspect explains a token without keys: its claims, and whether its form is right. It
-// never accepts one.
+// Inspect decodes a token's claims and checks its format, without using any keys. It never
+// reports a token as accepted.
 func Inspect(text string) Inspection {
 	in, err := describe(text, Config{})
-	in.conclude(err)
+	in.setResult(err)
 	in.Accepted = false
 	if err == nil {
 		in.Checks = []Check{{Name: "form", Passed: true}, {Name: "claims", Passed: true}}
-		in.Message = "the form is right; signature, times and tenant were not checked, as no key was given" + in.describeIgnored()
+		in.Message = "the format is valid; the signature, times and tenant were not checked because no key was provided" + in.describeIgnored()
 	}
 	return in
 }
 
-// Inspect explains a token and why this verifier accepts or refuses it for a
-// tenant. An empty tenant stands for the first one that the token names. It
-// waits for keys that must be fetched, at most until ctx ends.
+// Inspect decodes a token and explains why this verifier accepts or rejects it for a
+// tenant. If tenant is empty, the first tenant that the token names is used. If a key must
+// be fetched, Inspect waits for the fetch or until ctx ends.
 func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection {
 	in, _ := describe(text, v.rules.Load().Config)
 	if tenant == "" && len(in.Tenants) > 0 {
 		tenant = in.Tenants[0]
 	}
 	in.Verified = true
-	verdict := make(chan error, 1) // room for the one answer, wanted or not
+	verdict := make(chan error, 1) // buffered, so that the callback never blocks
 	v.Verify(tenant, text, func(_ ports.Identity, err error) { verdict <- err })
 	select {
 	case err := <-verdict:
-		in.conclude(err)
+		in.setResult(err)
 	case <-ctx.Done():
-		in.conclude(unavailable())
+		in.setResult(unavailable())
 	}
 	return in
 }
 
-// describe fills in the token's claims, as far as they can be read.
+// describe returns an Inspection with as many of the token's claims as can be read.
 func describe(text string, cfg Config) (Inspection, error) {
 	t, err := parseToken(text, maxTokenBytes)
 	if err != nil {
@@ -100,7 +102,7 @@ func describe(text string, cfg Config) (Inspection, error) {
 	in := Inspection{Algorithm: t.header.alg, KeyID: t.header.keyID}
 	c, err := parseClaims(t.payload, cfg.claimNames())
 	if err != nil {
-		return in, refuse(ReasonBadClaims, "token %v", err)
+		return in, permanentError(ReasonBadClaims, "invalid token payload: %v", err)
 	}
 	in.Issuer, in.User, in.Audience = c.issuer, c.user, c.audience
 	in.Tenants = cfg.tenantsOf(c)
@@ -109,8 +111,9 @@ func describe(text string, cfg Config) (Inspection, error) {
 	return in, nil
 }
 
-// tenantsOf lists the tenants that the token may be for. An audience without
-// prefix may be the name of an API, so it counts only when nothing else does.
+// tenantsOf returns the tenants that the token may be valid for. An audience without the
+// "hawser:" prefix might be an API name, so it is listed only if there are no other
+// candidates.
 func (cfg Config) tenantsOf(c claims) []string {
 	if cfg.Tenant != "" {
 		return []string{cfg.Tenant}
@@ -135,7 +138,7 @@ func optional(t time.Time) *time.Time {
 	return &t
 }
 
-func (in *Inspection) conclude(err error) {
+func (in *Inspection) setResult(err error) {
 	reason := ReasonOf(err)
 	in.Accepted, in.Reason, in.Message = err == nil, reason.String(), reason.Sentence()+in.describeIgnored()
 	if err != nil {

@@ -21,17 +21,18 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Limits of a key set.
+// Limits on a key set.
 const (
 	maxSetKeys  = 256
-	maxExponent = 4 // bytes; crypto/rsa takes no larger public exponent
+	maxExponent = 4 // in bytes; crypto/rsa does not accept a larger public exponent
 )
 
-// maxTried is how many keys one token can make us try: those of one id, or
-// those that may have signed a token without one.
+// maxTried is the maximum number of keys that are tried for one token. It limits both the
+// keys that share an ID and the candidate keys for a token without a key ID.
 const maxTried = 4
 
-// jwk is one key of a set, RFC 7517 §4: the members that we read or write.
+// jwk is one key of a key set (RFC 7517 §4). It has only the fields that hawser reads or
+// writes.
 type jwk struct {
 	Type       string   `json:"kty"`
 	ID         string   `json:"kid,omitempty"`
@@ -39,19 +40,19 @@ type jwk struct {
 	Use        string   `json:"use,omitempty"`
 	Operations []string `json:"key_ops,omitempty"`
 
-	Curve string `json:"crv,omitempty"` // EC and OKP
+	Curve string `json:"crv,omitempty"` // for EC and OKP keys
 	X     string `json:"x,omitempty"`
-	Y     string `json:"y,omitempty"` // EC
-	N     string `json:"n,omitempty"` // RSA
+	Y     string `json:"y,omitempty"` // for EC keys
+	N     string `json:"n,omitempty"` // for RSA keys
 	E     string `json:"e,omitempty"`
 
-	Private string `json:"d,omitempty"` // only read, to refuse the key
-	Secret  string `json:"k,omitempty"` // likewise
+	Private string `json:"d,omitempty"` // read only in order to reject private keys
+	Secret  string `json:"k,omitempty"` // read only in order to reject symmetric keys
 }
 
-// parseKeySet reads a set, and returns an error for each key that it left out. A set
-// without one usable key is an error: far more often a broken endpoint than an issuer
-// that refuses all clients.
+// parseKeySet parses a key set. It also returns an error for each key that it skipped. A
+// set with no usable key is an error, because a broken endpoint is far more likely than an
+// issuer that intends to reject all clients.
 func parseKeySet(body []byte) (keyring, []error, error) {
 	text, err := textfile.Decode(body) // RFC 8259 §8.1: a parser may ignore a byte order mark
 	if err != nil {
@@ -59,17 +60,17 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 	}
 	body = []byte(text)
 	var set struct {
-		Keys      []json.RawMessage `json:"keys"`
-		Elsewhere string            `json:"jwks_uri"`
+		Keys    []json.RawMessage `json:"keys"`
+		JWKSURI string            `json:"jwks_uri"`
 	}
 	if err := json.Unmarshal(body, &set); err != nil {
 		return nil, nil, fmt.Errorf("not a JSON key set: %w", err)
 	}
 	if len(set.Keys) > maxSetKeys {
-		return nil, nil, fmt.Errorf("has %d keys: want at most %d", len(set.Keys), maxSetKeys)
+		return nil, nil, fmt.Errorf("the set has %d keys; the limit is %d", len(set.Keys), maxSetKeys)
 	}
-	if set.Keys == nil && set.Elsewhere != "" {
-		return nil, nil, fmt.Errorf("is the issuer's description and no key set: use its jwks_uri, %q", set.Elsewhere)
+	if set.Keys == nil && set.JWKSURI != "" {
+		return nil, nil, fmt.Errorf("the URL returned a discovery document, not a key set; use its jwks_uri, %q", set.JWKSURI)
 	}
 	ring := keyring{}
 	var skipped []error
@@ -82,13 +83,13 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 		skipped = ring.addCertificates(body)
 	}
 	if len(ring) == 0 {
-		return nil, skipped, errors.Join(append([]error{errors.New("has no usable key")}, skipped...)...)
+		return nil, skipped, errors.Join(append([]error{errors.New("the set has no usable key")}, skipped...)...)
 	}
 	return ring, skipped, nil
 }
 
-// addCertificates reads the form in which Google publishes the keys of Firebase
-// beside a key set: an object of PEM certificates by key id.
+// addCertificates reads the alternative format in which Google publishes Firebase keys,
+// which is a JSON object that maps key IDs to PEM certificates.
 func (r keyring) addCertificates(body []byte) (skipped []error) {
 	var certificates map[string]string
 	if json.Unmarshal(body, &certificates) != nil || len(certificates) > maxSetKeys {
@@ -97,7 +98,7 @@ func (r keyring) addCertificates(body []byte) (skipped []error) {
 	for _, id := range slices.Sorted(maps.Keys(certificates)) {
 		k, err := parsePublicPEM(certificates[id])
 		if err != nil || len(id) > maxKeyIDBytes {
-			skipped = append(skipped, fmt.Errorf("%q: no PEM certificate: %w", names.Clip(id), err))
+			skipped = append(skipped, fmt.Errorf("%q is not a PEM certificate: %w", names.Clip(id), err))
 			continue
 		}
 		r[id] = []key{k}
@@ -108,32 +109,33 @@ func (r keyring) addCertificates(body []byte) (skipped []error) {
 func (r keyring) addJWK(raw json.RawMessage) error {
 	var j jwk
 	if err := json.Unmarshal(raw, &j); err != nil {
-		return fmt.Errorf("not a JSON key: %w", err)
+		return fmt.Errorf("not a JSON Web Key: %w", err)
 	}
 	k, err := j.key()
 	if err != nil {
 		return fmt.Errorf("kid %q: %w", names.Clip(j.ID), err)
 	}
 	if len(r[j.ID]) == maxTried {
-		return fmt.Errorf("kid %q: want at most %d keys of one id", names.Clip(j.ID), maxTried)
+		return fmt.Errorf("kid %q: more than %d keys have this ID", names.Clip(j.ID), maxTried)
 	}
 	r[j.ID] = append(r[j.ID], k)
 	return nil
 }
 
-// key is the public key, if it is one to verify signatures with.
+// key returns the public key. It returns an error if the JWK is not suitable for verifying
+// signatures.
 func (j jwk) key() (key, error) {
 	if j.Private != "" || j.Secret != "" {
-		return key{}, errors.New("holds a private key: a published one proves nothing")
+		return key{}, errors.New("the key contains private key material, so anyone could use it to sign tokens")
 	}
 	if j.Use != "" && j.Use != "sig" {
-		return key{}, fmt.Errorf("use %q: want sig", names.Clip(j.Use))
+		return key{}, fmt.Errorf("use is %q; it must be sig", names.Clip(j.Use))
 	}
 	if len(j.Operations) > 0 && !slices.Contains(j.Operations, "verify") {
-		return key{}, errors.New("key_ops lacks verify")
+		return key{}, errors.New("key_ops does not include verify")
 	}
 	if len(j.ID) > maxKeyIDBytes {
-		return key{}, fmt.Errorf("kid has %d bytes: want at most %d", len(j.ID), maxKeyIDBytes)
+		return key{}, fmt.Errorf("kid has %d bytes; the limit is %d", len(j.ID), maxKeyIDBytes)
 	}
 	public, err := j.public()
 	if err != nil {
@@ -143,7 +145,7 @@ func (j jwk) key() (key, error) {
 	if err != nil {
 		return key{}, err
 	}
-	return k.only(j.Algorithm)
+	return k.restrictTo(j.Algorithm)
 }
 
 func (j jwk) public() (crypto.PublicKey, error) {
@@ -155,7 +157,7 @@ func (j jwk) public() (crypto.PublicKey, error) {
 	case "OKP":
 		return j.ed25519()
 	default:
-		return nil, fmt.Errorf("kty %q: want RSA, EC or OKP", names.Clip(j.Type))
+		return nil, fmt.Errorf("unsupported kty %q; it must be RSA, EC or OKP", names.Clip(j.Type))
 	}
 }
 
@@ -163,32 +165,32 @@ func (j jwk) rsa() (*rsa.PublicKey, error) {
 	n, errN := decodeNumber(j.N)
 	e, errE := decodeNumber(j.E)
 	if errN != nil || errE != nil || len(e) == 0 || len(e) > maxExponent {
-		return nil, errors.New("n or e is not a base64url number")
+		return nil, errors.New("n or e is not a base64url-encoded number")
 	}
 	exponent := new(big.Int).SetBytes(e).Int64()
 	if exponent < 3 || exponent%2 == 0 || exponent > 1<<31-1 {
-		return nil, fmt.Errorf("e is %d: want an odd number of 3 to 2^31-1", exponent)
+		return nil, fmt.Errorf("e is %d; it must be an odd number between 3 and 2^31-1", exponent)
 	}
 	return &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: int(exponent)}, nil
 }
 
-// curves are those of RFC 7518 §6.2.1.1.
+// curves lists the curves that RFC 7518 §6.2.1.1 defines.
 var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
 
 func (j jwk) ecdsa() (*ecdsa.PublicKey, error) {
 	curve, known := curves[j.Curve]
 	if !known {
-		return nil, fmt.Errorf("crv %q: want P-256, P-384 or P-521", names.Clip(j.Curve))
+		return nil, fmt.Errorf("unsupported crv %q; it must be P-256, P-384 or P-521", names.Clip(j.Curve))
 	}
 	size := coordinateBytes(curve)
 	x, errX := decodeNumber(j.X)
 	y, errY := decodeNumber(j.Y)
 	if errX != nil || errY != nil || j.X == "" || j.Y == "" || len(x) > size || len(y) > size {
-		return nil, fmt.Errorf("x or y is not base64url of %d bytes", size)
+		return nil, fmt.Errorf("x and y must each be %d bytes, encoded in base64url", size)
 	}
-	// RFC 7518 §6.2.1.2 wants the full length; some issuers leave zeros in front
-	// out. 4 marks an uncompressed point, SEC 1 §2.3.3. The parser checks that
-	// it is on the curve.
+	// RFC 7518 §6.2.1.2 requires full-length coordinates, but some issuers omit leading
+	// zeros. The first byte, 4, marks an uncompressed point (SEC 1 §2.3.3). The parser
+	// checks that the point is on the curve.
 	point := make([]byte, 1+2*size)
 	point[0] = 4
 	copy(point[1+size-len(x):], x)
@@ -200,30 +202,30 @@ func coordinateBytes(curve elliptic.Curve) int { return (curve.Params().BitSize 
 
 func (j jwk) ed25519() (ed25519.PublicKey, error) {
 	if j.Curve != "Ed25519" {
-		return nil, fmt.Errorf("crv %q: want Ed25519", names.Clip(j.Curve))
+		return nil, fmt.Errorf("unsupported crv %q; it must be Ed25519", names.Clip(j.Curve))
 	}
 	x, err := decodeText(j.X)
 	if err != nil || len(x) != ed25519.PublicKeySize {
-		return nil, fmt.Errorf("x is not base64url of %d bytes", ed25519.PublicKeySize)
+		return nil, fmt.Errorf("x must be %d bytes, encoded in base64url", ed25519.PublicKeySize)
 	}
 	return ed25519.PublicKey(x), nil
 }
 
-// decodeText takes base64url with padding and plain base64 as well, as issuers
-// write both. A token has one spelling only; for a key it protects nothing.
+// decodeText decodes base64url. It also accepts padding and standard base64, because some
+// issuers use them. Tokens must have a unique encoding, but that rule adds no security for
+// keys.
 func decodeText(s string) ([]byte, error) {
 	s = strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(s, "="))
 	return base64.RawURLEncoding.DecodeString(s)
 }
 
-// decodeNumber is decodeText without zeros in front, which say nothing in a
-// number.
+// decodeNumber is like decodeText, but strips leading zero bytes.
 func decodeNumber(s string) ([]byte, error) {
 	number, err := decodeText(s)
 	return bytes.TrimLeft(number, "\x00"), err
 }
 
-// newJWK is the inverse of jwk.key, with the thumbprint as id.
+// newJWK is the inverse of jwk.key. It uses the key's thumbprint as the key ID.
 func newJWK(public crypto.PublicKey) (jwk, error) {
 	j, err := bareJWK(public)
 	if err != nil {
@@ -255,12 +257,12 @@ func bareJWK(public crypto.PublicKey) (jwk, error) {
 	case ed25519.PublicKey:
 		return jwk{Type: "OKP", Curve: "Ed25519", X: enc(k)}, nil
 	default:
-		return jwk{}, fmt.Errorf("key type %T: want RSA, EC or Ed25519", public)
+		return jwk{}, fmt.Errorf("unsupported key type %T; use RSA, EC or Ed25519", public)
 	}
 }
 
-// thumbprint is RFC 7638: the hash of the required members in the order of
-// their names. Go sorts the names of a map.
+// thumbprint returns the RFC 7638 thumbprint, which is the hash of the required fields
+// sorted by name. Package encoding/json sorts map keys.
 func (j jwk) thumbprint() (string, error) {
 	members := map[string]string{"kty": j.Type}
 	for name, value := range map[string]string{"crv": j.Curve, "x": j.X, "y": j.Y, "n": j.N, "e": j.E} {

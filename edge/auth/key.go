@@ -12,60 +12,60 @@ import (
 	"hawser/proto/names"
 )
 
-// keyring finds keys by id; "" holds those without one. Immutable once built.
-// An id has more than one key only when the issuer says so: RFC 7517 §4.5
-// allows it for keys of different types.
+// keyring maps key IDs to keys. Keys without an ID are stored under "". A keyring is
+// immutable once it is built. An ID can have several keys, because RFC 7517 §4.5 allows
+// keys of different types to share an ID.
 type keyring map[string][]key
 
-// staticKeys is the ring of all keys that need no fetching.
+// staticKeys returns a keyring with the configured public keys and secrets.
 func (c Config) staticKeys() (keyring, error) {
 	if len(c.PublicKeys) > maxStaticKeys {
-		return nil, fmt.Errorf("auth: PublicKeys has %d entries: want at most %d", len(c.PublicKeys), maxStaticKeys)
+		return nil, fmt.Errorf("auth.public_keys has %d entries; the limit is %d", len(c.PublicKeys), maxStaticKeys)
 	}
 	ring := keyring{}
 	for i, p := range c.PublicKeys {
 		if err := c.addPublicKey(ring, p); err != nil {
-			return nil, fmt.Errorf("auth: PublicKeys[%d] %q: %w", i, names.Clip(p.ID), err)
+			return nil, fmt.Errorf("auth.public_keys[%d] %q: %w", i, names.Clip(p.ID), err)
 		}
 	}
 	if n := len(ring[""]); n > maxTried {
-		return nil, fmt.Errorf("auth: PublicKeys has %d entries without ID: want at most %d", n, maxTried)
+		return nil, fmt.Errorf("auth.public_keys has %d entries without a key ID; the limit is %d", n, maxTried)
 	}
 	return ring, c.addSecrets(ring)
 }
 
 func (c Config) addPublicKey(ring keyring, p PublicKey) error {
 	if len(p.ID) > maxKeyIDBytes {
-		return fmt.Errorf("ID has %d bytes: want at most %d", len(p.ID), maxKeyIDBytes)
+		return fmt.Errorf("the key ID has %d bytes; the limit is %d", len(p.ID), maxKeyIDBytes)
 	}
 	if p.ID == "" && c.JWKSURL != "" {
-		return fmt.Errorf("has no ID: want one, since JWKSURL is set too")
+		return fmt.Errorf("a key ID is required because auth.jwks_url is also set")
 	}
 	if p.ID != "" && len(ring[p.ID]) > 0 {
-		return fmt.Errorf("has the ID of another: want each once")
+		return fmt.Errorf("another key has the same ID")
 	}
 	k, err := parsePublicPEM(p.PEM)
 	if err != nil {
 		return err
 	}
 	if err := c.checkUse(k); err != nil {
-		return fmt.Errorf("is %w", err)
+		return err
 	}
 	ring[p.ID] = append(ring[p.ID], k)
 	return nil
 }
 
-// checkUse refuses a key that Algorithms leaves without any use.
+// checkUse returns an error if Config.Algorithms excludes every algorithm of the key.
 func (c Config) checkUse(k key) error {
 	algorithms := algorithmsOf(k.methods)
 	if slices.ContainsFunc(algorithms, c.allows) {
 		return nil
 	}
-	return fmt.Errorf("a key for %s, which Algorithms %v leaves out", strings.Join(algorithms, ", "), c.Algorithms)
+	return fmt.Errorf("the key supports only %s, but auth.algorithms is %v", strings.Join(algorithms, ", "), c.Algorithms)
 }
 
-// addSecrets puts the current secret before the previous one: nearly all
-// tokens are signed with it.
+// addSecrets adds the HMAC secrets to ring. The current secret comes first, because it
+// signs nearly all tokens.
 func (c Config) addSecrets(ring keyring) error {
 	for _, secret := range []string{c.HMACSecret, c.HMACPrevious} {
 		if secret == "" {
@@ -73,7 +73,7 @@ func (c Config) addSecrets(ring keyring) error {
 		}
 		k := secretKey(secret)
 		if err := c.checkUse(k); err != nil {
-			return fmt.Errorf("auth: HMACSecret is %w", err)
+			return fmt.Errorf("auth.hmac_secret: %w", err)
 		}
 		ring[""] = append(ring[""], k)
 	}
@@ -83,10 +83,10 @@ func (c Config) addSecrets(ring keyring) error {
 func parsePublicPEM(text string) (key, error) {
 	block, rest := pem.Decode([]byte(text))
 	if block == nil {
-		return key{}, fmt.Errorf("holds no PEM block: want -----BEGIN PUBLIC KEY-----")
+		return key{}, fmt.Errorf("no PEM block found; the key must start with -----BEGIN PUBLIC KEY-----")
 	}
 	if strings.TrimSpace(string(rest)) != "" {
-		return key{}, fmt.Errorf("holds more than one PEM block: want one key per entry")
+		return key{}, fmt.Errorf("found more than one PEM block; use a separate entry for each key")
 	}
 	public, err := parsePublicBlock(block)
 	if err != nil {
@@ -108,15 +108,15 @@ func parsePublicBlock(block *pem.Block) (crypto.PublicKey, error) {
 		}
 		return cert.PublicKey, nil
 	default:
-		// Most of all a private key: a node that only verifies must not hold
-		// one.
-		return nil, fmt.Errorf("holds a %s: want a PUBLIC KEY", block.Type)
+		// In particular, reject private keys. A node that only verifies tokens must not
+		// hold them.
+		return nil, fmt.Errorf("the PEM block has type %s; it must be a PUBLIC KEY", block.Type)
 	}
 }
 
-// all lists every key that takes an algorithm.
+// all returns every key in the ring that supports an algorithm.
 func (r keyring) all(alg string) []key {
-	if len(r) <= 1 { // most often the secrets: nothing is copied
+	if len(r) <= 1 { // common case with only HMAC secrets: avoid copying
 		for _, keys := range r {
 			return ofAlgorithm(keys, alg)
 		}
@@ -129,7 +129,8 @@ func (r keyring) all(alg string) []key {
 	return keys
 }
 
-// concat is a and b without a copy when one is empty, as it is nearly always.
+// concat concatenates a and b. It avoids a copy if either is empty, which is nearly always
+// the case.
 func concat(a, b []key) []key {
 	switch {
 	case len(a) == 0:
@@ -140,8 +141,8 @@ func concat(a, b []key) []key {
 	return slices.Concat(a, b)
 }
 
-// ofAlgorithm lists the keys that take an algorithm. In the usual case these
-// are all, and nothing is copied.
+// ofAlgorithm returns the keys that support an algorithm. Usually all keys do, and the
+// slice is returned without copying.
 func ofAlgorithm(keys []key, alg string) []key {
 	other := slices.IndexFunc(keys, func(k key) bool { return k.method(alg) == nil })
 	if other < 0 {

@@ -16,22 +16,23 @@ import (
 	"hawser/proto/names"
 )
 
-// KeyPair is a new key. Either Secret is set (HS256), or all the others are.
+// KeyPair is a newly generated key. For HS256, only Algorithm and Secret are set. For the
+// other algorithms, all fields except Secret are set.
 type KeyPair struct {
 	Algorithm string
-	Secret    string // base64url text of 32 random bytes; use it as it is
-	Private   string // PEM, PKCS #8; for MintOptions.PrivateKey
-	Public    string // PEM, PKIX; for PublicKey.PEM
-	ID        string // thumbprint (RFC 7638), the kid that Mint writes by default
-	JWKS      string // JSON key set with the public key alone, to serve at a JWKSURL
+	Secret    string // 32 random bytes in base64url; use the text without decoding it
+	Private   string // PKCS #8 in PEM format, for MintOptions.PrivateKey
+	Public    string // PKIX in PEM format, for PublicKey.PEM
+	ID        string // RFC 7638 thumbprint, which Mint uses as the default kid
+	JWKS      string // JSON key set with only the public key, to serve at a JWKSURL
 }
 
-// GenerateKey makes a key for one of KeyAlgorithms.
+// GenerateKey generates a key for one of the algorithms in KeyAlgorithms.
 func GenerateKey(alg string) (KeyPair, error) {
 	switch alg {
 	case HS256:
 		secret := make([]byte, minSecretBytes)
-		rand.Read(secret) // crypto/rand: never fails, Go 1.24
+		rand.Read(secret) // never fails as of Go 1.24
 		return KeyPair{Algorithm: alg, Secret: base64.RawURLEncoding.EncodeToString(secret)}, nil
 	case ES256:
 		private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -43,7 +44,7 @@ func GenerateKey(alg string) (KeyPair, error) {
 		_, private, err := ed25519.GenerateKey(rand.Reader)
 		return newKeyPair(alg, private, err)
 	default:
-		return KeyPair{}, fmt.Errorf("auth: algorithm %q: want one of %v", names.Clip(alg), KeyAlgorithms())
+		return KeyPair{}, fmt.Errorf("unsupported algorithm %q; it must be one of %v", names.Clip(alg), KeyAlgorithms())
 	}
 }
 

@@ -17,35 +17,36 @@ import (
 )
 
 const (
-	// maxWaiting bounds the verifications that wait for one fetch. At 16 KiB a
-	// token that is 16 MiB, and completing them all takes about 0.1 s of one
+	// maxWaiting is the maximum number of verifications that can wait for a fetch. With
+	// tokens of 16 KiB, they occupy 16 MiB. Completing all of them takes about 0.1 s on one
 	// core (BenchmarkVerify).
 	maxWaiting = 1024
-	// maxKeySetBytes bounds the body of a key set. Real ones have 1 to 20 KiB.
+	// maxKeySetBytes is the maximum size of a key set. Typical key sets are 1 to 20 KiB.
 	maxKeySetBytes = 1 << 20
-	// maxHeaderBytes bounds the response header that our own client reads.
+	// maxHeaderBytes is the maximum size of the response headers for the default HTTP
+	// client.
 	maxHeaderBytes = 64 << 10
-	// firstRetry is the pause after a first failed fetch; it doubles up to
-	// Config.JWKSMinInterval.
+	// firstRetry is the delay after the first failed fetch. The delay doubles after each
+	// further failure, up to Config.JWKSMinInterval.
 	firstRetry = time.Second
-	// maxRedirects of our own HTTP client.
+	// maxRedirects is the maximum number of redirects that the default HTTP client follows.
 	maxRedirects = 3
 )
 
-// KeySetStats is the state of the key set.
+// KeySetStats describes the state of the key set.
 type KeySetStats struct {
-	Keys    int       // usable keys in the last good set
-	Fetched time.Time // when that set was fetched; zero before the first
-	// Fetches and Failures count since New. Keys stay usable across failures.
+	Keys    int       // number of usable keys from the last successful fetch
+	Fetched time.Time // time of the last successful fetch; zero if there was none
+	// Fetches and Failures are totals since New. Keys remain usable after a failed fetch.
 	Fetches, Failures uint64
-	Waiting           int // verifications that wait for a fetch; at most 1024
+	Waiting           int // verifications that are waiting for a fetch; at most 1024
 }
 
-// remoteKeys is the key set at a URL. Verifications read its ring without a
-// lock; those whose key it lacks await the next fetch.
+// remoteKeys holds the key set that is fetched from a URL. Verifications read its keyring
+// without locking. A verification whose key is missing waits for the next fetch.
 //
-// keyfunc and jwkset were weighed: they hold the verifying goroutine for the
-// length of a fetch, and their limiter reads the system clock.
+// The keyfunc and jwkset libraries are not used because they block the verifying goroutine
+// during a fetch, and because their rate limiter reads the system clock.
 type remoteKeys struct {
 	// Immutable after newRemoteKeys.
 	url         string
@@ -53,43 +54,45 @@ type remoteKeys struct {
 	minInterval time.Duration
 	timeout     time.Duration
 	client      *http.Client
-	ownClient   bool // close its idle connections at the end
+	ownClient   bool // the client was created here, so close must close its idle connections
 	clock       ports.Clock
 	log         *slog.Logger
-	wake        chan struct{} // one slot; await fills it; never closed
+	wake        chan struct{} // capacity 1, never closed; await uses it to request a fetch
 
-	current atomic.Pointer[keyring] // nil before the first good fetch
+	current atomic.Pointer[keyring] // nil until the first successful fetch
 
 	mu sync.Mutex
 	// Guarded by mu.
-	waiting []waiter // at most maxWaiting; overflow is ReasonOverflow
-	// missing are the key ids that the last good fetch was made for and did
-	// not bring: the bounded negative cache. Only waiters get in, so it is at
-	// most maxWaiting long, and each good fetch replaces it.
-	missing map[string]struct{}
-	asked   time.Time // when an unknown key id last caused a fetch
-	due     bool      // a fetch is asked for and has not begun
-	running bool      // a fetch has begun and not ended
-	closed  bool
-	stats   KeySetStats
+	waiting []waiter // at most maxWaiting; further verifications fail with ReasonOverflow
+	// missing is a negative cache. It holds the key IDs that waiters needed but that the
+	// last successful fetch did not return. Each successful fetch replaces it, so it has at
+	// most maxWaiting entries.
+	missing     map[string]struct{}
+	triggeredAt time.Time // when an unknown key ID last triggered a fetch
+	due         bool      // a fetch has been requested but has not started
+	running     bool      // a fetch is in progress
+	closed      bool
+	stats       KeySetStats
 
-	stop   context.CancelFunc // nil before open
-	doneCh chan struct{}      // made by open, closed by refreshLoop, last of all
+	stop   context.CancelFunc // nil until open is called
+	doneCh chan struct{}      // created by open; closed when refreshLoop exits
 }
 
-// wanted is the key that a verification waits for.
-type wanted struct {
+// keyRequest identifies the key that a verification is waiting for.
+type keyRequest struct {
 	keyID string
-	// guess is true when the id does not select a key: the token has none, or the set
-	// has keys without one. Only trying the keys of the next set does.
+	// guess is true if the ID does not select a key, either because the token has no key ID
+	// or because some keys have none. The keys from the next fetch must then be tried one
+	// by one.
 	guess bool
 }
 
-// waiter is a verification that waits for a fetch.
+// waiter is a verification that is waiting for a fetch.
 type waiter struct {
-	wanted
-	// late is true when the fetch had begun before the token came: that it did not
-	// bring the key proves nothing, as the key may be younger.
+	keyRequest
+	// late is true if the fetch was already in progress when the token arrived. A missing
+	// key is then inconclusive, because the key may have been published after the fetch
+	// started.
 	late bool
 	then func(settled bool, err error)
 }
@@ -113,14 +116,14 @@ func newHTTPClient() *http.Client {
 			Proxy:                  http.ProxyFromEnvironment,
 			ForceAttemptHTTP2:      true,
 			MaxResponseHeaderBytes: maxHeaderBytes,
-			IdleConnTimeout:        time.Minute, // below JWKSRefresh: no socket waits for the next fetch
+			IdleConnTimeout:        time.Minute, // below the default JWKSRefresh, so no idle socket stays open
 		},
 		CheckRedirect: checkRedirect,
 	}
 }
 
-// checkRedirect keeps what Config.Validate made sure of: no keys over plain
-// http from another machine.
+// checkRedirect applies the same rule to redirects that Config.Validate applies to JWKSURL,
+// so that keys are never fetched from another machine over plain HTTP.
 func checkRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return fmt.Errorf("more than %d redirects", maxRedirects)
@@ -134,10 +137,10 @@ func (r *remoteKeys) open(ctx context.Context) {
 	defer r.mu.Unlock()
 	if r.closed || r.doneCh != nil {
 		stop()
-		panic("auth: Open twice or after Close")
+		panic("auth: Open called twice or after Close")
 	}
 	r.stop, r.doneCh = stop, make(chan struct{})
-	r.due = true // the first fetch
+	r.due = true // request the first fetch
 	go r.refreshLoop(ctx)
 }
 
@@ -150,15 +153,15 @@ func (r *remoteKeys) close() {
 		stop()
 		<-doneCh
 	}
-	r.settle(nil, errClosed)
+	r.finishFetch(nil, errClosed)
 	if r.ownClient {
 		r.client.CloseIdleConnections()
 	}
 }
 
-var errClosed = errors.New("server is closing")
+var errClosed = errors.New("the server is shutting down")
 
-// ring is the last good key set; empty before the first.
+// ring returns the keys from the last successful fetch, or nil if there was none.
 func (r *remoteKeys) ring() keyring {
 	if ring := r.current.Load(); ring != nil {
 		return *ring
@@ -174,65 +177,69 @@ func (r *remoteKeys) snapshot() KeySetStats {
 	return s
 }
 
-// await calls then once: with nil when it is worth looking for the key again,
-// else with the reason why the token is refused. settled is false when a key
-// that is still not there may be younger than the set. It calls then before it
-// returns when no fetch is needed or none may be made now, otherwise after the
-// fetch, on refreshLoop.
-func (r *remoteKeys) await(want wanted, then func(settled bool, err error)) {
+// await waits for a key and calls then exactly once. A nil error means that the caller
+// should look up the key again. Any other error is the reason for rejecting the token.
+// settled is false if the key might be newer than the fetched set, so that its absence is
+// inconclusive.
+//
+// If no fetch is needed, or no fetch is allowed now, await calls then before it returns.
+// Otherwise refreshLoop calls then after the fetch.
+func (r *remoteKeys) await(request keyRequest, then func(settled bool, err error)) {
 	r.mu.Lock()
-	queued, err := r.enqueue(want, then)
+	queued, err := r.enqueue(request, then)
 	r.mu.Unlock()
 	if !queued {
 		then(true, err)
 	}
 }
 
-// enqueue decides under mu. Whatever the number of forged tokens, they cause at
-// most one fetch per minInterval.
-func (r *remoteKeys) enqueue(want wanted, then func(settled bool, err error)) (queued bool, err error) {
+// enqueue adds a waiter and requests a fetch if necessary. No matter how many forged tokens
+// arrive, they trigger at most one fetch per minInterval. The caller must hold mu.
+func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err error)) (queued bool, err error) {
 	loaded := r.current.Load() != nil
-	_, missing := r.missing[want.keyID]
+	_, missing := r.missing[request.keyID]
 	now := r.clock.Now()
-	open := r.asked.IsZero() || now.Sub(r.asked) >= r.minInterval
+	open := r.triggeredAt.IsZero() || now.Sub(r.triggeredAt) >= r.minInterval
 	switch {
 	case r.closed:
 		return false, unavailable()
-	case !want.guess && len(r.ring()[want.keyID]) > 0:
-		return false, nil // it came while we took the lock
+	case !request.guess && len(r.ring()[request.keyID]) > 0:
+		return false, nil // the key arrived while this goroutine was waiting for the lock
 	case missing && !open:
-		return false, unknownKey(want.keyID)
+		return false, unknownKey(request.keyID)
 	case len(r.waiting) >= maxWaiting:
-		return false, postpone(ReasonOverflow, "too many tokens wait for the key set: try again")
+		return false, temporaryError(ReasonOverflow, "too many tokens are waiting for the key set; try again")
 	case r.due || r.running:
-		// One fetch serves all.
+		// Share the pending fetch.
 	case !open:
-		return false, tooSoon(loaded, r.minInterval-now.Sub(r.asked))
+		return false, tooSoon(loaded, r.minInterval-now.Sub(r.triggeredAt))
 	default:
-		r.asked, r.due = now, true
-		r.wake <- struct{}{} // has room: due was false
+		r.triggeredAt, r.due = now, true
+		r.wake <- struct{}{} // does not block, because due was false
 	}
-	r.waiting = append(r.waiting, waiter{want, r.running, then})
+	r.waiting = append(r.waiting, waiter{request, r.running, then})
 	return true, nil
 }
 
-// tooSoon is for a key that the last fetch was not made for. The key may be
-// younger than that fetch, so the token may well be good: temporary.
+// tooSoon returns the error for an unknown key when it is too early for another fetch. The
+// error is temporary, because the key may have been published after the last fetch.
 func tooSoon(loaded bool, wait time.Duration) *Error {
 	reason := ReasonUnknownKey
 	if !loaded {
 		reason = ReasonKeysUnavailable
 	}
-	return postpone(reason, "token key is not known yet: try again in %s", about(wait+time.Second))
+	return temporaryError(reason, "the token's signing key is not known yet; try again in %s", formatDuration(wait+time.Second))
 }
 
-// unavailable hides the cause from clients, as it may name hosts; the log has it.
+// unavailable returns the client's error for a failed fetch. The cause may contain host
+// names, so it appears only in the log.
 func unavailable() *Error {
-	return postpone(ReasonKeysUnavailable, "token keys cannot be fetched now: try again")
+	return temporaryError(ReasonKeysUnavailable, "the token signing keys cannot be fetched at the moment; try again")
 }
 
-// refreshLoop fetches at once, then every refresh and whenever await asks; a
-// failed fetch is tried again sooner. It ends with ctx.
+// refreshLoop fetches the key set immediately, then after each refresh interval and
+// whenever await requests a fetch. It retries sooner after a failure. It exits when ctx is
+// canceled.
 func (r *remoteKeys) refreshLoop(ctx context.Context) {
 	defer close(r.doneCh)
 	timer := time.NewTimer(0)
@@ -241,7 +248,7 @@ func (r *remoteKeys) refreshLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			r.refuseAll()
+			r.rejectWaiters()
 			return
 		case <-r.wake:
 		case <-timer.C:
@@ -251,40 +258,42 @@ func (r *remoteKeys) refreshLoop(ctx context.Context) {
 		} else {
 			failures++
 		}
-		timer.Reset(r.pause(failures))
+		timer.Reset(r.nextDelay(failures))
 	}
 }
 
-// refuseAll also marks the set closed, for when ctx ends before Close.
-func (r *remoteKeys) refuseAll() {
+// rejectWaiters fails all waiting verifications. It also marks r as closed, in case ctx is
+// canceled before Close is called.
+func (r *remoteKeys) rejectWaiters() {
 	r.mu.Lock()
 	r.closed = true
 	r.mu.Unlock()
-	r.settle(nil, errClosed)
+	r.finishFetch(nil, errClosed)
 }
 
-// pause is the time to the next fetch if no token asks for one sooner.
-func (r *remoteKeys) pause(failures int) time.Duration {
+// nextDelay returns the time until the next fetch, unless a token triggers a fetch sooner.
+func (r *remoteKeys) nextDelay(failures int) time.Duration {
 	if failures == 0 {
 		return r.refresh
 	}
-	const doublings = 10 // then above any sensible minInterval
+	const doublings = 10 // enough to exceed any reasonable minInterval
 	return min(firstRetry<<min(failures-1, doublings), r.minInterval, r.refresh)
 }
 
 func (r *remoteKeys) fetchOnce(ctx context.Context) error {
-	r.begin()
+	r.beginFetch()
 	ring, err := r.fetch(ctx)
 	if ctx.Err() != nil {
 		err = errClosed
 	}
-	r.report(ring, err)
-	r.settle(ring, err)
+	r.logFetch(ring, err)
+	r.finishFetch(ring, err)
 	return err
 }
 
-// begin takes the request for a fetch, if there is one: this fetch answers it.
-func (r *remoteKeys) begin() {
+// beginFetch marks a fetch as in progress. It clears any pending fetch request, because
+// this fetch satisfies that request.
+func (r *remoteKeys) beginFetch() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.due, r.running = false, true
@@ -295,8 +304,8 @@ func (r *remoteKeys) begin() {
 	}
 }
 
-// settle publishes the outcome of a fetch and completes all that waited.
-func (r *remoteKeys) settle(ring keyring, err error) {
+// finishFetch stores the result of a fetch and completes all waiting verifications.
+func (r *remoteKeys) finishFetch(ring keyring, err error) {
 	r.mu.Lock()
 	waiting := r.waiting
 	r.waiting, r.running = nil, false
@@ -325,10 +334,10 @@ func missingFrom(ring keyring, waiting []waiter) map[string]struct{} {
 	return missing
 }
 
-// complete tells a waiter the outcome. An issuer publishes a key before it
-// signs with it, so a fetch that began after the token came settles the matter.
-// One that ran already does not: a late waiter may cause one more, if it is
-// time for one, and is not late then.
+// complete passes the result of a fetch to a waiter. An issuer publishes a key before it
+// signs with that key, so a fetch that started after the token arrived is conclusive. A
+// fetch that was already in progress is not. In that case the waiter waits for one more
+// fetch, if the rate limit allows it.
 func (r *remoteKeys) complete(w waiter, ring keyring, err error) {
 	switch {
 	case err != nil:
@@ -338,7 +347,7 @@ func (r *remoteKeys) complete(w waiter, ring keyring, err error) {
 	case len(ring[w.keyID]) > 0:
 		w.then(true, nil)
 	case w.late:
-		r.await(w.wanted, w.then)
+		r.await(w.keyRequest, w.then)
 	default:
 		w.then(true, unknownKey(w.keyID))
 	}
@@ -352,13 +361,13 @@ func (ring keyring) size() int {
 	return n
 }
 
-// report logs what an operator would date an incident by.
-func (r *remoteKeys) report(ring keyring, err error) {
+// logFetch logs a failed fetch or a change in the key set.
+func (r *remoteKeys) logFetch(ring keyring, err error) {
 	if errors.Is(err, errClosed) {
 		return
 	}
 	if err != nil {
-		r.log.Warn("key set not fetched; the last good one stays in use", "url", withoutQuery(r.url), "keys", r.ring().size(), "err", err)
+		r.log.Warn("cannot fetch the key set; continuing to use the previous keys", "url", withoutQuery(r.url), "keys", r.ring().size(), "err", err)
 		return
 	}
 	if !reflect.DeepEqual(r.ring(), ring) {
@@ -366,7 +375,8 @@ func (r *remoteKeys) report(ring keyring, err error) {
 	}
 }
 
-// withoutQuery is for logs: queries and user names may be secrets.
+// withoutQuery returns a URL that is safe to log. It removes the query and the credentials,
+// which may contain secrets.
 func withoutQuery(raw string) string {
 	u, err := url.Parse(raw)
 	if err != nil {
@@ -376,7 +386,7 @@ func withoutQuery(raw string) string {
 }
 
 func (r *remoteKeys) fetch(ctx context.Context) (keyring, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, fmt.Errorf("no answer within %v", r.timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, fmt.Errorf("no response within %v", r.timeout))
 	defer cancel()
 	body, err := r.get(ctx)
 	if err != nil {
@@ -387,10 +397,10 @@ func (r *remoteKeys) fetch(ctx context.Context) (keyring, error) {
 	}
 	ring, skipped, err := parseKeySet(body)
 	if err != nil {
-		return nil, fmt.Errorf("auth: key set %w", err)
+		return nil, fmt.Errorf("auth: invalid key set: %w", err)
 	}
 	for _, why := range skipped {
-		r.log.Debug("key left out of key set", "url", withoutQuery(r.url), "err", why)
+		r.log.Debug("skipping an unusable key in the key set", "url", withoutQuery(r.url), "err", why)
 	}
 	return ring, nil
 }
@@ -403,18 +413,18 @@ func (r *remoteKeys) get(ctx context.Context) ([]byte, error) {
 	req.Header.Set("Accept", "application/jwk-set+json, application/json") // RFC 7517 §8.5
 	resp, err := r.client.Do(req)
 	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
-		return nil, wrapped.Err // without the URL, see withoutQuery
+		return nil, wrapped.Err // omit the URL, which may contain secrets
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %s: want 200", resp.Status)
+		return nil, fmt.Errorf("unexpected status %s", resp.Status)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKeySetBytes+1))
 	if err == nil && len(body) > maxKeySetBytes {
-		err = fmt.Errorf("body has more than %d bytes", maxKeySetBytes)
+		err = fmt.Errorf("the response is larger than %d bytes", maxKeySetBytes)
 	}
 	return body, err
 }

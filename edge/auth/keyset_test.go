@@ -458,7 +458,7 @@ func TestSlowEndpoint(t *testing.T) {
 					t.Errorf("gave up after %v, want %v", took, DefaultJWKSTimeout)
 				}
 				v.Close()
-				if !strings.Contains(log.String(), "no answer within 5s") {
+				if !strings.Contains(log.String(), "no response within 5s") {
 					t.Errorf("log: got %q, want the timeout in it", log.String())
 				}
 			})

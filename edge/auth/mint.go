@@ -14,40 +14,41 @@ import (
 	"hawser/proto/names"
 )
 
-// Limits and default of MintOptions.TTL.
+// The default and maximum values of MintOptions.TTL.
 const (
 	DefaultTTL = time.Hour
 	MaxTTL     = 366 * 24 * time.Hour
 )
 
-// MintOptions describe a development token. Applications mint their own, with
-// any JWT library; see the package comment for the claims.
+// MintOptions describes a development token. Applications create their own tokens with any
+// JWT library. The package documentation lists the claims.
 type MintOptions struct {
 	Tenant string // required
 	User   string // required
-	// TTL is how long the token is good. Default 1h, at most a year.
+	// TTL is how long the token is valid. The default is 1h and the maximum is one year.
 	TTL time.Duration
-	// Issuer and Audience go into iss and, beside the tenant, into aud.
-	// Default empty: left out.
+	// Issuer sets the iss claim. Audience is added to the aud claim, in addition to the
+	// tenant. Both are omitted if they are empty.
 	Issuer, Audience string
-	// Subscribe and Publish are the patterns of PermissionsClaim, hw by default.
+	// Subscribe and Publish are the channel patterns to grant. They are stored in the claim
+	// that PermissionsClaim names, which is "hw" by default.
 	Subscribe, Publish []string
 	PermissionsClaim   string
 
-	// Secret signs with HS256. Exactly one of Secret and PrivateKey is set.
+	// Secret signs the token with HS256. Exactly one of Secret and PrivateKey must be set.
 	Secret string
-	// PrivateKey is a PEM of PKCS #8, PKCS #1 or SEC 1; it signs with RS256,
-	// ES256 or EdDSA by its type.
+	// PrivateKey is a PEM-encoded PKCS #8, PKCS #1 or SEC 1 key. Its type determines the
+	// algorithm, such as RS256, ES256 or EdDSA.
 	PrivateKey string
-	// KeyID is the kid. Default: the thumbprint (RFC 7638) of a private key,
-	// as in KeyPair.ID, and none for a secret.
+	// KeyID sets the kid header. For a private key, the default is its RFC 7638 thumbprint,
+	// as in KeyPair.ID. For a secret, the default is no kid.
 	KeyID string
 
-	// Now is when the token is issued. Default: the system's time.
+	// Now is the time at which the token is issued. The default is the current time.
 	Now time.Time
 }
 
-// Mint signs a token, or returns which option cannot work.
+// Mint returns a signed token. If an option is invalid, the error names the option.
 func Mint(opts MintOptions) (string, error) {
 	if err := opts.check(); err != nil {
 		return "", err
@@ -69,19 +70,19 @@ func Mint(opts MintOptions) (string, error) {
 
 func (o MintOptions) check() error {
 	if err := names.CheckTenant(o.Tenant); err != nil {
-		return fmt.Errorf("auth: mint: %w", err)
+		return fmt.Errorf("cannot create token: %w", err)
 	}
 	if err := names.CheckUser(o.User); err != nil {
-		return fmt.Errorf("auth: mint: %w", err)
+		return fmt.Errorf("cannot create token: %w", err)
 	}
 	if o.TTL < 0 || o.TTL > MaxTTL {
-		return fmt.Errorf("auth: mint: TTL %v: want above 0 and at most %v", o.TTL, MaxTTL)
+		return fmt.Errorf("cannot create token: TTL is %v; it must be greater than 0 and at most %v", o.TTL, MaxTTL)
 	}
 	if (o.Secret == "") == (o.PrivateKey == "") {
-		return errors.New("auth: mint: want exactly one of a secret and a private key")
+		return errors.New("cannot create token: exactly one of a secret and a private key is required")
 	}
 	if err := checkPatterns(o.Subscribe, o.Publish); err != nil {
-		return fmt.Errorf("auth: mint: %w", err)
+		return fmt.Errorf("cannot create token: %w", err)
 	}
 	return nil
 }
@@ -126,17 +127,17 @@ func (o MintOptions) permissions() map[string][]string {
 func (o MintOptions) signer() (method jwt.SigningMethod, material any, id string, err error) {
 	if o.Secret != "" {
 		if len(o.Secret) < minSecretBytes {
-			return nil, nil, "", fmt.Errorf("auth: mint: secret has %d bytes: want at least %d", len(o.Secret), minSecretBytes)
+			return nil, nil, "", fmt.Errorf("cannot create token: the secret has %d bytes; it must have at least %d", len(o.Secret), minSecretBytes)
 		}
 		return jwt.SigningMethodHS256, []byte(o.Secret), o.KeyID, nil
 	}
 	private, err := parsePrivatePEM(o.PrivateKey)
 	if err != nil {
-		return nil, nil, "", fmt.Errorf("auth: mint: private key %w", err)
+		return nil, nil, "", fmt.Errorf("cannot create token: invalid private key: %w", err)
 	}
 	k, err := publicKey(private.Public())
 	if err != nil {
-		return nil, nil, "", fmt.Errorf("auth: mint: private key: %w", err)
+		return nil, nil, "", fmt.Errorf("cannot create token: invalid private key: %w", err)
 	}
 	if o.KeyID != "" {
 		return k.methods[0], private, o.KeyID, nil
@@ -148,7 +149,7 @@ func (o MintOptions) signer() (method jwt.SigningMethod, material any, id string
 func parsePrivatePEM(text string) (crypto.Signer, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
-		return nil, errors.New("holds no PEM block: want -----BEGIN PRIVATE KEY-----")
+		return nil, errors.New("no PEM block found; the key must start with -----BEGIN PRIVATE KEY-----")
 	}
 	private, err := parsePrivateBlock(block)
 	if err != nil {
@@ -156,7 +157,7 @@ func parsePrivatePEM(text string) (crypto.Signer, error) {
 	}
 	signer, ok := private.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("of type %T cannot sign: want RSA, P-256 or Ed25519", private)
+		return nil, fmt.Errorf("a key of type %T cannot sign; use RSA, P-256 or Ed25519", private)
 	}
 	return signer, nil
 }
@@ -170,6 +171,6 @@ func parsePrivateBlock(block *pem.Block) (any, error) {
 	case "EC PRIVATE KEY":
 		return x509.ParseECPrivateKey(block.Bytes)
 	default:
-		return nil, fmt.Errorf("is a %s: want an unencrypted PRIVATE KEY", block.Type)
+		return nil, fmt.Errorf("the PEM block has type %s; it must be an unencrypted PRIVATE KEY", block.Type)
 	}
 }

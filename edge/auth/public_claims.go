@@ -12,56 +12,56 @@ import (
 	"hawser/proto/codec"
 )
 
-// Limits of Config.PublicClaims.
+// Limits on Config.PublicClaims and Config.AppClaims.
 const (
 	maxPublicNames     = 16
 	maxPublicNameBytes = 128
-	// MaxPublicBytes is how long the JSON object of a user's public claims may be.
+	// MaxPublicBytes is the maximum size of the JSON object that holds a user's public
+	// claims.
 	MaxPublicBytes = codec.MaxClaimsBytes
 )
 
 func (c Config) checkPublicClaims() error {
-	return cmp.Or(checkNames("PublicClaims", c.PublicClaims), checkNames("AppClaims", c.AppClaims))
+	return cmp.Or(checkNames("auth.public_claims", c.PublicClaims), checkNames("auth.app_claims", c.AppClaims))
 }
 
 func checkNames(field string, names []string) error {
 	if n := len(names); n > maxPublicNames {
-		return fmt.Errorf("auth: %s has %d names: want at most %d", field, n, maxPublicNames)
+		return fmt.Errorf("%s has %d names; the limit is %d", field, n, maxPublicNames)
 	}
 	for _, name := range names {
 		if len(name) == 0 || len(name) > maxPublicNameBytes {
-			return fmt.Errorf("auth: %s has a name of %d bytes: want 1 to %d", field, len(name), maxPublicNameBytes)
+			return fmt.Errorf("%s has a name of %d bytes; each name must have between 1 and %d bytes", field, len(name), maxPublicNameBytes)
 		}
 	}
 	return nil
 }
 
-// publish adds to id what other clients, and what applications, may see of the bearer of a
-// good token.
-func (v *Verifier) publish(r *rules, t token, id *ports.Identity, err error) {
+// attachClaims copies the public claims and the backend-only claims from a token to id. It
+// does nothing if err is not nil.
+func (v *Verifier) attachClaims(r *rules, t token, id *ports.Identity, err error) {
 	if err != nil {
 		return
 	}
-	public, omitted := chosenClaims(r.PublicClaims, t.payload)
-	private, more := chosenClaims(r.AppClaims, t.payload)
+	public, omitted := selectClaims(r.PublicClaims, t.payload)
+	private, more := selectClaims(r.AppClaims, t.payload)
 	if id.Claims, id.Private = public, private; omitted+more > 0 {
 		v.omitted(omitted + more)
 	}
 }
 
-// chosenClaims makes one JSON object of the claims of these names;
-// nil when the token has none of them. A claim that does not fit, as a picture
-// that is no link but the picture itself, is left out and counted: it must not
-// keep its user out. The ones before and behind it stay.
-func chosenClaims(names []string, payload []byte) (claims []byte, omitted int) {
+// selectClaims returns a JSON object with the named claims, or nil if the token has none of
+// them. A claim that does not fit, such as an inline image, is omitted and counted, so that
+// the user can still connect. The other claims are kept.
+func selectClaims(names []string, payload []byte) (claims []byte, omitted int) {
 	if len(names) == 0 {
 		return nil, 0
 	}
 	all, err := parseObject(payload)
 	if err != nil {
-		return nil, 0 // cannot be: the payload has been parsed before
+		return nil, 0 // cannot happen, because the payload was parsed earlier
 	}
-	return all.choose(names)
+	return all.extract(names)
 }
 
 var _ actors.ClaimFilter = (*Verifier)(nil)
@@ -72,32 +72,33 @@ func (v *Verifier) FiltersClaims() bool {
 	return len(r.PublicClaims)+len(r.AppClaims) > 0
 }
 
-// SplitClaims implements actors.ClaimFilter. A member of claims that is null removes the private
-// claim of that name.
+// SplitClaims implements actors.ClaimFilter. A null value in claims removes the private
+// claim of the same name.
 func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) {
 	r := v.rules.Load()
-	public, omitted := chosenClaims(r.PublicClaims, claims)
+	public, omitted := selectClaims(r.PublicClaims, claims)
 	merged := make(object)
 	for _, raw := range [][]byte{private, claims} {
 		members, _ := parseObject(raw) // private may be nil
 		maps.Copy(merged, members)
 	}
-	updated, more := merged.choose(r.AppClaims)
+	updated, more := merged.extract(r.AppClaims)
 	if omitted+more > 0 {
 		v.omitted(omitted + more)
 	}
 	return public, updated
 }
 
-// choose is chosenClaims for a parsed object. It removes the chosen members from o.
-func (o object) choose(names []string) (claims []byte, omitted int) {
+// extract is like selectClaims, but for a parsed object. It removes the selected fields
+// from o.
+func (o object) extract(names []string) (claims []byte, omitted int) {
 	for _, name := range names {
 		value, found := o[name]
 		if !found || isNull(value) {
 			continue
 		}
-		delete(o, name) // a name may be there twice
-		member, ok := memberOf(name, value)
+		delete(o, name) // names may contain duplicates
+		member, ok := encodeMember(name, value)
 		if !ok || len("{}")+len(claims)+len(member) > MaxPublicBytes {
 			omitted++
 			continue
@@ -111,9 +112,9 @@ func (o object) choose(names []string) (claims []byte, omitted int) {
 	return append(claims, '}'), omitted
 }
 
-// memberOf is a member of a JSON object without white space, as it may become
-// a header.
-func memberOf(name string, value json.RawMessage) (member []byte, ok bool) {
+// encodeMember encodes one field of a JSON object without whitespace, because the result
+// may be sent in a header.
+func encodeMember(name string, value json.RawMessage) (member []byte, ok bool) {
 	if len(value) > MaxPublicBytes || codec.IsTooDeep(value) {
 		return nil, false
 	}

@@ -16,77 +16,84 @@ import (
 	"hawser/proto/names"
 )
 
-// MaxSessionBytes is the longest session id that a resume token can carry.
+// MaxSessionBytes is the maximum length of the session ID in a resume token.
 const MaxSessionBytes = 64
 
-// MaxNodeBytes is the longest node id that a resume token can carry.
+// MaxNodeBytes is the maximum length of the node ID in a resume token.
 const MaxNodeBytes = 64
 
-// Layout of a resume token before base64url: version byte; generation and
-// expiry as uvarints, the latter in ms since 1970; session, tenant and user,
-// each after its length as a uvarint; from version 2 the node likewise; tag.
+// Before base64url encoding, a resume token consists of these fields:
+//
+//   - a version byte
+//   - the generation, as a uvarint
+//   - the expiry in milliseconds since 1970, as a uvarint
+//   - the session, tenant and user, each prefixed by its length as a uvarint
+//   - since version 2, the node, prefixed in the same way
+//   - the authentication tag
 const (
 	resumeVersion = 2
-	// resumeWithoutNode is the version before, which nodes of a rolling
-	// upgrade still present; it opens with an empty node.
+	// resumeWithoutNode is the previous version, which can still appear during a rolling
+	// upgrade. Such a token is decoded with an empty node.
 	resumeWithoutNode = 1
-	// resumeTagBytes is HMAC-SHA256 cut in half, the least that RFC 2104 §5
-	// advises. 128 bits cannot be guessed online.
+	// resumeTagBytes is the length of the authentication tag. The tag is the first half of
+	// an HMAC-SHA256, which is the minimum that RFC 2104 §5 recommends. An online attacker
+	// cannot guess 128 bits.
 	resumeTagBytes = 16
 	maxResumeBody  = 1 + 2*binary.MaxVarintLen64 + 4*2 + MaxSessionBytes + names.MaxTenantBytes + names.MaxUserBytes + MaxNodeBytes
-	// MaxResumeTokenBytes is the longest resume token there is; a longer text
-	// is refused unread.
+	// MaxResumeTokenBytes is the maximum length of a resume token. Longer input is rejected
+	// without being decoded.
 	MaxResumeTokenBytes = (maxResumeBody+resumeTagBytes)*4/3 + 1
 )
 
-// resumeLabel separates this use of a secret from any other, such as HS256.
+// resumeLabel is used to derive the signing key, so that the key differs from any other use
+// of the same secret, such as HS256.
 const resumeLabel = "hawser resume token v1"
 
-// ResumeConfig has the secrets of resume tokens. All nodes of a cluster need
-// the same ones.
+// ResumeConfig holds the secrets that sign resume tokens. All nodes of a cluster must use
+// the same secrets.
 type ResumeConfig struct {
-	// Secret seals. At least 32 bytes. Default empty: random, so that tokens
-	// are good at this process only and until it ends.
+	// Secret signs new tokens and must have at least 32 bytes. If it is empty, a random
+	// secret is used, so tokens are valid only in this process.
 	Secret string
-	// Previous is the secret before the last rotation; tokens sealed with it
-	// still open. Drop it after the resume window has passed. Default empty.
+	// Previous is the previous secret after a rotation. Tokens that were signed with it
+	// remain valid. Remove it once the resume window has passed.
 	Previous string
 }
 
-// Validate reports the first field that cannot work. It never repeats a secret.
+// Validate returns an error for the first invalid field. The error never includes a secret.
 func (c ResumeConfig) Validate() error {
 	if c.Secret != "" && len(c.Secret) < minSecretBytes {
-		return fmt.Errorf("auth: resume Secret has %d bytes: want at least %d", len(c.Secret), minSecretBytes)
+		return fmt.Errorf("auth.resume_secret has %d bytes; it must have at least %d", len(c.Secret), minSecretBytes)
 	}
 	if c.Previous != "" && c.Secret == "" {
-		return errors.New("auth: resume Previous is set without Secret: want the current secret too")
+		return errors.New("auth: ResumeConfig.Previous is set without Secret; set the current secret too")
 	}
 	if c.Previous != "" && len(c.Previous) < minSecretBytes {
-		return fmt.Errorf("auth: resume Previous has %d bytes: want at least %d", len(c.Previous), minSecretBytes)
+		return fmt.Errorf("auth: ResumeConfig.Previous has %d bytes; it must have at least %d", len(c.Previous), minSecretBytes)
 	}
 	return nil
 }
 
-// ResumeClaims is what a resume token carries from one socket to the next.
+// ResumeClaims holds the data that a resume token carries from one connection to the next.
 type ResumeClaims struct {
 	Session    string // at most MaxSessionBytes
 	Tenant     string
 	User       string // empty for an anonymous client
-	Generation uint64 // of the session; a later one fences this out
-	Node       string // that issued the token, at most MaxNodeBytes; empty: unknown
+	Generation uint64 // the session's generation; a later generation supersedes it
+	Node       string // the issuing node, at most MaxNodeBytes; empty if unknown
 	Expires    time.Time
 }
 
-// Resumer seals and opens resume tokens. The contents are signed and not
-// encrypted: a client can read its own session id in them. Its methods may be
-// called from any goroutine and never block.
+// Resumer issues and verifies resume tokens. The tokens are signed but not encrypted, so a
+// client can read its own session ID in them. A Resumer is safe for concurrent use, and its
+// methods never block.
 type Resumer struct {
 	// Immutable after NewResumer.
 	clock   ports.Clock
-	signers []*signer // the first one seals, all open
+	signers []*signer // the first signs new tokens; all are used to verify
 }
 
-// NewResumer makes a resumer. A nil clock is the system's.
+// NewResumer returns a Resumer. If clock is nil, it uses the system clock.
 func NewResumer(cfg ResumeConfig, clock ports.Clock) (*Resumer, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -110,21 +117,23 @@ func deriveKey(secret string) []byte {
 	return mac.Sum(nil)
 }
 
-// rooms lends Issue the place for a token before base64url.
-var rooms = sync.Pool{New: func() any { return new([maxResumeBody + sha256.Size]byte) }}
+// issueBuffers holds the buffers in which Issue builds a token before encoding it in
+// base64url.
+var issueBuffers = sync.Pool{New: func() any { return new([maxResumeBody + sha256.Size]byte) }}
 
-// Issue seals claims. Expires is kept to the millisecond. It panics when a
-// name is longer than its limit or Expires is before 1970: session, tenant and
-// user were all checked when the client connected, and the node by its config.
+// Issue returns a signed resume token for c. Expires is truncated to milliseconds. Issue
+// panics if a name exceeds its limit or if Expires is before 1970. The session, tenant and
+// user were validated when the client connected, and the node ID was validated with the
+// configuration.
 func (r *Resumer) Issue(c ResumeClaims) string {
 	if len(c.Session) > MaxSessionBytes || len(c.Tenant) > names.MaxTenantBytes || len(c.User) > names.MaxUserBytes ||
 		len(c.Node) > MaxNodeBytes || c.Expires.UnixMilli() < 0 {
 		panic(fmt.Sprintf("auth: resume claims out of range: session %d bytes, tenant %d, user %d, node %d, expires %v",
 			len(c.Session), len(c.Tenant), len(c.User), len(c.Node), c.Expires))
 	}
-	room := rooms.Get().(*[maxResumeBody + sha256.Size]byte)
-	defer rooms.Put(room)
-	b := append(room[:0], resumeVersion)
+	buf := issueBuffers.Get().(*[maxResumeBody + sha256.Size]byte)
+	defer issueBuffers.Put(buf)
+	b := append(buf[:0], resumeVersion)
 	b = binary.AppendUvarint(b, c.Generation)
 	b = binary.AppendUvarint(b, uint64(c.Expires.UnixMilli()))
 	for _, s := range []string{c.Session, c.Tenant, c.User, c.Node} {
@@ -134,46 +143,46 @@ func (r *Resumer) Issue(c ResumeClaims) string {
 	return base64url.EncodeToString(r.signers[0].appendTag(b, b))
 }
 
-// Open returns what Issue sealed, or an *Error with ReasonTooLong,
-// ReasonMalformed, ReasonBadSignature or ReasonExpired. With ReasonExpired the
-// claims are there too: a session that is still up outlives its token. The
-// caller still has to compare tenant and user with those of the new
-// connection.
+// Open verifies a resume token and returns its claims. The error is an *Error with
+// ReasonTooLong, ReasonMalformed, ReasonBadSignature or ReasonExpired. With ReasonExpired,
+// the claims are returned too, because a live session can outlast its token. The caller
+// must still check that the tenant and user match the new connection.
 func (r *Resumer) Open(text string) (ResumeClaims, error) {
 	if len(text) > MaxResumeTokenBytes {
-		return ResumeClaims{}, refuse(ReasonTooLong, "resume token has %d bytes: want at most %d", len(text), MaxResumeTokenBytes)
+		return ResumeClaims{}, permanentError(ReasonTooLong, "resume token has %d bytes; the limit is %d", len(text), MaxResumeTokenBytes)
 	}
 	raw, err := base64url.DecodeString(text)
 	if err != nil || strings.ContainsAny(text, "\r\n") || len(raw) <= resumeTagBytes {
-		return ResumeClaims{}, refuse(ReasonMalformed, "resume token is not one of ours")
+		return ResumeClaims{}, permanentError(ReasonMalformed, "resume token is malformed")
 	}
 	body, sum := raw[:len(raw)-resumeTagBytes], raw[len(raw)-resumeTagBytes:]
-	if !r.sealed(body, sum) {
-		return ResumeClaims{}, refuse(ReasonBadSignature, "resume token is not of this cluster, or its secret was changed")
+	if !r.verifyTag(body, sum) {
+		return ResumeClaims{}, permanentError(ReasonBadSignature, "resume token was issued by another cluster, or the resume secret has changed")
 	}
 	c, err := parseResume(body)
 	if err != nil {
-		return ResumeClaims{}, refuse(ReasonMalformed, "resume token %v", err)
+		return ResumeClaims{}, permanentError(ReasonMalformed, "invalid resume token: %v", err)
 	}
 	if past := r.clock.Now().Sub(c.Expires); past >= 0 {
-		return c, refuse(ReasonExpired, "resume token expired %s ago", about(past))
+		return c, permanentError(ReasonExpired, "resume token expired %s ago", formatDuration(past))
 	}
 	return c, nil
 }
 
-// sealed compares in constant time.
-func (r *Resumer) sealed(body, sum []byte) bool {
-	var room [sha256.Size]byte
+// verifyTag reports whether sum is a valid tag for body under any of the secrets. It
+// compares in constant time.
+func (r *Resumer) verifyTag(body, sum []byte) bool {
+	var buf [sha256.Size]byte
 	for _, s := range r.signers {
-		if hmac.Equal(s.appendTag(room[:0], body), sum) {
+		if hmac.Equal(s.appendTag(buf[:0], body), sum) {
 			return true
 		}
 	}
 	return false
 }
 
-// signer makes the tags of one secret. HMACs are lent: to make one costs as much as
-// the tag of a token.
+// signer computes authentication tags for one secret. It pools its HMAC instances, because
+// creating an instance costs as much as computing a tag.
 type signer struct{ macs sync.Pool }
 
 func newSigner(secret string) *signer {
@@ -190,12 +199,12 @@ func (s *signer) appendTag(b, body []byte) []byte {
 	return mac.Sum(b)[:len(b)+resumeTagBytes]
 }
 
-// parseResume reads a body whose tag is good. It still trusts no length: an
-// older or newer version may have sealed it.
+// parseResume parses a token body whose tag has been verified. It still checks every
+// length, because an older or newer release may have issued the token.
 func parseResume(body []byte) (ResumeClaims, error) {
 	version := body[0]
 	if version != resumeVersion && version != resumeWithoutNode {
-		return ResumeClaims{}, fmt.Errorf("has version %d: want %d", version, resumeVersion)
+		return ResumeClaims{}, fmt.Errorf("unsupported version %d; expected %d", version, resumeVersion)
 	}
 	d := resumeDecoder{rest: body[1:]}
 	c := ResumeClaims{Generation: d.uvarint()}
@@ -207,12 +216,13 @@ func parseResume(body []byte) (ResumeClaims, error) {
 		c.Node = d.text(MaxNodeBytes)
 	}
 	if d.bad || len(d.rest) > 0 {
-		return ResumeClaims{}, errors.New("does not parse")
+		return ResumeClaims{}, errors.New("malformed content")
 	}
 	return c, nil
 }
 
-// resumeDecoder reads fields until one is bad; then all are zero.
+// resumeDecoder reads the fields of a resume token. After the first invalid field, it
+// returns only zero values.
 type resumeDecoder struct {
 	rest []byte
 	bad  bool
@@ -228,9 +238,9 @@ func (d *resumeDecoder) uvarint() uint64 {
 	return v
 }
 
-func (d *resumeDecoder) text(most uint64) string {
+func (d *resumeDecoder) text(limit uint64) string {
 	n := d.uvarint()
-	if n > most || n > uint64(len(d.rest)) {
+	if n > limit || n > uint64(len(d.rest)) {
 		d.bad, d.rest = true, nil
 		return ""
 	}

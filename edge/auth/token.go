@@ -7,39 +7,40 @@ import (
 	"strings"
 )
 
-// maxKeyIDBytes is the longest kid. With Config.MaxTokenBytes it bounds what a
-// token costs before its signature was checked.
+// maxKeyIDBytes is the maximum length of a kid. Together with Config.MaxTokenBytes, it
+// limits the cost of processing a token before its signature is checked.
 const maxKeyIDBytes = 256
 
-// token is a JWT taken apart. Nothing in it can be trusted before its
-// signature has been checked.
+// token is a parsed JWT. None of its contents can be trusted until the signature has been
+// verified.
 type token struct {
 	header    header
-	signed    string // header and payload as sent: what the signature covers
+	signed    string // the header and payload as sent, which the signature covers
 	signature []byte
 	payload   []byte // JSON
 }
 
-// header is what we read of a JOSE header. All else in it, jku, jwk, x5u and
-// x5c above all, is ignored: a token does not choose its own key.
+// header holds the JOSE header fields that hawser reads. All other fields are ignored, in
+// particular jku, jwk, x5u and x5c, so that a token cannot supply its own key.
 type header struct {
 	alg   string
 	keyID string
 }
 
-// base64url as RFC 7515 §2 wants it: no padding, and no stray bits at the end,
-// so that a token has one spelling only.
+// base64url is the strict encoding that RFC 7515 §2 requires. It rejects padding and
+// nonzero trailing bits, so that each token has exactly one encoding.
 var base64url = base64.RawURLEncoding.Strict()
 
-// parseToken takes a token apart. Length and dots come first: CVE-2025-30204
-// was a split of a token that was all dots.
+// parseToken splits a token into its parts and decodes them. It checks the length and the
+// number of dots first, because splitting a token that consists only of dots was the cause
+// of CVE-2025-30204.
 func parseToken(s string, maxBytes int) (token, error) {
 	s = bareToken(s)
 	if len(s) > maxBytes {
-		return token{}, refuse(ReasonTooLong, "token has %d bytes: want at most %d", len(s), maxBytes)
+		return token{}, permanentError(ReasonTooLong, "token has %d bytes; the limit is %d", len(s), maxBytes)
 	}
 	if n := strings.Count(s, "."); n != 2 {
-		return token{}, refuse(ReasonMalformed, "token has %d dots: want 2, as a signed JWT has", n)
+		return token{}, permanentError(ReasonMalformed, "token has %d dots; a signed JWT has exactly 2", n)
 	}
 	signedEnd := strings.LastIndexByte(s, '.')
 	head, body, _ := strings.Cut(s[:signedEnd], ".")
@@ -48,18 +49,18 @@ func parseToken(s string, maxBytes int) (token, error) {
 	for i, part := range parts {
 		var err error
 		if raw[i], err = decodePart(part); err != nil {
-			return token{}, refuse(ReasonMalformed, "token part %d %v", i+1, err)
+			return token{}, permanentError(ReasonMalformed, "token part %d %v", i+1, err)
 		}
 	}
 	h, err := parseHeader(raw[0])
 	if err != nil {
-		return token{}, refuse(ReasonMalformed, "token header %v", err)
+		return token{}, permanentError(ReasonMalformed, "invalid token header: %v", err)
 	}
 	return token{header: h, signed: s[:signedEnd], payload: raw[1], signature: raw[2]}, nil
 }
 
-// bareToken cuts off what comes along with a token: the line end of a file or
-// of an answer, and the scheme of a header.
+// bareToken strips text that is often copied along with a token: surrounding whitespace,
+// such as a trailing newline, and the "Bearer" prefix of an Authorization header.
 func bareToken(s string) string {
 	s = strings.Trim(s, " \t\r\n")
 	if scheme, rest, found := strings.Cut(s, " "); found && strings.EqualFold(scheme, "Bearer") {
@@ -69,13 +70,13 @@ func bareToken(s string) string {
 }
 
 func decodePart(part string) ([]byte, error) {
-	// Go's decoder skips line breaks; RFC 7515 knows none.
+	// Go's decoder skips line breaks, but RFC 7515 does not allow them.
 	if strings.ContainsAny(part, "\r\n") {
-		return nil, errors.New("has a line break")
+		return nil, errors.New("contains a line break")
 	}
 	raw, err := base64url.DecodeString(part)
 	if err != nil {
-		return nil, errors.New("is not base64url without padding")
+		return nil, errors.New("is not valid unpadded base64url")
 	}
 	return raw, nil
 }
@@ -85,9 +86,10 @@ func parseHeader(raw []byte) (header, error) {
 	if err != nil {
 		return header{}, err
 	}
-	// RFC 7515 §4.1.11: extensions named in crit must be understood. We know none.
+	// RFC 7515 §4.1.11 requires the extensions listed in crit to be understood. This
+	// package supports no extensions.
 	if _, found := o["crit"]; found {
-		return header{}, errors.New("has crit: want none")
+		return header{}, errors.New("crit is not supported")
 	}
 	var h header
 	if h.alg, err = o.text("alg"); err != nil {
@@ -97,7 +99,7 @@ func parseHeader(raw []byte) (header, error) {
 		return header{}, err
 	}
 	if len(h.keyID) > maxKeyIDBytes {
-		return header{}, fmt.Errorf("has a kid of %d bytes: want at most %d", len(h.keyID), maxKeyIDBytes)
+		return header{}, fmt.Errorf("kid has %d bytes; the limit is %d", len(h.keyID), maxKeyIDBytes)
 	}
 	h.alg = canonical(h.alg)
 	return h, nil

@@ -14,48 +14,49 @@ import (
 	"hawser/proto/names"
 )
 
-// Options are what a Verifier gets from outside. The zero value works.
+// Options holds the optional dependencies of a Verifier. The zero value is ready to use.
 type Options struct {
-	// Clock judges expiry and spaces fetches. Nil: the system's.
+	// Clock is used to check expiry and to rate-limit fetches. If it is nil, the system
+	// clock is used.
 	Clock ports.Clock
-	// HTTPClient fetches the key set. Nil: one of its own, which follows a
-	// redirect only from https to https. Config.JWKSTimeout applies to either.
+	// HTTPClient fetches the key set. If it is nil, the Verifier creates a client that
+	// follows redirects only to https or loopback URLs. Config.JWKSTimeout applies in both
+	// cases.
 	HTTPClient *http.Client
-	// Log gets key set changes, failed fetches, and a warning for each token with an invalid
-	// grant. Nil: none.
+	// Log receives key set changes, failed fetches, and a warning for each token with an
+	// invalid grant. If it is nil, nothing is logged.
 	Log *slog.Logger
-	// Observe is called once per verification with its outcome, before done is, on the
-	// same goroutine. Nil: outcomes are not counted.
+	// Observe is called with the result of each verification, just before the done callback
+	// and on the same goroutine. It may be nil.
 	Observe func(Reason)
-	// Omitted is called with how many claims of a good token were too long to be
-	// public, if any: see Config.PublicClaims. Nil: they are not counted.
+	// Omitted is called with the number of claims that were omitted from a valid token
+	// because they were too large. See Config.PublicClaims. It may be nil.
 	Omitted func(claims int)
 }
 
-// Verifier checks client tokens. Verify, Stats and Reload may be called from
-// any goroutine, at any time.
+// Verifier verifies client tokens. Verify, Stats and Reload are safe for concurrent use.
 type Verifier struct {
 	// Immutable after New.
 	clock   ports.Clock
 	log     *slog.Logger
 	observe func(Reason)
 	omitted func(claims int)
-	remote  *remoteKeys // nil without Config.JWKSURL
+	remote  *remoteKeys // nil if Config.JWKSURL is empty
 
-	rules atomic.Pointer[rules] // swapped by Reload
+	rules atomic.Pointer[rules] // replaced by Reload
 }
 
 var _ ports.Authenticator = (*Verifier)(nil)
 
-// rules is a Config made ready for use. Immutable.
+// rules is a validated Config with its keys parsed. It is immutable.
 type rules struct {
 	Config
 	keys       keyring
-	algorithms []string // that any key, here or in the key set, may have
+	algorithms []string // algorithms that a configured or fetched key could support
 }
 
-// New makes a verifier, or returns which field of cfg cannot work. Without
-// Config.JWKSURL it is ready at once; with it, Open starts the fetching.
+// New returns a Verifier, or an error if cfg is invalid. If Config.JWKSURL is set, call
+// Open to start fetching the key set. Otherwise the Verifier is ready immediately.
 func New(cfg Config, opts Options) (*Verifier, error) {
 	r, err := newRules(cfg)
 	if err != nil {
@@ -93,15 +94,15 @@ func newRules(cfg Config) (*rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rules{Config: cfg, keys: keys, algorithms: usable(cfg, keys)}, nil
+	return &rules{Config: cfg, keys: keys, algorithms: usableAlgorithms(cfg, keys)}, nil
 }
 
-// usable returns the algorithms of all keys: a token with another is refused before its
-// key is looked up.
-func usable(cfg Config, keys keyring) []string {
+// usableAlgorithms returns the algorithms that any key could support. A token with a
+// different algorithm is rejected before its key is looked up.
+func usableAlgorithms(cfg Config, keys keyring) []string {
 	var algs []string
 	for _, alg := range Algorithms() {
-		fromSet := cfg.JWKSURL != "" && !isSymmetric(alg) // symmetric keys are not published
+		fromSet := cfg.JWKSURL != "" && !isSymmetric(alg) // symmetric keys are never taken from a key set
 		if cfg.allows(alg) && (fromSet || hasAlgorithm(keys, alg)) {
 			algs = append(algs, alg)
 		}
@@ -113,27 +114,27 @@ func hasAlgorithm(ring keyring, alg string) bool { return len(ring.all(alg)) > 0
 
 func isSymmetric(alg string) bool { return strings.HasPrefix(alg, "HS") }
 
-// Open starts fetching the key set, if there is one, until Close or until ctx
-// ends. It does not wait for the first fetch: tokens that need it do. It
-// panics when called twice or after Close.
+// Open starts fetching the key set, if one is configured. Fetching continues until Close is
+// called or ctx is canceled. Open does not wait for the first fetch, but verifications that
+// need the key set do. It panics if it is called twice or after Close.
 func (v *Verifier) Open(ctx context.Context) {
 	if v.remote != nil {
 		v.remote.open(ctx)
 	}
 }
 
-// Close stops the fetching and waits for it. Verifications that wait for a key end with
-// 503. Keys that are known stay usable.
+// Close stops fetching the key set and waits for the fetching goroutine to exit.
+// Verifications that are waiting for a key fail with 503. Keys that were already fetched
+// remain usable.
 func (v *Verifier) Close() {
 	if v.remote != nil {
 		v.remote.close()
 	}
 }
 
-// Reload takes over secrets, public keys and rules from cfg for tokens that
-// come later; connections that are open stay. The key set itself cannot change
-// this way: a cfg with another JWKSURL or other times for it is refused, and
-// so is one that does not validate.
+// Reload applies the secrets, public keys and rules of cfg to future verifications. It does
+// not affect open connections. It returns an error if cfg is invalid, or if cfg changes
+// JWKSURL or any of the key set's intervals or timeouts.
 func (v *Verifier) Reload(cfg Config) error {
 	r, err := newRules(cfg)
 	if err != nil {
@@ -142,13 +143,14 @@ func (v *Verifier) Reload(cfg Config) error {
 	old := v.rules.Load()
 	if cfg.JWKSURL != old.JWKSURL || cfg.JWKSRefresh != old.JWKSRefresh ||
 		cfg.JWKSMinInterval != old.JWKSMinInterval || cfg.JWKSTimeout != old.JWKSTimeout {
-		return fmt.Errorf("auth: reload: JWKSURL and its times cannot change while running: restart the node")
+		return fmt.Errorf("auth.jwks_url, auth.jwks_refresh and auth.jwks_timeout cannot be reloaded; restart the node")
 	}
 	v.rules.Store(r)
 	return nil
 }
 
-// Stats returns the state of the key set. Zero without Config.JWKSURL.
+// Stats returns the state of the key set. It returns the zero value if Config.JWKSURL is
+// empty.
 func (v *Verifier) Stats() KeySetStats {
 	if v.remote == nil {
 		return KeySetStats{}
@@ -156,14 +158,14 @@ func (v *Verifier) Stats() KeySetStats {
 	return v.remote.snapshot()
 }
 
-// Verify implements actors.Authenticator. done gets an *Error for a token that
-// is refused. It is called before Verify returns, unless the token names a key
-// that has to be fetched first: then later, on the fetching goroutine, so it
-// must not block. It is called exactly once in either case.
+// Verify implements ports.Authenticator. It calls done exactly once, with an *Error if the
+// token is rejected. Normally, done is called before Verify returns. If the token's key
+// must be fetched first, done is called later on the fetching goroutine, so it must not
+// block.
 func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error)) {
 	r := v.rules.Load()
 	if text == "" {
-		v.finish(done, ports.Identity{}, r.anonymous())
+		v.finish(done, ports.Identity{}, r.checkAnonymous())
 		return
 	}
 	t, err := parseToken(text, r.MaxTokenBytes)
@@ -171,7 +173,7 @@ func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error))
 		v.finish(done, ports.Identity{}, err)
 		return
 	}
-	keys, guess, err := v.find(r, t.header)
+	keys, guess, err := v.findKeys(r, t.header)
 	if err != nil {
 		v.finish(done, ports.Identity{}, err)
 		return
@@ -180,37 +182,37 @@ func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error))
 		v.verifyLater(r, t, tenant, guess, done)
 		return
 	}
-	id, err := v.judge(r, t, keys, tenant, v.clock.Now())
+	id, err := v.checkToken(r, t, keys, tenant, v.clock.Now())
 	if guess && isUnproven(err) {
 		v.verifyLater(r, t, tenant, guess, done)
 		return
 	}
-	v.publish(r, t, &id, err)
+	v.attachClaims(r, t, &id, err)
 	v.finish(done, id, err)
 }
 
-// verifyLater waits until a fetch has the token's key. It is apart from Verify, so that
-// its closure costs the usual path nothing.
+// verifyLater verifies a token after the key set has been fetched. It is separate from
+// Verify so that the common path does not allocate its closure.
 func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, done func(ports.Identity, error)) {
-	v.remote.await(wanted{t.header.keyID, guess}, func(settled bool, err error) {
+	v.remote.await(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
 		var id ports.Identity
 		var keys []key
 		if err == nil {
-			keys, _, err = v.find(r, t.header)
+			keys, _, err = v.findKeys(r, t.header)
 		}
 		if err == nil {
-			id, err = v.judge(r, t, keys, tenant, v.clock.Now())
+			id, err = v.checkToken(r, t, keys, tenant, v.clock.Now())
 		}
 		if !settled && isUnproven(err) {
 			v.verifyLater(r, t, tenant, guess, done)
 			return
 		}
-		v.publish(r, t, &id, err)
+		v.attachClaims(r, t, &id, err)
 		v.finish(done, id, err)
 	})
 }
 
-// isUnproven reports whether err means that no known key has signed a token.
+// isUnproven reports whether err means that none of the known keys signed the token.
 func isUnproven(err error) bool {
 	reason := ReasonOf(err)
 	return reason == ReasonBadSignature || reason == ReasonUnknownKey
@@ -221,19 +223,19 @@ func (v *Verifier) finish(done func(ports.Identity, error), id ports.Identity, e
 	done(id, err)
 }
 
-func (r *rules) anonymous() error {
+func (r *rules) checkAnonymous() error {
 	if r.AllowAnonymous {
 		return nil
 	}
-	return refuse(ReasonMissing, "token missing: this server lets no one in without")
+	return permanentError(ReasonMissing, "token missing; this server does not allow anonymous clients")
 }
 
-// find looks a token's keys up. No keys and no error means that none has been
-// heard of. guess says that the token names none of them, and that a newer key
-// set may have the right one.
-func (v *Verifier) find(r *rules, h header) (keys []key, guess bool, err error) {
+// findKeys returns the candidate keys for a token. If it returns no keys and no error, the
+// key is not known yet. guess is true if the token does not identify a specific key, so
+// that a newer key set might contain the right key.
+func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err error) {
 	if !slices.Contains(r.algorithms, h.alg) {
-		return nil, false, r.refuseAlgorithm(h.alg)
+		return nil, false, r.algorithmError(h.alg)
 	}
 	var published keyring
 	if v.remote != nil {
@@ -242,7 +244,7 @@ func (v *Verifier) find(r *rules, h header) (keys []key, guess bool, err error) 
 	for _, ring := range [2]keyring{r.keys, published} {
 		if all := ring[h.keyID]; h.keyID != "" && len(all) > 0 {
 			if keys = ofAlgorithm(all, h.alg); len(keys) == 0 {
-				err = refuse(ReasonBadSignature, "token algorithm %s is not that of its key %q", h.alg, names.Clip(h.keyID))
+				err = permanentError(ReasonBadSignature, "token algorithm %s does not match its key %q", h.alg, names.Clip(h.keyID))
 			}
 			return keys, false, err
 		}
@@ -252,41 +254,42 @@ func (v *Verifier) find(r *rules, h header) (keys []key, guess bool, err error) 
 	if h.keyID != "" {
 		return keys, guess, nil
 	}
-	// RFC 7515 §4.1.4: kid is a hint, and optional. Issuers with one key leave
-	// it out, so every key that takes the algorithm may be meant.
+	// The kid is an optional hint (RFC 7515 §4.1.4). Issuers with a single key often omit
+	// it, so every key that supports the algorithm is a candidate.
 	all := concat(r.keys.all(h.alg), published.all(h.alg))
 	switch {
 	case len(all) <= maxTried:
 		return all, guess, nil
 	case len(keys) == 0:
-		return nil, false, refuse(ReasonUnknownKey, "token names no key, and %d keys may have signed it: want a kid in its header", len(all))
+		return nil, false, permanentError(ReasonUnknownKey, "token has no key ID, and %d keys could have signed it; add a kid to its header", len(all))
 	}
 	return keys, guess, nil
 }
 
-func (r *rules) refuseAlgorithm(alg string) *Error {
+func (r *rules) algorithmError(alg string) *Error {
 	switch {
 	case len(r.algorithms) == 0:
-		return refuse(ReasonUnknownKey, "token cannot be checked: this server has no keys and takes only clients without one")
+		return permanentError(ReasonUnknownKey, "token cannot be verified; this server has no keys and accepts only anonymous clients")
 	case strings.EqualFold(alg, "none") || alg == "":
-		return refuse(ReasonBadSignature, "token is unsigned: want one of %s", strings.Join(r.algorithms, ", "))
+		return permanentError(ReasonBadSignature, "token is unsigned; sign it with one of %s", strings.Join(r.algorithms, ", "))
 	default:
-		return refuse(ReasonBadSignature, "token algorithm %q is not accepted: want one of %s",
+		return permanentError(ReasonBadSignature, "token algorithm %q is not accepted; use one of %s",
 			names.Clip(alg), strings.Join(r.algorithms, ", "))
 	}
 }
 
-// judge checks signature and claims.
-func (v *Verifier) judge(r *rules, t token, keys []key, tenant string, now time.Time) (ports.Identity, error) {
+// checkToken verifies a token's signature and claims, and returns the identity that the
+// token describes.
+func (v *Verifier) checkToken(r *rules, t token, keys []key, tenant string, now time.Time) (ports.Identity, error) {
 	if len(keys) == 0 {
 		return ports.Identity{}, unknownKey(t.header.keyID)
 	}
 	if !signedByOne(t, keys) {
-		return ports.Identity{}, refuse(ReasonBadSignature, "token signature does not verify")
+		return ports.Identity{}, permanentError(ReasonBadSignature, "token signature is invalid")
 	}
 	c, err := parseClaims(t.payload, r.claimNames())
 	if err != nil {
-		return ports.Identity{}, refuse(ReasonBadClaims, "token %v", err)
+		return ports.Identity{}, permanentError(ReasonBadClaims, "invalid token payload: %v", err)
 	}
 	if err := r.checkTimes(c, now); err != nil {
 		return ports.Identity{}, err
@@ -298,14 +301,15 @@ func (v *Verifier) judge(r *rules, t token, keys []key, tenant string, now time.
 		return ports.Identity{}, err
 	}
 	if c.ignored != nil {
-		v.log.Warn("ignoring a grant with an invalid channel name in a token", "tenant", tenant, "err", c.ignored)
+		v.log.Warn("token contains a grant with an invalid channel name; ignoring the grant", "tenant", tenant, "err", c.ignored)
 	}
-	return ports.Identity{User: c.user, Expires: r.until(c), Subscribe: c.subscribe, Publish: c.publish}, nil
+	return ports.Identity{User: c.user, Expires: r.sessionExpiry(c), Subscribe: c.subscribe, Publish: c.publish}, nil
 }
 
-// until is when the session must end or have a new token. The leeway is in it:
-// without, a token accepted during its leeway would end at once.
-func (r *rules) until(c claims) time.Time {
+// sessionExpiry returns the time by which the session must present a new token. It includes
+// the leeway, because a token that is accepted during the leeway would otherwise expire
+// immediately.
+func (r *rules) sessionExpiry(c claims) time.Time {
 	if c.expires.IsZero() {
 		return time.Time{}
 	}
@@ -314,9 +318,9 @@ func (r *rules) until(c claims) time.Time {
 
 func unknownKey(keyID string) *Error {
 	if keyID == "" {
-		return refuse(ReasonUnknownKey, "token names no key, and there is none for its algorithm")
+		return permanentError(ReasonUnknownKey, "token has no key ID, and no key supports its algorithm")
 	}
-	return refuse(ReasonUnknownKey, "token has an unknown key id %q", names.Clip(keyID))
+	return permanentError(ReasonUnknownKey, "token has an unknown key ID %q", names.Clip(keyID))
 }
 
 func signedByOne(t token, keys []key) bool {
@@ -327,29 +331,29 @@ func signedByOne(t token, keys []key) bool {
 
 func (r *rules) checkTimes(c claims, now time.Time) error {
 	if c.expires.IsZero() && r.RequireExpiry {
-		return refuse(ReasonBadClaims, "token has no exp: want an expiry")
+		return permanentError(ReasonBadClaims, "token has no exp claim; an expiry time is required")
 	}
 	if past := now.Sub(c.expires); !c.expires.IsZero() && past >= r.Leeway {
-		return refuse(ReasonExpired, "token expired %s ago", about(past))
+		return permanentError(ReasonExpired, "token expired %s ago", formatDuration(past))
 	}
 	if ahead := c.notBefore.Sub(now); !c.notBefore.IsZero() && ahead > r.Leeway {
-		return refuse(ReasonNotYet, "token is not good before %s from now", about(ahead))
+		return permanentError(ReasonNotYet, "token is not valid for another %s", formatDuration(ahead))
 	}
 	if ahead := c.issuedAt.Sub(now); !c.issuedAt.IsZero() && ahead > r.Leeway {
-		return refuse(ReasonNotYet, "token was issued %s in the future: compare the clocks", about(ahead))
+		return permanentError(ReasonNotYet, "token was issued %s in the future; check the clocks of the issuer and the server", formatDuration(ahead))
 	}
 	return nil
 }
 
 func (r *rules) checkIssuer(c claims) error {
 	if len(r.Issuers) > 0 && !slices.Contains(r.Issuers, c.issuer) {
-		return refuse(ReasonWrongIssuer, "token is from issuer %q, which is not accepted", names.Clip(c.issuer))
+		return permanentError(ReasonWrongIssuer, "token is from issuer %q, which is not accepted", names.Clip(c.issuer))
 	}
 	return nil
 }
 
-// checkAudience takes the client that a token was made for in place of an aud
-// that is absent.
+// checkAudience checks the aud claim against Config.Audiences. If aud is absent, it checks
+// the client that the token was issued to instead.
 func (r *rules) checkAudience(c claims) error {
 	if len(r.Audiences) == 0 {
 		return nil
@@ -361,13 +365,13 @@ func (r *rules) checkAudience(c claims) error {
 	if slices.ContainsFunc(audience, r.isAudience) {
 		return nil
 	}
-	return refuse(ReasonWrongAudience, "token is for %s, not for audience %s", quoted(audience), quoted(r.Audiences))
+	return permanentError(ReasonWrongAudience, "token is for %s, not for audience %s", quoteFirst(audience), quoteFirst(r.Audiences))
 }
 
 func (r *rules) isAudience(name string) bool { return slices.Contains(r.Audiences, name) }
 
-// audiencePrefix before a tenant keeps the audiences of hawser apart from
-// those of other services at the same issuer.
+// audiencePrefix precedes a tenant name in aud. It distinguishes hawser's audiences from
+// the audiences of other services that use the same issuer.
 const audiencePrefix = "hawser:"
 
 func (r *rules) checkTenant(c claims, tenant string) error {
@@ -378,23 +382,23 @@ func (r *rules) checkTenant(c claims, tenant string) error {
 	case r.Tenant != "":
 		return r.checkOnlyTenant(c, tenant)
 	case c.tenants != nil && !slices.Contains(c.tenants, tenant):
-		return refuse(ReasonWrongTenant, "token is for tenant %s, not for %q", quoted(c.tenants), names.Clip(tenant))
+		return permanentError(ReasonWrongTenant, "token is for tenant %s, not for %q", quoteFirst(c.tenants), names.Clip(tenant))
 	case c.tenants != nil && (r.TenantClaim != "" || len(r.Audiences) > 0):
 		return nil
 	case r.TenantClaim != "" && !slices.Contains(c.audience, audiencePrefix+tenant):
-		return refuse(ReasonWrongTenant, "token has no claim %q, which has to name the tenant", names.Clip(r.TenantClaim))
+		return permanentError(ReasonWrongTenant, "token has no %q claim, which must name the tenant", names.Clip(r.TenantClaim))
 	}
-	// The name of an API is not that of a tenant, were there one of this name.
+	// A configured API name never counts as a tenant, even if a tenant has the same name.
 	others := slices.DeleteFunc(slices.Clone(c.audience), r.isAudience)
 	if namesTenant(others, tenant) || slices.Contains(c.audience, audiencePrefix+tenant) {
 		return nil
 	}
-	return refuse(ReasonWrongTenant, "token is for %s, not for tenant %q: want aud %q",
-		quoted(c.audience), names.Clip(tenant), names.Clip(audiencePrefix+tenant))
+	return permanentError(ReasonWrongTenant, "token is for %s, not for tenant %q; set aud to %q",
+		quoteFirst(c.audience), names.Clip(tenant), names.Clip(audiencePrefix+tenant))
 }
 
-// checkOnlyTenant takes each good token for the one tenant, but those that say
-// for themselves that they are for another.
+// checkOnlyTenant applies Config.Tenant. It accepts any valid token for that tenant, unless
+// the token's aud explicitly names only other tenants.
 func (r *rules) checkOnlyTenant(c claims, tenant string) error {
 	marked := slices.DeleteFunc(slices.Clone(c.audience), func(a string) bool { return !strings.HasPrefix(a, audiencePrefix) })
 	if tenant == r.Tenant && (len(marked) == 0 || slices.Contains(marked, audiencePrefix+tenant)) {
@@ -403,7 +407,7 @@ func (r *rules) checkOnlyTenant(c claims, tenant string) error {
 	if tenant != r.Tenant {
 		marked = []string{r.Tenant}
 	}
-	return refuse(ReasonWrongTenant, "token is for tenant %s, not for %q", quoted(marked), names.Clip(tenant))
+	return permanentError(ReasonWrongTenant, "token is for tenant %s, not for %q", quoteFirst(marked), names.Clip(tenant))
 }
 
 func namesTenant(audience []string, tenant string) bool {
@@ -412,11 +416,12 @@ func namesTenant(audience []string, tenant string) bool {
 	})
 }
 
-// quoted shows the first of a list that a client wrote.
-func quoted(list []string) string {
+// quoteFirst formats a client-supplied list for an error message. It quotes the first entry
+// and counts the remaining entries.
+func quoteFirst(list []string) string {
 	switch len(list) {
 	case 0:
-		return "nobody"
+		return "(none)"
 	case 1:
 		return fmt.Sprintf("%q", names.Clip(list[0]))
 	default:

@@ -97,7 +97,7 @@ func TestVerifyRefuses(t *testing.T) {
 		"expired":           {claims: fields{"exp": at(-3 * time.Minute)}, want: ReasonExpired, message: "token expired 3m ago"},
 		"expired at leeway": {claims: fields{"exp": at(-30 * time.Second)}, want: ReasonExpired, message: "30s ago"},
 		"expired long ago":  {claims: fields{"exp": 1}, want: ReasonExpired, message: "d ago"},
-		"not yet":           {claims: fields{"nbf": at(31 * time.Second)}, want: ReasonNotYet, message: "31s from now"},
+		"not yet":           {claims: fields{"nbf": at(31 * time.Second)}, want: ReasonNotYet, message: "not valid for another 31s"},
 		"issued later":      {claims: fields{"iat": at(2 * time.Hour)}, want: ReasonNotYet, message: "2h in the future"},
 		"no expiry":         {claims: fields{"exp": nil}, want: ReasonBadClaims, message: "no exp"},
 		"null expiry":       {claims: fields{"exp": (*int)(nil)}, want: ReasonBadClaims, message: "no exp"},
@@ -107,34 +107,34 @@ func TestVerifyRefuses(t *testing.T) {
 		"bad nbf":           {claims: fields{"nbf": true}, want: ReasonBadClaims, message: "nbf"},
 		"bad iat":           {claims: fields{"iat": fields{}}, want: ReasonBadClaims, message: "iat"},
 
-		"other tenant":         {claims: fields{"aud": "hawser:other"}, want: ReasonWrongTenant, message: `token is for "hawser:other", not for tenant "demo": want aud "hawser:demo"`},
+		"other tenant":         {claims: fields{"aud": "hawser:other"}, want: ReasonWrongTenant, message: `token is for "hawser:other", not for tenant "demo"; set aud to "hawser:demo"`},
 		"other tenant in list": {claims: fields{"aud": []string{"a", "b", "c"}}, want: ReasonWrongTenant, message: `"a" and 2 more`},
-		"no audience":          {claims: fields{"aud": nil}, want: ReasonWrongTenant, message: "nobody"},
+		"no audience":          {claims: fields{"aud": nil}, want: ReasonWrongTenant, message: "(none)"},
 		"tenant claim alone":   {claims: fields{"aud": "api", "tenant": "demo"}, want: ReasonWrongTenant, message: `"api"`},
 		"tenant claim differs": {claims: fields{"tenant": "other"}, want: ReasonWrongTenant, message: `for tenant "other", not for "demo"`},
-		"tenant claim empty":   {claims: fields{"tenant": []string{}}, want: ReasonWrongTenant, message: "nobody"},
+		"tenant claim empty":   {claims: fields{"tenant": []string{}}, want: ReasonWrongTenant, message: "(none)"},
 		"tenant claim number":  {claims: fields{"tenant": 7}, want: ReasonWrongTenant, message: `for tenant "7"`},
-		"tenant claim object":  {claims: fields{"tenant": fields{}}, want: ReasonBadClaims, message: "tenant is neither"},
+		"tenant claim object":  {claims: fields{"tenant": fields{}}, want: ReasonBadClaims, message: "tenant must be a string or a list"},
 		"prefix of tenant":     {claims: fields{"aud": "hawser:dem"}, want: ReasonWrongTenant},
 		"bare prefix":          {claims: fields{"aud": "hawser:"}, want: ReasonWrongTenant},
-		"bad audience":         {claims: fields{"aud": 5}, want: ReasonBadClaims, message: "aud is neither"},
+		"bad audience":         {claims: fields{"aud": 5}, want: ReasonBadClaims, message: "aud must be a string or a list"},
 		"null in audience":     {claims: fields{"aud": []any{nil}}, want: ReasonBadClaims, message: "null entry"},
-		"many audiences":       {claims: fields{"aud": make([]string, maxAudiences+1)}, want: ReasonBadClaims, message: "at most 256"},
+		"many audiences":       {claims: fields{"aud": make([]string, maxAudiences+1)}, want: ReasonBadClaims, message: "the limit is 256"},
 		"wrong audience":       {change: func(c *Config) { c.Audiences = []string{"https://api"} }, want: ReasonWrongAudience, message: `not for audience "https://api"`},
 		"audience, no tenant":  {change: func(c *Config) { c.Audiences = []string{"https://api"} }, claims: fields{"aud": "https://api"}, want: ReasonWrongTenant},
 		"wrong issuer":         {change: func(c *Config) { c.Issuers = []string{"https://id"} }, claims: fields{"iss": "https://id/"}, want: ReasonWrongIssuer, message: `issuer "https://id/"`},
 		"no issuer":            {change: func(c *Config) { c.Issuers = []string{"https://id"} }, want: ReasonWrongIssuer},
 		"bad issuer":           {claims: fields{"iss": []string{"a"}}, want: ReasonBadClaims, message: "iss is not a string"},
 
-		"no user":             {claims: fields{"sub": nil}, want: ReasonBadClaims, message: "has no sub"},
+		"no user":             {claims: fields{"sub": nil}, want: ReasonBadClaims, message: "sub claim is missing"},
 		"long user":           {claims: fields{"sub": strings.Repeat("u", 256)}, want: ReasonBadClaims, message: "256 bytes"},
 		"control in user":     {claims: fields{"sub": "a\nb"}, want: ReasonBadClaims, message: "control"},
 		"user with fraction":  {claims: fields{"sub": 1.5}, want: ReasonBadClaims, message: "sub is not a string"},
 		"user list":           {claims: fields{"sub": []string{"ann"}}, want: ReasonBadClaims, message: "sub is not a string"},
-		"user of other case":  {claims: fields{"sub": nil, "SUB": "root"}, want: ReasonBadClaims, message: "has no sub"},
-		"permissions list":    {claims: fields{"hw": []string{"a"}}, want: ReasonBadClaims, message: "hw is not a JSON object"},
-		"permissions number":  {claims: fields{"hw": fields{"sub": 1}}, want: ReasonBadClaims, message: "hw: sub is neither"},
-		"too many patterns":   {claims: fields{"hw": fields{"sub": tooMany}}, want: ReasonBadClaims, message: "at most 64"},
+		"user of other case":  {claims: fields{"sub": nil, "SUB": "root"}, want: ReasonBadClaims, message: "sub claim is missing"},
+		"permissions list":    {claims: fields{"hw": []string{"a"}}, want: ReasonBadClaims, message: "hw: not a JSON object"},
+		"permissions number":  {claims: fields{"hw": fields{"sub": 1}}, want: ReasonBadClaims, message: "hw: sub must be a string or a list"},
+		"too many patterns":   {claims: fields{"hw": fields{"sub": tooMany}}, want: ReasonBadClaims, message: "the limit is 64"},
 		"too many in sum":     {claims: fields{"hw": fields{"sub": tooMany[:40], "pub": tooMany[:40]}}, want: ReasonBadClaims, message: "80 patterns"},
 		"critical extension":  {head: fields{"crit": []string{"b64"}, "b64": false}, want: ReasonMalformed, message: "crit"},
 		"key id number":       {head: fields{"kid": 1}, want: ReasonMalformed, message: "kid is not a string"},
@@ -143,7 +143,7 @@ func TestVerifyRefuses(t *testing.T) {
 		"algorithm missing":   {head: fields{"alg": nil}, want: ReasonBadSignature, message: "unsigned"},
 		"algorithm none":      {head: fields{"alg": "none"}, want: ReasonBadSignature, message: "unsigned"},
 		"algorithm None":      {head: fields{"alg": "NoNe"}, want: ReasonBadSignature, message: "unsigned"},
-		"algorithm unknown":   {head: fields{"alg": "HS512"}, want: ReasonBadSignature, message: `"HS512" is not accepted: want one of HS256`},
+		"algorithm unknown":   {head: fields{"alg": "HS512"}, want: ReasonBadSignature, message: `"HS512" is not accepted; use one of HS256`},
 		"algorithm of others": {head: fields{"alg": "RS256"}, want: ReasonBadSignature, message: "is not accepted"},
 		"algorithm hostile":   {head: fields{"alg": strings.Repeat("\x00", 100)}, want: ReasonBadSignature, message: `\x00…"`},
 	} {
@@ -374,15 +374,15 @@ func TestReasons(t *testing.T) {
 	for _, tc := range []struct {
 		err  error
 		want Reason
-	}{{nil, ReasonOK}, {fmt.Errorf("wrapped: %w", refuse(ReasonExpired, "x")), ReasonExpired}, {fmt.Errorf("foreign"), ReasonMalformed}} {
+	}{{nil, ReasonOK}, {fmt.Errorf("wrapped: %w", permanentError(ReasonExpired, "x")), ReasonExpired}, {fmt.Errorf("foreign"), ReasonMalformed}} {
 		if got := ReasonOf(tc.err); got != tc.want {
 			t.Errorf("ReasonOf(%v): got %v, want %v", tc.err, got, tc.want)
 		}
 	}
-	if code, _, temporary := refuse(ReasonExpired, "x").Status(); code != 401 || temporary {
+	if code, _, temporary := permanentError(ReasonExpired, "x").Status(); code != 401 || temporary {
 		t.Errorf("final: got %d, %v, want 401, false", code, temporary)
 	}
-	if code, _, temporary := postpone(ReasonOverflow, "x").Status(); code != 503 || !temporary {
+	if code, _, temporary := temporaryError(ReasonOverflow, "x").Status(); code != 503 || !temporary {
 		t.Errorf("temporary: got %d, %v, want 503, true", code, temporary)
 	}
 }
@@ -397,35 +397,35 @@ func TestValidate(t *testing.T) {
 		want   string
 	}{
 		"no keys":        {func(c *Config) { c.HMACSecret = "" }, "no keys"},
-		"short secret":   {func(c *Config) { c.HMACSecret = "short" }, "HMACSecret has 5 bytes"},
-		"short previous": {func(c *Config) { c.HMACPrevious = "short" }, "HMACPrevious has 5 bytes"},
-		"previous alone": {func(c *Config) { c.HMACSecret, c.HMACPrevious, c.AllowAnonymous = "", previousSecret, true }, "without HMACSecret"},
-		"no PEM":         {func(c *Config) { c.PublicKeys = []PublicKey{{ID: "k", PEM: "x"}} }, `PublicKeys[0] "k": holds no PEM`},
+		"short secret":   {func(c *Config) { c.HMACSecret = "short" }, "auth.hmac_secret has 5 bytes"},
+		"short previous": {func(c *Config) { c.HMACPrevious = "short" }, "auth.hmac_previous has 5 bytes"},
+		"previous alone": {func(c *Config) { c.HMACSecret, c.HMACPrevious, c.AllowAnonymous = "", previousSecret, true }, "without auth.hmac_secret"},
+		"no PEM":         {func(c *Config) { c.PublicKeys = []PublicKey{{ID: "k", PEM: "x"}} }, `auth.public_keys[0] "k": no PEM block`},
 		"two PEMs":       {func(c *Config) { c.PublicKeys = []PublicKey{{PEM: pair.Public + pair.Public}} }, "more than one"},
-		"private PEM":    {func(c *Config) { c.PublicKeys = []PublicKey{{PEM: pair.Private}} }, "holds a PRIVATE KEY"},
+		"private PEM":    {func(c *Config) { c.PublicKeys = []PublicKey{{PEM: pair.Private}} }, "has type PRIVATE KEY"},
 		"broken PEM": {func(c *Config) {
 			c.PublicKeys = []PublicKey{{PEM: "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"}}
-		}, "PublicKeys[0]"},
+		}, "auth.public_keys[0]"},
 		"weak key":         {func(c *Config) { c.PublicKeys = []PublicKey{{PEM: weak}} }, "RSA key has 1024 bits"},
-		"same id":          {func(c *Config) { c.PublicKeys = []PublicKey{{"k", pair.Public}, {"k", pair.Public}} }, "has the ID of another"},
+		"same id":          {func(c *Config) { c.PublicKeys = []PublicKey{{"k", pair.Public}, {"k", pair.Public}} }, "another key has the same ID"},
 		"long id":          {func(c *Config) { c.PublicKeys = []PublicKey{{strings.Repeat("k", 257), pair.Public}} }, "257 bytes"},
-		"unnamed and set":  {func(c *Config) { set(c); c.PublicKeys = []PublicKey{{PEM: pair.Public}} }, "has no ID"},
+		"unnamed and set":  {func(c *Config) { set(c); c.PublicKeys = []PublicKey{{PEM: pair.Public}} }, "a key ID is required"},
 		"many keys":        {func(c *Config) { c.PublicKeys = make([]PublicKey, 17) }, "17 entries"},
-		"many unnamed":     {func(c *Config) { c.PublicKeys = slices.Repeat([]PublicKey{{PEM: pair.Public}}, 5) }, "5 entries without ID"},
-		"key left out":     {func(c *Config) { c.Algorithms = []string{HS256}; c.PublicKeys = []PublicKey{{PEM: pair.Public}} }, "ES256, which Algorithms"},
-		"secret left out":  {func(c *Config) { c.Algorithms = []string{ES256} }, "HS256, which Algorithms"},
-		"unknown alg":      {func(c *Config) { c.Algorithms = []string{"none"} }, `Algorithms has "none"`},
-		"plain http":       {func(c *Config) { c.JWKSURL = "http://id.example/keys" }, "want https"},
-		"no URL":           {func(c *Config) { c.JWKSURL = "keys" }, "JWKSURL"},
-		"file URL":         {func(c *Config) { c.JWKSURL = "file:///etc/passwd" }, "JWKSURL"},
-		"refresh":          {func(c *Config) { set(c); c.JWKSRefresh = 0 }, "JWKSRefresh 0s"},
-		"min interval":     {func(c *Config) { set(c); c.JWKSMinInterval = 2 * time.Hour }, "JWKSMinInterval 2h"},
-		"min interval 0":   {func(c *Config) { set(c); c.JWKSMinInterval = 0 }, "JWKSMinInterval 0s"},
-		"timeout":          {func(c *Config) { set(c); c.JWKSTimeout = 0 }, "JWKSTimeout 0s"},
-		"leeway":           {func(c *Config) { c.Leeway = time.Hour }, "Leeway 1h"},
-		"negative leeway":  {func(c *Config) { c.Leeway = -1 }, "Leeway -1ns"},
-		"token bytes":      {func(c *Config) { c.MaxTokenBytes = 10 }, "MaxTokenBytes 10"},
-		"huge token bytes": {func(c *Config) { c.MaxTokenBytes = 2 << 20 }, "MaxTokenBytes 2097152"},
+		"many unnamed":     {func(c *Config) { c.PublicKeys = slices.Repeat([]PublicKey{{PEM: pair.Public}}, 5) }, "5 entries without a key ID"},
+		"key left out":     {func(c *Config) { c.Algorithms = []string{HS256}; c.PublicKeys = []PublicKey{{PEM: pair.Public}} }, "only ES256, but auth.algorithms"},
+		"secret left out":  {func(c *Config) { c.Algorithms = []string{ES256} }, "only HS256, but auth.algorithms"},
+		"unknown alg":      {func(c *Config) { c.Algorithms = []string{"none"} }, `auth.algorithms contains "none"`},
+		"plain http":       {func(c *Config) { c.JWKSURL = "http://id.example/keys" }, "must use https"},
+		"no URL":           {func(c *Config) { c.JWKSURL = "keys" }, "auth.jwks_url"},
+		"file URL":         {func(c *Config) { c.JWKSURL = "file:///etc/passwd" }, "auth.jwks_url"},
+		"refresh":          {func(c *Config) { set(c); c.JWKSRefresh = 0 }, "auth.jwks_refresh is 0s"},
+		"min interval":     {func(c *Config) { set(c); c.JWKSMinInterval = 2 * time.Hour }, "JWKSMinInterval is 2h"},
+		"min interval 0":   {func(c *Config) { set(c); c.JWKSMinInterval = 0 }, "JWKSMinInterval is 0s"},
+		"timeout":          {func(c *Config) { set(c); c.JWKSTimeout = 0 }, "auth.jwks_timeout is 0s"},
+		"leeway":           {func(c *Config) { c.Leeway = time.Hour }, "auth.leeway is 1h"},
+		"negative leeway":  {func(c *Config) { c.Leeway = -1 }, "auth.leeway is -1ns"},
+		"token bytes":      {func(c *Config) { c.MaxTokenBytes = 10 }, "auth.max_token_bytes is 10"},
+		"huge token bytes": {func(c *Config) { c.MaxTokenBytes = 2 << 20 }, "auth.max_token_bytes is 2097152"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := secretConfig()

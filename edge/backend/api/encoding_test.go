@@ -127,7 +127,7 @@ func TestUnknownMethodIsUnimplemented(t *testing.T) {
 		for _, path := range []string{longPath + "Nothing", "/other.Service/Method"} {
 			for _, bearer := range []string{key, ""} {
 				_, err := connect.NewClient[emptypb.Empty, emptypb.Empty](web, url+path, protocol, withBearer(bearer)).CallUnary(t.Context(), connect.NewRequest(&emptypb.Empty{}))
-				if connect.CodeOf(err) != connect.CodeUnimplemented || !strings.Contains(err.Error(), "no method") {
+				if connect.CodeOf(err) != connect.CodeUnimplemented || !strings.Contains(err.Error(), "unknown method") {
 					t.Errorf("%s %s: got %v", name, path, err)
 				}
 			}

@@ -55,13 +55,13 @@ func buildDocument(t *testing.T) []byte {
 			"tags":        []string{"App"},
 			"requestBody": object{"required": true, "content": object{"application/json": object{"schema": schemaOf(m.Input(), true, schemas)}}},
 			"responses": object{
-				"200":     answer(schemaOf(m.Output(), false, schemas), "The call succeeded. Items of a broadcast, batch or count can still have errors."),
-				"default": answer(object{"$ref": "#/components/schemas/Refusal"}, "The call failed. After status 503 or 504 it may have taken effect.")},
+				"200":     answer(schemaOf(m.Output(), false, schemas), "The call succeeded. Individual items in a broadcast, batch or count may still have failed."),
+				"default": answer(object{"$ref": "#/components/schemas/Refusal"}, "The call failed. If the status is 503 or 504, the operation may still have taken effect.")},
 		}}
 	}
 	schemas["Refusal"] = object{"type": "object", "required": []string{"code", "message"}, "properties": object{
-		"code":    object{"type": "string", "description": "The code of gRPC and Connect, such as not_found."},
-		"message": object{"type": "string", "description": "A description for people. It may change between releases."}}}
+		"code":    object{"type": "string", "description": "The gRPC or Connect error code, such as not_found."},
+		"message": object{"type": "string", "description": "A human-readable description. The text may change between releases."}}}
 	maps.Copy(schemas, valueSchemas)
 	text, err := json.MarshalIndent(object{
 		"openapi":  "3.1.0",
@@ -70,7 +70,7 @@ func buildDocument(t *testing.T) []byte {
 		"security": []any{object{"key": []any{}}},
 		"paths":    paths,
 		"components": object{"schemas": schemas, "securitySchemes": object{
-			"key": object{"type": "http", "scheme": "bearer", "description": "An API key from hawser token app."}}},
+			"key": object{"type": "http", "scheme": "bearer", "description": "An API key. Create one with the command hawser token app."}}},
 	}, "", " ")
 	if err != nil {
 		t.Fatal(err)
@@ -82,13 +82,13 @@ func reference(name string) object { return object{"$ref": "#/components/schemas
 
 // valueSchemas describes the members whose JSON differs from their protobuf type.
 var valueSchemas = object{
-	"UserId": object{"description": "A user id. An integer stands for its decimal text.",
+	"UserId": object{"description": "A user ID. An integer is converted to its decimal string.",
 		"oneOf": []object{{"type": "string"}, {"type": "integer", "format": "int64"}}},
 	"TagValue": object{"description": "The value of a tag. Subscribers receive it as a string.",
 		"oneOf": []object{{"type": "string"}, {"type": "number"}, {"type": "boolean"}}},
 	"TagValues": object{"description": "One value, or a list of alternatives.",
 		"oneOf": []object{{"type": "string"}, {"type": "number"}, {"type": "boolean"}, {"type": "array", "items": reference("TagValue")}}},
-	"Comparisons": object{"description": "Comparisons that must all hold for a tag.", "type": "object", "additionalProperties": false,
+	"Comparisons": object{"description": "Comparisons that the tag's value must all satisfy.", "type": "object", "additionalProperties": false,
 		"properties": object{tags.In: reference("TagValues"), tags.Not: reference("TagValues"), tags.Prefix: reference("TagValues"),
 			tags.Less: reference("Bound"), tags.AtMost: reference("Bound"), tags.Greater: reference("Bound"), tags.AtLeast: reference("Bound")}},
 	"Bound": object{"description": "A number. Send it as a string if it is too large for your JSON library.",

@@ -54,9 +54,6 @@ type Cluster interface {
 	Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error)
 }
 
-// Change is used only by tests of package node, which are moving to clusterv1.ChangeAsk.
-type Change = clusterv1.ChangeAsk
-
 // Recorder updates metrics. Its methods are cheap and safe for concurrent use.
 type Recorder interface {
 	// Called records a completed call. method is one of Methods, or "unknown". code is 200

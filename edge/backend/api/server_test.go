@@ -245,15 +245,15 @@ func TestMethods(t *testing.T) {
 	for _, call := range []struct{ method, body, want string }{
 		{"publish", `{"tenant":"demo","channel":"news","data":{"n": 1},"idempotency_key":"k","sender":{"user":"ann"}}`, `{}`},
 		{"broadcast", `{"tenant":"demo","channels":["news","none"],"data_base64":"aGk="}`,
-			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no rule of channels has it","temporary":false}}],"failed":1}`},
+			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no channel rule matches this name","temporary":false}}],"failed":1}`},
 		{"batch", `{"commands":[{"publish":{"tenant":"demo","channel":"raw","data":"x"}},{"publish":{"channel":"news"}},{"send":{"tenant":"demo","user":"ann"}},{"disconnect":{"tenant":"demo","session":"gone"}},{}]}`,
-			`{"answers":[{"publish":{}},{"error":{"code":400,"message":"this key is for all tenants: say which one in tenant","temporary":false}},{"send":{"delivered":true}},{"disconnect":{"sessions":0}},` +
-				`{"error":{"code":400,"message":"the command is empty: want one such as publish","temporary":false}}],"failed":2}`},
+			`{"answers":[{"publish":{}},{"error":{"code":400,"message":"tenant is required because this API key is valid for all tenants","temporary":false}},{"send":{"delivered":true}},{"disconnect":{"sessions":0}},` +
+				`{"error":{"code":400,"message":"the command is empty; set one field, such as publish","temporary":false}}],"failed":2}`},
 		{"history", `{"tenant":"demo","channel":"news"}`, `{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false}`},
 		{"history", `{"tenant":"demo","channel":"raw","limit":5}`, `{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true}`},
 		{"presence", `{"tenant":"demo","channel":"news"}`, `{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7}`},
 		{"count", `{"tenant":"demo","channels":["news","raw"]}`,
-			`{"answers":[{"channel":"news","total":7},{"channel":"raw","total":0,"error":{"code":403,"message":"this channel has no presence: set presence in its rule of channels","temporary":false}}]}`},
+			`{"answers":[{"channel":"news","total":7},{"channel":"raw","total":0,"error":{"code":403,"message":"presence is not enabled for this channel; set presence in its channel rule","temporary":false}}]}`},
 		{"subscribe", `{"tenant":"demo","user":"ann","channels":["news"]}`, `{"sessions":2,"refusals":[]}`},
 		{"subscribe", `{"tenant":"demo","session":"full","channels":["news"]}`,
 			`{"sessions":0,"refusals":[{"session":"full","channel":"news","error":{"code":429,"message":"too many","temporary":false}}]}`},
@@ -322,9 +322,9 @@ func TestRefusals(t *testing.T) {
 		want           string
 		headers        []string
 	}{
-		{publish, "hwk_wrong", `{}`, 401, "no such key", nil},
-		{publish, "", `{}`, 401, "no key", []string{"Authorization", ""}},
-		{publish, key, `{}`, 403, "a page that has the key", []string{"Origin", "https://example.org"}},
+		{publish, "hwk_wrong", `{}`, 401, "unknown API key", nil},
+		{publish, "", `{}`, 401, "missing API key", []string{"Authorization", ""}},
+		{publish, key, `{}`, 403, "requests from browsers are not allowed", []string{"Origin", "https://example.org"}},
 		{url + "/v1/publsh", key, `{}`, 404, "did you mean publish?", nil},
 		{publish, key, `channel=news`, 400, "not JSON", nil},
 		{publish, key, `{"chanel":"news"}`, 400, "did you mean channel?", nil},
@@ -336,19 +336,19 @@ func TestRefusals(t *testing.T) {
 		{url + "/v1/presence", reader, `{"channel":"ne ws"}`, 400, "want tokens of letters", nil},
 		{publish, key, `{"tenant":"demo","channel":"news","idempotency_key":"a b"}`, 400, "printable ASCII", nil},
 		{publish, key, `{"tenant":"demo","channel":"news","data":"` + strings.Repeat("x", 1<<20) + `"}`, 413, "too large", nil},
-		{publish, key, `{"data":"` + strings.Repeat("x", MaxRequestBytes) + `"}`, 413, "want at most", nil},
+		{publish, key, `{"data":"` + strings.Repeat("x", MaxRequestBytes) + `"}`, 413, "the limit is", nil},
 		{publish, key, zipped(t, MaxRequestBytes+1), 413, "larger", []string{"Content-Encoding", "gzip"}},
-		{publish, reader, `{"channel":"news"}`, 403, "no scope publish", nil},
-		{url + "/v1/presence", reader, `{"tenant":"other","channel":"news"}`, 403, "another tenant", nil},
+		{publish, reader, `{"channel":"news"}`, 403, "does not have the scope publish", nil},
+		{url + "/v1/presence", reader, `{"tenant":"other","channel":"news"}`, 403, "tenant does not match", nil},
 		{url + "/v1/presence", reader, `{"channel":"news"}`, 200, "ann", nil},
-		{url + "/v1/send", key, `{"tenant":"demo"}`, 400, "want one of them", nil},
-		{url + "/v1/batch", key, `{"commands":[{"history":{}}]}`, 400, "commands[0].history: no such member: want publish, send, disconnect, subscribe", nil},
+		{url + "/v1/send", key, `{"tenant":"demo"}`, 400, "exactly one of user and session", nil},
+		{url + "/v1/batch", key, `{"commands":[{"history":{}}]}`, 400, "commands[0].history: no such member; the valid fields are publish, send, disconnect, subscribe", nil},
 		{url + "/v1/subscribe", key, `{"tenant":"demo","user":"ann"}`, 400, "channels has 0 items", nil},
-		{url + "/v1/subscribe", key, `{"tenant":"demo","channels":["news"]}`, 400, "want one of them", nil},
+		{url + "/v1/subscribe", key, `{"tenant":"demo","channels":["news"]}`, 400, "exactly one of user and session", nil},
 		{url + "/v1/subscribe", key, `{"tenant":"demo","user":"ann","channels":["none"]}`, 404, "unknown channel", nil},
-		{url + "/v1/subscribe", reader, `{"user":"ann","channels":["news"]}`, 403, "no scope users", nil},
-		{url + "/v1/refresh", key, `{"tenant":"demo","user":"ann"}`, 400, "want at least one", nil},
-		{url + "/v1/block", key, `{"tenant":"demo","user":"ann"}`, 400, "for_ms 0: want 1 to", nil},
+		{url + "/v1/subscribe", reader, `{"user":"ann","channels":["news"]}`, 403, "does not have the scope users", nil},
+		{url + "/v1/refresh", key, `{"tenant":"demo","user":"ann"}`, 400, "at least one of expires_ms and claims", nil},
+		{url + "/v1/block", key, `{"tenant":"demo","user":"ann"}`, 400, "for_ms 0 is out of range", nil},
 		{url + "/v1/block", key, `{"tenant":"demo","for_ms":1}`, 400, "user", nil},
 		{url + "/v1/block", key, `{"tenant":"demo","user":"many","for_ms":1}`, 429, "too many are blocked", nil},
 		{url + "/v1/channels", key, `{"tenant":"demo","pattern":"a..b"}`, 400, "pattern", nil},
@@ -368,14 +368,14 @@ func TestRefusals(t *testing.T) {
 		{url + "/v1/block", key, `{"tenant":"demo","user":"ann","for_ms":18446744073709551615}`, 400, "366 days", nil},
 		{url + "/v1/block", key, `{"tenant":"demo","user":1.5,"for_ms":1}`, 400, "user", nil},
 		{url + "/v1/sessions", key, `{"tenant":"demo","user":"` + strings.Repeat("x", 256) + `"}`, 400, "user has 256 bytes", nil},
-		{url + "/v1/channels", key, `{"tenant":"demo","after":"` + strings.Repeat("x", 256) + `"}`, 400, "after has 256 bytes", nil},
+		{url + "/v1/channels", key, `{"tenant":"demo","after":"` + strings.Repeat("x", 256) + `"}`, 400, "after is too long (256 bytes)", nil},
 		{url + "/v1/channels", key, `{"tenant":"demo","limit":4294967295}`, 400, "at most 1000", nil},
 		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","limit":-1}`, 400, "limit", nil},
 		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","since":{"seq":1},"before":{"seq":2}}`, 400, "before and since", nil},
 		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","filter":{"region":null}}`, 400, "region", nil},
 		{url + "/v1/history", key, `{"tenant":"demo","channel":"news","filter":{"region":[]}}`, 400, "region", nil},
-		{url + "/v1/batch", key, `{"commands":[]}`, 400, "want 1 to 1000", nil},
-		{url + "/v1/sessions", key, `{"tenant":"demo","user":"broken"}`, 500, "the log of the node", nil},
+		{url + "/v1/batch", key, `{"commands":[]}`, 400, "between 1 and 1000", nil},
+		{url + "/v1/sessions", key, `{"tenant":"demo","user":"broken"}`, 500, "the node's log", nil},
 	} {
 		status, got := post(t, call.url, call.key, call.body, call.headers...)
 		if status != call.status || !strings.Contains(got, call.want) || strings.Contains(got, "secret") {
@@ -459,10 +459,10 @@ func TestNATS(t *testing.T) {
 	for _, call := range []struct{ method, body, want string }{
 		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7}]}`},
 		{"blocked", ``, `{"users":[{"user":"demo","until_ms":7}],"more":true}`},
-		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no rule of channels has it","code":404}`},
-		{"presence", `{"tenant":"other","channel":"news"}`, `{"error":"that is another tenant than the key, or the subject, is for","code":403}`},
+		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no channel rule matches this name","code":404}`},
+		{"presence", `{"tenant":"other","channel":"news"}`, `{"error":"tenant does not match the tenant of the API key or NATS subject","code":403}`},
 		{"presence", `{"chanel":"news"}`, `{"error":"chanel: no such member; did you mean channel?","code":400}`},
-		{"presense", `{}`, `{"error":"no method presense; did you mean presence?","code":404}`},
+		{"presense", `{}`, `{"error":"unknown method presense; did you mean presence?","code":404}`},
 	} {
 		got := make(chan string, 1)
 		s.Answer("demo", call.method, "", []byte(call.body), func(text []byte) { got <- string(text) })
@@ -524,8 +524,8 @@ func TestFailureReports(t *testing.T) {
 	post(t, url+"/v1/publish", key, `{"chanel":"news"}`)
 	post(t, url+"/", "", ``)
 	want := []string{
-		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: no such key: check it, and that this node has its line in applications.keys"),
-		fmt.Sprint(FailureForbidden, " batch from 127.0.0.1 with key reader: the key reader has no scope publish"),
+		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: unknown API key; check that the key is correct and is listed in applications.keys on this node"),
+		fmt.Sprint(FailureForbidden, " batch from 127.0.0.1 with key reader: API key reader does not have the scope publish"),
 		fmt.Sprint(FailureInternal, " sessions from 127.0.0.1 with key all: a secret of the node"),
 	}
 	if got := c.noted(&c.reports); !slices.Equal(got, want) {

@@ -252,11 +252,11 @@ func TestRefusals(t *testing.T) {
 		{"shop.order", `{"item": "nothing"}`, 400, "nothing to order"},
 		{"shop.order", `{"itm": "tea"}`, 400, "itm"},
 		{"shop.order", `[]`, 400, "shop.v1.OrderRequest"},
-		{"shop.order", `{"item": "long"}`, 500, "over 1048576 bytes"},
+		{"shop.order", `{"item": "long"}`, 500, "larger than 1048576 bytes"},
 		{"shop.order", `{"item": "secret"}`, 401, "not for you"},
-		{"shop.sell", `{}`, 404, "no such method"},
+		{"shop.sell", `{}`, 404, "unknown method"},
 		{"shop.prices", `{}`, 400, "stream"},
-		{"shop.stock", `{}`, 400, "cannot send"},
+		{"shop.stock", `{}`, 400, "client-streaming methods are not supported"},
 	} {
 		a := ask(t, routes, test.method, test.data)
 		if codeOf(a.Err) != test.code || !strings.Contains(a.Err.Error(), test.says) {
@@ -282,7 +282,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("slow: got %v, want code 504", a.Err)
 	}
 	streams := []<-chan ports.Answer{begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5), begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5)}
-	if a := ask(t, routes, "shop.order", `{}`); codeOf(a.Err) != 503 || !strings.Contains(a.Err.Error(), "under way") {
+	if a := ask(t, routes, "shop.order", `{}`); codeOf(a.Err) != 503 || !strings.Contains(a.Err.Error(), "in progress") {
 		t.Errorf("the third: got %v, want code 503", a.Err)
 	}
 	for _, answers := range streams {
@@ -340,7 +340,7 @@ func TestStream(t *testing.T) {
 	answers = begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 9)
 	<-answers
 	s.kill()
-	if end := <-answers; codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "in the middle") {
+	if end := <-answers; codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "lost during the stream") {
 		t.Errorf("a shop that dies: got %v, want code 503", end.Err)
 	}
 }
@@ -380,5 +380,5 @@ func TestRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "a shop that does not serve gets no calls", func() bool { return !works() })
-	testkit.Eventually(t, "the backend is reported as unusable", func() bool { return strings.Contains(fmt.Sprint(routes.Unusable()), "does not serve") })
+	testkit.Eventually(t, "the backend is reported as unusable", func() bool { return strings.Contains(fmt.Sprint(routes.Unusable()), "other than SERVING") })
 }
