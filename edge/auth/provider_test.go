@@ -386,7 +386,7 @@ func TestUnnamedTokenManyKeys(t *testing.T) {
 	v := openVerifier(t, newKeyServer(t, pairs...).config(), Options{})
 	_, err := verifyNow(t, v, "demo", sign(t, ES256, pairs[0].Private, nil, goodClaims()))
 	wantReason(t, err, ReasonUnknownKey, false)
-	if !strings.Contains(err.Error(), "5 keys could have signed it: add a kid") {
+	if !strings.Contains(err.Error(), "5 keys could have signed it; add a kid") {
 		t.Errorf("got %q, want it to ask for a kid", err)
 	}
 	if _, err := verifyNow(t, v, "demo", signPair(t, pairs[0])); err != nil {

@@ -178,7 +178,7 @@ func (s *Server) publishTo(ctx context.Context, tenant, channel string, q public
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
 
-var errUnknownChannel = newError(404, "unknown channel: no channel rule matches this name")
+var errUnknownChannel = newError(404, "unknown channel: no channel rule matches it")
 
 // isPrintable reports whether text can be used as a header value without escaping.
 func isPrintable(text string) bool {

@@ -245,7 +245,7 @@ func TestMethods(t *testing.T) {
 	for _, call := range []struct{ method, body, want string }{
 		{"publish", `{"tenant":"demo","channel":"news","data":{"n": 1},"idempotency_key":"k","sender":{"user":"ann"}}`, `{}`},
 		{"broadcast", `{"tenant":"demo","channels":["news","none"],"data_base64":"aGk="}`,
-			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no channel rule matches this name","temporary":false}}],"failed":1}`},
+			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no channel rule matches it","temporary":false}}],"failed":1}`},
 		{"batch", `{"commands":[{"publish":{"tenant":"demo","channel":"raw","data":"x"}},{"publish":{"channel":"news"}},{"send":{"tenant":"demo","user":"ann"}},{"disconnect":{"tenant":"demo","session":"gone"}},{}]}`,
 			`{"answers":[{"publish":{}},{"error":{"code":400,"message":"tenant is required because this API key is valid for all tenants","temporary":false}},{"send":{"delivered":true}},{"disconnect":{"sessions":0}},` +
 				`{"error":{"code":400,"message":"the command is empty; set one field, such as publish","temporary":false}}],"failed":2}`},
@@ -459,7 +459,7 @@ func TestNATS(t *testing.T) {
 	for _, call := range []struct{ method, body, want string }{
 		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7}]}`},
 		{"blocked", ``, `{"users":[{"user":"demo","until_ms":7}],"more":true}`},
-		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no channel rule matches this name","code":404}`},
+		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no channel rule matches it","code":404}`},
 		{"presence", `{"tenant":"other","channel":"news"}`, `{"error":"tenant does not match the tenant of the API key or NATS subject","code":403}`},
 		{"presence", `{"chanel":"news"}`, `{"error":"chanel: no such member; did you mean channel?","code":400}`},
 		{"presense", `{}`, `{"error":"unknown method presense; did you mean presence?","code":404}`},

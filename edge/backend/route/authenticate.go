@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"slices"
 
-	"hawser/actors"
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/proto/cause"
 )
 
@@ -24,7 +24,7 @@ func (t *Table) authorize(c ports.Call, e *entry) error {
 	case e != nil && e.Authenticates:
 		return nil
 	case c.Unauthenticated, c.User == "" && t.Authenticates() && !t.accepted[c.Conn]: // the second case is a client that connected before a reload
-		return actors.ErrUnauthenticated
+		return session.ErrUnauthenticated
 	}
 	return nil
 }

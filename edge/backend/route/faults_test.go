@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"hawser/actors"
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/proto/cause"
 	"hawser/tests/testkit"
 )
@@ -185,7 +185,7 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 		t.Errorf("got %d requests, want 6 of one user and 1 of the other", len(pending))
 	}
 	for _, method := range []string{"billing.quote", "without.route"} {
-		if a := <-callAs(routes, ports.Call{Conn: "new", Method: method, Unauthenticated: true}); a.Err != actors.ErrUnauthenticated {
+		if a := <-callAs(routes, ports.Call{Conn: "new", Method: method, Unauthenticated: true}); a.Err != session.ErrUnauthenticated {
 			t.Errorf("%s before the login: got %v", method, a.Err)
 		}
 	}
