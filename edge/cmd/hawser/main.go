@@ -1,5 +1,5 @@
-// Command hawser is the one binary: a node, and the tools around it.
-// See package cli for the commands.
+// Command hawser runs a hawser node and provides the tools to manage a cluster. Package cli
+// lists the subcommands.
 package main
 
 import (

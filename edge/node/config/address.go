@@ -10,7 +10,8 @@ import (
 
 type listenAddress struct{ key, address string }
 
-// listenAddresses lists what c listens on, with the keys to change it.
+// listenAddresses returns the addresses that the node listens on, each with its
+// configuration key.
 func (c Config) listenAddresses() []listenAddress {
 	all := []listenAddress{{"edge.listen", c.Edge.Listen}, {"cluster.listen", c.Cluster.Listen}, {"admin.listen", c.Admin.Listen}}
 	if c.Edge.BalancerListen != "" {
@@ -28,7 +29,7 @@ func (c Config) listenAddresses() []listenAddress {
 	return all
 }
 
-// IsLocal reports whether only this machine reaches address.
+// IsLocal reports whether address, given as host:port, is a loopback address.
 func IsLocal(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	return isLoopback(host)
@@ -39,14 +40,15 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// isAnyHost reports whether a listener's host stands for all of the machine's.
+// isAnyHost reports whether a listener with this host binds to all interfaces.
 func isAnyHost(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// PublicURL returns where clients reach this very node: as configured, else at
-// the listener, unless that stands for all addresses.
+// PublicURL returns the URL at which clients can reach this node directly. It is
+// cluster.public_url if that is set, and is otherwise built from the listener's address. It
+// is empty if the listener binds to all interfaces.
 func (c Config) PublicURL(listener string) string {
 	if c.Cluster.PublicURL != "" {
 		return c.Cluster.PublicURL
@@ -60,7 +62,7 @@ func (c Config) PublicURL(listener string) string {
 	return "ws://" + listener
 }
 
-// AdminURL returns where other nodes reach the admin listener.
+// AdminURL returns the URL at which other nodes can reach the admin listener.
 func (c Config) AdminURL(listener string) string {
 	if c.Cluster.AdminURL != "" {
 		return c.Cluster.AdminURL
@@ -71,8 +73,9 @@ func (c Config) AdminURL(listener string) string {
 	return "http://" + listener
 }
 
-// NATSHost returns the host by which applications reach the embedded server
-// where nats.listen names none: that of cluster.advertise. "" leaves it to NATS.
+// NATSHost returns the host that the embedded NATS server advertises to applications if
+// nats.listen binds to all interfaces. This is the host of cluster.advertise. An empty
+// result leaves the choice to NATS.
 func (c Config) NATSHost() string {
 	if host, _, err := net.SplitHostPort(c.NATS.Listen); err != nil || !isAnyHost(host) {
 		return ""
@@ -84,8 +87,9 @@ func (c Config) NATSHost() string {
 	return host
 }
 
-// NATSRoute returns where other nodes reach the NATS server inside this one, as
-// host:port; "" where it is not known before it starts, or there is none.
+// NATSRoute returns the host:port at which other nodes can reach the cluster port of the
+// embedded NATS server. It returns "" if there is no such port or the address is not known
+// until the server starts.
 func (c Config) NATSRoute() string {
 	if c.NATS.URL != "" || c.NATS.ClusterName == "" {
 		return ""
@@ -102,9 +106,10 @@ func (c Config) NATSRoute() string {
 	return net.JoinHostPort(host, port)
 }
 
-// APIAccess returns the base URL of the application API that listens on at, for a command on
-// this machine, and DevAppKey if the API accepts that key. Both are empty without an API, and
-// if edge.listen is public: a page for visitors must not show them.
+// APIAccess returns the local base URL of the backend API that listens on at. It also
+// returns DevAppKey if the API accepts that key. Both results are empty if the API is
+// disabled, or if edge.listen is public, because the demo page must not reveal them to
+// visitors.
 func (c Config) APIAccess(at string) (base, key string) {
 	host, port, err := net.SplitHostPort(at)
 	if err != nil || !IsLocal(c.Edge.Listen) {
@@ -123,9 +128,9 @@ func (c Config) APIAccess(at string) (base, key string) {
 	return scheme + net.JoinHostPort(host, port), key
 }
 
-// NATSServer returns at, the URL of NATS, as a command on this machine needs it:
-// without credentials, and empty where the nats command finds it by itself. It is
-// also empty where edge.listen is public: a page for visitors must not show it.
+// NATSServer returns the NATS URL at without credentials, for use in a local nats command.
+// It returns "" if the URL is that command's default. It also returns "" if edge.listen is
+// public, because the demo page must not reveal the URL to visitors.
 func (c Config) NATSServer(at string) string {
 	if !IsLocal(c.Edge.Listen) {
 		return ""
@@ -137,11 +142,11 @@ func (c Config) NATSServer(at string) string {
 			servers = append(servers, u.String())
 		}
 	}
-	if server := strings.Join(servers, ","); server != usualNATS {
+	if server := strings.Join(servers, ","); server != defaultNATSURL {
 		return server
 	}
 	return ""
 }
 
-// usualNATS is where the nats command looks unless told otherwise.
-const usualNATS = "nats://127.0.0.1:4222"
+// defaultNATSURL is the default server of the nats command.
+const defaultNATSURL = "nats://127.0.0.1:4222"

@@ -7,37 +7,41 @@ import (
 	appapi "hawser/edge/backend/api"
 )
 
-// Applications is the section applications.
+// Applications holds the keys of the applications section.
 type Applications struct {
-	// Listen is the address of the API for applications, HTTP and gRPC, such as
-	// 127.0.0.1:8060. Empty means that there is none; hawser dev has one.
+	// Listen is the address of the backend API, which serves both HTTP and gRPC. An example
+	// is 127.0.0.1:8060. Empty disables the API; hawser dev enables it.
 	Listen string `yaml:"listen"`
-	// Keys are what applications may call with: each NAME:TENANT:SCOPES:HASH, with *
-	// for all tenants, the scopes publish, read and users with + between, and the
-	// SHA-256 of the key in hex. hawser token app makes one.
+	// Keys are the API keys that backends may use. Each entry has the form
+	// NAME:TENANT:SCOPES:HASH. TENANT may be * for all tenants. SCOPES is one or more of
+	// publish, read and users, joined by +. HASH is the SHA-256 of the key in hex. Generate
+	// a key with hawser token app.
 	Keys []string `yaml:"keys" reload:"live"`
-	// KeysFile has more of them, one a line. It is read again with SIGHUP.
+	// KeysFile is a file with additional API keys, one per line. The node rereads it on
+	// SIGHUP.
 	KeysFile string `yaml:"keys_file" reload:"live"`
 	// MaxCalls is the maximum number of API calls in progress on this node. Default 512.
-	// Further calls get 503. One key can use three quarters of them for one tenant. The
-	// node keeps up to four times as many connections with a key open, and as many without.
-	// A request can take 2MiB of memory.
+	// Further calls get status 503. One API key can use up to three quarters of the limit
+	// for a single tenant. The node keeps at most four times this number of authenticated
+	// connections open, and the same number of unauthenticated connections. Each request
+	// can use up to 2MiB of memory.
 	MaxCalls int `yaml:"max_calls" range:"1..65536"`
-	// TLSCertFile is the PEM certificate chain for https:// on listen. Empty means
-	// http://, and gRPC without TLS.
+	// TLSCertFile is the PEM certificate chain for the API. If it is empty, the API serves
+	// HTTP and gRPC without TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
-	// TLSKeyFile is the PEM private key of tls_cert_file.
+	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
 }
 
-// DevAppKey is the key of Dev: for all tenants, with all scopes.
+// DevAppKey is the API key of the Dev configuration. It is valid for all tenants and
+// scopes.
 const DevAppKey = "dev"
 
 func devAppKey() string {
 	return appapi.Key{Name: "dev", Tenant: appapi.AnyTenant, Scopes: appapi.Scopes, Hash: sha256.Sum256([]byte(DevAppKey))}.String()
 }
 
-// ReadKeys returns the keys of both settings. It reads keys_file.
+// ReadKeys returns the API keys from applications.keys and applications.keys_file.
 func (a Applications) ReadKeys() ([]appapi.Key, error) {
 	var all []appapi.Key
 	for _, entry := range a.Keys {
@@ -57,11 +61,11 @@ func (a Applications) ReadKeys() ([]appapi.Key, error) {
 	return append(all, more...), nil
 }
 
-// applications checks the API for applications.
+// applications validates the applications section.
 func (k *checker) applications(a Applications) {
 	for _, entry := range a.Keys {
 		if _, err := appapi.ParseKey(entry); err != nil {
-			k.fail("applications.keys", clipToken(entry), "NAME:TENANT:SCOPES:SHA-256 in hex; hawser token app makes one (%v)", err)
+			k.fail("applications.keys", clipToken(entry), "must have the form NAME:TENANT:SCOPES:HASH, where HASH is a SHA-256 in hex; generate a key with hawser token app (%v)", err)
 		}
 	}
 	k.together("applications.tls_cert_file", a.TLSCertFile, "applications.tls_key_file", a.TLSKeyFile)

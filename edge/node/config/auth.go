@@ -9,85 +9,90 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Auth is the section auth.
+// Auth holds the keys of the auth section.
 type Auth struct {
-	// HMACSecret is the shared secret of HS256 tokens, at least 32 bytes (RFC
-	// 7518 §3.2); with 48 it also takes HS384, with 64 HS512. hawser token keygen
-	// makes one.
+	// HMACSecret is the shared secret that verifies HS256 tokens. It must be at least 32
+	// bytes long (RFC 7518 §3.2). A secret of 48 bytes also verifies HS384, and a secret of
+	// 64 bytes also verifies HS512. Generate a secret with hawser token keygen.
 	HMACSecret Secret `yaml:"hmac_secret" reload:"live"`
-	// HMACPrevious is the secret before the last rotation; its tokens stay good
-	// until it is removed here.
+	// HMACPrevious is the previous value of hmac_secret during a rotation. Tokens signed
+	// with it remain valid until you remove this key.
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
-	// PublicKeys are PEM files with the public keys of tokens: RSA for RS256 to
-	// PS512, EC for ES256 to ES512, Ed25519 for EdDSA. Each is FILE, or KID=FILE for
-	// tokens that name their key, as all must beside jwks_url.
+	// PublicKeys are PEM files with public keys that verify tokens. Use RSA keys for RS256
+	// to PS512, EC keys for ES256 to ES512, and Ed25519 keys for EdDSA. Each entry is FILE,
+	// or KID=FILE for tokens that have a key ID. If jwks_url is also set, every entry needs
+	// a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
-	// JWKSURL is where an identity provider publishes its keys (RFC 7517): https,
-	// or http on loopback. Its description, .../.well-known/openid-configuration, has
-	// the address as jwks_uri.
+	// JWKSURL is the URL at which an identity provider publishes its signing keys (RFC
+	// 7517). It must use https, except on loopback. You can find it as jwks_uri in the
+	// provider's /.well-known/openid-configuration document.
 	JWKSURL string `yaml:"jwks_url"`
-	// JWKSRefresh is how often jwks_url is fetched again. Default 15m. A token
-	// with a new key id fetches it sooner, at most once per 30s for the node.
+	// JWKSRefresh is the interval between fetches of jwks_url. Default 15m. A token with an
+	// unknown key ID triggers an early fetch, at most once every 30s on each node.
 	JWKSRefresh time.Duration `yaml:"jwks_refresh" range:"30s..24h"`
-	// JWKSTimeout is how long one fetch of jwks_url may take. Default 5s. Clients
-	// with an unknown key wait for it, at most edge.connect_timeout.
+	// JWKSTimeout is the timeout for one fetch of jwks_url. Default 5s. A client whose
+	// token has an unknown key ID waits for the fetch, but no longer than
+	// edge.connect_timeout.
 	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m"`
-	// Audience is what the aud of tokens must hold one of: the name of the API, or
-	// the id of the application at the identity provider. In a token without aud its
-	// client_id or azp counts, as in access tokens of Cognito. Empty means that aud
-	// must name the tenant, as NAME or hawser:NAME; otherwise the claim tenant may.
+	// Audience is the list of accepted values for a token's aud claim. Use the name of your
+	// API or the application's ID at the identity provider. If a token has no aud claim,
+	// its client_id or azp claim is checked instead, which Cognito access tokens require.
+	// If the list is empty, aud must name the tenant as NAME or hawser:NAME. If it is set,
+	// the tenant claim may name the tenant instead.
 	Audience []string `yaml:"audience" reload:"live"`
-	// Issuer is the iss that tokens must carry one of. Empty accepts any.
+	// Issuer is the list of accepted values for a token's iss claim. Empty accepts any
+	// issuer.
 	Issuer []string `yaml:"issuer" reload:"live"`
-	// Tenant is the one tenant of all tokens, where the identity provider knows of
-	// none. Empty means that each token names its tenant.
+	// Tenant is a fixed tenant for all tokens. Use it if the identity provider has no
+	// concept of tenants. If it is empty, each token must name its tenant.
 	Tenant string `yaml:"tenant" reload:"live"`
-	// TenantClaim is the claim that names the tenant, or a list of them: tid for
-	// Entra, https://example.org/tenant for Auth0, app_metadata.tenant for a claim
-	// within another. It must be one that users cannot set themselves. Empty means
-	// tenant, beside aud.
+	// TenantClaim is the claim that contains the token's tenant or list of tenants.
+	// Examples are tid for Entra, https://example.org/tenant for Auth0, and
+	// app_metadata.tenant for a nested claim. Choose a claim that users cannot set
+	// themselves. If it is empty, the tenant comes from the tenant claim or from aud.
 	TenantClaim string `yaml:"tenant_claim" reload:"live"`
-	// PermissionsClaim is the claim that grants channels, written like tenant_claim:
-	// {"sub": ["room.*"], "pub": ["room.*"]}. Default hw.
+	// PermissionsClaim is the claim that grants access to channels. Default hw. The name
+	// uses the same syntax as tenant_claim. The claim's value looks like {"sub":
+	// ["room.*"], "pub": ["room.*"]}.
 	PermissionsClaim string `yaml:"permissions_claim" reload:"live"`
-	// Algorithms narrows what tokens may be signed with, such as ES256. Empty means
-	// whatever the keys are for. Unsigned tokens are refused in any case.
+	// Algorithms are the accepted signature algorithms, such as ES256. Empty accepts every
+	// algorithm that the configured keys support. Unsigned tokens are always rejected.
 	Algorithms []string `yaml:"algorithms" reload:"live"`
-	// MaxTokenBytes is the longest token that is read. Default 16KiB. Users in many
-	// groups have 11KiB. A client sends it in its first message or in a header, so
-	// edge.max_message_bytes and edge.max_header_bytes bound it as well.
+	// MaxTokenBytes is the maximum size of a token. Default 16KiB. The token of a user in
+	// many groups can reach 11KiB. Clients send the token in their first message or in a
+	// header, so edge.max_message_bytes and edge.max_header_bytes also limit its size.
 	MaxTokenBytes Size `yaml:"max_token_bytes" range:"256B..1MiB" reload:"live"`
-	// Leeway is how far exp, nbf and iat may be off, for clocks that differ.
+	// Leeway is the clock skew that is tolerated when checking the exp, nbf and iat claims.
 	// Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
-	// PublicClaims are claims of the token that other clients may see, such as name
-	// and picture: beside what the user publishes where a channel's rule says
-	// sender, and among the members of channels with presence. At most 1KiB of a
-	// token; what does not fit is left out, and counted. Empty means
-	// none.
+	// PublicClaims are the token claims that other clients may see, such as name and
+	// picture. They appear in presence lists, and with the user's publications if the
+	// channel rule sets sender. The limit is 1KiB per token; claims that do not fit are
+	// omitted and counted in a metric.
 	PublicClaims []string `yaml:"public_claims" reload:"live"`
-	// AppClaims are claims of the token that applications hear of with what a client does,
-	// and no other client: role is the header Hw-Claim-role on NATS, metadata of gRPC, and in
-	// app_claims of hooks, webhooks and events. At most 1KiB of a token, as for public_claims. Empty means none.
+	// AppClaims are the token claims that are passed to the backend but never to other
+	// clients. For example, the claim role becomes the NATS header Hw-Claim-role, gRPC
+	// metadata, and an entry in the app_claims field of hooks, webhooks and events. The
+	// limit is 1KiB per token, as for public_claims.
 	AppClaims []string `yaml:"app_claims" reload:"live"`
-	// AllowAnonymous lets clients connect without a token. Default false;
-	// hawser dev turns it on. A token that is sent must still be good.
+	// AllowAnonymous allows clients to connect without a token. Default false. It is
+	// enabled in hawser dev. If a client does send a token, the token must be valid.
 	AllowAnonymous bool `yaml:"allow_anonymous" reload:"live"`
-	// ResumeSecret signs resume tokens, at least 32 bytes, the same on every
-	// node. Empty means a random one, so that sessions resume only at this
-	// process.
+	// ResumeSecret is the secret that signs resume tokens. It must be at least 32 bytes
+	// long and identical on all nodes. If it is empty, the node generates a random secret,
+	// and sessions can resume only on the same process.
 	ResumeSecret Secret `yaml:"resume_secret"`
-	// ResumeWindow is how long after a disconnect a session can be resumed.
-	// Default 2m. 0s turns resume off.
+	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. 0s
+	// disables resuming.
 	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h"`
-	// MaxSessionsPerUser is how many sessions a user may have at a time, on all
-	// nodes together; with one more the oldest is closed with 4430. Default 0:
-	// no limit. The same on every node.
+	// MaxSessionsPerUser is the maximum number of concurrent sessions per user across the
+	// cluster. Default 0, which means no limit. When a user exceeds the limit, the oldest
+	// session is closed with code 4430. Use the same value on all nodes.
 	MaxSessionsPerUser int `yaml:"max_sessions_per_user" range:"0..1000000"`
 }
 
-// Verifier is the section as package auth has it. It reads the files of
-// public_keys.
+// Verifier returns the token verification settings for package auth. It reads the files
+// listed in auth.public_keys.
 func (c Config) Verifier() (auth.Config, error) {
 	a := c.Auth
 	keys, err := a.readPublicKeys()
@@ -101,7 +106,7 @@ func (c Config) Verifier() (auth.Config, error) {
 	v.Issuers, v.Audiences = a.Issuer, a.Audience
 	v.Tenant, v.TenantClaim, v.PermissionsClaim = a.Tenant, a.TenantClaim, a.PermissionsClaim
 	v.Algorithms, v.MaxTokenBytes = a.Algorithms, int(a.MaxTokenBytes)
-	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous || c.Hooks.Connect // the application may know a client without a token
+	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous || c.Hooks.Connect // the connect hook can identify a client that has no token
 	v.PublicClaims, v.AppClaims = a.PublicClaims, a.AppClaims
 	return v, v.Validate()
 }
@@ -119,7 +124,8 @@ func (c Auth) readPublicKeys() ([]auth.PublicKey, error) {
 	return keys, nil
 }
 
-// cutKeyID takes KID=FILE apart. Key ids may end with =, as base64 does.
+// cutKeyID splits an entry of the form KID=FILE. The key ID may end with base64 padding
+// (=).
 func cutKeyID(entry string) (id, path string) {
 	id, path, named := strings.Cut(entry, "=")
 	if !named {

@@ -4,64 +4,67 @@ import "time"
 
 // ChannelRule grants access to the channels that match a pattern.
 type ChannelRule struct {
-	// Pattern selects channels: dot-separated tokens, in which * matches exactly one
-	// token and a final > matches one or more, as in NATS. Required.
+	// Pattern is the pattern of channel names that the rule applies to. As in NATS, it
+	// consists of dot-separated tokens, where * matches exactly one token and a final >
+	// matches one or more. Required.
 	Pattern string `yaml:"pattern" accepts:"pattern"`
-	// Subscribe is who may subscribe: allow for every connected client, token for clients
-	// whose token grants the channel, app for clients that the subscribe hook approves (see
-	// hooks), or refuse for none. Required.
+	// Subscribe controls which clients may subscribe. The value allow permits every
+	// connected client, token requires a token that grants the channel, app requires
+	// approval by the subscribe hook, and refuse permits no client. Required.
 	Subscribe Access `yaml:"subscribe" enum:"allow,token,app,refuse"`
-	// Publish is which clients may publish, with the same values as subscribe. Default
-	// refuse. With app, the publish hook approves each publication, and publish_to still
-	// decides where it goes. Applications may always publish.
+	// Publish controls which clients may publish, with the same values as subscribe.
+	// Default refuse. With app, the publish hook approves each publication, and publish_to
+	// still determines its destination. Backends can always publish.
 	Publish Access `yaml:"publish,omitempty" enum:"allow,token,app,refuse"`
-	// PublishTo is where the publication of a client goes. With channel, it goes to all
-	// subscribers, as in a chat. With app, it goes to the NATS subject hw.in.TENANT.CHANNEL,
-	// and fails if nothing is subscribed to that. With hook, which needs publish: app, only
-	// the publish hook receives it. Default app.
+	// PublishTo is the destination of client publications. Default app. With channel, a
+	// publication goes to all subscribers, as in a chat. With app, it goes to the NATS
+	// subject hw.in.TENANT.CHANNEL, and fails if that subject has no subscriber. With hook,
+	// which requires publish: app, only the publish hook receives it.
 	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook"`
-	// Slow is the policy for a client that reads so slowly that edge.outbox_bytes is
-	// reached: disconnect closes the connection with 4413, drop_oldest drops the oldest
-	// queued publications, and conflate keeps only the newest publication of each
-	// channel. Default disconnect. The other two leave gaps, so use them only for values
-	// that are soon replaced.
+	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
+	// Default disconnect. The policy disconnect closes the connection with code 4413,
+	// drop_oldest drops the oldest queued publications, and conflate keeps only the newest
+	// publication of each channel. The last two lose publications, so use them only for
+	// values that are soon replaced.
 	Slow SlowPolicy `yaml:"slow,omitempty" enum:"disconnect,drop_oldest,conflate"`
-	// WhenDegraded is the behaviour while the node cannot deliver, for example because
-	// NATS is unavailable: serve tries each command and responds from memory if it can;
-	// refuse rejects subscribe, publish and history immediately with error 503. Default
-	// serve. Existing subscriptions stay in both cases.
+	// WhenDegraded is the behavior while the node cannot deliver publications, for example
+	// because NATS is unavailable. Default serve. With serve, the node attempts each
+	// command and responds from memory if it can. With refuse, it immediately rejects
+	// subscribe, publish and history commands with error 503. Existing subscriptions are
+	// kept in both cases.
 	WhenDegraded WhenDegraded `yaml:"when_degraded,omitempty" enum:"serve,refuse"`
-	// Class selects whether publications are retained: fire delivers them at most once
-	// and retains nothing; history stores them in a stream, so that a client that
-	// reconnects receives the publications that it missed, or is told about the gap.
-	// Default fire. Applications publish to hw.fire.TENANT.CHANNEL or
-	// hw.pub.TENANT.CHANNEL. The patterns of two history rules must not overlap, unless
-	// the later pattern matches every channel of the earlier one, as > does. In that
-	// case both rules use one stream, and only the later rule may set its retention
-	// (history_messages and the five keys after it). Changing the pattern of a history
-	// rule needs a restart and starts an empty history.
+	// Class selects whether publications are retained. Default fire. The class fire
+	// delivers publications at most once and retains nothing. The class history stores them
+	// in a JetStream stream, so a reconnecting client either receives the publications that
+	// it missed or is notified of the gap. Backends publish to hw.fire.TENANT.CHANNEL or
+	// hw.pub.TENANT.CHANNEL, respectively. The patterns of two history rules must not
+	// overlap, unless the later pattern includes the earlier one, as > does. In that case
+	// both rules share one stream, and only the later rule may set its retention
+	// (history_messages and the five keys after it). Changing the pattern of a history rule
+	// requires a restart and starts an empty history.
 	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
-	// Presence tracks the members of each channel. Clients that may subscribe can list
-	// the members and receive joins and leaves, and applications can query
-	// hw.presence.TENANT.CHANNEL. Default false.
+	// Presence enables tracking of each channel's members. Default false. Clients that may
+	// subscribe can list the members and receive join and leave events. Backends can query
+	// hw.presence.TENANT.CHANNEL.
 	Presence bool `yaml:"presence,omitempty"`
-	// Sender tells subscribers which client published: the verified user, and the
-	// claims listed in auth.public_claims. Default false. It applies to publish_to
-	// channel; an application that publishes on behalf of a client can name the sender
-	// in the headers Hw-User and Hw-Claims.
+	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to
+	// each client publication. Default false. It applies to rules with publish_to: channel.
+	// A backend that publishes on behalf of a client can set the sender in the Hw-User and
+	// Hw-Claims headers.
 	Sender bool `yaml:"sender,omitempty"`
-	// Tags allows clients to tag their publications, for the filters of subscribers.
-	// Default false. Applications can always set tags, in the header Hw-Tags or in an API
-	// request.
+	// Tags allows clients to attach tags to their publications, which subscribers can
+	// filter on. Default false. Backends can always set tags, in the Hw-Tags header or in
+	// an API request.
 	Tags bool `yaml:"tags,omitempty"`
-	// Data selects how payloads reach clients that use JSON, such as the JavaScript SDK:
-	// auto sends JSON as JSON, text as text and anything else as bytes; bytes always
-	// sends bytes, for binary payloads that may look like text or a number. Default auto.
+	// Data selects how payloads are encoded for clients that use the JSON protocol, such as
+	// the JavaScript SDK. Default auto. With auto, JSON is sent as JSON, text as text, and
+	// anything else as bytes. Choose bytes for binary payloads that could be mistaken for
+	// text or a number.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
-	// HistoryMessages is the number of publications retained for each channel. Default
-	// 256. This key and the next five apply only to class history. If a later history
-	// rule includes this rule's pattern, as > does, both rules use one stream: set these
-	// six keys on the later rule, or remove that rule.
+	// HistoryMessages is the number of publications retained for each channel. Default 256.
+	// This key and the next five apply only to class history. If a later history rule
+	// includes this rule's pattern, as > does, both rules share one stream. In that case,
+	// set these six keys on the later rule, or remove that rule.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
 	// HistoryAge is the retention period of a publication. Default 24h. Set it to at
 	// least auth.resume_window, or missed publications may expire before a client
@@ -70,27 +73,29 @@ type ChannelRule struct {
 	// HistoryBytes limits the total size of the history of all channels of this rule.
 	// Default 256MiB. At the limit, the oldest publications are removed.
 	HistoryBytes Size `yaml:"history_bytes,omitempty" range:"64KiB..1PiB" reload:"restart"`
-	// HistoryChannels limits the number of channels of this rule that have history.
-	// Default 1000000. At the limit, clients can publish only to channels that already
-	// have history; applications can still publish to any channel. The limit takes effect
-	// within about 100 ms, so a burst can exceed it. Each channel takes about 0.7 KB of
-	// memory on every NATS server that holds the stream.
+	// HistoryChannels is the maximum number of channels with history under this rule.
+	// Default 1000000. At the limit, clients can publish only to channels that already have
+	// history, but backends can still publish to any channel. The limit takes effect within
+	// about 100 ms, so a burst can exceed it. Each channel uses about 0.7 KB of memory on
+	// every NATS server that holds the stream.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" reload:"restart"`
-	// Replicas is the number of NATS servers that hold the stream. 0 means 3 in a NATS
-	// cluster, or fewer while the cluster has fewer servers.
+	// Replicas is the number of NATS servers that store the history stream. 0 means 3 in a
+	// NATS cluster, or fewer while the cluster has fewer than three servers.
 	Replicas int `yaml:"replicas,omitempty" range:"0..5" reload:"restart"`
-	// Storage selects where the stream is stored: file survives a restart of NATS;
-	// memory is faster, but does not. Default file.
+	// Storage selects where the history stream is stored. Default file. File storage
+	// survives a NATS restart. Memory storage is faster, but is lost on restart.
 	Storage Storage `yaml:"storage,omitempty" enum:"file,memory" reload:"restart"`
 }
 
-// PathRule allows clients to connect to /ws/TENANT/ and what its path matches.
+// PathRule allows clients to connect to the URL paths below /ws/TENANT/ that match a
+// pattern.
 type PathRule struct {
-	// Path matches the part of the URL after the tenant, such as kiosk/*: slash-separated
-	// segments, in which * matches exactly one and a final > one or more. Required.
+	// Path is a pattern for the part of the URL after the tenant, such as kiosk/*. It
+	// consists of slash-separated segments, where * matches exactly one segment and a final
+	// > matches one or more. Required.
 	Path string `yaml:"path" accepts:"pattern"`
-	// Channels are the patterns of the only channels that these clients can use. The
-	// rules in channels still decide about access. Empty means all channels.
+	// Channels restricts these clients to the channels that match one of the listed
+	// patterns. The channel rules still control access. Empty means no restriction.
 	Channels []string `yaml:"channels,omitempty"`
 	// MaxChannels overrides edge.max_channels for these clients. 0 means no override.
 	MaxChannels int `yaml:"max_channels,omitempty" range:"0..10000"`
@@ -102,25 +107,25 @@ type PathRule struct {
 	RateBytes Size `yaml:"rate_bytes,omitempty" range:"0B..1GiB"`
 }
 
-// Class is what becomes of a channel's publications.
+// Class selects whether a channel's publications are retained.
 type Class string
 
-// The classes.
+// Values of Class.
 const (
-	Fire    Class = "fire"    // at most once, nothing is kept
-	History Class = "history" // kept in a stream for resume
+	Fire    Class = "fire"    // delivered at most once and not retained
+	History Class = "history" // stored in a JetStream stream for recovery
 )
 
-// Storage is where a stream is kept.
+// Storage selects where a JetStream stream is stored.
 type Storage string
 
-// The storages.
+// Values of Storage.
 const (
 	OnFile   Storage = "file"
 	InMemory Storage = "memory"
 )
 
-// Defaults of the history keys of a ChannelRule.
+// Default retention settings of a ChannelRule.
 const (
 	DefaultHistoryMessages = 256
 	DefaultHistoryAge      = 24 * time.Hour
@@ -128,51 +133,52 @@ const (
 	DefaultHistoryChannels = 1_000_000
 )
 
-// WhenDegraded is what a channel does while its node cannot deliver.
+// WhenDegraded selects how a channel handles commands while the node cannot deliver
+// publications.
 type WhenDegraded string
 
-// The behaviours.
+// Values of WhenDegraded.
 const (
-	ServeDegraded  WhenDegraded = "serve"  // commands are tried
-	RefuseDegraded WhenDegraded = "refuse" // commands get error 503
+	ServeDegraded  WhenDegraded = "serve"  // attempt each command
+	RefuseDegraded WhenDegraded = "refuse" // reject commands with error 503
 )
 
-// DataForm is how publications stand in JSON.
+// DataForm selects how payloads are encoded in the JSON protocol.
 type DataForm string
 
-// The forms.
+// Values of DataForm.
 const (
-	AutoData  DataForm = "auto"  // JSON and text as they are, the rest as bytes
-	BytesData DataForm = "bytes" // all as bytes
+	AutoData  DataForm = "auto"  // JSON and text unchanged, anything else as bytes
+	BytesData DataForm = "bytes" // always as bytes
 )
 
-// SlowPolicy is what becomes of publications that a client reads too slowly.
+// SlowPolicy selects what happens when a client reads publications too slowly.
 type SlowPolicy string
 
-// The policies.
+// Values of SlowPolicy.
 const (
-	Disconnect SlowPolicy = "disconnect"  // the client is closed
-	DropOldest SlowPolicy = "drop_oldest" // the oldest that wait are dropped
-	Conflate   SlowPolicy = "conflate"    // the newest of each channel is kept
+	Disconnect SlowPolicy = "disconnect"  // close the connection
+	DropOldest SlowPolicy = "drop_oldest" // drop the oldest queued publications
+	Conflate   SlowPolicy = "conflate"    // keep only the newest publication of each channel
 )
 
-// Access grants an operation in a channel.
+// Access selects which clients may perform an operation on a channel.
 type Access string
 
-// The accesses.
+// Values of Access.
 const (
 	Allow   Access = "allow"  // every connected client
 	ByToken Access = "token"  // clients whose token grants the channel
-	ByApp   Access = "app"    // clients that the application allows
+	ByApp   Access = "app"    // clients that a hook approves
 	Refuse  Access = "refuse" // no client
 )
 
-// Target is where a client's publication goes.
+// Target is the destination of a client's publication.
 type Target string
 
-// The targets.
+// Values of Target.
 const (
-	ToApp     Target = "app"     // hw.in.<tenant>.<channel>, for the application
+	ToApp     Target = "app"     // the backend, on hw.in.<tenant>.<channel>
 	ToChannel Target = "channel" // all subscribers of the channel
 	ToHook    Target = "hook"    // only the publish hook
 )

@@ -10,22 +10,22 @@ import (
 	"hawser/proto/names"
 )
 
-// cluster checks the node's place among others.
+// cluster validates the cluster section.
 func (k *checker) cluster(c Cluster) {
 	if len(c.Name) > maxNodeIDBytes || !names.IsToken(c.Name) {
-		k.fail("cluster.name", c.Name, "1 to %d letters, digits, _ and -", maxNodeIDBytes)
+		k.fail("cluster.name", c.Name, "must consist of 1 to %d letters, digits, underscores and hyphens", maxNodeIDBytes)
 	}
 	if !IsLocal(c.Listen) && c.TLSCertFile == "" {
-		k.fail("cluster.tls_cert_file", "", "a certificate (hawser cert makes one), or cluster.listen on loopback: who reaches that port speaks for a node")
+		k.fail("cluster.tls_cert_file", "", "required unless cluster.listen is a loopback address, because anyone who can reach that port could act as a node; create a certificate with hawser cert")
 	}
 	k.together("cluster.tls_cert_file", c.TLSCertFile, "cluster.tls_key_file", c.TLSKeyFile)
 	k.together("cluster.tls_cert_file", c.TLSCertFile, "cluster.tls_ca_file", c.TLSCAFile)
 	if c.Advertise != "" {
 		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || host == "" || port == "" || port == "0" {
-			k.fail("cluster.advertise", c.Advertise, "host:port, as other nodes reach it")
+			k.fail("cluster.advertise", c.Advertise, "must be the host:port at which other nodes can reach this node")
 		}
 	} else if host, _, err := net.SplitHostPort(c.Listen); err == nil && isAnyHost(host) {
-		k.fail("cluster.advertise", c.Advertise, "host:port, as cluster.listen %s names no host that others could reach", c.Listen)
+		k.fail("cluster.advertise", c.Advertise, "must be set to a host:port, because cluster.listen (%s) has no host that other nodes could connect to", c.Listen)
 	}
 	k.url("cluster.public_url", c.PublicURL, "ws", "wss")
 	k.url("cluster.admin_url", c.AdminURL, "http", "https")
@@ -33,19 +33,19 @@ func (k *checker) cluster(c Cluster) {
 		k.url("cluster.join", seed, "http", "https")
 	}
 	if c.BootstrapExpect > 1 && len(c.Join) == 0 {
-		k.fail("cluster.join", "", "the admin URLs of the %d nodes that found the cluster together", c.BootstrapExpect)
+		k.fail("cluster.join", "", "must list the admin URLs of the %d nodes that bootstrap the cluster", c.BootstrapExpect)
 	}
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 {
-		k.fail("cluster.join", "", "an admin URL of a node of the cluster, or cluster.bootstrap_expect 1")
+		k.fail("cluster.join", "", "must list the admin URL of a cluster member, unless cluster.bootstrap_expect is 1")
 	}
 	if c.BootstrapExpect != 0 && c.BootstrapExpect%2 == 0 {
-		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "an odd number: of an even one, half is no majority")
+		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "must be an odd number, because half of the voters is not a quorum")
 	}
 	if c.Voters%2 == 0 {
-		k.fail("cluster.voters", c.Voters, "1, 3 or 5: of an even number, half is no majority")
+		k.fail("cluster.voters", c.Voters, "must be 1, 3 or 5, because half of the voters is not a quorum")
 	}
 	if c.BootstrapExpect > c.Voters {
-		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "at most cluster.voters %d: who founds a cluster votes", c.Voters)
+		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "must not exceed cluster.voters (%d), because every bootstrap node becomes a voter", c.Voters)
 	}
 }
 
@@ -55,18 +55,18 @@ func (k *checker) url(key, value string, schemes ...string) {
 	}
 	u, err := url.Parse(value)
 	if err != nil || !slices.Contains(schemes, u.Scheme) || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		k.fail(key, value, "%s://host:port without a path", strings.Join(schemes, ":// or "))
+		k.fail(key, value, "must have the form %s://host:port, without a path", strings.Join(schemes, ":// or "))
 	}
 }
 
-// resumable refuses a cluster in which no session could resume on another
-// node.
+// resumable requires auth.resume_secret if sessions or TLS tickets must be valid on other
+// nodes.
 func (k *checker) resumable(c Config) {
 	if c.Edge.TLSTickets == ClusterTickets && c.Auth.ResumeSecret == "" {
-		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "the same secret on every node with edge.tls_tickets cluster, whose keys it protects: hawser token keygen makes one")
+		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "must be set to the same secret on every node when edge.tls_tickets is cluster, because it protects the ticket keys; generate a secret with hawser token keygen")
 	}
 	if len(c.Cluster.Join) > 0 && c.Auth.ResumeSecret == "" && c.Auth.ResumeWindow > 0 {
-		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "the same secret on every node, or sessions resume only at the node they left: hawser token keygen makes one")
+		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "must be set to the same secret on every node, so that sessions can resume on any node; generate a secret with hawser token keygen")
 	}
 }
 
@@ -75,31 +75,31 @@ func (k *checker) admin(a Admin) {
 	for _, entry := range a.Tokens {
 		token, err := access.ParseToken(entry)
 		if err != nil {
-			k.fail("admin.tokens", clipToken(entry), "NAME:viewer|operator|admin:SHA-256 in hex; hawser token admin makes one")
+			k.fail("admin.tokens", clipToken(entry), "must have the form NAME:viewer|operator|admin:HASH, where HASH is a SHA-256 in hex; generate a token with hawser token admin")
 		}
 		if names[token.Name] {
-			k.fail("admin.tokens", token.Name, "each name once")
+			k.fail("admin.tokens", token.Name, "token names must be unique")
 		}
 		names[token.Name] = token.Name != ""
 	}
 	for _, entry := range a.Certificates {
 		if _, err := access.ParseCertificate(entry); err != nil {
-			k.fail("admin.certificates", entry, "CN|OU|DNS|EMAIL|URI:VALUE:viewer|operator|admin")
+			k.fail("admin.certificates", entry, "must have the form CN|OU|DNS|EMAIL|URI:VALUE:viewer|operator|admin")
 		}
 	}
 	k.together("admin.tls_cert_file", a.TLSCertFile, "admin.tls_key_file", a.TLSKeyFile)
 	k.together("admin.certificates", strings.Join(a.Certificates, ","), "admin.tls_client_ca_file", a.TLSClientCAFile)
 	if a.TLSClientCAFile != "" && a.TLSCertFile == "" {
-		k.fail("admin.tls_cert_file", "", "a value, as admin.tls_client_ca_file has one: clients show certificates over https:// only")
+		k.fail("admin.tls_cert_file", "", "required because admin.tls_client_ca_file is set; client certificates work only over HTTPS")
 	}
 }
 
-// clipToken shows the start of an entry only: someone may have put the token
-// itself there.
+// clipToken returns only the name part of an entry, in case the user pasted the secret
+// token instead of its hash.
 func clipToken(entry string) string {
 	name, _, found := strings.Cut(entry, ":")
 	if !found {
-		return "(one without a colon)"
+		return "(entry without a colon)"
 	}
 	return name + ":…"
 }

@@ -15,246 +15,264 @@ import (
 	weborigin "hawser/proto/origin"
 )
 
-// Config is everything that an operator can set. Start from Default, or let Load
-// merge file, environment and flags over it.
+// Config holds all settings of a node. Start from Default, or use Load to apply the file,
+// the environment and flags.
 //
-// The field comments of the sections, here and in the files that sectionSources
-// embeds, are the one source of the configuration's documentation: `hawser config
-// default`, `hawser config doc` and `--help` print them (see fieldDocs). The yaml
-// tag is the key, the range and enum tags are what Validate accepts, and
-// reload:"live" marks what SIGHUP changes without a restart.
+// The field comments in the files listed in sectionSources are the user documentation of
+// the keys. `hawser config default`, `hawser config doc` and `--help` print them (see
+// fieldDocs); flag help uses only the first sentence. The yaml tag is the key's name. The
+// range and enum tags define the values that Validate accepts, and reload:"live" marks a
+// key that SIGHUP reloads.
 type Config struct {
-	// Node is the process: its name, its directory, its log, how it stops.
+	// Node configures the process: its name, data directory, logging and shutdown.
 	Node Node `yaml:"node"`
-	// Edge is the WebSocket side: where clients connect and what each may use.
+	// Edge configures the client listener and the limits that apply to clients.
 	Edge Edge `yaml:"edge"`
-	// Auth says which tokens are good. The one section that must be filled in:
-	// a node to which no client could connect refuses to start.
+	// Auth configures how client tokens are verified. This is the only required section: a
+	// node refuses to start if no client could connect.
 	Auth Auth `yaml:"auth"`
-	// Channels says which clients may subscribe and publish where. The first rule whose
-	// pattern matches decides; a channel that none matches does not exist
-	// (error 404). As HAWSER_CHANNELS or --channels, write the list in one
-	// line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to: channel}].
+	// Channels defines the channel rules, which control where clients may subscribe and
+	// publish. The first rule with a matching pattern applies. If no rule matches, the
+	// channel does not exist (error 404). In HAWSER_CHANNELS or --channels, write the list
+	// on one line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to:
+	// channel}].
 	Channels []ChannelRule `yaml:"channels" reload:"live"`
-	// Paths has clients connect to more than /ws/TENANT: each entry allows what may
-	// follow, and says what these clients may do. The first that matches decides; a
-	// path that none matches gets 404. Applications learn the path. As HAWSER_PATHS or
-	// --paths, write the list in one line.
+	// Paths defines additional URL paths below /ws/TENANT, each with its own restrictions
+	// for clients. The first matching entry applies, and a path without a match gets status
+	// 404. The path is passed to the backend. In HAWSER_PATHS or --paths, write the list on
+	// one line.
 	Paths []PathRule `yaml:"paths"`
-	// NATS is the fabric behind the edge: embedded here, or an external cluster.
+	// NATS configures the message broker, which is either embedded in the node or an
+	// external NATS cluster.
 	NATS NATS `yaml:"nats"`
-	// Cluster is the node's place among others. As it stands, a node is a cluster
-	// of one, which others can join.
+	// Cluster configures how this node joins and communicates with other nodes. With the
+	// defaults, the node forms a single-node cluster that other nodes can join.
 	Cluster Cluster `yaml:"cluster"`
-	// Journal is the account of connections: when each came, and what became of it,
-	// also when its node died.
+	// Journal configures the session journal, which records when each connection opened and
+	// how it ended, even if its node crashed.
 	Journal Journal `yaml:"journal"`
-	// Admin is the operators' HTTP endpoint: health, metrics, profiles, and the
-	// cluster's management.
+	// Admin configures the HTTP endpoint for health checks, metrics, profiles and cluster
+	// management.
 	Admin Admin `yaml:"admin"`
-	// Applications is the API for those that hold no NATS connection: HTTP and gRPC.
+	// Applications configures the HTTP and gRPC API for backends that do not connect to
+	// NATS.
 	Applications Applications `yaml:"applications"`
 	// Webhooks lists the HTTP receivers of session and channel events; see
 	// deploy/manual/apps/webhooks.md. They require the journal. In HAWSER_WEBHOOKS or
 	// --webhooks, write the list on one line.
 	Webhooks []Webhook `yaml:"webhooks" reload:"live"`
-	// Hooks has the application decide about clients: whether they may connect, and
-	// about their commands in channels whose rule says app.
+	// Hooks configures synchronous requests to the backend, which can approve connections,
+	// and commands in channels whose rule is set to app. See deploy/manual/apps/hooks.md.
 	Hooks Hooks `yaml:"hooks"`
-	// Routes sends the rpc calls of clients to gRPC services; see
-	// manual/apps/grpc-services.md. The first matching route applies; other methods go to
-	// hw.rpc.TENANT.METHOD on NATS. In HAWSER_ROUTES or --routes, write the list on one line.
+	// Routes forwards client RPCs to gRPC services; see
+	// deploy/manual/apps/grpc-services.md. The first matching route applies. Other methods
+	// go to the NATS subject hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or --routes, write the
+	// list on one line.
 	Routes []Route `yaml:"routes" reload:"live"`
 
-	// Telemetry is what the OTEL_ variables of the environment say. It has no keys.
+	// Telemetry holds the settings from the OTEL_ environment variables. It has no
+	// configuration keys.
 	Telemetry otlp.Config `yaml:"-"`
 }
 
-// Node is the section node.
+// Node holds the keys of the node section.
 type Node struct {
-	// ID is the node's name in NATS subjects, logs and metrics: letters,
-	// digits, _ and -, unique in the cluster. Empty means the name that data_dir
-	// has from an earlier start, or else the host name with every other character
-	// replaced by -. So do not copy a data_dir to another machine.
+	// ID is the node's name in NATS subjects, logs and metrics. It must be unique in the
+	// cluster and may contain letters, digits, underscores and hyphens. If it is empty, the
+	// node reuses the name stored in data_dir, so do not copy that directory to another
+	// machine. On the first start, it uses the host name with unsupported characters
+	// replaced by hyphens.
 	ID string `yaml:"id"`
-	// DataDir is the directory of the embedded NATS server's streams. Default
-	// ./hawser-data. Relative paths, here and below, start at the working
-	// directory of the process; a file that is not there is read beside this
-	// configuration. One directory serves one node at a time.
+	// DataDir is the directory for the node's cluster state and the embedded NATS server's
+	// streams. Default ./hawser-data. A relative path is resolved from the working
+	// directory. Only one node can use a directory at a time.
 	DataDir string `yaml:"data_dir"`
-	// Release is what operators call the release that this node runs. Nodes of one
-	// release are compared with the others: one that makes clients answer late is
-	// named, and gets fewer of them. Empty means the version of the program. Set it
-	// where a release is more than hawser, such as v0.2.0-kernel-6.18.
+	// Release is a label for the software release that this node runs. Empty means the
+	// hawser version. The cluster compares releases with each other; if clients respond
+	// slowly on one release, the cluster reports it and sends it fewer clients. Set the
+	// label if a release includes more than hawser, as in v0.2.0-kernel-6.18.
 	Release string `yaml:"release"`
-	// LogLevel is the lowest level that is logged. Default info. At info a line
-	// is something to act on or to date an incident by; debug logs each
-	// connection, and each handshake and command that is refused.
+	// LogLevel is the minimum level of log messages. Default info. At info, the node logs
+	// only events that need action or that help to reconstruct an incident. At debug, it
+	// also logs every connection and every rejected handshake or command.
 	LogLevel string `yaml:"log_level" enum:"debug,info,warn,error" reload:"live"`
-	// LogFormat is how log lines look. Default json. text is for people at a
+	// LogFormat is the format of log messages. Default json. Use text for reading in a
 	// terminal.
 	LogFormat string `yaml:"log_format" enum:"json,text"`
-	// DrainTimeout is how long a stop may take: connections are told to come
-	// back elsewhere and closed within it. Default 30s. Longer spreads the
-	// reconnects; it must stay below the supervisor's own kill timeout.
+	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. Within this
+	// time, the node asks its clients to reconnect to other nodes and closes their
+	// connections. A longer timeout spreads out the reconnects. Keep it below the
+	// supervisor's kill timeout.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
-	// DrainRate is how many connections a draining node closes per second.
-	// 0 means 200, so that a node with few clients stops soon. A rate that
-	// cannot finish in drain_timeout is raised until it can.
+	// DrainRate is the number of connections that a draining node closes per second. 0
+	// means 200, which lets a node with few clients stop quickly. The node raises the rate
+	// if necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
-	// Supervised says that the process is started again whenever it ends, as by the
-	// restart policy of its container: hawser cluster restart needs that. Default
-	// false. Under systemd a node knows it by itself.
+	// Supervised declares that a supervisor restarts the process whenever it exits. Default
+	// false. Set it if you use a container restart policy, because hawser cluster restart
+	// depends on it. The node detects systemd automatically.
 	Supervised bool `yaml:"supervised"`
 }
 
-// Cluster is the section cluster.
+// Cluster holds the keys of the cluster section.
 type Cluster struct {
-	// Name is in the certificates of all nodes. Default hawser. Nodes of another
-	// name are turned away.
+	// Name is the name of the cluster, which must appear in every node certificate. Default
+	// hawser. Nodes with a different cluster name are rejected.
 	Name string `yaml:"name"`
-	// Listen is the port for other nodes: consensus, probes and relayed clients.
-	// Default 127.0.0.1:8070; port 0 picks a free one. Other than loopback needs
-	// tls_cert_file.
+	// Listen is the address for traffic from other nodes: consensus, health probes and
+	// relayed clients. Default 127.0.0.1:8070. Port 0 selects a free port. An address other
+	// than loopback requires tls_cert_file.
 	Listen string `yaml:"listen"`
-	// Advertise is where other nodes reach listen, host:port. Empty means listen
-	// itself, which then must name a host.
+	// Advertise is the host:port at which other nodes can reach cluster.listen. If it is
+	// empty, cluster.listen is used and must include a host.
 	Advertise string `yaml:"advertise"`
-	// PublicURL is where clients reach this very node, such as
-	// wss://node-1.example.org. Empty means edge.listen. In that case a client is
-	// moved through the URL that it already knows if it came through a proxy, or if
-	// edge.listen names no host.
+	// PublicURL is the URL at which clients can reach this node directly, such as
+	// wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. In
+	// that case, a client that is moved reuses its original URL if it connected through a
+	// proxy or if edge.listen has no host.
 	PublicURL string `yaml:"public_url"`
-	// AdminURL is where other nodes and the command reach admin.listen, such as
-	// https://10.0.0.1:8090. Empty means admin.listen.
+	// AdminURL is the URL at which other nodes and the hawser command can reach
+	// admin.listen, such as https://10.0.0.1:8090. If it is empty, the URL is derived from
+	// admin.listen.
 	AdminURL string `yaml:"admin_url"`
-	// BootstrapExpect is how many new nodes found the cluster together: each has
-	// the same number, and join names them all. Default 1, with join 0: a node
-	// that joins never founds one. Ignored once the node has a cluster.
+	// BootstrapExpect is the number of new nodes that bootstrap the cluster together.
+	// Default 1. Set the same number on each of these nodes, and list all of them in join.
+	// If join is set, 1 is treated as 0, which means that the node only joins an existing
+	// cluster. The key is ignored once the node belongs to a cluster.
 	BootstrapExpect int `yaml:"bootstrap_expect" range:"0..5"`
-	// Voters is how many nodes agree on the ring, the same on all nodes: 3
-	// survive the loss of one, 5 that of two, with slower changes. Default 3.
-	// With fewer nodes it is the odd number of them.
+	// Voters is the number of nodes that vote in Raft, which replicates the placement ring.
+	// Default 3. Three voters tolerate one failure. Five tolerate two, but commit changes
+	// more slowly. A smaller cluster uses the largest odd number of voters that it can. Use
+	// the same value on all nodes.
 	Voters int `yaml:"voters" range:"1..5"`
-	// LeaderTimeout is how long voters hear nothing of their leader before they
-	// elect another one. Default 500ms, for nodes of one region: a lost leader is
-	// replaced within 1.8s. Between regions use 1s or more. The same on all nodes.
+	// LeaderTimeout is how long voters wait without contact from the leader before they
+	// start an election. Default 500ms. The default suits nodes in one region and replaces
+	// a failed leader within 1.8s. Use 1s or more across regions. Use the same value on all
+	// nodes.
 	LeaderTimeout time.Duration `yaml:"leader_timeout" range:"100ms..10s"`
-	// Join are admin URLs of nodes of the cluster, such as http://10.0.0.1:8090.
-	// Empty founds a cluster of one.
+	// Join is a list of admin URLs of cluster members, such as http://10.0.0.1:8090. If it
+	// is empty, the node bootstraps a single-node cluster.
 	Join []string `yaml:"join"`
-	// JoinToken lets this node in; hawser token join makes one. A cluster that
-	// founds itself by bootstrap_expect needs none.
+	// JoinToken is the token that authorizes this node to join the cluster. Generate it
+	// with hawser token join. Nodes that bootstrap a cluster through bootstrap_expect do
+	// not need a token.
 	JoinToken Secret `yaml:"join_token"`
-	// Voter says that this node may become one of the voters. Default true. Turn
-	// it off on machines that come and go.
+	// Voter allows this node to become a voter. Default true. Disable it on short-lived
+	// machines.
 	Voter bool `yaml:"voter"`
-	// Zone is the failure domain, such as the availability zone: voters and,
-	// with NATS inside the nodes, stream replicas are spread over zones. Free text.
+	// Zone is the node's failure domain, such as its availability zone. Any text is
+	// accepted. Voters are spread across zones, and so are stream replicas if NATS is
+	// embedded.
 	Zone string `yaml:"zone"`
-	// Weight is the node's part of the sessions, 100 being nominal, when it joins
-	// for the first time. Default 100. Later hawser node weight changes it.
+	// Weight is the node's initial relative share of sessions, where 100 is a normal share.
+	// Default 100. It applies only when the node first joins. Change it later with hawser
+	// node weight.
 	Weight int `yaml:"weight" range:"0..10000"`
-	// Placement is what happens to a client that reaches a node which drains, has
-	// weight 0 or more than its share of the sessions. Default relay, which passes
-	// its bytes on to a node that has room; redirect sends it there (307 or close
-	// 4307), for clients that can reach each node; accept serves it all the same.
+	// Placement selects how a node handles a new client when it is draining, has weight 0
+	// or has more than its share of sessions. Default relay. With relay, the node forwards
+	// the client's traffic to a node with spare capacity. With redirect, it sends the
+	// client to that node (status 307 or close code 4307), which requires that clients can
+	// reach every node. With accept, it serves the client anyway.
 	Placement string `yaml:"placement" enum:"relay,redirect,accept"`
-	// MoveWithin is how long a client may take to move when its node drains or
-	// the cluster is rebalanced; then it is closed with 4307. Default 10s.
+	// MoveWithin is how long a client has to move to another node during a drain or
+	// rebalance. Default 10s. After that, its connection is closed with code 4307.
 	MoveWithin time.Duration `yaml:"move_within" range:"1s..5m" reload:"live"`
-	// TLSCAFile is the PEM file of the authority that signs the certificates of
-	// all nodes; hawser cert makes one.
+	// TLSCAFile is the PEM certificate of the CA that signs all node certificates. Create
+	// it with hawser cert ca.
 	TLSCAFile string `yaml:"tls_ca_file"`
-	// TLSCertFile is this node's PEM certificate, with the URI
-	// hawser://NAME/NODE among its names.
+	// TLSCertFile is this node's PEM certificate. Its subject alternative names must
+	// include the URI hawser://NAME/NODE.
 	TLSCertFile string `yaml:"tls_cert_file"`
-	// TLSKeyFile is the PEM private key of tls_cert_file.
+	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
 }
 
-// Journal is the section journal.
+// Journal holds the keys of the journal section.
 type Journal struct {
-	// Mode is what happens to a client whose connection cannot be written down:
-	// require refuses it with 503; prefer lets it connect after wait, or at once
-	// while NATS takes no records, which follow when it can; off keeps no account.
-	// Default prefer. Without nats.jetstream it is off.
+	// Mode selects how the node handles a new connection that cannot be recorded in the
+	// journal. Default prefer. With require, the connection is rejected with status 503.
+	// With prefer, it is accepted after journal.wait, or immediately while NATS is
+	// unavailable, and the record is written later. The value off disables the journal, as
+	// does disabling nats.jetstream.
 	Mode string `yaml:"mode" enum:"require,prefer,off"`
-	// Wait is how long a client waits for its connection to be written down,
-	// which takes some milliseconds. Default 1s. Longer loses fewer accounts
-	// when NATS is slow and the node dies.
+	// Wait is the maximum time that a new connection waits for its journal record to be
+	// written. Default 1s. A write normally takes a few milliseconds. A longer wait loses
+	// fewer records if the node crashes while NATS is slow.
 	Wait time.Duration `yaml:"wait" range:"10ms..30s"`
-	// Age is how long records are kept. Default 168h, a week. At least the life of
-	// your longest connections: one whose opening is gone cannot be closed for a
-	// node that died.
+	// Age is the retention period of journal records. Default 168h. Set it to at least the
+	// lifetime of your longest connections. If a node crashes, the cluster cannot record
+	// the end of a connection whose opening record has expired.
 	Age time.Duration `yaml:"age" range:"2m..8760h"`
-	// Bytes is how much all records may take; then the oldest go. Default 256MiB,
-	// some two million connections. A dead node's records are read as a whole:
-	// more bytes make it take longer than 10s.
+	// Bytes is the maximum size of the journal. Default 256MiB. The default holds about two
+	// million connections. At the limit, the oldest records are removed. After a node
+	// crashes, all of its records are read, which can take more than 10s with a larger
+	// journal.
 	Bytes Size `yaml:"bytes" range:"1MiB..1TiB"`
-	// Replicas is how many NATS servers hold the records. 0, the default, is 3
-	// where NATS is a cluster of three or more, and else 1.
+	// Replicas is the number of NATS servers that store the journal. 0 means 3 in a NATS
+	// cluster of three or more servers, and 1 otherwise.
 	Replicas int `yaml:"replicas" range:"0..5"`
-	// Queue is how many new connections may wait to be written down. Default
-	// 65536. Beyond it they get 503, or with prefer have no account.
+	// Queue is the maximum number of new connections that wait for a journal write. Default
+	// 65536. Further connections get status 503, or are accepted without a record if mode
+	// is prefer.
 	Queue int `yaml:"queue" range:"1..16777216"`
-	// Events tells applications of each connection on
-	// hw.event.TENANT.session.opened, moved and closed. Default true.
+	// Events enables session events for backends. Default true. They are published on the
+	// NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
 	Events bool `yaml:"events"`
-	// EventRate is how many events per second this node sends. Default 5000. More
-	// are dropped and counted; the records have them all.
+	// EventRate is the maximum number of session events that this node publishes per
+	// second. Default 5000. Excess events are dropped and counted in a metric, but are
+	// still recorded in the journal.
 	EventRate int `yaml:"event_rate" range:"1..1000000"`
 }
 
-// Modes of Journal.
+// Values of Journal.Mode.
 const (
-	JournalRequire = "require" // no account, no connection
-	JournalPrefer  = "prefer"  // the record follows
-	JournalOff     = "off"     // there is none
+	JournalRequire = "require" // reject a connection that cannot be recorded
+	JournalPrefer  = "prefer"  // accept the connection and write the record later
+	JournalOff     = "off"     // disable the journal
 )
 
-// Admin is the section admin.
+// Admin holds the keys of the admin section.
 type Admin struct {
-	// Listen is the address of health, metrics, the console and the cluster's
-	// management. Default 127.0.0.1:8090. Other than loopback needs tokens or
-	// certificates: without them it manages nothing and only tells health and
-	// metrics.
+	// Listen is the address for health checks, metrics, the console and the admin API.
+	// Default 127.0.0.1:8090. On an address other than loopback, the node serves only
+	// health checks and metrics unless tokens or certificates are configured.
 	Listen string `yaml:"listen"`
-	// Tokens let operators manage the cluster: each is NAME:ROLE:HASH, with the role viewer,
-	// operator or admin and the SHA-256 of the token in hex. hawser token admin
-	// makes one. Without any, and without certificates, every program that reaches a
-	// loopback listen is admin. The first one for another listen needs a restart.
+	// Tokens are the bearer tokens that operators use for the admin API. Each entry has the
+	// form NAME:ROLE:HASH, where ROLE is viewer, operator or admin, and HASH is the SHA-256
+	// of the token in hex. Generate a token with hawser token admin. If there are no tokens
+	// and no certificates, any program that can reach a loopback listener has the admin
+	// role. On any other address, adding the first token requires a restart.
 	Tokens []string `yaml:"tokens" reload:"live"`
-	// Certificates let operators in without a token: each is KIND:VALUE:ROLE, with
-	// the kind CN, OU, DNS, EMAIL or URI, as CN:ann:operator. The first that fits
-	// a client's certificate counts. hawser cert client makes one.
+	// Certificates maps client certificates to roles, so that operators need no token. Each
+	// entry has the form KIND:VALUE:ROLE, where KIND is CN, OU, DNS, EMAIL or URI, as in
+	// CN:ann:operator. The first entry that matches the certificate applies. Create a
+	// certificate with hawser cert client.
 	Certificates []string `yaml:"certificates" reload:"live"`
-	// AuditFile gets a line of JSON for each change. Empty means audit.jsonl in
-	// node.data_dir.
+	// AuditFile is the audit log, which gets one line of JSON for each change. Empty means
+	// audit.jsonl in node.data_dir.
 	AuditFile string `yaml:"audit_file"`
-	// AuditBytes is how long audit_file grows before it is renamed; four old ones
-	// stay. Default 64MiB, some 100,000 changes.
+	// AuditBytes is the size at which the audit log is rotated. Default 64MiB. The default
+	// holds about 100,000 changes. Four old files are kept.
 	AuditBytes Size `yaml:"audit_bytes" range:"64KiB..1TiB"`
-	// TLSCertFile is the PEM certificate chain for https:// on listen. Empty
-	// means http://.
+	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. Empty
+	// means plain HTTP.
 	TLSCertFile string `yaml:"tls_cert_file"`
-	// TLSKeyFile is the PEM private key of tls_cert_file.
+	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
-	// TLSClientCAFile has the PEM certificates of the authorities that sign the
-	// clients'. Replaced, it is read again. Empty means that no client is asked for
-	// a certificate. Nodes are known by cluster.tls_ca_file.
+	// TLSClientCAFile is a PEM file with the CAs that sign operators' client certificates.
+	// The node reloads the file when it is replaced. If it is empty, clients are not asked
+	// for a certificate. Other nodes are verified with cluster.tls_ca_file instead.
 	TLSClientCAFile string `yaml:"tls_client_ca_file"`
-	// Pprof serves Go profiles at /debug/pprof. Default false. Profiles show
-	// memory contents to every program that can reach admin.listen.
+	// Pprof enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
+	// contents to any program that can reach admin.listen.
 	Pprof bool `yaml:"pprof"`
 }
 
-// Guarded reports whether managing needs a token or a certificate.
+// Guarded reports whether the admin API requires a token or a client certificate.
 func (a Admin) Guarded() bool { return len(a.Tokens) > 0 || len(a.Certificates) > 0 }
 
-// Default is what `hawser serve` runs without file, environment and
-// flags. It does not validate yet: the section auth needs a key, or
-// allow_anonymous.
+// Default returns the configuration of `hawser serve` before any source is applied. It does
+// not pass validation until the auth section has a key or allows anonymous clients.
 func Default() Config {
 	return Config{
 		Node: Node{
@@ -316,23 +334,22 @@ func Default() Config {
 	}
 }
 
-// Dev is what `hawser dev` runs: Default with the demo page, text
-// logs, no token needed, and publications by clients sent to the channel.
-// Channels have history, so that a page that was away has what it missed; those
-// whose name begins with "fire." do not. It is for loopback only: see CheckDev.
+// Dev returns the configuration of `hawser dev`. It differs from Default by enabling the
+// demo page, text logs, anonymous clients and client publications. All channels have
+// history, except those whose name starts with "fire.". The configuration is safe only on
+// loopback; see CheckDev.
 //
-// Pages that this machine serves may connect, from any port. A page opened as a
-// file may not: its origin is null, which any site can obtain with a sandboxed
-// frame.
+// Pages served from this machine may connect, on any port. A page opened from a file may
+// not, because its origin is null, which any site can obtain with a sandboxed frame.
 func Dev() Config {
 	c := Default()
 	c.Node.LogFormat = "text"
-	// A laptop that compiles stops for longer than any leader is gone: all nodes
-	// are in one process.
+	// All nodes run in one process, so a silent leader usually means that the machine is
+	// busy. A long timeout avoids needless elections.
 	c.Cluster.LeaderTimeout = 5 * time.Second
 	c.Edge.Demo = true
 	c.Edge.Origins = []string{weborigin.Local, "file://"}
-	c.Edge.MaxConnections = 0 // no line about the limits of a laptop
+	c.Edge.MaxConnections = 0 // avoids a warning about a low open file limit
 	c.Auth.AllowAnonymous = true
 	c.Applications.Keys = []string{devAppKey()}
 	c.Channels = []ChannelRule{
@@ -342,7 +359,7 @@ func Dev() Config {
 	return c
 }
 
-// Level is log_level as slog has it. Info when log_level is not valid.
+// Level returns node.log_level as a slog.Level, or slog.LevelInfo if the value is invalid.
 func (c Node) Level() slog.Level {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(c.LogLevel)); err != nil {

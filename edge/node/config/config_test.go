@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files in testdata")
+var rewrite = flag.Bool("rewrite", false, "regenerate the configuration reference")
 
 const (
 	goodSecret  = "0123456789abcdef0123456789abcdef"
@@ -284,7 +284,11 @@ func wantBad(t *testing.T, k Key, breakIt func(reflect.Value)) {
 	c := good()
 	v := reflect.ValueOf(&c).Elem().FieldByIndex(k.index)
 	breakIt(v)
-	want := fmt.Sprintf("%s %s: want %s", k.Path, format(v), k.Accepts)
+	accepted := k.Accepts
+	if low, high, isRange := strings.Cut(accepted, " to "); isRange {
+		accepted = "between " + low + " and " + high
+	}
+	want := fmt.Sprintf("%s %s: must be %s", k.Path, format(v), accepted)
 	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%s = %s: got %v, want %s", k.Path, format(v), err, want)
 	}
@@ -457,7 +461,7 @@ func TestMarkdownGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden := filepath.Join("..", "..", "..", "deploy", "manual", "reference", "configuration.md")
-	if *update {
+	if *rewrite {
 		if err := os.WriteFile(golden, got.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -467,7 +471,7 @@ func TestMarkdownGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got.Bytes(), want) {
-		t.Errorf("%s is stale: run go test ./edge/node/config -run Golden -update and read the diff", golden)
+		t.Errorf("%s is stale: run go test ./edge/node/config -run Golden -rewrite and read the diff", golden)
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// decode sets v from a YAML node. Environment and flags come here as nodes
-// too, so that one value means the same wherever it is written.
+// decode sets v from a YAML node. Environment variables and flags are also converted to
+// nodes, so that a value is parsed the same way in every source.
 func decode(n *yaml.Node, v reflect.Value) error {
 	n = deref(n)
 	switch v.Interface().(type) {
@@ -32,10 +32,10 @@ func decode(n *yaml.Node, v reflect.Value) error {
 		return decodeItems(n, v, "route", `[{rpc: "shop.*", grpc: "grpc://127.0.0.1:9000/shop.v1.Shop"}]`, decodeRoute)
 	}
 	if n.Kind != yaml.ScalarNode {
-		return fmt.Errorf("want one value, found a %s", kindName(n))
+		return fmt.Errorf("expected a single value, found %s", kindName(n))
 	}
 	if n.Tag == "!!null" {
-		return errors.New(`no value: give one, write "" for none, or remove the key`)
+		return errors.New(`missing value: set a value, write "" for an empty value, or remove the key`)
 	}
 	return decodeText(n.Value, v)
 }
@@ -51,14 +51,14 @@ func decodeText(text string, v reflect.Value) error {
 	case *int:
 		i, err := strconv.Atoi(strings.TrimSpace(text))
 		if err != nil {
-			return wrapValue(text, errors.New("want a whole number"))
+			return wrapValue(text, errors.New("must be a whole number"))
 		}
 		*x = i
 		return nil
 	case *bool:
 		b, err := strconv.ParseBool(text)
 		if err != nil {
-			return wrapValue(text, errors.New("want true or false"))
+			return wrapValue(text, errors.New("must be true or false"))
 		}
 		*x = b
 		return nil
@@ -67,7 +67,8 @@ func decodeText(text string, v reflect.Value) error {
 	return nil
 }
 
-// lineError is an error below the line of its key.
+// lineError is an error inside a multi-line value. It records the line of the error, which
+// is more precise than the line of the key.
 type lineError struct {
 	line int
 	err  error
@@ -76,7 +77,7 @@ type lineError struct {
 func (e *lineError) Error() string { return e.err.Error() }
 func (e *lineError) Unwrap() error { return e.err }
 
-// wrapValue puts the offending text in front of err.
+// wrapValue prefixes err with the invalid text.
 func wrapValue(text string, err error) error {
 	if err != nil {
 		err = fmt.Errorf("%q: %w", text, err)
@@ -91,14 +92,14 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 		for _, item := range n.Content {
 			item = deref(item)
 			if item.Kind != yaml.ScalarNode || item.Tag == "!!null" {
-				return fmt.Errorf("want a list of texts, found a %s in it", kindName(item))
+				return fmt.Errorf("expected a list of strings, but an item is %s", kindName(item))
 			}
 			items = append(items, item.Value)
 		}
 	case n.Kind == yaml.ScalarNode && n.Tag != "!!null":
 		items = splitList(n.Value)
 	default:
-		return fmt.Errorf("want a list such as [a, b], found %s", kindName(n))
+		return fmt.Errorf("expected a list such as [a, b], found %s", kindName(n))
 	}
 	v.SetZero() // nil when empty, as in Default
 	for _, item := range items {
@@ -107,7 +108,7 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// splitList cuts "a, b" into its items; "" has none.
+// splitList splits a comma-separated list and drops empty items.
 func splitList(text string) []string {
 	var items []string
 	for item := range strings.SplitSeq(text, ",") {
@@ -118,18 +119,18 @@ func splitList(text string) []string {
 	return items
 }
 
-// decodeItems takes a sequence of mappings, or the same as YAML in a text,
-// which is how environment and flags bring it.
+// decodeItems decodes a list of mappings. It also accepts a string that contains the list
+// in YAML, which is the form used by environment variables and flags.
 func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, decodeOne func(*yaml.Node, *T) error) error {
 	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
 		var document yaml.Node
 		if err := yaml.Unmarshal([]byte(n.Value), &document); err != nil || len(document.Content) == 0 {
-			return errors.New("want a list such as " + example)
+			return errors.New("expected a list such as " + example)
 		}
 		n = deref(document.Content[0])
 	}
 	if n.Kind != yaml.SequenceNode {
-		return fmt.Errorf("want a list of %ss, found %s", what, kindName(n))
+		return fmt.Errorf("expected a list of %ss, found %s", what, kindName(n))
 	}
 	var items []T // nil when empty, as in Default
 	for i, item := range n.Content {
@@ -145,7 +146,7 @@ func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, dec
 
 func decodeRule(n *yaml.Node, rule *ChannelRule) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("want a mapping with pattern and subscribe, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with pattern and subscribe, found %s", kindName(n))
 	}
 	*rule = ChannelRule{Publish: Refuse}
 	if err := decodeFields(n, reflect.ValueOf(rule).Elem()); err != nil {
@@ -159,7 +160,7 @@ func decodeRule(n *yaml.Node, rule *ChannelRule) error {
 
 func decodePath(n *yaml.Node, rule *PathRule) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("want a mapping with path, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with path, found %s", kindName(n))
 	}
 	return decodeFields(n, reflect.ValueOf(rule).Elem())
 }
@@ -174,7 +175,7 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 			return &lineError{n.Content[i].Line, fmt.Errorf("unknown key %q%s", name, spell.DidYouMean(name, keys))}
 		}
 		if seen[name] {
-			return &lineError{n.Content[i].Line, fmt.Errorf("%s is there twice", name)}
+			return &lineError{n.Content[i].Line, fmt.Errorf("duplicate key %q", name)}
 		}
 		seen[name] = true
 		if err := decode(n.Content[i+1], v.Field(index)); err != nil {
@@ -184,7 +185,7 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// keysOf are the keys of a struct, in the order of its fields.
+// keysOf returns the YAML keys of a struct type in field order.
 func keysOf(t reflect.Type) (keys []string) {
 	for _, field := range reflect.VisibleFields(t) {
 		keys = append(keys, yamlName(field))
@@ -192,7 +193,7 @@ func keysOf(t reflect.Type) (keys []string) {
 	return keys
 }
 
-// deref follows a YAML alias (*name) to what it stands for.
+// deref resolves a YAML alias (*name) to its anchor.
 func deref(n *yaml.Node) *yaml.Node {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
@@ -203,11 +204,11 @@ func deref(n *yaml.Node) *yaml.Node {
 func kindName(n *yaml.Node) string {
 	switch {
 	case n.Kind == yaml.MappingNode:
-		return "mapping"
+		return "a mapping"
 	case n.Kind == yaml.SequenceNode:
-		return "list"
+		return "a list"
 	case n.Tag == "!!null":
-		return "nothing"
+		return "an empty value"
 	}
-	return "single value"
+	return "a single value"
 }

@@ -1,15 +1,16 @@
-// Package config is the configuration of a node: its keys with their meaning and
-// defaults, how file, environment and flags are read, and what is refused.
+// Package config defines, loads and validates the configuration of a node.
 //
-// # Vocabulary
+// [Config] has a struct for each section of the YAML file and a field for each key. The
+// comment on a field is the user documentation of its key: the configuration reference, the
+// annotated default file and the flag help are generated from it. [Key] describes one key
+// for those purposes.
 //
-//   - Config has a struct for each section of the file, and a field for each key.
-//     The comment of a field is the documentation of its key.
-//   - Key describes one key, for flags, files and documentation.
-//   - Load merges the sources: flag > environment > file > default.
-//   - Validate reports what cannot work, Warnings what works but is hardly meant.
-//   - Resolve fills in what the machine decides. Live keys change with SIGHUP.
+// [Load] merges the sources. Flags override environment variables, which override node.env,
+// the YAML file and the defaults, in that order. [Config.Validate] reports invalid values,
+// and [Config.Warnings] reports valid values that are probably mistakes. [Config.Resolve]
+// fills in the values that depend on the machine. Keys that are marked as live can be
+// reloaded with SIGHUP.
 //
-// The package opens nothing and has no goroutines. How the keys become the
-// configurations of other packages is for package node.
+// The package reads files but opens no sockets and starts no goroutines. Package node
+// passes the values on to the node's components.
 package config

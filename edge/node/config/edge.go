@@ -6,187 +6,192 @@ import (
 	"hawser/cluster/fabric"
 )
 
-// Edge is the section edge.
+// Edge holds the keys of the edge section.
 type Edge struct {
-	// Listen is the address that clients connect to. Default 127.0.0.1:8080.
-	// Use :8080 for all interfaces; port 0 picks a free one.
+	// Listen is the address that clients connect to. Default 127.0.0.1:8080. Use :8080 to
+	// listen on all interfaces. Port 0 selects a free port.
 	Listen string `yaml:"listen"`
-	// Engine is how sockets are read. Default auto. poll serves plain TCP on
-	// Linux with one epoll loop per CPU, at a tenth of the memory; goroutine
-	// reads each connection on a goroutine of its own, and is for TLS in this
-	// process and other systems. auto takes poll where it can.
+	// Engine selects how the node reads client sockets. Default auto. The poll engine uses
+	// one epoll loop per CPU and needs far less memory, but supports only plain TCP on
+	// Linux. The goroutine engine uses one goroutine per connection and also supports TLS
+	// and other operating systems. With auto, the node uses poll whenever it can.
 	Engine string `yaml:"engine" enum:"auto,poll,goroutine"`
-	// Origins are the web pages that may connect, such as
-	// https://app.example.org; https://*.example.org allows its subdomains.
-	// Empty allows only pages of the same host. loopback allows pages of the
-	// visitor's own machine, on any port, and file:// allows Electron and Cordova
-	// apps. "*" allows every site, and so does null, because any site can embed a
-	// sandboxed frame; both are unsafe if a cookie identifies the user. Clients
-	// that send no Origin header, as programs do, always pass.
+	// Origins are the origins of the web pages that may connect, such as
+	// https://app.example.org. The pattern https://*.example.org allows subdomains. If the
+	// list is empty, only pages from the same host may connect. The entry loopback allows
+	// pages served from the visitor's own machine on any port, and file:// allows Electron
+	// and Cordova apps. The entry "*" allows every site. So does null, because any site can
+	// embed a sandboxed frame. Both are unsafe if a cookie identifies the user. Clients
+	// that send no Origin header, such as non-browser programs, are always allowed.
 	Origins []string `yaml:"origins" reload:"live"`
-	// StreamSecret is whether commands for an event stream, the SDKs' fallback
-	// without WebSocket, must carry the stream's secret. Default optional, which
-	// also accepts SDKs of release 0.1. They identify a stream only by its URL, so
-	// a reader of a proxy's access log can act as their user. Set required when
-	// hawser_edge_stream_commands_total{kind="name"} no longer increases.
+	// StreamSecret selects whether commands for an event stream (SSE) must carry the
+	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket
+	// is unavailable. The value optional also accepts SDKs from release 0.1, which identify
+	// a stream only by its URL, so anyone who can read a proxy's access log can act as
+	// their user. Switch to required once hawser_edge_stream_commands_total{kind="name"}
+	// stops increasing.
 	StreamSecret string `yaml:"stream_secret" enum:"optional,required"`
-	// HeaderTimeout is how long a client may take to send its HTTP request.
-	// Default 5s. It ends slowloris connections (RFC 9110 §15.5.9, 408).
+	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. It
+	// protects against slowloris attacks; a slower client gets status 408.
 	HeaderTimeout time.Duration `yaml:"header_timeout" range:"100ms..1m"`
-	// MaxHeaderBytes is the largest HTTP request, line and headers together.
-	// Default 24KiB. Larger gets 431. A token in a header counts, and cookies of the
-	// same site.
+	// MaxHeaderBytes is the maximum size of an HTTP request line and its headers. Default
+	// 24KiB. A larger request gets status 431. Tokens in headers and the site's cookies
+	// count toward the limit.
 	MaxHeaderBytes Size `yaml:"max_header_bytes" range:"1KiB..1MiB"`
-	// ConnectTimeout is how long a client may take from the upgrade to a
-	// finished connect command. Default 10s. Then it is closed with 4440.
+	// ConnectTimeout is the time limit for a client to complete the connect command after
+	// the upgrade. Default 10s. A slower client is closed with code 4440.
 	ConnectTimeout time.Duration `yaml:"connect_timeout" range:"1s..5m"`
-	// PingInterval is how long a connection may be silent before the server
-	// pings it. Default 25s. Shorter costs phones battery; longer lets idle
-	// connections be cut by balancers and NATs, many of which do so at 60s.
+	// PingInterval is how long a connection can be idle before the server sends a ping.
+	// Default 25s. A shorter interval drains phone batteries. A longer interval risks the
+	// idle timeouts of load balancers and NAT gateways, which are often 60s.
 	PingInterval time.Duration `yaml:"ping_interval" range:"100ms..10m"`
-	// PongTimeout is how long after a ping a client may stay silent before it
-	// is closed with 4408. Default 10s. Shorter finds dead peers sooner; longer
-	// forgives phones in tunnels. Must be below ping_interval.
+	// PongTimeout is how long the server waits for a response to a ping. Default 10s. After
+	// that, it closes the connection with code 4408. A shorter timeout detects dead
+	// connections sooner, and a longer one tolerates brief losses of mobile signal. It must
+	// be less than ping_interval.
 	PongTimeout time.Duration `yaml:"pong_timeout" range:"50ms..5m"`
-	// CloseTimeout is how long the server waits for the client's close frame,
-	// and for the last bytes to leave, before it cuts the TCP connection.
-	// Default 5s.
+	// CloseTimeout is how long the server waits for the close handshake before it closes
+	// the TCP connection. Default 5s. This includes the time to send any remaining data.
 	CloseTimeout time.Duration `yaml:"close_timeout" range:"100ms..1m"`
-	// MaxMessageBytes is the largest message that a client may send, all its
-	// fragments together. Default 64KiB. Larger is closed with 1009.
+	// MaxMessageBytes is the maximum size of a client message, including all of its
+	// fragments. Default 64KiB. A larger message closes the connection with code 1009.
 	MaxMessageBytes Size `yaml:"max_message_bytes" range:"128B..64MiB"`
-	// MaxFrameBytes is the largest single frame that a client may send. 0 means
-	// max_message_bytes, and it cannot be above it.
+	// MaxFrameBytes is the maximum size of a single WebSocket frame from a client. It
+	// cannot exceed max_message_bytes. 0 means max_message_bytes.
 	MaxFrameBytes Size `yaml:"max_frame_bytes" range:"0B..64MiB"`
-	// Compression offers permessage-deflate (RFC 7692) to clients. Default off.
-	// on saves most of the bytes of long JSON messages; each publication is
-	// compressed once for all its readers of a protocol, at a few µs per KiB.
+	// Compression enables permessage-deflate (RFC 7692) for clients that support it.
+	// Default off. It greatly reduces the size of long JSON messages. Each publication is
+	// compressed once for all subscribers that use the same protocol.
 	Compression string `yaml:"compression" enum:"off,on"`
-	// CompressionMinBytes is how long a message must be to be compressed.
-	// Default 512B. Shorter ones gain too little.
+	// CompressionMinBytes is the minimum size of a message that is compressed. Default
+	// 512B. Compressing shorter messages saves little.
 	CompressionMinBytes Size `yaml:"compression_min_bytes" range:"0B..64MiB"`
-	// MaxConnections is how many connections this node accepts; more get 503.
-	// Default 100000. 0 means as many as the limit of open files (ulimit -n) has
-	// room for, which is the most in any case. Each takes one file; a quarter of
-	// a small limit, and 1000 of a large one, are kept for NATS, operators and
-	// the disk.
+	// MaxConnections is the maximum number of client connections on this node. Default
+	// 100000. Further clients get status 503. The open file limit (ulimit -n) always caps
+	// this number, and 0 means that it is the only limit. Each connection uses one file
+	// descriptor. The node reserves a quarter of the descriptors, up to 1000, for NATS, the
+	// admin API and files.
 	MaxConnections int `yaml:"max_connections" range:"0..10000000" reload:"live"`
-	// MaxConnectionsPerIP is how many connections one client address may hold;
-	// more get 429. 0 is no limit. Offices and mobile carriers put thousands of
-	// users behind one address, and a balancer in front puts all of them, unless
-	// proxy_protocol_from or forwarded_from has it.
+	// MaxConnectionsPerIP is the maximum number of connections from one IP address. Further
+	// connections get status 429. 0 means no limit. Offices and mobile carriers can put
+	// thousands of users behind one address. Behind a load balancer, all clients share its
+	// address unless you list it in proxy_protocol_from or forwarded_from.
 	MaxConnectionsPerIP int `yaml:"max_connections_per_ip" range:"0..10000000" reload:"live"`
-	// AcceptRate is how many new connections per second this node takes; more
-	// get 503 with Retry-After. Default 2000. 0 is no limit. It keeps a
-	// reconnect storm from starving the connections that are up.
+	// AcceptRate is the maximum number of new connections per second on this node. Default
+	// 2000. Excess connections get status 503 with a Retry-After header. 0 means no limit.
+	// The limit keeps a reconnect storm from starving established connections.
 	AcceptRate int `yaml:"accept_rate" range:"0..1000000" reload:"live"`
-	// AcceptBurst is how many new connections may come at once before
-	// accept_rate bites. Default 2000.
+	// AcceptBurst is the number of new connections allowed in a burst before accept_rate
+	// applies. Default 2000.
 	AcceptBurst int `yaml:"accept_burst" range:"1..1000000" reload:"live"`
-	// ProxyProtocolFrom are the addresses or networks of balancers that send a PROXY
-	// protocol header of version 1 or 2, such as 10.0.0.0/8. They must send it, and limits per
-	// address then count the client it names. Empty means none.
+	// ProxyProtocolFrom are the addresses or networks of load balancers that send a PROXY
+	// protocol header, such as 10.0.0.0/8. Versions 1 and 2 are supported. Connections from
+	// these addresses must start with the header, and per-address limits apply to the
+	// client address in it.
 	ProxyProtocolFrom []string `yaml:"proxy_protocol_from"`
-	// ForwardedFrom are the addresses or networks of HTTP proxies in front, such as
-	// 127.0.0.1 for nginx, Caddy or Apache on this machine. Their X-Forwarded-For
-	// header names the client, for limits per address, logs and hooks. Empty means
-	// none: then that header counts for nothing, as any client could write it.
+	// ForwardedFrom are the addresses or networks of trusted HTTP proxies. For example, use
+	// 127.0.0.1 for nginx, Caddy or Apache on the same machine. The node uses their
+	// X-Forwarded-For header as the client address in limits, logs and hooks. It ignores
+	// the header from any other address, because clients can forge it.
 	ForwardedFrom []string `yaml:"forwarded_from"`
-	// BalancerTimeout is after how long the balancer in front cuts a silent
-	// connection. Default 0s, for none. It must be above ping_interval and
-	// pong_timeout together, or it cuts before a ping can find dead clients.
+	// BalancerTimeout is the idle timeout of the load balancer in front of the node.
+	// Default 0s, which means none. It must be greater than ping_interval plus
+	// pong_timeout, or the load balancer closes idle connections before the node can check
+	// them.
 	BalancerTimeout time.Duration `yaml:"balancer_timeout" range:"0s..24h"`
-	// BalancerListen is where balancers ask how this node is and how much it
-	// takes, such as :8091: HAProxy by an agent check, others by HTTP or gRPC
-	// health checks. Envoy and gRPC clients follow the ring there by xDS. Empty
-	// means nowhere. It needs no token and tells nothing secret; let a firewall
-	// pass it from the balancers. hawser front writes their configuration.
+	// BalancerListen is the address at which load balancers query the node's health and
+	// weight, such as :8091. Empty disables it. It serves HAProxy agent checks, HTTP and
+	// gRPC health checks, and xDS for Envoy and gRPC clients. It requires no token and
+	// exposes no secrets. Allow the load balancers to reach it through your firewall, and
+	// generate their configuration with hawser front.
 	BalancerListen string `yaml:"balancer_listen"`
-	// RateMessages is how many commands per second one connection may send.
-	// Default 100. 0 is no limit. Above it commands get error 429, and a client
-	// that goes on is closed with 4429.
+	// RateMessages is the maximum number of commands per second on one connection. Default
+	// 100. 0 means no limit. Excess commands get error 429, and a client that keeps
+	// exceeding the limit is closed with code 4429.
 	RateMessages int `yaml:"rate_messages" range:"0..1000000"`
-	// RateBurst is how many commands may come at once before rate_messages
-	// bites. Default 200. Reconnecting clients subscribe to all their channels
+	// RateBurst is the number of commands allowed in a burst before rate_messages applies.
+	// Default 200. Allow for reconnecting clients, which subscribe to all of their channels
 	// at once.
 	RateBurst int `yaml:"rate_burst" range:"1..1000000"`
-	// RateBytes is how many bytes per second one connection may send. Default
-	// 1MiB. 0 is no limit. Two seconds' worth may come at once; above it commands
-	// get error 429, as with rate_messages.
+	// RateBytes is the maximum number of bytes per second that one connection may send.
+	// Default 1MiB. 0 means no limit. A burst may use two seconds of the allowance. Excess
+	// commands get error 429, as with rate_messages.
 	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB"`
-	// OutboxBytes is how much may wait for one client that reads slowly before
-	// the slow rule of the channel applies: by default it is closed with 4413.
-	// Default 256KiB. More forgives slow phones and costs memory only while they
-	// lag. At least max_message_bytes.
+	// OutboxBytes is the maximum size of the send queue of one connection. Default 256KiB.
+	// At the limit, the channel rule's slow policy applies, which by default closes the
+	// connection with code 4413. A larger queue tolerates slower clients and uses memory
+	// only while they lag. It must be at least max_message_bytes.
 	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB"`
-	// OutboxTotalBytes is how much may wait for all slow clients together before
-	// those with the most waiting give way: what their channels' slow rule lets
-	// go is dropped, others are closed with 4413. Default 256MiB. A message
-	// counts once for each client that it waits for, so memory stays below it.
+	// OutboxTotalBytes is the maximum total size of all send queues on this node. Default
+	// 256MiB. At the limit, the slow policy is applied to the clients with the longest
+	// queues, which either drops publications or closes the connection with code 4413. A
+	// message counts once for each queue that holds it, so actual memory use is lower.
 	OutboxTotalBytes Size `yaml:"outbox_total_bytes" range:"4KiB..1TiB"`
-	// RecoveryBytes is how much may wait for one client beside outbox_bytes
-	// while it gets what it missed of channels with history. Default 1MiB. A
-	// subscription that would need more is answered with recovered false.
+	// RecoveryBytes is the extra send queue space for a client that is recovering missed
+	// publications. Default 1MiB. It is in addition to outbox_bytes. If a subscription
+	// needs more, the subscribe reply has recovered set to false.
 	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB"`
-	// RecoveryMessages is how many publications a client may have missed of one
-	// channel and still get them. Default 1000. A client that missed more is
-	// answered with recovered false.
+	// RecoveryMessages is the maximum number of missed publications that a client can
+	// recover in one channel. Default 1000. If the client missed more, the subscribe reply
+	// has recovered set to false.
 	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000"`
-	// HotBytes is how much of the last minute of one channel with history stays
-	// in memory, for clients that come back. Default 1MiB. What is older, or does
-	// not fit, is asked of NATS.
+	// HotBytes is the size of the in-memory history cache of one channel. Default 1MiB. The
+	// cache holds up to the last minute of publications for reconnecting clients. Anything
+	// else is read from NATS.
 	HotBytes Size `yaml:"hot_bytes" range:"0B..1GiB"`
-	// HotTotalBytes is the same for all channels together; beyond it the channel
-	// that has been quiet longest gives way. Default 64MiB. At least hot_bytes.
+	// HotTotalBytes is the total size of the history caches of all channels. Default 64MiB.
+	// At the limit, the channel that has been idle longest is evicted. It must be at least
+	// hot_bytes.
 	HotTotalBytes Size `yaml:"hot_total_bytes" range:"0B..1TiB"`
-	// MaxChannels is how many channels one connection may subscribe to; more
-	// get error 429. Default 128.
+	// MaxChannels is the maximum number of subscriptions on one connection. Default 128.
+	// Further subscribe commands get error 429.
 	MaxChannels int `yaml:"max_channels" range:"1..10000"`
-	// MaxRPCInFlight is how many rpc calls and history requests of one connection
-	// may wait for their answers, together; more get error 429. Default 16.
+	// MaxRPCInFlight is the maximum combined number of pending RPCs and history requests on
+	// one connection. Default 16. Further requests get error 429.
 	MaxRPCInFlight int `yaml:"max_rpc_in_flight" range:"1..10000"`
-	// Shards is how many parts the connections are split into, each fanned out
-	// by its own actor. 0 means one per CPU (GOMAXPROCS).
+	// Shards is the number of groups that connections are divided into for parallel
+	// fan-out. 0 means one per CPU (GOMAXPROCS).
 	Shards int `yaml:"shards" range:"0..1024"`
-	// PresenceGrace is how long a client whose connection was lost stays in the
-	// presence of its channels; one that comes back in time never left. Default
-	// 5s.
+	// PresenceGrace is how long a client remains in presence lists after its connection is
+	// lost. Default 5s. If the client reconnects within this time, no leave event is sent.
 	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h"`
-	// Demo serves the demo page at /. Default false; hawser dev turns it on. The
-	// JavaScript client is at /hawser.js in any case, and for npm at /hawser.tgz.
+	// Demo enables the demo page at /. Default false. It is enabled in hawser dev. The
+	// JavaScript SDK is always served at /hawser.js, and as an npm package at /hawser.tgz.
 	Demo bool `yaml:"demo"`
-	// TLSCertFile is the PEM certificate chain for wss:// in this process.
-	// Empty means plain ws://, for use behind a balancer that ends TLS.
+	// TLSCertFile is the PEM certificate chain for serving wss:// directly. Empty means
+	// plain ws://, for use behind a load balancer that terminates TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
-	// TLSKeyFile is the PEM private key of tls_cert_file.
+	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
-	// HTTP2 lets clients choose HTTP/2, for WebSockets too (RFC 8441), where TLS ends in
-	// this process. Default off. With on, all WebSockets and requests of a browser share
-	// one TCP connection and TLS handshake; each WebSocket counts as a connection.
+	// HTTP2 enables HTTP/2, including WebSockets over HTTP/2 (RFC 8441). Default off. It
+	// requires tls_cert_file. A browser then uses one TCP connection and one TLS handshake
+	// for all of its WebSockets and requests. Each WebSocket still counts as a connection.
 	HTTP2 string `yaml:"http2" enum:"off,on"`
-	// HTTP3 serves programs that open their WebSockets over HTTP/3 (RFC 9220), where TLS
-	// ends in this process. Default off. With on, the node also listens on the UDP port
-	// with the number of edge.listen.
+	// HTTP3 enables WebSockets over HTTP/3 (RFC 9220) for non-browser clients. Default off.
+	// It requires tls_cert_file. The node then also listens on UDP, on the same port number
+	// as edge.listen.
 	HTTP3 string `yaml:"http3" enum:"off,on"`
-	// TLSTickets is where clients resume a TLS session, which saves the server
-	// the signature of a full handshake. Default node, for the node that they left.
-	// cluster is for every node, by keys that the leader renews; set it on all nodes,
-	// with the same auth.resume_secret. It begins when each node is of a release
-	// that knows it, and then no node can go back to an older one.
+	// TLSTickets selects where clients can resume a TLS session, which avoids the cost of a
+	// full handshake. Default node. With node, a ticket is valid only on the node that
+	// issued it. With cluster, it is valid on every node, and the leader rotates the keys.
+	// Set cluster on all nodes, with the same auth.resume_secret. It takes effect once
+	// every node runs a release that supports it. After that, nodes cannot be downgraded to
+	// an older release.
 	TLSTickets TLSTickets `yaml:"tls_tickets" enum:"node,cluster"`
-	// EBPF is whether the node has the kernel say what broke clients' TCP connections,
-	// also after the node has closed them: hawser session autopsy has it. Default auto.
-	// auto asks it where the process has CAP_BPF and CAP_PERFMON, on Linux 5.14 or later.
+	// EBPF selects whether the node uses eBPF to find out why client TCP connections
+	// failed. Default auto. The results appear in hawser session autopsy, and include
+	// failures after the node has closed the socket. With auto, eBPF is used on Linux 5.14
+	// or later if the process has CAP_BPF and CAP_PERFMON.
 	EBPF string `yaml:"ebpf" enum:"auto,off"`
 }
 
-// TLSTickets says which nodes can open a TLS session ticket.
+// TLSTickets selects which nodes can decrypt a TLS session ticket.
 type TLSTickets string
 
-// The choices.
+// Values of TLSTickets.
 const (
-	NodeTickets    TLSTickets = "node"    // the one that made it
-	ClusterTickets TLSTickets = "cluster" // all
+	NodeTickets    TLSTickets = "node"    // only the node that issued the ticket
+	ClusterTickets TLSTickets = "cluster" // every node
 )
 
 func defaultEdge() Edge {

@@ -16,9 +16,9 @@ import (
 	"hawser/proto/textfile"
 )
 
-// serviceLink matches the variables that Kubernetes puts into every container
-// for a Service named hawser or hawser-*; they are not meant for us.
-// https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables
+// serviceLink matches the variables that Kubernetes adds to every container for a Service
+// named hawser or hawser-*. They are not hawser settings. See
+// https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables.
 var serviceLink = regexp.MustCompile(`^HAWSER_([A-Z0-9_]+_)?(SERVICE_HOST=.*|SERVICE_PORT(_[A-Z0-9_]+)?=.*|PORT(_[0-9]+_(TCP|UDP|SCTP))?=[a-z]+://.*|PORT_[0-9]+_(TCP|UDP|SCTP)_(PROTO|PORT|ADDR)=.*)$`)
 
 func (l *loader) addEnviron(environ []string) {
@@ -28,7 +28,7 @@ func (l *loader) addEnviron(environ []string) {
 	}
 }
 
-// addVariable adds a NAME=value, if it is a setting.
+// addVariable adds an entry of the form NAME=value if NAME is a setting.
 func (l *loader) addVariable(entry string, from origin) {
 	name, value, _ := strings.Cut(entry, "=")
 	if strings.HasPrefix(name, otlp.Prefix) {
@@ -37,7 +37,7 @@ func (l *loader) addVariable(entry string, from origin) {
 	}
 	if key, ok := l.byEnv[name]; ok && value != "" {
 		l.add(setting{key, scalar(value), from})
-	} else if meant, slip := slipOf(entry, l.byEnv); slip {
+	} else if meant, typo := detectTypo(entry, l.byEnv); typo {
 		l.fail(from, "unknown environment variable%s", spell.DidYouMean(meant, []string{meant}))
 	}
 }
@@ -50,8 +50,8 @@ func envNames(keys []Key) map[string]Key {
 	return byEnv
 }
 
-// isForeign reports whether a NAME=value of the environment is neither a
-// setting nor a variable of another command.
+// isForeign reports whether an environment entry has the HAWSER_ prefix but is not used by
+// any hawser command.
 func isForeign(entry string, byEnv map[string]Key) bool {
 	name, value, _ := strings.Cut(entry, "=")
 	if !strings.HasPrefix(name, envPrefix) || value == "" || serviceLink.MatchString(entry) {
@@ -61,12 +61,12 @@ func isForeign(entry string, byEnv map[string]Key) bool {
 	return !known && name != FileEnv && !slices.Contains(adminEnvs, name)
 }
 
-// slipOf reports whether a variable that is no setting must have been meant as
-// one, and as which; "" when that is not clear. It looks like one when it is
-// misspelt, begins with a section, or only lacks its section. Images, platforms
-// and applications have variables of their own, such as HAWSER_VERSION or
-// HAWSER_URL: a single word is one of those.
-func slipOf(entry string, byEnv map[string]Key) (meant string, slip bool) {
+// detectTypo reports whether an unknown variable was probably meant as a setting. It also
+// returns the name of that setting, or "" if the name is unclear. A variable counts as a
+// typo if it is close to a known name, starts with a section name, or lacks only the
+// section name. Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed to
+// belong to an image, a platform or an application.
+func detectTypo(entry string, byEnv map[string]Key) (meant string, typo bool) {
 	if !isForeign(entry, byEnv) {
 		return "", false
 	}
@@ -88,27 +88,27 @@ func slipOf(entry string, byEnv map[string]Key) (meant string, slip bool) {
 	return "", section
 }
 
-// EnvironWarnings names the variables that begin with HAWSER_ and are taken to
-// be another program's, for the log at start and for config check.
+// EnvironWarnings returns a warning that lists the ignored variables with the HAWSER_
+// prefix. The node logs it at startup, and `hawser config check` prints it.
 func EnvironWarnings(environ []string) []string {
 	byEnv := envNames(Keys(Default()))
 	var ignored []string
 	for _, entry := range slices.Sorted(slices.Values(environ)) {
-		if _, slip := slipOf(entry, byEnv); !slip && isForeign(entry, byEnv) {
+		if _, typo := detectTypo(entry, byEnv); !typo && isForeign(entry, byEnv) {
 			name, _, _ := strings.Cut(entry, "=")
-			ignored = append(ignored, strings.Trim(strconv.Quote(name), `"`)) // for a terminal
+			ignored = append(ignored, strings.Trim(strconv.Quote(name), `"`)) // escape control characters
 		}
 	}
 	if len(ignored) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("environment: %s: no setting has this name, so it is ignored; hawser config doc lists them all", strings.Join(ignored, ", "))}
+	return []string{fmt.Sprintf("environment: ignoring %s: no such setting; run hawser config doc to list all settings", strings.Join(ignored, ", "))}
 }
 
-// EnvFile is the file of variables that belongs to a configuration file: beside
-// it, in the format of systemd's EnvironmentFile=. It has what differs from node
-// to node. hawser.service gives it to the process as well; read here, it also
-// counts for a command in a shell, and is read again by a reload.
+// EnvFile returns the path of node.env, the environment file in the same directory as the
+// configuration file. It holds the settings that differ between nodes, in the format of
+// systemd's EnvironmentFile=. The unit hawser.service also passes it to the process.
+// Reading it here makes it apply to shell commands and to reloads too.
 func EnvFile(config string) string {
 	if config == "" {
 		return ""
@@ -116,8 +116,8 @@ func EnvFile(config string) string {
 	return filepath.Join(filepath.Dir(config), "node.env")
 }
 
-// WithoutEnvFile is environ without what the file at path has put into it, so
-// that the file counts when it changes later.
+// WithoutEnvFile returns environ without the HAWSER_ variables that came from the file at
+// path. Otherwise those variables would override later changes to the file.
 func WithoutEnvFile(environ []string, path string) []string {
 	text, err := textfile.Read(path)
 	if path == "" || err != nil {
@@ -132,7 +132,7 @@ func WithoutEnvFile(environ []string, path string) []string {
 	return own
 }
 
-// addEnvFile adds the settings of an environment file, if there is one.
+// addEnvFile adds the settings from an environment file, if the file exists.
 func (l *loader) addEnvFile(path string) {
 	if path == "" {
 		return
@@ -142,13 +142,13 @@ func (l *loader) addEnvFile(path string) {
 	case errors.Is(err, fs.ErrNotExist):
 		return
 	case errors.Is(err, fs.ErrPermission):
-		l.warn(path + ": not allowed to read it: what it sets may be missing, and changes need a restart")
+		l.warn(path + ": permission denied; its settings may be missing, and changes to it require a restart")
 		return
 	case err != nil:
 		l.fail(origin{layer: layerEnvFile}, "%w", err)
 		return
 	}
-	last := map[string]assignment{} // of two, the second counts, as in systemd
+	last := map[string]assignment{} // the last assignment wins, as in systemd
 	for _, v := range parseEnvFile(text) {
 		last[v.Name] = v
 	}

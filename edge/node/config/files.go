@@ -14,32 +14,31 @@ import (
 	"hawser/proto/textfile"
 )
 
-// readsFile reports whether the key's value is the path of a file that a node
-// reads. That of a secret's file is the secret by now.
+// readsFile reports whether the key's value is the path of a file that the node reads. It
+// is false for the _file key of a secret, whose file the loader has already read.
 func (k Key) readsFile() bool {
 	return strings.HasSuffix(k.Path, fileSuffix) && !k.file && k.Path != "admin.audit_file"
 }
 
-// find returns the file that a path means: a relative one starts at the working
-// directory of the process or, where nothing is there, beside the configuration
-// file.
+// find resolves a relative path. It looks in the working directory first, and then in the
+// directory of the configuration file.
 func (l *loader) find(path string) (found string, err error) {
 	_, err = os.Stat(path)
 	if path == "" || filepath.IsAbs(path) || !errors.Is(err, fs.ErrNotExist) {
 		return path, nil
 	}
-	here, _ := os.Getwd() // for the message only
+	here, _ := os.Getwd() // used only in error messages
 	if l.file == "" {
-		return path, fmt.Errorf("%s: no such file in %s, the working directory", path, here)
+		return path, fmt.Errorf("%s: no such file in the working directory (%s)", path, here)
 	}
 	beside := filepath.Join(filepath.Dir(l.file), path)
 	if _, err := os.Stat(beside); err == nil {
 		return beside, nil
 	}
 	if dir := absolute(filepath.Dir(l.file)); dir != here {
-		return path, fmt.Errorf("%s: no such file in %s, the working directory, nor in %s, beside the configuration", path, here, dir)
+		return path, fmt.Errorf("%s: no such file in the working directory (%s) or the configuration directory (%s)", path, here, dir)
 	}
-	return path, fmt.Errorf("%s: no such file in %s, where the configuration is", path, here)
+	return path, fmt.Errorf("%s: no such file in the configuration directory (%s)", path, here)
 }
 
 func absolute(path string) string {
@@ -47,7 +46,7 @@ func absolute(path string) string {
 	return whole
 }
 
-// findFiles puts the files that a setting names in the place of relative paths.
+// findFiles resolves the relative file paths in a setting.
 func (l *loader) findFiles(s setting, field reflect.Value) {
 	switch {
 	case s.key.Path == "auth.public_keys":
@@ -73,7 +72,7 @@ func (l *loader) findFiles(s setting, field reflect.Value) {
 	}
 }
 
-// findIn puts the file that a field names in the place of a relative path.
+// findIn resolves the relative file path in a field.
 func (l *loader) findIn(s setting, field reflect.Value) {
 	found, err := l.find(field.String())
 	if err != nil {
@@ -82,7 +81,7 @@ func (l *loader) findIn(s setting, field reflect.Value) {
 	field.SetString(found)
 }
 
-// readSecret reads the file of a secret.
+// readSecret reads a secret from a file and trims surrounding white space.
 func (l *loader) readSecret(key, path string) (string, error) {
 	path, err := l.find(path)
 	if err != nil {
@@ -96,22 +95,23 @@ func (l *loader) readSecret(key, path string) (string, error) {
 	if secret == "" {
 		return "", fmt.Errorf("%s is empty", path)
 	}
-	if isOpen(path) {
-		l.warn(fmt.Sprintf("%s: every user of this machine can read %s: chmod 600 it", key, path))
+	if isWorldReadable(path) {
+		l.warn(fmt.Sprintf("%s: %s is readable by all users; restrict it with chmod 600", key, path))
 	}
 	return secret, nil
 }
 
-// isOpen reports whether all users may read a file of this machine. The secrets
-// that Docker and Kubernetes mount are open inside the container, which has one
-// user: the former in /run/secrets, the latter as links.
-func isOpen(path string) bool {
+// isWorldReadable reports whether all users can read the file. It ignores Docker secrets,
+// which are in /run/secrets, and Kubernetes secrets, which are symbolic links. Both are
+// world-readable only inside a single-user container.
+func isWorldReadable(path string) bool {
 	info, err := os.Lstat(path)
 	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0 &&
 		runtime.GOOS != "windows" && !strings.HasPrefix(absolute(path), "/run/secrets/")
 }
 
-// CheckFiles reports the first file of c that cannot be used, with its key.
+// CheckFiles reads the files that c refers to. It returns an error that names the key of
+// the first unusable file.
 func (c Config) CheckFiles() error {
 	if _, err := c.Verifier(); err != nil {
 		return err

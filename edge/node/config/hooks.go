@@ -13,111 +13,117 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Hooks is the section hooks.
+// Hooks holds the keys of the hooks section.
 type Hooks struct {
-	// URL is the address of the application, such as https://app.example.org/hawser. The node
-	// posts JSON to URL/connect, URL/subscribe and so on. If the path contains {hook}, the
-	// name of the hook replaces it instead. Use grpc:// or grpcs:// for gRPC, and
-	// nats://shop.hooks for NATS requests to shop.hooks.connect and so on. Empty disables hooks.
+	// URL is the backend's hook endpoint, such as https://app.example.org/hawser. Empty
+	// disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the
+	// path contains {hook}, the hook's name is inserted there instead. Use grpc:// or
+	// grpcs:// for gRPC. Use a URL such as nats://shop.hooks to send NATS requests to
+	// shop.hooks.connect and so on.
 	URL string `yaml:"url"`
-	// Token is sent to the application as Authorization: Bearer, so that the application can
-	// authenticate the node.
+	// Token is a bearer token that the node sends in the Authorization header, so that the
+	// backend can authenticate the node.
 	Token Secret `yaml:"token"`
-	// Connect makes the application approve each connection and each new token. Default false.
-	// The application can identify a client without a token by a cookie: see headers.
+	// Connect enables the connect hook, which approves each connection and each refreshed
+	// token. Default false. The backend can use a cookie to identify a client that has no
+	// token; see hooks.headers.
 	Connect bool `yaml:"connect"`
-	// Headers are the headers of a client's handshake that the connect hook receives, such as
-	// Cookie. Empty means none.
+	// Headers are the names of the handshake headers that are forwarded to the connect
+	// hook, such as Cookie.
 	Headers []string `yaml:"headers"`
-	// RPC are patterns, such as shop.*, of the rpc methods that are sent to the rpc hook.
-	// Services on NATS receive all other methods.
+	// RPC is a list of patterns for the RPC methods that are sent to the rpc hook, such as
+	// shop.*. All other methods go to services on NATS.
 	RPC []string `yaml:"rpc"`
-	// Timeout is how long the application may take to respond. Default 3s. It must be below
-	// edge.connect_timeout.
+	// Timeout is the time limit for the backend's response. Default 3s. It must be less
+	// than edge.connect_timeout.
 	Timeout time.Duration `yaml:"timeout" range:"10ms..1m"`
-	// MaxInFlight is how many hook requests this node sends concurrently. Default 1000. Each
-	// session, user and tenant gets only a share of it, and further requests wait in the node.
+	// MaxInFlight is the maximum number of concurrent hook requests from this node. Default
+	// 1000. Each session, user and tenant can use only part of the limit. Further requests
+	// wait in a queue.
 	MaxInFlight int `yaml:"max_in_flight" range:"1..100000"`
-	// Outage is what happens while the application is unreachable or unavailable: refuse tells
-	// clients to retry; allow lets clients with a valid token connect, and lets connected
-	// clients subscribe and publish. Default refuse. An invalid response is never an outage.
+	// Outage is the policy that applies while the hook endpoint is unavailable. Default
+	// refuse. With refuse, clients get an error and should retry. With allow, clients with
+	// a valid token can connect, and connected clients can subscribe and publish. An
+	// invalid response does not count as an outage.
 	Outage string `yaml:"outage" enum:"refuse,allow"`
 }
 
-// Behaviours of Hooks.Outage.
+// Values of Hooks.Outage.
 const (
 	RefuseOutage = "refuse"
 	AllowOutage  = "allow"
 )
 
-// maxHookHeaders bounds what a connection keeps of its handshake until it is open.
+// maxHookHeaders limits the number of handshake headers that a connection retains until it
+// is established.
 const maxHookHeaders = 16
 
-// hooks checks what the application is asked.
+// hooks validates the hooks section and the channel rules that depend on it.
 func (k *checker) hooks(c Config) {
 	h := c.Hooks
 	for i, r := range c.Channels {
 		if r.PublishTo == ToHook && r.Publish != ByApp {
-			k.fail(fmt.Sprintf("channels[%d].publish_to", i), r.PublishTo, "app or channel, because the hook is called only with publish: app")
+			k.fail(fmt.Sprintf("channels[%d].publish_to", i), r.PublishTo, "requires publish: app; otherwise the publish hook is never called")
 		}
 	}
 	if h.URL == "" {
 		for i, r := range c.Channels {
 			if r.Subscribe == ByApp || r.Publish == ByApp {
-				k.fail("hooks.url", "", "the address of the application: channels[%d] has it decide", i)
+				k.fail("hooks.url", "", "required because channels[%d] sets subscribe or publish to app", i)
 				break
 			}
 		}
 		if h.Connect {
-			k.fail("hooks.url", "", "the address of the application, as hooks.connect has it decide")
+			k.fail("hooks.url", "", "required because hooks.connect is enabled")
 		}
 		if len(h.RPC) > 0 {
-			k.fail("hooks.url", "", "the address of the application, as hooks.rpc has it answer")
+			k.fail("hooks.url", "", "required because hooks.rpc is set")
 		}
 		return
 	}
 	if err := hooks.CheckURL(h.URL); err != nil {
-		k.fail("hooks.url", h.URL, "an address such as https://app.example.org/hawser (%v)", err)
+		k.fail("hooks.url", h.URL, "must be a URL such as https://app.example.org/hawser (%v)", err)
 	}
 	if _, byNATS := hooks.Subject(h.URL); byNATS && h.Token != "" {
-		k.fail("hooks.token", "", "none with nats://: the permissions of NATS say who may answer")
+		k.fail("hooks.token", "", "cannot be used with a nats:// URL; use NATS permissions to control access to the hook subjects")
 	}
 	for _, pattern := range h.RPC {
 		if err := names.CheckPattern(pattern); err != nil {
-			k.fail("hooks.rpc", pattern, "a method or a pattern, such as shop.* (%v)", err)
+			k.fail("hooks.rpc", pattern, "must be a method name or a pattern such as shop.* (%v)", err)
 		}
 	}
 	if h.Timeout >= c.Edge.ConnectTimeout {
-		k.fail("hooks.timeout", h.Timeout, "below edge.connect_timeout %s, or clients are closed before the application has answered", textfile.Duration(c.Edge.ConnectTimeout))
+		k.fail("hooks.timeout", h.Timeout, "must be less than edge.connect_timeout (%s), or clients are disconnected before the backend responds", textfile.Duration(c.Edge.ConnectTimeout))
 	}
 	if len(h.Headers) > maxHookHeaders {
-		k.fail("hooks.headers", h.Headers[maxHookHeaders], "at most %d", maxHookHeaders)
+		k.fail("hooks.headers", h.Headers[maxHookHeaders], "must list at most %d headers", maxHookHeaders)
 	}
 	for _, name := range h.Headers {
 		if http.CanonicalHeaderKey(name) == "Authorization" {
-			k.fail("hooks.headers", name, "no Authorization: the node verifies its token, and tells the application the user")
+			k.fail("hooks.headers", name, "must not include Authorization, because the node verifies that token itself and sends the user ID to the backend")
 		} else if strings.HasPrefix(http.CanonicalHeaderKey(name), "Hw-") {
-			k.fail("hooks.headers", name, "none that begins with Hw-: nodes tell the application by those, and a client could send the same")
+			k.fail("hooks.headers", name, "must not include headers that start with Hw-, because the node sets those headers and a client could forge them")
 		} else if !isHeaderName(name) {
-			k.fail("hooks.headers", name, "the name of a header, such as Cookie")
+			k.fail("hooks.headers", name, "must be a header name such as Cookie")
 		}
 	}
 }
 
-// hookWarnings are about what others could read, or do with a cookie.
+// hookWarnings returns warnings about unencrypted hooks and about cookies that any site
+// could use.
 func (c Config) hookWarnings() []string {
 	var all []string
 	if u, err := url.Parse(c.Hooks.URL); err == nil && (u.Scheme == "http" || u.Scheme == "grpc") && !isLoopback(u.Hostname()) {
-		all = append(all, "hooks.url "+c.Hooks.URL+" without TLS: hooks.token and the cookies of clients cross the network readable; use "+u.Scheme+"s://")
+		all = append(all, "hooks.url "+c.Hooks.URL+" does not use TLS: hooks.token and client cookies are sent unencrypted; use "+u.Scheme+"s://")
 	}
 	isCookie := func(name string) bool { return strings.EqualFold(name, "Cookie") }
 	if slices.Contains(c.Edge.Origins, "*") && slices.ContainsFunc(c.Hooks.Headers, isCookie) {
-		all = append(all, "edge.origins *: hooks.headers has Cookie, so a page of any site connects as the user of the browser; name the pages that may")
+		all = append(all, "edge.origins *: hooks.headers includes Cookie, so any site can connect as the browser's user; list the allowed origins instead")
 	}
 	return all
 }
 
-// isHeaderName reports whether s is a token, RFC 9110 §5.6.2.
+// isHeaderName reports whether s is a valid HTTP token (RFC 9110 §5.6.2).
 func isHeaderName(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) })
 }

@@ -14,30 +14,31 @@ import (
 
 // Key describes one setting of Config, for flags, files and documentation.
 type Key struct {
-	Path    string // section.key: in the file, and the flag's name
-	Env     string // its environment variable
-	Type    string // for people: duration, size, whole number, …
-	Default string // as one writes it; "" is empty
-	Accepts string // the range or the words; "" is anything of Type
-	Doc     string // one paragraph, from the field's comment
-	Live    bool   // SIGHUP changes it without a restart
+	Path    string // section.key, which is also the name of the flag
+	Env     string // name of the environment variable
+	Type    string // human-readable type, such as "duration" or "size"
+	Default string // default value in configuration syntax
+	Accepts string // accepted range or values; empty if any value of Type is accepted
+	Doc     string // one paragraph, taken from the field's comment
+	Live    bool   // whether SIGHUP reloads the key
 
-	index []int // of the field in Config
-	file  bool  // the value is the path of a file that holds the Secret
+	index []int // index of the field in Config
+	file  bool  // whether the value is the path of a file that holds a Secret
 }
 
-// Section is the key's first part.
+// Section returns the first component of the key's path.
 func (k Key) Section() string {
 	section, _, _ := strings.Cut(k.Path, ".")
 	return section
 }
 
-// name is the key's last part, as it stands in its section of the file.
+// name returns the last component of the key's path.
 func (k Key) name() string {
 	return k.Path[strings.LastIndexByte(k.Path, '.')+1:]
 }
 
-// slot is what two keys share that set one field: a secret and its _file.
+// slot identifies the field that the key sets. A secret and its _file key have the same
+// slot.
 func (k Key) slot() string {
 	if k.file {
 		return strings.TrimSuffix(k.Path, fileSuffix)
@@ -45,13 +46,13 @@ func (k Key) slot() string {
 	return k.Path
 }
 
-// IsBool reports whether the key is a switch, so that its flag needs no value.
+// IsBool reports whether the key is a boolean, whose flag needs no value.
 func (k Key) IsBool() bool { return k.Type == typeBool }
 
-// IsList reports whether the key takes several values with commas between.
+// IsList reports whether the key accepts a comma-separated list.
 func (k Key) IsList() bool { return k.Type == typeList }
 
-// The words for Key.Type.
+// Values of Key.Type.
 const (
 	typeBool     = "true or false"
 	typeDuration = "duration"
@@ -69,8 +70,8 @@ const (
 	fileSuffix = "_file"
 )
 
-// Keys lists every setting in the order of the file, with base as the
-// defaults. Each secret is followed by its _file key.
+// Keys returns all keys in file order, with defaults taken from base. Each secret is
+// followed by its _file key.
 func Keys(base Config) []Key {
 	defaults := reflect.ValueOf(base)
 	docs := fieldDocs()
@@ -119,13 +120,13 @@ func newKey(prefix string, docs map[string]string, field reflect.StructField, de
 	}
 }
 
-// fileKey is the companion of a secret that names a file instead.
+// fileKey returns the _file key for a secret.
 func fileKey(secret Key) Key {
 	k := secret
 	k.Path += fileSuffix
 	k.Env = envName(k.Path)
 	k.Type = typePath
-	k.Doc = "The file that holds " + secret.name() + ", instead of the secret itself. Spaces and line ends around it are cut off."
+	k.Doc = "A file to read " + secret.name() + " from. Leading and trailing white space is ignored."
 	k.file = true
 	return k
 }
@@ -177,7 +178,7 @@ func accepts(field reflect.StructField) string {
 	return low + " to " + high
 }
 
-// orWords joins words as a sentence does: a, b or c.
+// orWords joins words in the form "a, b or c".
 func orWords(words []string) string {
 	last := len(words) - 1
 	if last == 0 {
@@ -186,7 +187,7 @@ func orWords(words []string) string {
 	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
-// format is v as one writes it in the file, on one line.
+// format returns v in configuration syntax, on one line.
 func format(v reflect.Value) string {
 	switch x := v.Interface().(type) {
 	case time.Duration:
@@ -209,16 +210,16 @@ func format(v reflect.Value) string {
 	return v.String()
 }
 
-// formatItems is a list of mappings as YAML in one line.
+// formatItems returns a list of mappings as one line of YAML.
 func formatItems(items any) string {
 	var list yaml.Node
 	if err := list.Encode(items); err != nil {
-		panic("config: a list does not encode: " + err.Error()) // strings always do
+		panic("config: cannot encode list: " + err.Error()) // encoding strings cannot fail
 	}
 	list.Style = yaml.FlowStyle
 	text, err := yaml.Marshal(&list)
 	if err != nil {
-		panic("config: a list does not encode: " + err.Error())
+		panic("config: cannot encode list: " + err.Error())
 	}
 	return strings.TrimSpace(string(text))
 }

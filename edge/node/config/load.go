@@ -17,36 +17,35 @@ import (
 	"hawser/proto/textfile"
 )
 
-// FileEnv names the configuration file, as --config does.
+// FileEnv is the environment variable that is equivalent to --config.
 const FileEnv = "HAWSER_CONFIG"
 
-// Variables of the commands that speak to a cluster. A node in the same
-// environment ignores them.
+// Environment variables of the commands that use the admin API. Nodes ignore them.
 const (
-	AdminEnv      = "HAWSER_ADMIN"       // admin URLs, with commas between
+	AdminEnv      = "HAWSER_ADMIN"       // comma-separated admin URLs
 	AdminTokenEnv = "HAWSER_ADMIN_TOKEN" // bearer token
-	AdminCAEnv    = "HAWSER_ADMIN_CA"    // file of the authority of https:// URLs
-	AdminCertEnv  = "HAWSER_ADMIN_CERT"  // file of a client certificate
-	AdminKeyEnv   = "HAWSER_ADMIN_KEY"   // file of its key
+	AdminCAEnv    = "HAWSER_ADMIN_CA"    // CA file for https:// URLs
+	AdminCertEnv  = "HAWSER_ADMIN_CERT"  // client certificate file
+	AdminKeyEnv   = "HAWSER_ADMIN_KEY"   // private key file of the client certificate
 )
 
 var adminEnvs = []string{AdminEnv, AdminTokenEnv, AdminCAEnv, AdminCertEnv, AdminKeyEnv}
 
-// Sources says where the values of a Config come from. Each overrides those
-// above it.
+// Sources lists the inputs of Load. Each source, from Base to Flags, overrides the sources
+// before it.
 type Sources struct {
 	Base    Config            // Default or Dev
 	File    string            // path of the YAML file; "" for none
-	EnvFile string            // more variables, see EnvFile; "" for none
+	EnvFile string            // path of the environment file (see EnvFile); "" for none
 	Environ []string          // os.Environ(); only HAWSER_* and OTEL_* are read
-	Flags   map[string]string // Key.Path to value, as typed
-	Warn    func(string)      // gets what works but is hardly meant; nil: that is dropped
-	Foreign bool              // the configuration is of other machines: no file that it names is read, and only each key for itself is checked
+	Flags   map[string]string // raw flag values by Key.Path
+	Warn    func(string)      // receives warnings; may be nil
+	Foreign bool              // the configuration is for other machines, so secret files are not read and values are only parsed
 }
 
-// Load merges the sources and validates the result. The error names every
-// unknown key and bad value with its file and line, variable or flag, one a
-// line. An empty environment variable counts as not set.
+// Load merges the sources and validates the result. The error has one line for each unknown
+// key or invalid value, with the file and line, variable or flag that it came from. An
+// empty environment variable is treated as unset.
 func Load(s Sources) (Config, error) {
 	l := newLoader(s.Base)
 	l.foreign = s.Foreign
@@ -75,14 +74,14 @@ func Load(s Sources) (Config, error) {
 	return c, l.err()
 }
 
-// origin is where a setting comes from.
+// origin records the source of a setting.
 type origin struct {
 	layer int
-	name  string // of the file or the variable
-	line  int    // in the file; 0: the whole of it
+	name  string // name of the file or variable
+	line  int    // line in the file, or 0 for the whole file
 }
 
-// The layers, weakest first.
+// Source layers, in order of increasing precedence.
 const (
 	layerDefault = iota
 	layerFile
@@ -91,7 +90,7 @@ const (
 	layerFlag
 )
 
-// prefix stands before a complaint, which begins with the key.
+// prefix returns the location to print before an error message that starts with a key.
 func (o origin) prefix() string {
 	switch {
 	case o.layer == layerFlag:
@@ -111,7 +110,7 @@ type setting struct {
 	origin
 }
 
-// at is the origin, with the line of a part of the value where there is one.
+// at returns the setting's origin, with its line replaced by line if that is known.
 func (s setting) at(line int) origin {
 	if s.layer == layerFile && line > 0 {
 		s.line = line
@@ -119,23 +118,23 @@ func (s setting) at(line int) origin {
 	return s.origin
 }
 
-// empty reports whether the value is "", which for a _file means none.
+// empty reports whether the value is "". For a _file key, that means no file.
 func (s setting) empty() bool {
 	return s.value.Kind == yaml.ScalarNode && s.value.Value == ""
 }
 
-// loader collects settings by slot; the strongest stays.
+// loader collects settings and keeps the one with the highest precedence for each slot.
 type loader struct {
 	keys     []Key
 	byPath   map[string]Key
 	byEnv    map[string]Key
-	file     string   // of the configuration; "" without
-	lines    []string // of the file, if it is valid YAML
+	file     string   // path of the configuration file, or ""
+	lines    []string // lines of the file, if it is valid YAML
 	settings map[string]setting
 	problems []problem
-	otel     []string  // variables of OpenTelemetry; of two the last counts
-	foreign  bool      // as in Sources: no secret is read
-	missing  []problem // files; what else is wrong is told beside them
+	otel     []string  // OpenTelemetry variables; the last duplicate wins
+	foreign  bool      // see Sources.Foreign
+	missing  []problem // missing files, which do not suppress validation errors
 	warn     func(string)
 }
 
@@ -157,7 +156,7 @@ func (l *loader) fail(at origin, format string, args ...any) {
 	l.problems = append(l.problems, problem{at, fmt.Errorf(format, args...)})
 }
 
-// err joins the problems in the order in which a reader meets their places.
+// err joins the problems, sorted by source and line.
 func (l *loader) err() error {
 	slices.SortStableFunc(l.problems, func(a, b problem) int {
 		return cmp.Or(cmp.Compare(a.layer, b.layer), cmp.Compare(a.line, b.line))
@@ -169,8 +168,8 @@ func (l *loader) err() error {
 	return errors.Join(all...)
 }
 
-// invisibleHint names an invisible character in the line of a problem, because it is the
-// likely cause and the reader cannot see it.
+// invisibleHint describes an invisible character on the line of a problem, if there is any.
+// Such a character is the likely cause, and the user cannot see it.
 func (l *loader) invisibleHint(at origin) string {
 	if at.layer != layerFile || at.line < 1 || at.line > len(l.lines) {
 		return ""
@@ -181,13 +180,13 @@ func (l *loader) invisibleHint(at origin) string {
 	return ""
 }
 
-// add keeps s unless its slot holds something stronger. A secret and its
-// _file in one layer cannot both be meant.
+// add stores s, replacing any setting from an earlier layer. It is an error to set both a
+// secret and its _file key in the same layer.
 func (l *loader) add(s setting) {
 	old, taken := l.settings[s.key.slot()]
 	if taken && old.layer == s.layer {
 		if !old.empty() && !s.empty() {
-			l.fail(s.origin, "%s and %s are both set: keep one", old.key.Path, s.key.Path)
+			l.fail(s.origin, "%s and %s are both set; remove one of them", old.key.Path, s.key.Path)
 			return
 		}
 		if s.empty() {
@@ -196,8 +195,6 @@ func (l *loader) add(s setting) {
 	}
 	l.settings[s.key.slot()] = s
 }
-
-// ---- file
 
 func (l *loader) addFile(path string) {
 	l.file = path
@@ -234,7 +231,7 @@ func (f *fileLoader) addRoot(root *yaml.Node) {
 	sections := f.sections()
 	f.eachPair(root, "the file", func(name string, at int, value *yaml.Node) {
 		switch {
-		case f.byPath[name].Path != "": // channels: a key without a section
+		case f.byPath[name].Path != "": // a top-level list such as channels
 			f.addSetting(f.byPath[name], at, value)
 		case slices.Contains(sections, name):
 			if !isNull(value) { // a section with every key commented out
@@ -257,18 +254,18 @@ func (f *fileLoader) addSection(section string, node *yaml.Node) {
 	})
 }
 
-// eachPair calls add for each key of a mapping, and complains of one that is
-// not a mapping or has a key twice.
+// eachPair calls add for each key of a mapping. It reports an error if the node is not a
+// mapping or has duplicate keys.
 func (f *fileLoader) eachPair(node *yaml.Node, what string, add func(name string, line int, value *yaml.Node)) {
 	if node = deref(node); node.Kind != yaml.MappingNode {
-		f.fail(f.at(node.Line), "%s: want key: value lines, found a %s", what, kindName(node))
+		f.fail(f.at(node.Line), "%s: expected key: value pairs, found %s", what, kindName(node))
 		return
 	}
 	first := map[string]int{}
 	for i := 0; i < len(node.Content); i += 2 {
 		name, line := node.Content[i].Value, node.Content[i].Line
 		if before, twice := first[name]; twice {
-			f.fail(f.at(line), "%q is there twice, first in line %d: keep one", name, before)
+			f.fail(f.at(line), "duplicate key %q (first set on line %d)", name, before)
 			continue
 		}
 		first[name] = line
@@ -276,20 +273,20 @@ func (f *fileLoader) eachPair(node *yaml.Node, what string, add func(name string
 	}
 }
 
-// variable is how people write what hawser does not expand.
+// variable matches ${NAME} references, which hawser does not expand.
 var variable = regexp.MustCompile(`\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
 
 func (f *fileLoader) addSetting(key Key, line int, value *yaml.Node) {
 	if value = deref(value); value.Kind == yaml.ScalarNode && variable.MatchString(value.Value) {
-		f.fail(f.at(line), "%s: %s is not expanded in this file: set the environment variable %s instead",
+		f.fail(f.at(line), "%s: %s is not expanded in this file; set the environment variable %s instead",
 			key.Path, variable.FindString(value.Value), key.Env)
 		return
 	}
 	f.add(setting{key, value, f.at(line)})
 }
 
-// suggestPath looks in the section first, then for the same name in others,
-// then for anything near.
+// suggestPath returns a "did you mean" hint for an unknown key. It tries similar keys in
+// the same section, then the same name in other sections, then any similar key.
 func (f *fileLoader) suggestPath(section, name string) string {
 	var siblings []string
 	for _, k := range f.keys {
@@ -308,7 +305,7 @@ func (f *fileLoader) suggestPath(section, name string) string {
 	return spell.DidYouMean(section+"."+name, paths(f.keys))
 }
 
-// sections lists the top of the file, in its order.
+// sections returns the top-level keys in file order.
 func (f *fileLoader) sections() []string {
 	var all []string
 	for _, k := range f.keys {
@@ -321,8 +318,6 @@ func isNull(n *yaml.Node) bool {
 	n = deref(n)
 	return n.Kind == yaml.ScalarNode && n.Tag == "!!null"
 }
-
-// ---- flags
 
 func (l *loader) addFlags(flags map[string]string) {
 	for _, path := range slices.Sorted(maps.Keys(flags)) {
@@ -339,13 +334,11 @@ func scalar(text string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }
 
-// ---- result
-
-// apply sets what the settings say over base.
+// apply returns base with the collected settings applied.
 func (l *loader) apply(base Config) Config {
 	target := reflect.ValueOf(&base).Elem()
 	for _, key := range l.keys {
-		s, ok := l.settings[key.Path] // the slot of a _file is its secret's path
+		s, ok := l.settings[key.Path] // a _file key is stored under its secret's path
 		if !ok || l.foreign && s.key.file {
 			continue
 		}
@@ -374,10 +367,10 @@ func (l *loader) set(s setting, field reflect.Value) error {
 	return err
 }
 
-// check validates c and says where each bad value came from.
+// check validates c and records the origin of each invalid value.
 func (l *loader) check(c Config) {
 	for _, bad := range c.check() {
-		s := l.settings[bad.slot()] // the zero setting when it is the default
+		s := l.settings[bad.slot()] // zero if the key has its default value
 		from := s.origin
 		if s.value != nil {
 			from = s.at(bad.line(s.value))

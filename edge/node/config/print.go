@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"cmp"
+	_ "embed"
 	"fmt"
 	"io"
 	"reflect"
@@ -13,19 +14,24 @@ import (
 	"hawser/edge/observe/otlp"
 )
 
-const fileHeader = `hawser.yml: every setting of a hawser node, with its default. Remove what you do not change; a key that is not here does not exist, and a typo is refused with its line.
+const fileHeader = `hawser.yml: all settings of a hawser node, with their defaults. You can remove the keys that you do not change. Unknown keys are rejected.
 
-A flag (--edge.listen) wins over the environment (HAWSER_EDGE_LISTEN), which wins over this file, which wins over the default. An empty environment variable counts as not set. Durations are written 10s, 250ms or 2m; sizes 65536, 64KiB or 1MiB. ${VARIABLES} are not expanded here: set the environment variable of the key instead, or for a secret its _file key.
+Flags (--edge.listen) override environment variables (HAWSER_EDGE_LISTEN), which override this file. An empty environment variable is treated as unset. Write durations as 10s, 250ms or 2m, and sizes as 65536, 64KiB or 1MiB. ${VARIABLES} are not expanded in this file. Use the key's environment variable instead, or the _file key for a secret.
 
-Keys marked (live) change when the process gets SIGHUP; the others need a restart.
+Keys marked (live) are reloaded on SIGHUP. All other keys require a restart.
 
-One thing has to be filled in: who may connect, in section auth. "hawser config check FILE" says what is wrong with a file.`
+Only the auth section is required. Run "hawser config check FILE" to validate a file. The full reference is in deploy/manual/reference/configuration.md.`
 
-// commentWidth is where comments are folded, in columns.
+// referenceIntro is the introduction of the configuration reference.
+//
+//go:embed reference.md
+var referenceIntro string
+
+// commentWidth is the column at which YAML comments are wrapped.
 const commentWidth = 88
 
-// WriteDefaults writes the annotated configuration file, which is also
-// deploy/hawser.yml.
+// WriteDefaults writes the annotated default configuration. deploy/hawser.yml is a copy of
+// its output.
 func WriteDefaults(w io.Writer) error {
 	var b bytes.Buffer
 	writeComment(&b, "", fileHeader)
@@ -48,7 +54,7 @@ func WriteDefaults(w io.Writer) error {
 	return err
 }
 
-// commentText is Doc with what is accepted and whether it is live.
+// commentText returns Doc followed by the accepted values and the (live) marker.
 func (k Key) commentText() string {
 	text := k.Doc
 	if k.Accepts != "" {
@@ -60,7 +66,7 @@ func (k Key) commentText() string {
 	return text
 }
 
-// yamlDefault is Default as a YAML value.
+// yamlDefault returns Default as a YAML value.
 func (k Key) yamlDefault() string {
 	switch k.Type {
 	case typeList:
@@ -68,24 +74,23 @@ func (k Key) yamlDefault() string {
 	case typeText, typePath, typeSecret:
 		text, err := yaml.Marshal(k.Default)
 		if err != nil {
-			panic("config: default of " + k.Path + ": " + err.Error()) // a string always encodes
+			panic("config: default of " + k.Path + ": " + err.Error()) // encoding a string cannot fail
 		}
 		return strings.TrimSpace(string(text))
 	}
 	return k.Default
 }
 
-// itemDefaults has, for each list of mappings, an item in which every key is omitted and
-// the defaults are applied.
+// itemDefaults holds an item with default values for each list of mappings.
 var itemDefaults = map[string]any{
-	"channels": ChannelRule{}.resolve().keeping(),
+	"channels": ChannelRule{}.resolve().withRetentionDefaults(),
 	"paths":    PathRule{},
 	"webhooks": Webhook{}.resolve(),
 	"routes":   Route{}.resolve(),
 }
 
-// itemKeys describes the keys of one item of a list of mappings, such as channels[].pattern.
-// They are live if the list is, unless their tag is reload:"restart".
+// itemKeys returns the keys of one item in a list of mappings, such as channels[].pattern.
+// Each key is live if the list is live, unless it is tagged reload:"restart".
 func itemKeys(list Key) (keys []Key) {
 	item := reflect.ValueOf(itemDefaults[list.Path])
 	docs := fieldDocs()[item.Type().Name()]
@@ -97,14 +102,14 @@ func itemKeys(list Key) (keys []Key) {
 	return keys
 }
 
-// writeItems describes the keys of a list's items, and then writes the default list.
+// writeItems writes the documentation of a list's item keys, followed by the default list.
 func writeItems(b *bytes.Buffer, k Key) {
 	for _, key := range itemKeys(k) {
 		writeComment(b, "  ", key.name()+": "+key.commentText())
 	}
 	text, err := yaml.Marshal(reflect.ValueOf(Default()).FieldByIndex(k.index).Interface())
 	if err != nil {
-		panic("config: default " + k.Path + ": " + err.Error()) // strings always encode
+		panic("config: default " + k.Path + ": " + err.Error()) // encoding strings cannot fail
 	}
 	for line := range strings.Lines(string(text)) {
 		b.WriteString("  " + line)
@@ -120,8 +125,8 @@ func sectionDoc(section string) string {
 	return ""
 }
 
-// writeComment writes text, folded, behind indent and "# ". A blank line in
-// text stays one.
+// writeComment writes text as a wrapped and indented YAML comment. Blank lines are
+// preserved.
 func writeComment(b *bytes.Buffer, indent, text string) {
 	for paragraph := range strings.SplitSeq(text, "\n") {
 		line := indent + "#"
@@ -136,20 +141,20 @@ func writeComment(b *bytes.Buffer, indent, text string) {
 	}
 }
 
-// WriteMarkdown writes the reference of all keys, one table a section.
+// WriteMarkdown writes the configuration reference, with one table for each section.
 func WriteMarkdown(w io.Writer) error {
 	var b bytes.Buffer
-	b.WriteString("# Configuration\n\nGenerated by `hawser config doc`. Flag `--KEY` > environment `HAWSER_SECTION_KEY` > file > default.\n" +
-		"Keys marked ↻ change with SIGHUP; the others need a restart.\n")
+	b.WriteString(referenceIntro)
+	writeContents(&b)
 	section := ""
 	for _, k := range Keys(Default()) {
 		if k.Section() != section {
 			section = k.Section()
 			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", section, cell(sectionDoc(section)))
 			if k.Type == typeRules {
-				fmt.Fprintf(&b, "The default list is `%s`. The table has the keys of one item.\n\n", k.Default)
+				fmt.Fprintf(&b, "The default list is `%s`. Each item has the following keys.\n\n", k.Default)
 			}
-			b.WriteString("| key | default | accepts | meaning |\n|---|---|---|---|\n")
+			b.WriteString("| key | default | accepts | description |\n|---|---|---|---|\n")
 		}
 		rows := []Key{k}
 		if k.Type == typeRules {
@@ -164,13 +169,26 @@ func WriteMarkdown(w io.Writer) error {
 	return err
 }
 
-// writeTelemetry writes the variables of OpenTelemetry, which are no keys.
+// writeContents writes a line with a link to each section.
+func writeContents(b *bytes.Buffer) {
+	b.WriteString("\n## Sections\n\n")
+	previous := ""
+	for _, k := range Keys(Default()) {
+		if section := k.Section(); section != previous {
+			fmt.Fprintf(b, "[%s](#%[1]s) · ", section)
+			previous = section
+		}
+	}
+	b.WriteString("[OpenTelemetry](#opentelemetry)\n")
+}
+
+// writeTelemetry writes the section on the OpenTelemetry environment variables.
 func writeTelemetry(b *bytes.Buffer) {
-	b.WriteString("\n## OpenTelemetry\n\nA node can export its metrics and traces by OTLP. The standard environment variables configure the export, and " +
-		"`hawser config check` warns about values that it cannot use. Words such as `gzip` and `true` are case-insensitive. Variables that begin with `OTEL_EXPORTER_OTLP_` " +
-		"can also be set for one signal, such as `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`. If the collector asks for a pause, by `Retry-After` or gRPC's `RetryInfo`, " +
-		"the node exports nothing of that signal until the pause is over, for at most an hour.\n\n" +
-		"| variable | default | meaning |\n|---|---|---|\n")
+	b.WriteString("\n## OpenTelemetry\n\nA node can export its metrics and traces over OTLP. The standard environment variables configure the export, and " +
+		"`hawser config check` warns about values that it cannot use. Values such as `gzip` and `true` are case-insensitive. Variables that begin with `OTEL_EXPORTER_OTLP_` " +
+		"can also be set for one signal, such as `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`. If the collector requests a pause with `Retry-After` or gRPC's `RetryInfo`, " +
+		"the node stops exporting that signal for the requested time, up to an hour.\n\n" +
+		"| variable | default | description |\n|---|---|---|\n")
 	for _, v := range otlp.Variables {
 		value := v.Default
 		if value != "" {
@@ -180,8 +198,8 @@ func writeTelemetry(b *bytes.Buffer) {
 	}
 }
 
-// writeRow writes the table row of a key. The default has a column of its own, so it is
-// removed from the text.
+// writeRow writes the table row of a key. It removes the default from the description,
+// because the default has its own column.
 func writeRow(b *bytes.Buffer, k Key) {
 	value, mark := "", ""
 	if k.Default != "" {
@@ -194,7 +212,7 @@ func writeRow(b *bytes.Buffer, k Key) {
 	fmt.Fprintf(b, "| `%s`%s | %s | %s | %s |\n", k.Path, mark, value, cmp.Or(k.Accepts, k.Type), cell(doc))
 }
 
-// cell keeps text from being taken for Markdown.
+// cell escapes text for a Markdown table cell.
 func cell(text string) string {
 	return strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;", "_", `\_`).Replace(text)
 }

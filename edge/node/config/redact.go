@@ -7,11 +7,11 @@ import (
 	"hawser/proto/names"
 )
 
-// urlKeys are the keys whose values are URLs, also where the :// is missing.
+// urlKeys lists the keys whose values are redacted as URLs even if they lack "://".
 var urlKeys = []string{"nats.url", "nats.routes", "cluster.join", "cluster.public_url", "cluster.admin_url", "auth.jwks_url"}
 
-// shown is a value as an error may have it.
-func shown(key, value string) string {
+// redactValue removes URL credentials from a value so that it can appear in an error.
+func redactValue(key, value string) string {
 	if slices.Contains(urlKeys, key) || strings.Contains(value, "://") {
 		return names.RedactURLs(value)
 	}

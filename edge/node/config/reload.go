@@ -2,7 +2,7 @@ package config
 
 import "reflect"
 
-// WithLive is c with the live keys of next: what SIGHUP may change at once.
+// WithLive returns a copy of c with the live keys taken from next.
 func (c Config) WithLive(next Config) Config {
 	to, from := reflect.ValueOf(&c).Elem(), reflect.ValueOf(next)
 	for _, k := range Keys(c) {
@@ -13,8 +13,8 @@ func (c Config) WithLive(next Config) Config {
 	return c
 }
 
-// Changed lists the keys in which c and next differ: the live ones, and those
-// that need a restart. A secret is listed by its own name, never its _file.
+// Changed returns the keys that differ between c and next, split into live keys and keys
+// that require a restart. A secret is listed under its own name, never under its _file key.
 func (c Config) Changed(next Config) (live, restart []string) {
 	from, to := reflect.ValueOf(c), reflect.ValueOf(next)
 	for _, k := range Keys(c) {

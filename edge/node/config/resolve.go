@@ -10,12 +10,12 @@ import (
 	"hawser/proto/names"
 )
 
-// Resolve fills in what a configuration leaves to the machine: node.id from
-// node.data_dir or else the host name, edge.shards from the CPUs, edge.max_frame_bytes from
-// edge.max_message_bytes. New calls it; a second call changes nothing.
+// Resolve fills in derived defaults. It takes node.id from node.data_dir or the host name,
+// edge.shards from the number of CPUs, and edge.max_frame_bytes from
+// edge.max_message_bytes. It is idempotent, and node.New calls it.
 func (c Config) Resolve() Config {
 	if c.Node.ID == "" {
-		host, _ := os.Hostname() // "" becomes "node" below
+		host, _ := os.Hostname() // nodeID turns "" into "node"
 		c.Node.ID = cmp.Or(membership.KeptID(c.Node.DataDir), nodeID(host))
 	}
 	if c.Edge.Shards == 0 {
@@ -25,26 +25,26 @@ func (c Config) Resolve() Config {
 		c.Edge.MaxFrameBytes = c.Edge.MaxMessageBytes
 	}
 	if len(c.Cluster.Join) > 0 && c.Cluster.BootstrapExpect == 1 {
-		c.Cluster.BootstrapExpect = 0 // a node that joins founds no cluster
+		c.Cluster.BootstrapExpect = 0 // a joining node never bootstraps a cluster
 	}
 	c.Channels, c.Webhooks = c.Rules(), resolveWebhooks(c.Webhooks)
 	return c
 }
 
-// resolve fills what a rule leaves to its defaults.
+// resolve returns the rule with its defaults applied.
 func (r ChannelRule) resolve() ChannelRule {
 	r.Publish, r.PublishTo = cmp.Or(r.Publish, Refuse), cmp.Or(r.PublishTo, ToApp)
 	r.Slow, r.Class = cmp.Or(r.Slow, Disconnect), cmp.Or(r.Class, Fire)
 	r.WhenDegraded = cmp.Or(r.WhenDegraded, ServeDegraded)
 	r.Data = cmp.Or(r.Data, AutoData)
 	if r.Class == History {
-		r = r.keeping()
+		r = r.withRetentionDefaults()
 	}
 	return r
 }
 
-// keeping fills the defaults of what class history keeps.
-func (r ChannelRule) keeping() ChannelRule {
+// withRetentionDefaults returns the rule with the defaults of the retention keys applied.
+func (r ChannelRule) withRetentionDefaults() ChannelRule {
 	r.Storage = cmp.Or(r.Storage, OnFile)
 	r.HistoryMessages = cmp.Or(r.HistoryMessages, DefaultHistoryMessages)
 	r.HistoryAge, r.HistoryBytes = cmp.Or(r.HistoryAge, DefaultHistoryAge), cmp.Or(r.HistoryBytes, DefaultHistoryBytes)
@@ -52,8 +52,8 @@ func (r ChannelRule) keeping() ChannelRule {
 	return r
 }
 
-// Subject is where applications publish to a channel, by the class of the rule
-// that it falls under.
+// Subject returns the NATS subject on which backends publish to a channel. It depends on
+// the class of the channel's rule.
 func (c Config) Subject(tenant, channel string) string {
 	kind := "fire"
 	if rule, _ := c.RuleOf(channel); rule.Class == History {
@@ -62,8 +62,8 @@ func (c Config) Subject(tenant, channel string) string {
 	return strings.Join([]string{c.NATS.Prefix, kind, tenant, channel}, ".")
 }
 
-// RuleOf returns the rule that decides about a channel, with its defaults filled
-// in, and its number: the first that matches. The number is 0 without one.
+// RuleOf returns the first rule that matches a channel, with defaults applied, and its
+// 1-based number. The number is 0 if no rule matches.
 func (c Config) RuleOf(channel string) (rule ChannelRule, number int) {
 	for i, rule := range c.Rules() {
 		if names.Match(rule.Pattern, channel) {
@@ -73,11 +73,11 @@ func (c Config) RuleOf(channel string) (rule ChannelRule, number int) {
 	return ChannelRule{}, 0
 }
 
-// maxNodeIDBytes is the longest node.id; it is one token of NATS subjects.
+// maxNodeIDBytes is the maximum length of node.id, which is a token in NATS subjects.
 const maxNodeIDBytes = 64
 
-// nodeID makes a host name one subject token: "web-1.example.org" becomes
-// "web-1-example-org".
+// nodeID converts a host name to a single subject token. For example, "web-1.example.org"
+// becomes "web-1-example-org".
 func nodeID(host string) string {
 	id := strings.Map(func(r rune) rune {
 		if names.IsToken(string(r)) {

@@ -7,8 +7,8 @@ import (
 	"hawser/proto/names"
 )
 
-// sharedStreams checks the history rules whose patterns overlap. NATS stores a channel in only one
-// stream, so such rules must be able to share one.
+// sharedStreams validates history rules with overlapping patterns. NATS stores each subject
+// in only one stream, so such rules must be able to share a stream.
 func (k *checker) sharedStreams(c Config) {
 	rules := c.Rules()
 	_, ruleOf := c.classesOfRules()
@@ -18,16 +18,16 @@ func (k *checker) sharedStreams(c Config) {
 			if a.Class != History || b.Class != History || !names.Overlap(a.Pattern, b.Pattern) {
 				continue
 			}
-			if host := hostOf(rules, i); host > 0 {
+			if host := findStreamOwner(rules, i); host > 0 {
 				key, own, shared := findRetentionDifference(a, rules[host])
 				k.fail(fmt.Sprintf("channels[%d].%s", i, key), own,
-					"%v, as in channels[%d]. The pattern %q of that rule includes %q, so both rules use one stream and have the same retention. "+
+					"must be %v, as in channels[%d]. The pattern %q of that rule includes %q, so both rules use one stream and have the same retention. "+
 						"Move the retention settings to channels[%[2]d], or remove that rule, or change its pattern so that it excludes %[4]q",
 					format(reflect.ValueOf(shared)), host, rules[host].Pattern, a.Pattern)
 			} else {
 				k.fail(fmt.Sprintf("channels[%d].pattern", i), a.Pattern,
-					"a pattern that does not overlap %q of channels[%d]. Two history rules may overlap only if the later pattern includes the earlier one, "+
-						"and no rule between them matches any of its channels. Change one of the patterns, or the order of the rules", b.Pattern, j)
+					"must not overlap the pattern %q of channels[%d]. Two history rules may overlap only if the later pattern includes the earlier one "+
+						"and no rule between them matches any of its channels. Change one of the patterns or the order of the rules", b.Pattern, j)
 			}
 			break
 		}

@@ -9,14 +9,13 @@ import (
 	"hawser/proto/names"
 )
 
-// Rules returns the channel rules with their defaults filled in. A rule with
-// history that says nothing of how much takes that of the rule that it shares it
-// with.
+// Rules returns the channel rules with defaults applied. A history rule without retention
+// settings inherits them from the rule whose stream it shares.
 func (c Config) Rules() []ChannelRule {
 	rules := slices.Clone(c.Channels)
 	for i := len(rules) - 1; i >= 0; i-- {
-		if r, host := rules[i], hostOf(rules, i); host > 0 && r.amounts() == (ChannelRule{}) {
-			of := rules[host].amounts()
+		if r, host := rules[i], findStreamOwner(rules, i); host > 0 && r.retention() == (ChannelRule{}) {
+			of := rules[host].retention()
 			r.HistoryMessages, r.HistoryAge, r.HistoryBytes, r.HistoryChannels = of.HistoryMessages, of.HistoryAge, of.HistoryBytes, of.HistoryChannels
 			r.Replicas, r.Storage = of.Replicas, of.Storage
 			rules[i] = r
@@ -26,16 +25,17 @@ func (c Config) Rules() []ChannelRule {
 	return rules
 }
 
-// amounts are the keys that say how much history a rule keeps, and nothing else.
-func (r ChannelRule) amounts() ChannelRule {
+// retention returns a rule that contains only the retention settings of r.
+func (r ChannelRule) retention() ChannelRule {
 	return ChannelRule{HistoryMessages: r.HistoryMessages, HistoryAge: r.HistoryAge, HistoryBytes: r.HistoryBytes, HistoryChannels: r.HistoryChannels,
 		Replicas: r.Replicas, Storage: r.Storage}
 }
 
-// hostOf finds the later rule with history whose pattern has all channels of
-// rule i: NATS keeps a subject in one stream, so both can only have the same. 0
-// without one, or when a rule between them has some of these channels.
-func hostOf(rules []ChannelRule, i int) int {
+// findStreamOwner returns the index of the later history rule whose pattern includes that
+// of rule i. NATS stores each subject in only one stream, so the two rules must share a
+// stream. It returns 0 if there is no such rule, or if a rule between the two matches some
+// of the same channels.
+func findStreamOwner(rules []ChannelRule, i int) int {
 	if rules[i].Class != History {
 		return 0
 	}
@@ -51,17 +51,18 @@ func hostOf(rules []ChannelRule, i int) int {
 	return 0
 }
 
-// reservation is what the streams of one storage take of the embedded server,
-// whether or not they are full.
+// reservation is the space that all streams of one storage type reserve in the embedded
+// server, regardless of how full they are.
 type reservation struct {
-	key        string // of the limit
+	key        string // configuration key of the limit
 	limit, sum Size
-	of         []string // the keys that reserve it
+	of         []string // keys that contribute to sum
 }
 
-// reservations compares what streams may hold with what the embedded server has:
-// NATS makes a stream only while the sum of all fits (checkBytesLimits in its
-// jetstream.go). A limit of 0 is the machine's, and not compared.
+// reservations returns the reservations that exceed the embedded server's limits. NATS
+// creates a stream only if the size limits of all streams fit within its own limit (see
+// checkBytesLimits in its jetstream.go). A limit of 0 depends on the machine and is not
+// checked.
 func (c Config) reservations() (over []reservation) {
 	memory, store := reservation{key: "nats.max_memory", limit: c.NATS.MaxMemory}, reservation{key: "nats.max_store", limit: c.NATS.MaxStore}
 	if c.NATS.URL != "" || !c.NATS.JetStream {
@@ -92,18 +93,18 @@ func (c Config) reservations() (over []reservation) {
 	return over
 }
 
-// Classes returns the channel rules as package fabric has them. A rule that shares
-// the history of a later one has no class of its own: its channels fall to that.
+// Classes returns the channel rules in the form that package history uses. A rule that
+// shares a later rule's stream gets no class, so its channels match the later rule's class.
 func (c Config) Classes() history.Classes {
 	classes, _ := c.classesOfRules()
 	return classes
 }
 
-// classesOfRules also returns the index of the rule that each class is made of.
+// classesOfRules is like Classes, but also returns the index of each class's rule.
 func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 	rules := c.Rules()
 	for i, r := range rules {
-		if host := hostOf(rules, i); host > 0 && r.amounts() == rules[host].amounts() {
+		if host := findStreamOwner(rules, i); host > 0 && r.retention() == rules[host].retention() {
 			continue
 		}
 		classes = append(classes, history.Class{
@@ -115,8 +116,8 @@ func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 	return classes, ruleOf
 }
 
-// Streams returns the classes up to the last with history: a change of those
-// below changes no stream.
+// Streams returns the classes up to and including the last history class. Later classes
+// have no effect on the JetStream streams.
 func (c Config) Streams() history.Classes {
 	classes := c.Classes()
 	for len(classes) > 0 && !classes[len(classes)-1].History {

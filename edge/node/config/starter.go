@@ -9,13 +9,13 @@ import (
 	appapi "hawser/edge/backend/api"
 )
 
-// Starter is a commented configuration for a small production setup. It needs the file
-// StarterSecret in its directory. It has no API key; StarterWithKey adds one.
+// Starter is a commented configuration for a small production setup. It expects the file
+// StarterSecret in its directory. It contains no API key; use StarterWithKey to add a key.
 //
 //go:embed starter.yml
 var Starter string
 
-// The files that hawser config starter writes beside the configuration.
+// Names of the files that `hawser config starter` writes next to the configuration file.
 const (
 	StarterSecret = "secret"  // signs client tokens
 	StarterAPIKey = "api-key" // the bearer token for the API; nodes do not read it

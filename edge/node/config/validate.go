@@ -13,29 +13,29 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// KeyError is a value that a key cannot have.
+// KeyError reports an invalid value of a configuration key.
 type KeyError struct {
-	Key   string // section.key, or channels[0].pattern
-	Value string // as one writes it; secrets are hidden
-	Want  string // what would do
+	Key    string // section.key, or channels[0].pattern
+	Value  string // the value in configuration syntax, with secrets hidden
+	Reason string // the requirement that the value violates
 }
 
-// Error names key, value and what is accepted.
+// Error returns the key, the value and the requirement.
 func (e *KeyError) Error() string {
 	if e.Value == "" {
-		return fmt.Sprintf(`%s "": want %s`, e.Key, e.Want)
+		return fmt.Sprintf(`%s "": %s`, e.Key, e.Reason)
 	}
-	return fmt.Sprintf("%s %s: want %s", e.Key, e.Value, e.Want)
+	return fmt.Sprintf("%s %s: %s", e.Key, e.Value, e.Reason)
 }
 
-// slot is the key of the setting that holds the value.
+// slot returns the key of the setting that contains the value.
 func (e *KeyError) slot() string {
 	slot, _, _ := strings.Cut(e.Key, "[")
 	return slot
 }
 
-// line is the line of the value within its setting: that of the rule for
-// channels[i].key, else 0.
+// line returns the line of the invalid value for a key inside a list, such as
+// channels[i].key. It returns 0 for other keys.
 func (e *KeyError) line(value *yaml.Node) int {
 	_, rest, _ := strings.Cut(e.Key, "[")
 	number, field, _ := strings.Cut(rest, "].")
@@ -52,8 +52,7 @@ func (e *KeyError) line(value *yaml.Node) int {
 	return rule.Line
 }
 
-// Validate reports every field that cannot work, each as a *KeyError with
-// key, value and accepted range, joined one a line.
+// Validate returns a *KeyError for each invalid value, joined by errors.Join.
 func (c Config) Validate() error {
 	var all []error
 	for _, bad := range c.check() {
@@ -62,18 +61,18 @@ func (c Config) Validate() error {
 	return errors.Join(all...)
 }
 
-// checker collects what is wrong with one Config.
+// checker collects the validation errors of one Config.
 type checker struct {
-	problems []*KeyError
-	byApp    bool // the application lets clients in
+	problems    []*KeyError
+	connectHook bool // whether the connect hook is enabled
 }
 
-func (k *checker) fail(key string, value any, want string, args ...any) {
-	k.problems = append(k.problems, &KeyError{key, shown(key, format(reflect.ValueOf(value))), fmt.Sprintf(want, args...)})
+func (k *checker) fail(key string, value any, reason string, args ...any) {
+	k.problems = append(k.problems, &KeyError{key, redactValue(key, format(reflect.ValueOf(value))), fmt.Sprintf(reason, args...)})
 }
 
 func (c Config) check() []*KeyError {
-	k := &checker{byApp: c.Hooks.Connect}
+	k := &checker{connectHook: c.Hooks.Connect}
 	k.tags(reflect.ValueOf(c), "")
 	k.node(c.Node)
 	k.edge(c.Edge)
@@ -94,7 +93,7 @@ func (c Config) check() []*KeyError {
 	return k.problems
 }
 
-// tags checks every range and enum tag below v.
+// tags validates all fields of v that have a range or enum tag, recursively.
 func (k *checker) tags(v reflect.Value, prefix string) {
 	for _, field := range reflect.VisibleFields(v.Type()) {
 		value, path := v.FieldByIndex(field.Index), prefix+yamlName(field)
@@ -113,19 +112,19 @@ func (k *checker) tags(v reflect.Value, prefix string) {
 
 func (k *checker) enum(path string, value reflect.Value, words []string) {
 	if !slices.Contains(words, value.String()) {
-		k.fail(path, value.String(), "%s%s", orWords(words), spell.DidYouMean(value.String(), words))
+		k.fail(path, value.String(), "must be %s%s", orWords(words), spell.DidYouMean(value.String(), words))
 	}
 }
 
-// limits compares as int64, which durations, sizes and numbers all are.
+// limits validates a range tag. Durations, sizes and numbers are all compared as int64.
 func (k *checker) limits(path string, value reflect.Value, limits string) {
 	low, high, _ := strings.Cut(limits, "..")
 	if n := value.Int(); n < limit(low, value.Type()) || n > limit(high, value.Type()) {
-		k.fail(path, value.Interface(), "%s to %s", low, high)
+		k.fail(path, value.Interface(), "must be between %s and %s", low, high)
 	}
 }
 
-// limit parses one end of a range tag as a t.
+// limit parses one bound of a range tag as a value of type t.
 func limit(text string, t reflect.Type) int64 {
 	v := reflect.New(t).Elem()
 	if err := decodeText(text, v); err != nil {

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// Size is a number of bytes, written 64KiB, 1MiB or 4096.
+// Size is a number of bytes, written as 4096, 64KiB or 1MiB.
 type Size int64
 
-// The units of Size. Only powers of two, so that no reader has to wonder.
+// Units of Size. Decimal units such as KB are not supported, because they are ambiguous.
 const (
 	Byte Size = 1
 	KiB       = 1024 * Byte
@@ -23,13 +23,13 @@ const (
 	PiB       = 1024 * TiB
 )
 
-// sizeUnits is in the order that String tries.
+// sizeUnits lists the units from largest to smallest.
 var sizeUnits = []struct {
 	name  string
 	bytes Size
 }{{"PiB", PiB}, {"TiB", TiB}, {"GiB", GiB}, {"MiB", MiB}, {"KiB", KiB}, {"B", Byte}}
 
-var errSize = errors.New("want bytes such as 65536, 64KiB or 1MiB")
+var errSize = errors.New("must be a size such as 65536, 64KiB or 1MiB")
 
 // UnmarshalText parses a whole number and an optional unit.
 func (s *Size) UnmarshalText(text []byte) error {
@@ -48,7 +48,7 @@ func (s *Size) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// String is the size in the largest unit that divides it.
+// String formats the size in the largest unit that divides it evenly.
 func (s Size) String() string {
 	for _, u := range sizeUnits {
 		if s != 0 && s%u.bytes == 0 {
@@ -58,22 +58,22 @@ func (s Size) String() string {
 	return "0B"
 }
 
-// Secret is text that must not be seen: it prints as [hidden] in logs, errors
-// and %v. Reveal is the only way out.
+// Secret is a string that prints as [hidden] in logs, errors and formatted output. Use
+// Reveal to get its value.
 type Secret string
 
 const hidden = "[hidden]"
 
-// Reveal is the secret itself.
+// Reveal returns the secret's value.
 func (s Secret) Reveal() string { return string(s) }
 
-// UnmarshalText keeps text as it is.
+// UnmarshalText stores text unchanged.
 func (s *Secret) UnmarshalText(text []byte) error {
 	*s = Secret(text)
 	return nil
 }
 
-// String is "" when there is no secret, else [hidden].
+// String returns "[hidden]", or "" if the secret is empty.
 func (s Secret) String() string {
 	if s == "" {
 		return ""
@@ -93,7 +93,7 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(strings.TrimSpace(text))
 	if err != nil {
-		return 0, fmt.Errorf("want a duration with its unit, such as 10s, 250ms or 2m")
+		return 0, fmt.Errorf("must be a duration with a unit, such as 10s, 250ms or 2m")
 	}
 	return d, nil
 }

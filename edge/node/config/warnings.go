@@ -11,53 +11,53 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Warnings are what works but is hardly meant, for the log at start and for
-// config check.
+// Warnings returns messages about settings that are valid but probably unintended. The node
+// logs them at startup, and `hawser config check` prints them.
 func (c Config) Warnings() []string {
 	var all []string
 	if len(c.Channels) == 0 {
-		all = append(all, "channels: no rule, so no channel exists")
+		all = append(all, "channels: no rules are defined, so no channel exists")
 	}
 	if c.Auth.AllowAnonymous && !IsLocal(c.Edge.Listen) {
-		all = append(all, "auth.allow_anonymous: whoever reaches "+c.Edge.Listen+" may connect")
+		all = append(all, "auth.allow_anonymous: anyone who can reach "+c.Edge.Listen+" can connect")
 	}
 	hasCookie := slices.ContainsFunc(c.Hooks.Headers, func(name string) bool { return strings.EqualFold(name, "Cookie") })
 	if slices.Contains(c.Edge.Origins, "null") && (hasCookie || c.Auth.AllowAnonymous) {
 		all = append(all, "edge.origins null: any site can connect from a sandboxed frame, with the visitor's cookies or anonymously; serve your pages over HTTP and list their origins")
 	}
 	if c.Edge.TLSCertFile == "" && !IsLocal(c.Edge.Listen) {
-		all = append(all, "edge.listen "+c.Edge.Listen+" without TLS: tokens cross the network readable unless a balancer in front ends TLS")
+		all = append(all, "edge.listen "+c.Edge.Listen+" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")
 	}
 	for _, l := range []listenAddress{{"nats.listen", c.NATS.Listen}, {"nats.cluster_listen", c.NATS.ClusterListen}} {
 		if c.NATS.URL == "" && l.address != "" && !IsLocal(l.address) {
-			all = append(all, l.key+" "+l.address+" without TLS, which the embedded server does not have: its password and all messages cross the network readable; "+
+			all = append(all, l.key+" "+l.address+" does not use TLS, which the embedded server does not support: its password and all messages are sent unencrypted; "+
 				"keep it on a private network behind a firewall, or set nats.url to a NATS cluster with TLS")
 		}
 	}
 	if !c.Admin.Guarded() && !IsLocal(c.Admin.Listen) {
-		all = append(all, "admin.tokens: none, so the node cannot be managed over "+c.Admin.Listen+"; hawser token admin makes one")
+		all = append(all, "admin.tokens: no tokens are configured, so the admin API is disabled on "+c.Admin.Listen+"; generate a token with hawser token admin")
 	}
 	if c.Admin.Guarded() && c.Admin.TLSCertFile == "" && !IsLocal(c.Admin.Listen) {
-		all = append(all, "admin.listen "+c.Admin.Listen+" without TLS: the operators' tokens cross the network readable; set admin.tls_cert_file and admin.tls_key_file")
+		all = append(all, "admin.listen "+c.Admin.Listen+" does not use TLS: admin tokens are sent unencrypted; set admin.tls_cert_file and admin.tls_key_file")
 	}
 	if c.Applications.Listen != "" && c.Applications.TLSCertFile == "" && !IsLocal(c.Applications.Listen) {
-		all = append(all, "applications.listen "+c.Applications.Listen+" without TLS: the keys of applications cross the network readable; set applications.tls_cert_file and applications.tls_key_file")
+		all = append(all, "applications.listen "+c.Applications.Listen+" does not use TLS: API keys are sent unencrypted; set applications.tls_cert_file and applications.tls_key_file")
 	}
 	if c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == "" {
-		all = append(all, "applications.keys: none, so no application can call "+c.Applications.Listen+"; hawser token app makes one")
+		all = append(all, "applications.keys: no keys are configured, so no backend can call "+c.Applications.Listen+"; generate a key with hawser token app")
 	}
 	for _, trusted := range []struct {
 		key      string
 		networks []string
 	}{{"edge.proxy_protocol_from", c.Edge.ProxyProtocolFrom}, {"edge.forwarded_from", c.Edge.ForwardedFrom}} {
 		if i := slices.IndexFunc(trusted.networks, isEverywhere); i >= 0 {
-			all = append(all, trusted.key+" "+trusted.networks[i]+": has every address, so each client may say which is its own; name those of the proxies")
+			all = append(all, trusted.key+" "+trusted.networks[i]+": trusts every address, so any client can forge its IP address; list only your proxies")
 		}
 	}
 	if c.Admin.Pprof && !IsLocal(c.Admin.Listen) {
-		all = append(all, "admin.pprof: whoever reaches "+c.Admin.Listen+" can read this process's memory")
+		all = append(all, "admin.pprof: anyone who can reach "+c.Admin.Listen+" can read this process's memory")
 	}
-	return slices.Concat(all, c.Auth.warnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.contradictions(), c.limitWarnings())
+	return slices.Concat(all, c.Auth.warnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
 }
 
 func isEverywhere(network string) bool {
@@ -65,15 +65,16 @@ func isEverywhere(network string) bool {
 	return err == nil && p.Bits() == 0
 }
 
-// balancerWarnings names the listeners that balancers do not reach, as the ring has only
-// the peer address of each node. Host names are not looked up.
+// balancerWarnings warns about listeners that load balancers cannot reach. Load balancers
+// use the host of each node's peer address, because the placement ring stores no other
+// address. Host names are not resolved.
 func (c Config) balancerWarnings() (all []string) {
 	peer, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Advertise, c.Cluster.Listen))
 	if c.Edge.BalancerListen == "" || isLoopback(peer) {
 		return nil
 	}
 	listeners := []listenAddress{{"edge.listen", c.Edge.Listen}}
-	if !IsLocal(c.Applications.Listen) { // on loopback it is not offered to balancers
+	if !IsLocal(c.Applications.Listen) { // a loopback API listener is not advertised to load balancers
 		listeners = append(listeners, listenAddress{"applications.listen", c.Applications.Listen})
 	}
 	bound, _, _ := net.SplitHostPort(c.Cluster.Listen) // differs from peer behind NAT
@@ -83,54 +84,54 @@ func (c Config) balancerWarnings() (all []string) {
 			continue
 		}
 		if own, other := net.ParseIP(host), net.ParseIP(peer); isLoopback(host) || own != nil && other != nil && !own.Equal(other) {
-			all = append(all, fmt.Sprintf("%s %s: xDS and hawser front lead balancers to %s, by this node's address in the cluster; listen there, or on :%s",
+			all = append(all, fmt.Sprintf("%s %s: xDS and hawser front direct load balancers to %s, based on this node's cluster address; listen on that address or on :%s",
 				l.key, l.address, net.JoinHostPort(peer, port), port))
 		}
 	}
 	return all
 }
 
-// warnings are about tokens and their keys.
+// warnings returns warnings about the token verification settings.
 func (a Auth) warnings() []string {
 	var all []string
 	if a.JWKSURL != "" && len(a.Audience) == 0 && len(a.Issuer) == 0 {
-		all = append(all, "auth.audience and auth.issuer: neither, so a token that the identity provider made for any other application is good where its aud is the name of a tenant")
+		all = append(all, "auth.audience and auth.issuer are both empty: a token that the identity provider issued for another application is accepted if its aud matches a tenant name")
 	}
 	for _, secret := range []struct {
 		key   string
 		value Secret
 	}{{"auth.hmac_secret", a.HMACSecret}, {"auth.hmac_previous", a.HMACPrevious}, {"auth.resume_secret", a.ResumeSecret}} {
 		if strings.ContainsAny(secret.value.Reveal(), "\r\n") {
-			all = append(all, secret.key+": has a line end within, which counts as a part of it: openssl rand -base64 breaks lines after 64 characters")
+			all = append(all, secret.key+": contains a line break, which is treated as part of the secret; note that openssl rand -base64 wraps its output at 64 characters")
 		}
 	}
 	return all
 }
 
-// contradictions are limits that keep others from being reached.
-func (c Config) contradictions() []string {
+// conflictWarnings returns warnings about settings that defeat other settings.
+func (c Config) conflictWarnings() []string {
 	var all []string
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	if c.Auth.JWKSURL != "" && c.Auth.MaxTokenBytes >= c.Edge.MaxMessageBytes {
-		add("auth.max_token_bytes %s: edge.max_message_bytes %s closes clients whose token is as long as that", c.Auth.MaxTokenBytes, c.Edge.MaxMessageBytes)
+		add("auth.max_token_bytes %s: a token of this size exceeds edge.max_message_bytes (%s), so the client would be disconnected", c.Auth.MaxTokenBytes, c.Edge.MaxMessageBytes)
 	}
 	for i, rule := range c.Rules() {
 		if rule.Class == History && rule.HistoryAge < c.Auth.ResumeWindow {
-			add("channels[%d].history_age %s: below auth.resume_window %s, so clients come back to channels that have forgotten what they missed", i, textfile.Duration(rule.HistoryAge), textfile.Duration(c.Auth.ResumeWindow))
+			add("channels[%d].history_age %s: shorter than auth.resume_window (%s), so missed publications can expire before a client resumes", i, textfile.Duration(rule.HistoryAge), textfile.Duration(c.Auth.ResumeWindow))
 		}
 	}
 	if c.isSecurePage() && strings.HasPrefix(c.Cluster.PublicURL, "ws://") {
-		add("cluster.public_url %s: edge.origins has pages of https://, and no browser lets them open ws://, so a move disconnects them; use wss://, as by the balancer's address", c.Cluster.PublicURL)
+		add("cluster.public_url %s: edge.origins includes https:// pages, which browsers do not allow to open ws:// connections, so moving these clients disconnects them; use a wss:// URL, such as the load balancer's", c.Cluster.PublicURL)
 	}
-	if c.NATS.ClusterName != "" { // alone it is an error, see checker.streams
+	if c.NATS.ClusterName != "" { // on a standalone server this is an error; see checker.streams
 		for _, r := range c.reservations() {
-			add("%s %s: %s reserve %s, so not all of them work unless the cluster has more nodes than each has copies", r.key, r.limit, strings.Join(r.of, ", "), r.sum)
+			add("%s %s: %s reserve %s in total, so some streams cannot be created unless the cluster has more nodes than each stream has replicas", r.key, r.limit, strings.Join(r.of, ", "), r.sum)
 		}
 	}
 	return all
 }
 
-// isSecurePage reports whether a page that may connect was loaded by https.
+// isSecurePage reports whether edge.origins includes an https origin.
 func (c Config) isSecurePage() bool {
 	return slices.ContainsFunc(c.Edge.Origins, func(page string) bool {
 		rule, err := weborigin.ParseRule(page)
@@ -139,35 +140,36 @@ func (c Config) isSecurePage() bool {
 }
 
 const (
-	// commandBytes is what a client sends for one channel when it comes back: a
-	// subscribe with a position, and presence. 120 to 300 bytes, by the names.
+	// commandBytes estimates how much a reconnecting client sends per channel: a subscribe
+	// command with a position, and a presence request. The actual size is 120 to 300 bytes,
+	// depending on the length of the names.
 	commandBytes = 200
-	// natsPayload is the largest message that the NATS server inside takes: its
-	// default.
+	// natsPayload is the maximum message size of the embedded NATS server, which uses the
+	// NATS default.
 	natsPayload = 1 * MiB
 )
 
-// limitWarnings are limits that contradict each other for clients that keep to
-// each of them, and rules that not every publisher can live with.
+// limitWarnings returns warnings about limits that well-behaved clients could hit, and
+// about rules that restrict how backends publish.
 func (c Config) limitWarnings() (all []string) {
 	e := c.Edge
 	back := (Size(e.MaxChannels*commandBytes)/KiB + 1) * KiB
 	if e.RateBytes > 0 && 2*e.RateBytes < back {
-		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a client with edge.max_channels %d sends some %s when it comes back, and two seconds' worth may come at once: the rest gets error 429",
+		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a reconnecting client with edge.max_channels (%d) subscriptions sends about %s, which exceeds the two-second burst allowance; the excess commands get error 429",
 			e.RateBytes, e.MaxChannels, back))
 	}
 	if e.RateBytes > 0 && 2*e.RateBytes < e.MaxMessageBytes {
-		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a message of edge.max_message_bytes %s passes only after a pause", e.RateBytes, e.MaxMessageBytes))
+		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a message of edge.max_message_bytes (%s) exceeds the two-second burst allowance and is accepted only after a pause", e.RateBytes, e.MaxMessageBytes))
 	}
 	if c.NATS.URL == "" && e.MaxMessageBytes > natsPayload {
-		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the NATS server inside the node takes messages up to %s, and clients get error 413 for larger ones", e.MaxMessageBytes, natsPayload))
+		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the embedded NATS server accepts messages up to %s, so larger publications get error 413", e.MaxMessageBytes, natsPayload))
 	}
 	return append(all, c.subjectWarning()...)
 }
 
-// subjectWarning names the rules whose channels hear one subject only. With the
-// NATS server inside there are none: it distinguishes strays from other
-// publications.
+// subjectWarning warns about rules whose channels receive publications on only one of the
+// pub and fire subjects. This applies only to external NATS. With the embedded server, the
+// node detects publications on the wrong subject.
 func (c Config) subjectWarning() []string {
 	if c.NATS.URL == "" {
 		return nil
@@ -182,6 +184,6 @@ func (c Config) subjectWarning() []string {
 	if len(mixed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("channels %s: a rule above has channels of this pattern in the other class, so applications must publish to %s.pub for channels with history and to %s.fire for the others: with nats.url, what comes on the other subject reaches nobody",
+	return []string{fmt.Sprintf("channels %s: an earlier rule gives some of these channels a different class, so backends must publish to %s.pub for channels with history and to %s.fire for the others; with nats.url, publications on the wrong subject are not delivered",
 		strings.Join(mixed, ", "), c.NATS.Prefix, c.NATS.Prefix)}
 }

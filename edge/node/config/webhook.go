@@ -17,43 +17,46 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Webhook is a URL that gets events.
+// Webhook configures an HTTP endpoint that receives events.
 type Webhook struct {
-	// Name identifies the webhook in logs and in hawser webhook: letters, digits, _ and -.
-	// Delivery progress is stored under this name, so renaming the webhook resets it. Required.
+	// Name identifies the webhook in logs and in the hawser webhook command. It may contain
+	// letters, digits, underscores and hyphens. Delivery progress is stored under this
+	// name, so renaming the webhook resets it. Required.
 	Name string `yaml:"name"`
 	// URL is the address that events are posted to. Use https unless the network is
 	// private. Redirects are not followed. Required.
 	URL string `yaml:"url"`
-	// Secrets sign the requests as specified by Standard Webhooks. Each is whsec_ followed
-	// by 24 to 64 bytes in base64; hawser token webhook generates one. A request has one
-	// signature for each secret, which allows rotation.
+	// Secrets are the secrets that sign each request, as specified by Standard Webhooks.
+	// Each secret is whsec_ followed by 24 to 64 bytes in base64. Generate a secret with
+	// hawser token webhook. A request carries one signature per secret, which allows
+	// rotation.
 	Secrets []Secret `yaml:"secrets,omitempty"`
-	// SecretsFile names a file with additional secrets, one on each line. It is read again
-	// on SIGHUP.
+	// SecretsFile is a file with additional secrets, one per line. The node rereads it on
+	// SIGHUP.
 	SecretsFile string `yaml:"secrets_file,omitempty"`
-	// Events lists the event types to send, such as session.closed. Empty means all.
+	// Events are the event types to send, such as session.closed. Empty means all types.
 	Events []string `yaml:"events,omitempty"`
-	// Tenants lists the tenants whose events are sent. Empty means all.
+	// Tenants are the tenants whose events are sent. Empty means all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
-	// Channels lists patterns of the channels for which channel.occupied and
-	// channel.vacated are sent. Empty means none. A new pattern applies only to later
-	// subscriptions.
+	// Channels are the patterns of the channels for which channel.occupied and
+	// channel.vacated events are sent. Empty means none. A new pattern applies only to
+	// later subscriptions.
 	Channels []string `yaml:"channels,omitempty"`
-	// Batch is the maximum number of events in a request. Default 1: the body is the event.
-	// With a higher value the body is always a JSON array.
+	// Batch is the maximum number of events in one request. Default 1. With 1, the request
+	// body is the event itself. With a higher value, the body is always a JSON array.
 	Batch int `yaml:"batch,omitempty" range:"1..100"`
-	// Concurrency is the maximum number of concurrent requests. Default 8. Some are kept
-	// free for other users and tenants. The events of one session are always sent in order.
+	// Concurrency is the maximum number of concurrent requests. Default 8. One user or
+	// tenant cannot use all of them. The events of one session are always sent in order.
 	Concurrency int `yaml:"concurrency,omitempty" range:"1..64"`
-	// Timeout is how long a request may take. Default 15s.
+	// Timeout is the time limit for one request. Default 15s.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1s..1m"`
-	// GiveUp is the age at which a failing event becomes a dead letter. Default 72h. hawser
-	// webhook replay can send it again until the journal discards it (journal.age).
+	// GiveUp is the age at which an undeliverable event becomes a dead letter. Default 72h.
+	// You can resend a dead letter with hawser webhook replay until the journal discards it
+	// (journal.age).
 	GiveUp time.Duration `yaml:"give_up,omitempty" range:"1m..8760h"`
 }
 
-// resolve fills what a webhook leaves to its defaults.
+// resolve returns the webhook with its defaults applied.
 func (w Webhook) resolve() Webhook {
 	w.Batch, w.Concurrency = cmp.Or(w.Batch, webhook.DefaultBatch), cmp.Or(w.Concurrency, webhook.DefaultConcurrency)
 	w.Timeout, w.GiveUp = cmp.Or(w.Timeout, webhook.DefaultTimeout), cmp.Or(w.GiveUp, webhook.DefaultGiveUp)
@@ -70,88 +73,89 @@ func resolveWebhooks(all []Webhook) []Webhook {
 
 func decodeWebhook(n *yaml.Node, w *Webhook) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("want a mapping with name, url and secrets, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with name, url and secrets, found %s", kindName(n))
 	}
 	return decodeFields(n, reflect.ValueOf(w).Elem())
 }
 
 const (
-	maxWebhooks      = 16 // each reads the journal
-	maxWebhookName   = 64 // bytes; it is a token of NATS subjects
-	maxSigningInHand = 5  // secrets of one webhook
+	maxWebhooks       = 16 // each webhook reads the whole journal
+	maxWebhookName    = 64 // in bytes; the name is a token in NATS subjects
+	maxWebhookSecrets = 5  // per webhook
 )
 
-// webhooks checks the receivers of events.
+// webhooks validates the webhooks list.
 func (k *checker) webhooks(c Config) {
 	if len(c.Webhooks) > maxWebhooks {
-		k.fail("webhooks", len(c.Webhooks), "at most %d", maxWebhooks)
+		k.fail("webhooks", len(c.Webhooks), "must list at most %d webhooks", maxWebhooks)
 	}
 	if len(c.Webhooks) > 0 && (c.Journal.Mode == JournalOff || c.NATS.URL == "" && !c.NATS.JetStream) {
-		k.fail("webhooks", len(c.Webhooks), "journal.mode prefer or require beside it, and nats.jetstream on: events come from the journal")
+		k.fail("webhooks", len(c.Webhooks), "requires the session journal; set journal.mode to prefer or require, and enable nats.jetstream")
 	}
 	for i, w := range c.Webhooks {
 		path := func(name string) string { return fmt.Sprintf("webhooks[%d].%s", i, name) }
 		if !names.IsToken(w.Name) || len(w.Name) > maxWebhookName {
-			k.fail(path("name"), w.Name, "1 to %d letters, digits, _ and -", maxWebhookName)
+			k.fail(path("name"), w.Name, "must consist of 1 to %d letters, digits, underscores and hyphens", maxWebhookName)
 		}
 		if j := slices.IndexFunc(c.Webhooks[:i], func(other Webhook) bool { return other.Name == w.Name }); j >= 0 {
-			k.fail(path("name"), w.Name, "a name of its own: webhook %d has it", j+1)
+			k.fail(path("name"), w.Name, "name is already used by webhook %d", j+1)
 		}
 		if u, err := url.Parse(w.URL); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
-			k.fail(path("url"), w.URL, "https:// or http:// with a host, such as https://app.example.org/hawser")
+			k.fail(path("url"), w.URL, "must be an https:// or http:// URL with a host, such as https://app.example.org/hawser")
 		}
 		k.signing(w, path)
 		for _, kind := range w.Events {
 			if !slices.Contains(webhook.Types, kind) {
-				k.fail(path("events"), kind, "%s%s", orWords(webhook.Types), spell.DidYouMean(kind, webhook.Types))
+				k.fail(path("events"), kind, "must be %s%s", orWords(webhook.Types), spell.DidYouMean(kind, webhook.Types))
 			}
 		}
 		for _, tenant := range w.Tenants {
 			if err := names.CheckTenant(tenant); err != nil {
-				k.fail(path("tenants"), tenant, "names of letters, digits, _ and -")
+				k.fail(path("tenants"), tenant, "must consist of letters, digits, underscores and hyphens")
 			}
 		}
 		if len(w.Channels) == 0 && (slices.Contains(w.Events, webhook.ChannelOccupied) || slices.Contains(w.Events, webhook.ChannelVacated)) {
-			k.fail(path("channels"), "", "patterns of channels, as events has those of channels")
+			k.fail(path("channels"), "", "must list at least one pattern, because events includes channel events")
 		}
 		for _, pattern := range w.Channels {
 			if err := names.CheckPattern(pattern); err != nil {
-				k.fail(path("channels"), pattern, `tokens of letters, digits, _ and - with dots between, "*" for one, a last ">" for the rest`)
+				k.fail(path("channels"), pattern, channelPatternSyntax)
 			}
 		}
 		k.tags(reflect.ValueOf(w.resolve()), path(""))
 	}
 }
 
-// signing checks the secrets of a webhook.
+// signing validates the secrets of a webhook.
 func (k *checker) signing(w Webhook, path func(string) string) {
 	if len(w.Secrets) == 0 && w.SecretsFile == "" {
-		k.fail(path("secrets"), "", "a secret, or secrets_file: hawser token webhook makes one")
+		k.fail(path("secrets"), "", "required unless secrets_file is set; generate a secret with hawser token webhook")
 	}
-	if len(w.Secrets) > maxSigningInHand {
-		k.fail(path("secrets"), len(w.Secrets), "at most %d", maxSigningInHand)
+	if len(w.Secrets) > maxWebhookSecrets {
+		k.fail(path("secrets"), len(w.Secrets), "must list at most %d secrets", maxWebhookSecrets)
 	}
 	for _, secret := range w.Secrets {
 		if _, err := webhook.ParseSecret(secret.Reveal()); err != nil {
-			k.fail(path("secrets"), secret, "whsec_ and 24 to 64 bytes in base64; hawser token webhook makes one (%v)", err)
+			k.fail(path("secrets"), secret, "must be whsec_ followed by 24 to 64 bytes in base64; generate a secret with hawser token webhook (%v)", err)
 		}
 	}
 }
 
-// webhookWarnings are about events that others may read, or that come too late.
+// webhookWarnings returns warnings about unencrypted webhooks and about events that could
+// expire during retries.
 func (c Config) webhookWarnings() (all []string) {
 	for _, w := range resolveWebhooks(c.Webhooks) {
 		if u, err := url.Parse(w.URL); err == nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
-			all = append(all, fmt.Sprintf("webhook %s without TLS: its events cross the network readable; use https://", w.Name))
+			all = append(all, fmt.Sprintf("webhook %s does not use TLS: events are sent unencrypted; use https://", w.Name))
 		}
 		if w.GiveUp >= c.Journal.Age {
-			all = append(all, fmt.Sprintf("webhook %s: give_up %s is not below journal.age %s, so the journal forgets events that are still tried", w.Name, textfile.Duration(w.GiveUp), textfile.Duration(c.Journal.Age)))
+			all = append(all, fmt.Sprintf("webhook %s: give_up (%s) is not less than journal.age (%s), so events can expire from the journal while they are still being retried", w.Name, textfile.Duration(w.GiveUp), textfile.Duration(c.Journal.Age)))
 		}
 	}
 	return all
 }
 
-// Receivers returns the webhooks as package webhook has them. It reads their
+// Receivers returns the webhooks in the form that package webhook uses. It reads each
 // secrets_file.
 func (c Config) Receivers() (all []webhook.Receiver, err error) {
 	for _, w := range resolveWebhooks(c.Webhooks) {
@@ -193,7 +197,7 @@ func (w Webhook) readSecrets() (all [][]byte, err error) {
 		all = append(all, secret)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("secrets_file: %s has no secret", w.SecretsFile)
+		return nil, fmt.Errorf("secrets_file: %s contains no secrets", w.SecretsFile)
 	}
 	return all, nil
 }

@@ -13,8 +13,8 @@ import (
 	"hawser/sim/bench"
 )
 
-// Main runs one command and returns its exit code. It blocks until the command
-// ends, for serve and dev until a signal has drained the node.
+// Main runs the command in p.Args and returns its exit code. It blocks until the command
+// finishes. For serve and dev, that is when the node has drained after a signal.
 func Main(p command.Process) int { return command.Run(p, commands(p)...) }
 
 func commands(p command.Process) []*cobra.Command {

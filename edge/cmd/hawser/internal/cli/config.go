@@ -13,7 +13,7 @@ import (
 func newConfig(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "config",
-		Short: "Begin with a configuration file, check one, or print all keys",
+		Short: "Create, validate and document configuration files",
 	}, newConfigStarter(), newConfigCheck(p), newConfigDefault(), newConfigDoc())
 }
 
@@ -21,10 +21,11 @@ func newConfigCheck(p command.Process) *cobra.Command {
 	s := &command.Sources{Base: config.Default(), Environ: p.Environ}
 	cmd := &cobra.Command{
 		Use:   "check [file]",
-		Short: "Say what is wrong with a configuration, as serve would see it",
-		Long: "check reads the file as serve would: over it the variables of a node.env beside it, which systemd gives\n" +
-			"to the node, and the HAWSER_ environment; and the files that they name. It exits 0 when serve could\n" +
-			"start with it and 2 when not, naming each line.",
+		Short: "Validate a configuration file",
+		Long: "Load the configuration exactly as hawser serve would, and report every error with its location.\n" +
+			"The check includes the node.env file in the same directory, the HAWSER_ environment variables,\n" +
+			"and all files that the configuration refers to.\n\n" +
+			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -51,7 +52,7 @@ func newConfigCheck(p command.Process) *cobra.Command {
 func newConfigDefault() *cobra.Command {
 	return &cobra.Command{
 		Use:   "default",
-		Short: "Print the annotated configuration file with every default",
+		Short: "Print a commented configuration file with all defaults",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return config.WriteDefaults(cmd.OutOrStdout())
@@ -62,7 +63,7 @@ func newConfigDefault() *cobra.Command {
 func newConfigDoc() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doc",
-		Short: "Print the reference of every key in Markdown",
+		Short: "Print the configuration reference in Markdown",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return config.WriteMarkdown(cmd.OutOrStdout())

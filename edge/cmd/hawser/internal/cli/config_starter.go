@@ -23,11 +23,13 @@ func newConfigStarter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "starter",
 		Short: "Create a short configuration file for a small production setup",
-		Long: "starter prints a configuration with token authentication, the HTTP API and history. Only the channels\n" +
-			"chat and public.> are open to every client; a token must grant any other channel. It generates an API\n" +
-			"key and prints it once, on standard error. The configuration contains only the hash of the key.\n\n" +
-			"With --out FILE it writes the configuration to FILE, and beside it the files secret (for client tokens)\n" +
-			"and api-key, which only you can read. It never overwrites a file.",
+		Long: "Print a configuration that enables token authentication, the HTTP API and history. The channels\n" +
+			"chat and public.> are open to every client, and all other channels require a grant in the token.\n" +
+			"The command also generates an API key and prints it once, to standard error. The configuration\n" +
+			"contains only the key's hash.\n\n" +
+			"With --out FILE, the configuration is written to FILE. The token secret and the API key are\n" +
+			"written to the files secret and api-key in the same directory, readable only by you. Existing\n" +
+			"files are never overwritten.",
 		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -45,15 +47,16 @@ func newConfigStarter() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write this `file`, the token secret and the API key instead of printing")
+	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`, with the token secret and API key next to it")
 	return cmd
 }
 
-// writeStarter writes the starter files and lists them on w. The configuration is written
-// last, so that the command can be repeated after a failure; it then reuses the secrets.
+// writeStarter writes the starter files and prints their paths to w. It writes the
+// configuration last, so the command can be rerun after a failure. A rerun reuses the
+// existing secrets.
 func writeStarter(w, messages io.Writer, path, bearer string) error {
 	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s exists: name another file, or move it away", path)
+		return fmt.Errorf("%s already exists; choose another name or remove the file", path)
 	}
 	pair, err := auth.GenerateKey(auth.HS256)
 	if err != nil {
@@ -93,7 +96,7 @@ func createSecretFile(w io.Writer, path, text string) (created bool, err error) 
 	return true, nil
 }
 
-// readAPIKey reads the key of an earlier run. It rejects anything that is shorter than a
+// readAPIKey reads the API key from an earlier run. It rejects keys that are shorter than a
 // generated key, such as the key of hawser dev.
 func readAPIKey(path string, minBytes int) (string, error) {
 	text, err := textfile.Read(path)
@@ -102,7 +105,7 @@ func readAPIKey(path string, minBytes int) (string, error) {
 	}
 	words := strings.Fields(text)
 	if len(words) != 1 || len(words[0]) < minBytes {
-		return "", fmt.Errorf("%s exists and is not an API key of at least %d characters: move it away", path, minBytes)
+		return "", fmt.Errorf("%s exists but does not contain an API key of at least %d characters; remove or rename the file", path, minBytes)
 	}
 	return words[0], nil
 }

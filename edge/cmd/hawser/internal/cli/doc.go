@@ -1,19 +1,23 @@
-// Package cli is the command hawser: it puts the commands together, and has those that fit
-// into one file.
+// Package cli assembles the hawser command and implements its smaller subcommands.
 //
-//   - serve, dev and ready are in package serve.
-//   - node, cluster, ring, rebalance, session, raft, explain, why and doctor are in package operate.
-//   - token and cert are in package keys, and sim is in package simulate.
-//   - config, front, pub, sub, causes and version are here. bench is a package of its own.
+//   - Package serve implements serve, dev and ready.
+//   - Package operate implements node, cluster, ring, rebalance, session, webhook, tickets,
+//     raft, explain, why, trace and doctor.
+//   - Package keys implements token and cert.
+//   - Package simulate implements sim, and package bench implements bench.
+//   - This package implements config, front, pub, sub, causes and version.
 //
-// What commands share is in packages command, remote and show; commandtest runs them in tests.
-// Here are the tests of the whole program, with what it prints in testdata.
+// Shared code is in packages command and remote, and test helpers are in commandtest. The
+// tests in this package exercise the whole program and compare its output with the files in
+// testdata. They also generate deploy/manual/reference/commands.md.
 //
-// # What commands refuse to do
+// # Design rules
 //
-//   - Decide anything about a node or a ring.
-//   - Look for a configuration file that no flag or variable names.
-//   - Take a secret as an argument, which every user of the machine can see. The exception is
-//     --token, whose help says so.
-//   - Print colours or move the cursor: a file gets what a terminal gets.
+//   - Commands make no decisions about nodes or the placement ring. The cluster does.
+//   - A command reads a configuration file only if a flag or an environment variable names
+//     it.
+//   - Avoid secrets in arguments, because all users of the machine can see them. The help
+//     for --token warns about this.
+//   - Output contains no colors or cursor movement, so it is the same in a file and on a
+//     terminal.
 package cli

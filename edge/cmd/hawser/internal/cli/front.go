@@ -28,44 +28,46 @@ import (
 )
 
 const (
-	// frontTimeout is for nodes without edge.balancer_timeout.
+	// frontTimeout is the minimum idle timeout to use if edge.balancer_timeout is not set.
 	frontTimeout = 75 * time.Second
-	// frontWait is how long one question for a change of the ring may wait.
+	// frontWait is the timeout of one long poll for ring changes.
 	frontWait = 10 * time.Second
-	// frontPause is between two tries while no node answers.
+	// frontPause is the delay before a retry after a failure.
 	frontPause = 2 * time.Second
 )
 
-// balancerFile is one hawser front.
+// balancerFile holds the state of one hawser front command.
 type balancerFile struct {
-	remote  *remote.Access
-	sources *command.Sources
-	w, note io.Writer
+	remote    *remote.Access
+	sources   *command.Sources
+	w, stderr io.Writer
 
 	kind       string
-	given      []string // --node
+	nodeFlags  []string // values of --node
 	check      string
 	out, run   string
 	follow     bool
 	configured config.Config
-	due        bool // the command has yet to succeed for what --out holds
+	runPending bool // whether --run still has to succeed for the current contents of --out
 
-	// For nginx with --follow.
+	// Used only for nginx with --follow.
 	monitor front.Monitor
-	last    front.Plan // as last written
+	last    front.Plan // most recently written plan
 }
 
 func newFront(p command.Process) *cobra.Command {
 	b := &balancerFile{sources: &command.Sources{Base: config.Default(), Environ: p.Environ, Foreign: true}}
 	cmd := &cobra.Command{
 		Use:   "front " + strings.Join(front.Kinds, "|"),
-		Short: "Write the configuration of a load balancer, or check one",
-		Long: "front prints a complete configuration for HAProxy, nginx or Envoy, with the nodes of the cluster, their\n" +
-			"weights, and the ports and times of the nodes' configuration file. --check FILE says what is wrong with\n" +
-			"a file of yours instead.\n\n" +
-			"HAProxy follows weights and drains by itself, and so does Envoy with the file of envoy-xds. For the\n" +
-			"others, --follow writes the file again with each change, and runs a command then. For nginx it also\n" +
-			"checks each node's client port, and marks nodes that are full or unreachable as backup.",
+		Short: "Generate or check a load balancer configuration",
+		Long: "Print a complete configuration for HAProxy, nginx or Envoy. The nodes and their weights come\n" +
+			"from the running cluster. Ports and timeouts come from the nodes' configuration file. With\n" +
+			"--check FILE, the command reports problems in an existing load balancer configuration instead.\n\n" +
+			"HAProxy and envoy-xds track weights and drains automatically. For nginx and envoy, use --follow\n" +
+			"to rewrite the file whenever the cluster changes, and --run to reload the load balancer. For\n" +
+			"nginx, --follow also checks each node's client port and marks full or unreachable nodes as\n" +
+			"backup servers.\n\n" +
+			"See deploy/manual/operate/balancers.md.",
 		Example: "  hawser front haproxy --config hawser.yml\n" +
 			"  hawser front nginx --config hawser.yml --node node-1=10.0.0.1 --node node-2=10.0.0.2\n" +
 			"  hawser front nginx --config hawser.yml --check /etc/nginx/conf.d/hawser.conf",
@@ -74,23 +76,23 @@ func newFront(p command.Process) *cobra.Command {
 	}
 	f := cmd.Flags()
 	b.sources.AddFileFlag(cmd)
-	f.StringArrayVar(&b.given, "node", nil, "a node as `ID=ADDRESS`, once for each, where no cluster runs yet")
-	f.StringVar(&b.check, "check", "", "say what is wrong with this `file`, and write nothing")
-	f.StringVar(&b.out, "out", "", "write this `file` instead of printing")
-	f.BoolVar(&b.follow, "follow", false, "go on, and write --out again with each change of the ring")
-	f.StringVar(&b.run, "run", "", "a `command` for the shell after each write of --out, such as \"nginx -s reload\"")
+	f.StringArrayVar(&b.nodeFlags, "node", nil, "use this node, given as `ID=ADDRESS`, instead of querying a cluster (repeatable)")
+	f.StringVar(&b.check, "check", "", "report problems in this existing configuration `file`")
+	f.StringVar(&b.out, "out", "", "write to this `file` instead of standard output")
+	f.BoolVar(&b.follow, "follow", false, "keep running and rewrite --out whenever the placement ring changes")
+	f.StringVar(&b.run, "run", "", "shell `command` to run after each write of --out, such as \"nginx -s reload\"")
 	b.remote = remote.New(p, cmd)
-	_ = f.MarkHidden("output") // the output is a file of another program
+	_ = f.MarkHidden("output") // the load balancer determines the output format
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		b.kind, b.w, b.note = args[0], cmd.OutOrStdout(), cmd.ErrOrStderr()
+		b.kind, b.w, b.stderr = args[0], cmd.OutOrStdout(), cmd.ErrOrStderr()
 		if !slices.Contains(front.Kinds, b.kind) {
-			return command.Usagef("no balancer %q: want one of %s", b.kind, strings.Join(front.Kinds, ", "))
+			return command.Usagef("unknown load balancer %q: must be one of %s", b.kind, strings.Join(front.Kinds, ", "))
 		}
 		if (b.follow || b.run != "") && b.out == "" {
-			return command.Usage(errors.New("--follow and --run: want --out with the file to write"))
+			return command.Usage(errors.New("--follow and --run require --out"))
 		}
-		if b.follow && len(b.given) > 0 {
-			return command.Usage(errors.New("--follow and --node: want one of them, as only a cluster has changes"))
+		if b.follow && len(b.nodeFlags) > 0 {
+			return command.Usage(errors.New("--follow cannot be combined with --node, because it needs a running cluster"))
 		}
 		if b.configured, err = b.sources.Load(); err != nil {
 			return err
@@ -100,7 +102,7 @@ func newFront(p command.Process) *cobra.Command {
 		switch {
 		case b.check != "":
 			return b.checkFile()
-		case len(b.given) > 0:
+		case len(b.nodeFlags) > 0:
 			return b.writeGiven(ctx)
 		case b.follow:
 			return b.followRing(ctx)
@@ -131,22 +133,22 @@ func (b *balancerFile) checkFile() error {
 	return command.ExitCode(command.ExitFailed)
 }
 
-// plan is what the configuration says; the nodes are missing.
+// plan returns a plan with the settings from the node configuration, but no nodes.
 func (b *balancerFile) plan() (p front.Plan, err error) {
 	edge := b.configured.Edge
 	p = front.Plan{Timeout: edge.BalancerTimeout, Proxy: len(edge.ProxyProtocolFrom) > 0}
 	if p.Timeout == 0 {
 		p.Timeout = max(frontTimeout, 2*(edge.PingInterval+edge.PongTimeout)).Round(time.Second)
-		fmt.Fprintf(b.note, "hawser: set edge.balancer_timeout to %v on the nodes, as in this file\n", p.Timeout)
+		fmt.Fprintf(b.stderr, "hawser: set edge.balancer_timeout to %v on the nodes to match this file\n", p.Timeout)
 	}
 	if p.Clients, err = portOf("edge.listen", edge.Listen); err != nil {
 		return p, err
 	}
-	if b.kind == "nginx" { // it asks nothing
+	if b.kind == "nginx" { // nginx does not query the nodes
 		return p, nil
 	}
 	if edge.BalancerListen == "" {
-		return p, command.Usage(errors.New("edge.balancer_listen is not set: a balancer asks the nodes there how they are; set it to :8091, say"))
+		return p, command.Usage(errors.New("edge.balancer_listen is not set; the load balancer needs it for health checks, so set it to an address such as :8091"))
 	}
 	p.State, err = portOf("edge.balancer_listen", edge.BalancerListen)
 	return p, err
@@ -156,7 +158,7 @@ func portOf(key, address string) (int, error) {
 	_, text, err := net.SplitHostPort(address)
 	port, bad := strconv.Atoi(text)
 	if err != nil || bad != nil || port == 0 {
-		return 0, command.Usagef("%s %s: want a port that balancers can know", key, address)
+		return 0, command.Usagef("%s %s: must have a fixed port for the load balancer to use", key, address)
 	}
 	return port, nil
 }
@@ -164,10 +166,10 @@ func portOf(key, address string) (int, error) {
 func (b *balancerFile) writeGiven(ctx context.Context) error {
 	state := &clusterv1.State{Config: &clusterv1.RingConfig{PointsPerWeight_100: ring.DefaultPointsPerWeight100}}
 	hosts := map[string]string{}
-	for _, given := range b.given {
+	for _, given := range b.nodeFlags {
 		id, host, ok := strings.Cut(given, "=")
 		if !ok || hosts[id] != "" {
-			return command.Usagef("--node %s: want ID=ADDRESS, and each id once", given)
+			return command.Usagef("--node %s: must have the form ID=ADDRESS, with a unique ID", given)
 		}
 		hosts[id] = host
 		state.Nodes = append(state.Nodes, &clusterv1.Node{Id: id, Weight: 100, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE})
@@ -175,8 +177,8 @@ func (b *balancerFile) writeGiven(ctx context.Context) error {
 	return b.write(ctx, state, hosts)
 }
 
-// writeRing writes the file for the cluster as it is, once it is newer than from, and
-// returns what it is then.
+// writeRing waits up to wait for a placement ring whose modify index is greater than from,
+// and writes the configuration for it. It returns the latest modify index.
 func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Duration) (uint64, error) {
 	var update *clusterv1.RingUpdate
 	err := b.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
@@ -193,16 +195,17 @@ func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Dur
 	for _, n := range state.GetNodes() {
 		host, _, err := net.SplitHostPort(n.GetPeerAddr())
 		if err != nil {
-			return from, fmt.Errorf("node %s has no address in the ring: name the nodes with --node", n.GetId())
+			return from, fmt.Errorf("node %s has no address in the placement ring; specify the nodes with --node", n.GetId())
 		}
 		hosts[n.GetId()] = host
 	}
 	return state.GetModifyIndex(), b.write(ctx, state, hosts)
 }
 
-// catchUpWithLeader returns the ring once the node that sent update has every change that the
-// leader has, because the node's own copy may lack a node that has just become ready. It
-// returns the newest copy that it has if that takes too long, as it does without a quorum.
+// catchUpWithLeader waits until the node that sent update has caught up with the leader,
+// and returns its ring. The node's copy might otherwise lack a node that has just become
+// ready. If that takes too long, as it does without a quorum, catchUpWithLeader returns
+// update.
 func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clusterv1.RingUpdate) *clusterv1.RingUpdate {
 	const patience = time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -217,7 +220,7 @@ func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clust
 	return update
 }
 
-// write writes the file for the nodes of a state, except those that are gone.
+// write writes the configuration for all nodes in state that have not left the cluster.
 func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts map[string]string) error {
 	plan, err := b.plan()
 	if err != nil {
@@ -234,7 +237,8 @@ func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts 
 	return b.render(ctx, plan)
 }
 
-// checkNodes checks the nodes of the last plan, and writes the file again if a result has changed.
+// checkNodes runs health checks on the nodes of the last plan, and rewrites the file if a
+// result has changed.
 func (b *balancerFile) checkNodes(ctx context.Context) error {
 	if len(b.last.Nodes) == 0 {
 		return nil
@@ -245,7 +249,7 @@ func (b *balancerFile) checkNodes(ctx context.Context) error {
 	return b.render(ctx, b.last)
 }
 
-// render prints the file for a plan, or replaces --out with it.
+// render writes the configuration for plan to --out or standard output.
 func (b *balancerFile) render(ctx context.Context, plan front.Plan) error {
 	var text bytes.Buffer
 	if err := front.Write(&text, b.kind, plan); err != nil {
@@ -258,43 +262,44 @@ func (b *balancerFile) render(ctx context.Context, plan front.Plan) error {
 	return b.replace(ctx, text.Bytes())
 }
 
-// replace writes --out as a whole, so that a balancer never reads half of it, and runs
-// the command when something has changed.
+// replace writes --out atomically, so that the load balancer never reads a partial file. It
+// runs the --run command if the contents have changed.
 func (b *balancerFile) replace(ctx context.Context, text []byte) error {
 	if old, err := os.ReadFile(b.out); err != nil || !bytes.Equal(old, text) {
 		if _, err := os.Stat(filepath.Dir(b.out)); err != nil {
-			return err // Replace would make the directory of a path that was mistyped
+			return err // Replace would create the directory of a mistyped path
 		}
 		if err := errors.Join(textfile.Replace(b.out, text), os.Chmod(b.out, 0o644)); err != nil {
 			return err
 		}
 		fmt.Fprintln(b.w, b.out)
-		b.due = b.run != ""
+		b.runPending = b.run != ""
 	}
-	if !b.due {
+	if !b.runPending {
 		return nil
 	}
 	command := exec.CommandContext(ctx, "/bin/sh", "-c", b.run)
-	command.Stdout, command.Stderr = b.w, b.note
+	command.Stdout, command.Stderr = b.w, b.stderr
 	if err := command.Run(); err != nil {
 		return fmt.Errorf("--run %s: %w", b.run, err)
 	}
-	b.due = false
+	b.runPending = false
 	return nil
 }
 
-// followRing goes on when no node answers, or the command fails: the balancer has its
-// last file until then.
+// followRing rewrites the file whenever the placement ring changes. It retries if no node
+// responds or the --run command fails; the load balancer keeps its last configuration in
+// the meantime.
 func (b *balancerFile) followRing(ctx context.Context) error {
 	var from uint64
 	failed, wait := "", frontWait
-	checks := b.kind == "nginx" // it has no health checks of its own
+	checks := b.kind == "nginx" // nginx has no active health checks
 	if checks {
 		wait = front.CheckInterval
 	}
 	for {
 		next, err := b.writeRing(ctx, from, wait)
-		if checks && (err == nil || !b.due) { // also while the admin endpoints are unavailable
+		if checks && (err == nil || !b.runPending) { // check even if the admin API is unavailable
 			err = errors.Join(err, b.checkNodes(ctx))
 		}
 		if ctx.Err() != nil {
@@ -309,7 +314,7 @@ func (b *balancerFile) followRing(ctx context.Context) error {
 		}
 		if failed != err.Error() {
 			failed = err.Error()
-			fmt.Fprintln(command.Lines(b.note), "hawser:", failed+"; trying again")
+			fmt.Fprintln(command.Lines(b.stderr), "hawser:", failed+"; retrying")
 		}
 		select {
 		case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// causeRow is a cause as -o json has it.
+// causeRow is the JSON form of a close cause.
 type causeRow struct {
 	Code     cause.Code   `json:"code"`
 	Name     string       `json:"name"`
@@ -27,7 +27,7 @@ func newCauses() *cobra.Command {
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "causes",
-		Short: "List why connections end: close codes, who decided, what the client should do",
+		Short: "List the close codes and how clients should react to each",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			rows := make([]causeRow, len(cause.All()))
@@ -35,7 +35,7 @@ func newCauses() *cobra.Command {
 				rows[i] = causeRow(c)
 			}
 			return out.Write(cmd.OutOrStdout(), rows, func(w io.Writer) {
-				fmt.Fprintln(w, "CODE\tNAME\tWHO\tADVICE\tMEANING")
+				fmt.Fprintln(w, "CODE\tNAME\tCLOSED BY\tADVICE\tMEANING")
 				for _, r := range rows {
 					fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", r.Code, r.Name, r.Who, r.Advice, r.Sentence)
 				}
@@ -46,11 +46,11 @@ func newCauses() *cobra.Command {
 	return cmd
 }
 
-// build says what this binary is.
+// build describes this binary.
 type build struct {
 	Version  string `json:"version"`
-	Revision string `json:"revision,omitempty"` // of the source; "-dirty" with changes on top
-	Time     string `json:"time,omitempty"`     // of the revision, RFC 3339
+	Revision string `json:"revision,omitempty"` // source revision, with "-dirty" if there were local changes
+	Time     string `json:"time,omitempty"`     // commit time in RFC 3339 format
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 }
@@ -84,7 +84,7 @@ func newVersion() *cobra.Command {
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Say which build this is",
+		Short: "Print the version and build information",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b := thisBuild()

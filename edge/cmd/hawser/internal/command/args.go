@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// sessionIDLen is that of 128 bits in base64url.
+// sessionIDLen is the length of 128 bits in base64url.
 const sessionIDLen = 22 // characters
 
-// dashedIDs has commands take session ids that begin with '-', as one of 64
-// once did: pflag would read them as flags. With such an id among the
-// arguments, all that is no flag goes behind "--", in its order.
-func dashedIDs(root *cobra.Command, args []string) []string {
+// escapeSessionIDs lets commands accept session IDs that start with '-', which pflag would
+// parse as flags. Older releases generated such IDs. If args contains one, all positional
+// arguments are moved after "--" in their original order.
+func escapeSessionIDs(root *cobra.Command, args []string) []string {
 	if !slices.ContainsFunc(args, isDashedID) || slices.Contains(args, "--") {
 		return args
 	}
@@ -39,7 +39,7 @@ func dashedIDs(root *cobra.Command, args []string) []string {
 	return slices.Concat(words, flags, []string{"--"}, others)
 }
 
-// isDashedID reports whether arg has the form of a session id and begins with '-'.
+// isDashedID reports whether arg looks like a session ID that starts with '-'.
 func isDashedID(arg string) bool {
 	if len(arg) != sessionIDLen || arg[0] != '-' {
 		return false
@@ -48,7 +48,7 @@ func isDashedID(arg string) bool {
 	return err == nil
 }
 
-// takesNext reports whether arg is a flag whose value is the argument after it.
+// takesNext reports whether arg is a flag that takes the next argument as its value.
 func takesNext(flags *pflag.FlagSet, arg string) bool {
 	name, long := strings.CutPrefix(arg, "--")
 	f := flags.Lookup(name)
@@ -58,16 +58,16 @@ func takesNext(flags *pflag.FlagSet, arg string) bool {
 	return f != nil && f.NoOptDefVal == ""
 }
 
-// longFlags has the commands of sim take their flags with one dash as well
-// as with two: --seed and -seed. Only the names of flags that the command has
-// are changed, so -o and a misspelt one mean what they always do.
-func longFlags(root *cobra.Command, args []string) []string {
+// normalizeSimFlags lets the sim commands accept long flags with a single dash, such as
+// -seed. It rewrites only flags that the command defines, so -o and misspelled flags behave
+// as usual.
+func normalizeSimFlags(root *cobra.Command, args []string) []string {
 	if len(args) == 0 || args[0] != "sim" {
 		return args
 	}
 	cmd, _, err := root.Find(args)
 	if err != nil {
-		return args // cobra says what is wrong
+		return args // cobra reports the error later
 	}
 	long := make([]string, len(args))
 	for i, arg := range args {

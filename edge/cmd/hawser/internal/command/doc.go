@@ -1,17 +1,21 @@
-// Package command is what all commands of hawser share. It parses the arguments and the
-// environment, which no other package reads, and turns an error into its lines and exit
-// code. Sources is a command's way to a configuration, Output its flag -o.
+// Package command provides the code that all hawser subcommands share. It parses the
+// arguments, gives access to the environment, and converts errors to messages and exit
+// codes. [Sources] loads the node configuration, and [Output] implements the -o flag.
 //
-// It knows no command and no cluster: package remote reaches one, and package cli puts the
-// commands together.
+// The package also formats table values consistently. [Printable] and [Lines] escape text
+// from clients, backends and servers so that it cannot control the terminal.
+//
+// Package remote connects commands to a cluster, and package cli assembles the commands.
 //
 // # Goroutines
 //
-// Process.Interruptible has one for signals, until its context has ended.
+// [Process.Interruptible] runs one goroutine, which waits for a signal until its context is
+// done.
 //
 // # Exit codes
 //
-// 0: done, also when a drained node ends. 1: the command ran and failed. 2: a bad flag,
-// argument or configuration, and nothing was done; serve has 78 for that. 75: serve ended to
-// be started again. The help of sim run has its own.
+// The exit code is 0 on success, which includes a node that stops after draining. It is 1
+// if the command ran and failed. It is 2 if a flag, an argument or the configuration is
+// invalid, in which case nothing was changed. The serve command uses 78 instead of 2, and
+// 75 to request a restart. The sim commands have additional exit codes.
 package command

@@ -9,8 +9,7 @@ import (
 	"hawser/proto/textfile"
 )
 
-// ReadSecret returns the text of the file that a flag names, without the line end
-// that editors and shells put behind it.
+// ReadSecret reads the file named by a flag and trims surrounding white space.
 func ReadSecret(flag, path string) (string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -22,8 +21,8 @@ func ReadSecret(flag, path string) (string, error) {
 	return text, nil
 }
 
-// WriteNew creates a file; one that is there already is an error, as it may be
-// the only copy of a key.
+// WriteNew creates a file. It fails if the file exists, because that file may be the only
+// copy of a key.
 func WriteNew(path, text string, mode os.FileMode) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	if err != nil {

@@ -12,45 +12,46 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// The exit codes.
+// Exit codes.
 const (
 	ExitOK     = 0
-	ExitFailed = 1 // the command ran and did not succeed
-	ExitUsage  = 2 // bad flag, argument or configuration; nothing was done
-	// exitConfig is ExitUsage of serve: EX_CONFIG of sysexits.h. Go's runtime ends
-	// a process that panics, or that a watchdog aborts, with 2. A supervisor must
-	// start that one again, and not one whose configuration cannot work.
+	ExitFailed = 1 // the command ran and failed
+	ExitUsage  = 2 // invalid flag, argument or configuration; nothing was changed
+	// exitConfig (EX_CONFIG in sysexits.h) replaces ExitUsage for serve. The Go runtime
+	// exits with 2 after a panic or a watchdog abort. A supervisor must be able to
+	// distinguish such a crash, which it should restart, from an invalid configuration.
 	exitConfig = 78
-	// ExitRestart is EX_TEMPFAIL: an operator wants the node started again. It is not
-	// 0, as some restart policies start only what failed.
+	// ExitRestart (EX_TEMPFAIL) means that an operator requested a restart. It is nonzero
+	// because some restart policies restart only failed processes.
 	ExitRestart = 75
 )
 
-// ServeName is the command that supervisors run.
+// ServeName is the name of the command that runs a node.
 const ServeName = "serve"
 
-// ExitCode is an error that has been printed already.
+// ExitCode is an error that sets the exit code without printing a message.
 type ExitCode int
 
 func (ExitCode) Error() string { return "" }
 
-// usageError marks an error of flags, arguments or configuration.
+// usageError marks an error in flags, arguments or configuration.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// Usage marks err as one of flags, arguments or configuration: nothing was done.
+// Usage marks err as an error in flags, arguments or configuration. It implies that the
+// command changed nothing.
 func Usage(err error) error { return usageError{err} }
 
-// Usagef is Usage of a new error.
+// Usagef is like Usage, but formats a new error.
 func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// IsUsage reports whether err came from Usage.
+// IsUsage reports whether err was created by Usage or Usagef.
 func IsUsage(err error) bool { return errors.As(err, new(usageError)) }
 
-// Run has the program hawser, with these commands, do what the process's arguments
-// say, and returns its exit code. It blocks until the command ends, for serve and dev
-// until a signal has drained the node.
+// Run executes the command selected by p.Args, prints any error, and returns the exit code.
+// It blocks until the command finishes. For serve and dev, that is when the node has
+// drained after a signal.
 func Run(p Process, commands ...*cobra.Command) int {
 	ran := false
 	root := Root(p, commands...)
@@ -59,7 +60,7 @@ func Run(p Process, commands ...*cobra.Command) int {
 	if err == nil {
 		return ExitOK
 	}
-	for line := range strings.Lines(err.Error()) { // none of an ExitCode
+	for line := range strings.Lines(err.Error()) { // an ExitCode has no lines
 		fmt.Fprintln(p.Stderr, "hawser:", Printable(strings.TrimSuffix(line, "\n")))
 	}
 	if code := ExitCode(0); errors.As(err, &code) {
@@ -67,24 +68,24 @@ func Run(p Process, commands ...*cobra.Command) int {
 	}
 	switch misused := !ran || IsUsage(err); {
 	case misused && command.Name() == ServeName:
-		return exitConfig // its flags are its configuration
+		return exitConfig // the flags of serve are configuration keys
 	case misused:
 		return ExitUsage
 	}
 	return ExitFailed
 }
 
-// Root is the program hawser with these commands.
+// Root returns the root command with the given subcommands.
 func Root(p Process, commands ...*cobra.Command) *cobra.Command {
 	root := Group(&cobra.Command{
 		Use:   "hawser",
-		Short: "A connection fabric: WebSockets for clients, NATS for applications",
-		Long: "hawser holds WebSockets for applications that do not want to. Clients connect to it;\n" +
-			"applications publish, and read what clients send, with any NATS client.\n\n" +
-			"Start with: hawser dev",
+		Short: "A clustered WebSocket server",
+		Long: "hawser is a clustered WebSocket server that manages client connections for your backend. Clients\n" +
+			"connect to hawser. Your backend publishes and receives messages through NATS, HTTP or gRPC.\n\n" +
+			"To get started, run: hawser dev",
 	}, commands...)
-	root.SilenceUsage, root.SilenceErrors = true, true // Run prints errors, once
-	root.SetArgs(dashedIDs(root, longFlags(root, p.Args)))
+	root.SilenceUsage, root.SilenceErrors = true, true // Run prints errors
+	root.SetArgs(escapeSessionIDs(root, normalizeSimFlags(root, p.Args)))
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
@@ -98,16 +99,16 @@ func Root(p Process, commands ...*cobra.Command) *cobra.Command {
 	return root
 }
 
-// hideBoolSyntax keeps pflag from appending "[=true|false]" to a switch in the help. pflag
-// recognizes a switch by the method IsBoolFlag, which the wrapper lacks.
+// hideBoolSyntax stops pflag from appending "[=true|false]" to a boolean flag in the help.
+// It wraps the value to hide the IsBoolFlag method, which pflag checks for.
 func hideBoolSyntax(f *pflag.Flag) {
 	if f.Value.Type() == "bool" {
 		f.Value = struct{ pflag.Value }{f.Value}
 	}
 }
 
-// Group makes parent a command that only has subcommands: alone it prints its
-// help, and a word that is none of them is an error.
+// Group turns parent into a command group. Without arguments the group prints its help, and
+// an unknown subcommand is an error.
 func Group(parent *cobra.Command, children ...*cobra.Command) *cobra.Command {
 	parent.AddCommand(children...)
 	parent.RunE = func(cmd *cobra.Command, args []string) error {
@@ -130,8 +131,8 @@ func commandNames(parent *cobra.Command) []string {
 	return names
 }
 
-// markRun sets ran once a command's own code starts: an error before it is
-// cobra's, about flags or arguments.
+// markRun wraps each command so that it sets *ran when it starts. An error before that
+// point comes from cobra and concerns flags or arguments.
 func markRun(cmd *cobra.Command, ran *bool) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -144,8 +145,8 @@ func markRun(cmd *cobra.Command, ran *bool) {
 	}
 }
 
-// suggestFlag adds the nearest flag to cobra's error about an unknown one. Behind
-// a command that there is not, no flag is known: then the command is the mistake.
+// suggestFlag adds the closest valid flag to cobra's error about an unknown flag. If the
+// flag follows an unknown subcommand, it reports the subcommand instead.
 func suggestFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
@@ -159,9 +160,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	near := spell.Nearest(unknown.GetSpecifiedName(), names)
 	switch {
 	case near == "" && unknown.GetSpecifiedShortnames() != "" && strings.Contains(cmd.Use, " "):
-		return fmt.Errorf("%w: see %s --help; what begins with - and is no flag goes behind --", err, cmd.CommandPath())
+		return fmt.Errorf("%w; see %s --help (put -- before arguments that start with a dash)", err, cmd.CommandPath())
 	case near == "":
-		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
+		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	}
 	return fmt.Errorf("%w (did you mean --%s?)", err, near)
 }

@@ -14,23 +14,23 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// Output is the flag -o of a command.
+// Output implements the -o flag.
 type Output struct{ Format string }
 
-// Formats are the values of -o of most commands; the first is the default.
+// Formats lists the output formats of most commands. The first is the default.
 var Formats = []string{"table", "json", "yaml"}
 
-// AddFlag gives cmd the flag.
+// AddFlag adds the -o flag to cmd.
 func (o *Output) AddFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&o.Format, "output", "o", Formats[0], "how to print: "+strings.Join(Formats, ", "))
+	cmd.Flags().StringVarP(&o.Format, "output", "o", Formats[0], "output format: "+strings.Join(Formats, ", "))
 }
 
-// Check refuses a format that there is not, before anything is done.
+// Check returns a usage error if the format is unknown. Call it before making any change.
 func (o *Output) Check() error {
 	return CheckFormat(o.Format, Formats)
 }
 
-// CheckFormat refuses a value of -o that is none of known.
+// CheckFormat returns a usage error if format is not in known.
 func CheckFormat(format string, known []string) error {
 	if !slices.Contains(known, format) {
 		return Usagef("-o %q%s", format, spell.OneOf(format, known))
@@ -38,8 +38,8 @@ func CheckFormat(format string, known []string) error {
 	return nil
 }
 
-// Write prints v as JSON or YAML, with its json names, or as what table
-// writes; table's columns end with tabs.
+// Write prints v as JSON or YAML, using its JSON field names. For the table format it calls
+// table, which must separate columns with tabs.
 func (o *Output) Write(w io.Writer, v any, table func(io.Writer)) error {
 	switch o.Format {
 	case "json":
@@ -59,7 +59,7 @@ func (o *Output) Write(w io.Writer, v any, table func(io.Writer)) error {
 	return o.Check()
 }
 
-// EncodeJSON is v in JSON that a terminal can show.
+// EncodeJSON encodes v as JSON that is safe to print on a terminal.
 func EncodeJSON(v any, indent string) (string, error) {
 	var b strings.Builder
 	encoder := json.NewEncoder(&b)
@@ -69,8 +69,8 @@ func EncodeJSON(v any, indent string) (string, error) {
 	return PrintableLines(b.String()), err
 }
 
-// WriteYAML goes through JSON, which is YAML, so that the names and their
-// order are the same in both.
+// WriteYAML writes v as YAML. It converts from JSON, so that both formats have the same
+// field names and order.
 func WriteYAML(w io.Writer, v any) error {
 	text, err := EncodeJSON(v, "")
 	if err != nil {
@@ -91,9 +91,8 @@ func WriteYAML(w io.Writer, v any) error {
 	return err
 }
 
-// blockStyle turns the braces and quotes of JSON into lines. Quotes stay around
-// what a reader would else take for something other than text, and around what
-// has to be escaped.
+// blockStyle converts a node parsed from JSON to YAML block style. Strings stay quoted if
+// they need escapes or could be parsed as another type.
 func blockStyle(n *yaml.Node) {
 	n.Style = 0
 	if n.Kind == yaml.ScalarNode && n.Tag == "!!str" && needsQuotes(n.Value) {
@@ -104,8 +103,8 @@ func blockStyle(n *yaml.Node) {
 	}
 }
 
-// needsQuotes asks the encoder of Go values, which knows the words of YAML 1.1:
-// to PyYAML, yes is true and 1:20 is 80.
+// needsQuotes reports whether a YAML string must be quoted. It relies on the encoder, which
+// handles the YAML 1.1 rules. For example, PyYAML parses yes as true and 1:20 as 80.
 func needsQuotes(text string) bool {
 	if strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), Unprintable) {
 		return true

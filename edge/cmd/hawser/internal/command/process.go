@@ -9,10 +9,10 @@ import (
 	"syscall"
 )
 
-// Process is what the operating system gives a command. Nothing below Run
-// reads the environment or the standard streams by another way.
+// Process holds a command's arguments, environment, standard streams and signals. Commands
+// access them only through Process, so tests can replace them.
 type Process struct {
-	Args    []string // without the program's name
+	Args    []string // without the program name
 	Environ []string // NAME=value
 	Stdin   io.Reader
 	Stdout  io.Writer
@@ -21,7 +21,7 @@ type Process struct {
 	Notify func(chan<- os.Signal, ...os.Signal)
 }
 
-// Getenv is the value of an environment variable; "" without.
+// Getenv returns the value of a variable in environ, or "" if it is not set.
 func Getenv(environ []string, name string) string {
 	for _, entry := range environ {
 		if value, ok := strings.CutPrefix(entry, name+"="); ok {
@@ -31,10 +31,11 @@ func Getenv(environ []string, name string) string {
 	return ""
 }
 
-// ErrInterrupted is the cause when a signal ended an Interruptible context.
+// ErrInterrupted is the cause of an Interruptible context that was canceled by a signal.
 var ErrInterrupted = errors.New("interrupted")
 
-// Interruptible is a context that ends when the user has enough, for ErrInterrupted.
+// Interruptible returns a context that is canceled with ErrInterrupted on SIGINT or
+// SIGTERM.
 func (p Process) Interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	if p.Notify == nil {

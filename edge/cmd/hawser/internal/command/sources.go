@@ -13,30 +13,30 @@ import (
 // ConfigFlag is the name of the flag for the configuration file.
 const ConfigFlag = "config"
 
-// Sources are a command's ways to a configuration: --config, one flag per key,
-// and the environment.
+// Sources loads a node configuration for a command from --config, the per-key flags and the
+// environment.
 type Sources struct {
 	Base    config.Config
 	Environ []string
-	Adapt   func(*config.Config)      // before Check; nil: nothing
-	Check   func(config.Config) error // beyond Validate; nil: nothing
-	Foreign bool                      // the configuration is of other machines, whose secrets are not here
+	Adapt   func(*config.Config)      // optional; modifies the configuration before Check
+	Check   func(config.Config) error // optional additional validation
+	Foreign bool                      // the configuration is for other machines, so secret files are not read
 	File    string
-	Flags   map[string]string // key path to what was typed
+	Flags   map[string]string // raw flag values by key path
 
-	own   bool     // environ has nothing of the environment file any more
-	notes []string // warnings of the last load
+	envFileRemoved bool     // whether the variables from node.env have been removed from Environ
+	warnings       []string // warnings from the last load
 }
 
-// AddFileFlag gives cmd --config.
+// AddFileFlag adds the --config flag to cmd.
 func (s *Sources) AddFileFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.File, ConfigFlag, "", "configuration file in YAML; also "+config.FileEnv)
+	cmd.Flags().StringVar(&s.File, ConfigFlag, "", "YAML configuration file; can also be set with "+config.FileEnv)
 }
 
-// AddKeyFlags gives cmd a flag for every key.
+// AddKeyFlags adds a flag for every configuration key to cmd.
 func (s *Sources) AddKeyFlags(cmd *cobra.Command) {
 	s.Flags = map[string]string{}
-	cmd.Flags().SortFlags = false // the order of the file
+	cmd.Flags().SortFlags = false // keep the order of the configuration file
 	for _, key := range config.Keys(s.Base) {
 		flag := cmd.Flags().VarPF(&keyFlag{key, s.Flags}, key.Path, "", usage(key))
 		if key.IsBool() {
@@ -45,13 +45,13 @@ func (s *Sources) AddKeyFlags(cmd *cobra.Command) {
 	}
 }
 
-// usage is the first sentence of a key's documentation.
+// usage returns the first sentence of a key's documentation.
 func usage(key config.Key) string {
 	sentence, _, _ := strings.Cut(key.Doc, ". ")
 	return strings.TrimSuffix(sentence, ".")
 }
 
-// Load merges and validates. Its errors are the user's to repair.
+// Load merges and validates the configuration. All of its errors are usage errors.
 func (s *Sources) Load() (config.Config, error) {
 	cfg, err := config.Load(s.Settings())
 	if err == nil && s.Adapt != nil {
@@ -66,26 +66,26 @@ func (s *Sources) Load() (config.Config, error) {
 	return cfg, nil
 }
 
-// Settings are the sources as package config has them. Each load reads the
-// environment file again: what systemd took from it at the start would else win
-// over what it says at a reload.
+// Settings returns the sources in the form that package config uses. It removes the
+// variables that systemd loaded from node.env at startup, because they would override
+// changes to that file on reload.
 func (s *Sources) Settings() config.Sources {
 	file := s.Path()
-	if !s.own {
-		s.Environ, s.own = config.WithoutEnvFile(s.Environ, config.EnvFile(file)), true
+	if !s.envFileRemoved {
+		s.Environ, s.envFileRemoved = config.WithoutEnvFile(s.Environ, config.EnvFile(file)), true
 	}
-	s.notes = nil
+	s.warnings = nil
 	return config.Sources{Base: s.Base, File: file, EnvFile: config.EnvFile(file), Environ: s.Environ, Flags: s.Flags, Foreign: s.Foreign,
-		Warn: func(note string) { s.notes = append(s.notes, note) }}
+		Warn: func(note string) { s.warnings = append(s.warnings, note) }}
 }
 
-// Warnings are those of cfg, and of the files and the environment that it was
-// read from.
+// Warnings returns the warnings about cfg, its files and the environment.
 func (s *Sources) Warnings(cfg config.Config) []string {
-	return slices.Concat(s.notes, cfg.Warnings(), config.EnvironWarnings(s.Environ))
+	return slices.Concat(s.warnings, cfg.Warnings(), config.EnvironWarnings(s.Environ))
 }
 
-// Path is the configuration file: --config, else HAWSER_CONFIG, else none.
+// Path returns the configuration file from --config or HAWSER_CONFIG, or "" if neither is
+// set.
 func (s *Sources) Path() string {
 	if s.File != "" {
 		return s.File
@@ -98,10 +98,9 @@ func (s *Sources) Path() string {
 	return ""
 }
 
-// Replay is a line for a shell that runs words, a command that has --config,
-// with the same configuration. Secrets of the environment are left out, and URLs
-// with a password: the shell that the line is pasted into has them, or must not
-// see them.
+// Replay returns a shell command line that runs words with the same configuration. The
+// command must accept --config. Replay omits environment variables that hold secrets or
+// URLs with passwords, because the line may be shared.
 func (s *Sources) Replay(words []string) string {
 	if path := s.Path(); path != "" {
 		words = append(words, "--"+ConfigFlag, path)
@@ -121,15 +120,15 @@ func (s *Sources) Replay(words []string) string {
 	return strings.Join(append(settings, quoted...), " ")
 }
 
-// hasPassword reports whether a value has URLs with something to hide.
+// hasPassword reports whether value may contain a URL with credentials.
 func hasPassword(value string) bool {
 	return strings.Contains(value, "://") && strings.Contains(value, "@")
 }
 
-// plainWord is what no shell reads anything into.
+// plainWord matches words that need no shell quoting.
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:,@%+=-]+$`)
 
-// shellWord is text as one word of a POSIX shell.
+// shellWord quotes text as a single POSIX shell word.
 func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text
@@ -137,22 +136,22 @@ func shellWord(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// keyFlag is the flag of one key. It only keeps the text: config.Load parses all
-// sources alike. A list's flag may be repeated.
+// keyFlag is the flag for one configuration key. It stores only the raw text, which
+// config.Load parses like any other source. The flag for a list can be repeated.
 type keyFlag struct {
-	key   config.Key
-	typed map[string]string
+	key    config.Key
+	values map[string]string
 }
 
 func (f *keyFlag) Set(text string) error {
-	if before, again := f.typed[f.key.Path]; again && f.key.IsList() {
+	if before, again := f.values[f.key.Path]; again && f.key.IsList() {
 		text = before + "," + text
 	}
-	f.typed[f.key.Path] = text
+	f.values[f.key.Path] = text
 	return nil
 }
 
-// String is called by pflag for the default, on zero values too.
+// String returns the default to show in the help. pflag may call it on a zero value.
 func (f *keyFlag) String() string {
 	if f == nil || f.key.Default == "0" || f.key.Default == "0B" || f.key.Default == "false" {
 		return ""
@@ -160,7 +159,7 @@ func (f *keyFlag) String() string {
 	return f.key.Default
 }
 
-// Type is the word after the flag's name in --help.
+// Type returns the placeholder that follows the flag's name in the help.
 func (f *keyFlag) Type() string {
 	if f.key.IsBool() {
 		return "bool"

@@ -8,8 +8,8 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// synonyms are words of other programs for our commands. The first that a group
-// has is meant.
+// synonyms maps command names that are common in other tools to their hawser equivalents.
+// The first equivalent that exists in the group is suggested.
 var synonyms = map[string][]string{
 	"list": {"ls", "servers"}, "members": {"ls", "servers"}, "peers": {"servers", "ls"},
 	"get": {"show", "status", "ls"}, "describe": {"show", "get", "status"}, "info": {"show", "get", "status"}, "show": {"get", "status", "default", "ls"},
@@ -21,8 +21,8 @@ var synonyms = map[string][]string{
 	"start": {"apply"}, "stop": {"cancel", "drain"}, "abort": {"cancel"}, "watch": {"events"}, "log": {"events"}, "logs": {"events"},
 }
 
-// unknownCommand is the error for a word that no command of a group has as its
-// name.
+// unknownCommand returns the error for an unknown subcommand of group, with a suggestion if
+// possible.
 func unknownCommand(group *cobra.Command, word string) error {
 	names := commandNames(group)
 	hint := spell.OneOf(word, names)

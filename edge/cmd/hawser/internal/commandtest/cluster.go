@@ -14,17 +14,16 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// Cluster is a cluster in memory, with the real admin endpoints of its
-// nodes in front.
+// Cluster is an in-memory cluster that is served by real admin endpoints.
 type Cluster struct {
 	*admintest.Cluster
-	URLs []string // of n1 and n2
+	URLs []string // admin URLs of n1 and n2
 
 	program Program
 }
 
-// Cluster returns one of three nodes for the program; the first leads. change, if any,
-// adapts their endpoints.
+// Cluster returns a three-node cluster whose leader is n1. If change is not nil, it
+// modifies the configuration of each admin endpoint.
 func (p Program) Cluster(t *testing.T, change func(*admin.Config)) *Cluster {
 	t.Helper()
 	f := &Cluster{Cluster: admintest.New("n1", "n2", "n3"), program: p}
@@ -60,12 +59,12 @@ func (f *Cluster) serve(t *testing.T, id string, change func(*admin.Config)) str
 	return server.URL
 }
 
-// Run runs a command with the cluster in its environment.
+// Run runs a command with HAWSER_ADMIN set to the cluster's URLs.
 func (f *Cluster) Run(words ...string) Result {
 	return f.program.Run(append([]string{"HAWSER_ADMIN=" + strings.Join(f.URLs, ",")}, words...)...)
 }
 
-// TickUntil has sessions move until ctx ends.
+// TickUntil advances session moves until ctx is done.
 func (f *Cluster) TickUntil(ctx context.Context) {
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()
@@ -79,14 +78,14 @@ func (f *Cluster) TickUntil(ctx context.Context) {
 	}
 }
 
-// inspected is what the fake cluster knows of channels and sessions: news has
-// history, and the session reads too slowly.
+// inspected provides fixed channel and session data for the fake cluster. The channel news
+// has history, and every session is a slow reader.
 type inspected struct{ admin.Sessions }
 
 func (inspected) Channel(_ context.Context, tenant, channel string) (*api.Channel, error) {
 	c := &api.Channel{Tenant: tenant, Channel: channel, Subject: "hw.pub." + tenant + "." + channel, Nodes: []api.ChannelNode{{Node: "n1"}}}
 	if channel != "news" {
-		c.Notes = []string{"no rule of channels matches it"}
+		c.Notes = []string{"no channel rule matches this channel"}
 		return c, nil
 	}
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -94,7 +93,7 @@ func (inspected) Channel(_ context.Context, tenant, channel string) (*api.Channe
 		HistoryMessages: 1000, HistorySeconds: 600}
 	c.History = &api.ChannelHistory{Stream: "HW_hw_all", Messages: 3, FirstSeq: 5, LastSeq: 9, FirstTime: &at, LastTime: &at}
 	c.Subscribers, c.Nodes, c.Unanswered = 2, []api.ChannelNode{{Node: "n1", Subscribers: 2, ReadSeq: 9}, {Node: "n2"}}, []string{"n3"}
-	c.Notes = []string{"only clients whose token grants it may subscribe"}
+	c.Notes = []string{"only clients whose token grants this channel may subscribe"}
 	return c, nil
 }
 

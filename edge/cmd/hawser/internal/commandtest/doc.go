@@ -1,4 +1,4 @@
-// Package commandtest runs commands in tests as a shell does: with arguments, an
-// environment and signals. Program is what runs; it can have a cluster in memory behind real
+// Package commandtest runs hawser commands in tests, with arguments, an environment and
+// signals. A [Program] can also run against an in-memory cluster that is served by real
 // admin endpoints.
 package commandtest

@@ -7,17 +7,17 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// Program is hawser, or some of its commands.
+// Program is the entry point of hawser or of a subset of its commands.
 type Program func(command.Process) int
 
-// Result is what one command did.
+// Result holds the exit code and output of a command.
 type Result struct {
 	Code           int
 	Stdout, Stderr string
 }
 
-// Run has the program run words as its arguments; those in front that look like
-// NAME=value are its environment.
+// Run runs the program with words as its arguments. Leading words that start with HAWSER_
+// become its environment.
 func (p Program) Run(words ...string) Result {
 	var environ []string
 	for len(words) > 0 && strings.HasPrefix(words[0], "HAWSER_") {

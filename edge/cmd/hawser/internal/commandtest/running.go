@@ -10,17 +10,17 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// Running is a command that serves, or goes on until a signal.
+// Running is a long-running command, such as serve, that stops on a signal.
 type Running struct {
 	Signals chan<- os.Signal
 	Stdout  *bufio.Scanner
 	Log     *bufio.Scanner
-	Lines   int // of the log, that Wait skipped
+	Lines   int // number of log lines that Wait discarded
 
 	exit chan int
 }
 
-// Start runs a command and waits until it takes signals.
+// Start starts a command and waits until it has registered for signals.
 func (p Program) Start(t *testing.T, environ, args []string) *Running {
 	t.Helper()
 	notified := make(chan chan<- os.Signal, 1)
@@ -40,8 +40,8 @@ func (p Program) Start(t *testing.T, environ, args []string) *Running {
 	return r
 }
 
-// Pipe is the system's, with room for a log that no test reads yet: the node
-// must not wait for the test.
+// Pipe returns an operating system pipe. Its buffer lets a node write logs without waiting
+// for the test to read them.
 func Pipe(t *testing.T) (read, write *os.File) {
 	t.Helper()
 	read, write, err := os.Pipe()
@@ -52,7 +52,7 @@ func Pipe(t *testing.T) (read, write *os.File) {
 	return read, write
 }
 
-// LogLine reads the log up to a line that has text in it.
+// LogLine reads the log until a line contains text, and returns that line.
 func (r *Running) LogLine(t *testing.T, text string) string {
 	t.Helper()
 	for r.Log.Scan() {
@@ -64,7 +64,7 @@ func (r *Running) LogLine(t *testing.T, text string) string {
 	return ""
 }
 
-// Wait reads both streams to their ends and returns the exit code.
+// Wait drains standard output and the log, and returns the exit code.
 func (r *Running) Wait() int {
 	var streams sync.WaitGroup
 	streams.Go(func() {

@@ -9,10 +9,10 @@ import (
 	"unicode/utf16"
 )
 
-// textForms are those that editors and PowerShell give a file.
+// textForms holds the text encodings that editors and PowerShell produce.
 var textForms = map[string]func(string) []byte{
-	"UTF-8":             func(text string) []byte { return []byte(text) },
-	"UTF-8 with a mark": func(text string) []byte { return []byte("\ufeff" + text) },
+	"UTF-8":          func(text string) []byte { return []byte(text) },
+	"UTF-8 with BOM": func(text string) []byte { return []byte("\ufeff" + text) },
 	"UTF-16": func(text string) []byte {
 		b := []byte{0xff, 0xfe}
 		for _, unit := range utf16.Encode([]rune(strings.ReplaceAll(text, "\n", "\r\n"))) {
@@ -22,8 +22,8 @@ var textForms = map[string]func(string) []byte{
 	},
 }
 
-// TextForms runs test with a file of text in each form in which people save one, or
-// redirect it from a command.
+// TextForms runs test once for each encoding in textForms, with a file that contains text
+// in that encoding.
 func TextForms(t *testing.T, text string, test func(t *testing.T, path string)) {
 	for name, encode := range textForms {
 		t.Run(name, func(t *testing.T) {

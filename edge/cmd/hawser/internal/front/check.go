@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// Times are those of the nodes, which a balancer has to fit.
+// Times holds the node timeouts that a load balancer must be compatible with.
 type Times struct {
-	// Ping and Pong are edge.ping_interval and edge.pong_timeout: a healthy connection is
-	// silent for as long as both together.
+	// Ping and Pong are edge.ping_interval and edge.pong_timeout. A healthy connection can
+	// be idle for their sum.
 	Ping, Pong time.Duration
-	// Cut is edge.balancer_timeout, what the nodes believe; 0 is not set.
+	// Cut is edge.balancer_timeout, or 0 if that key is not set.
 	Cut time.Duration
 }
 
-// Finding is something in a balancer's file that clients will suffer from.
+// Finding is a problem in a load balancer configuration that affects clients.
 type Finding struct {
-	Line int // 0: the file as a whole, mostly for what it lacks
+	Line int // 0 if the finding concerns the whole file, such as a missing setting
 	What string
 }
 
@@ -32,48 +32,48 @@ func (f Finding) String() string {
 	return fmt.Sprintf("line %d: %s", f.Line, f.What)
 }
 
-// dialect is how a balancer says after how long it cuts silent connections.
+// dialect describes the timeout syntax and the required settings of a load balancer.
 type dialect struct {
-	timeouts []string      // the settings; each counts, wherever it stands
-	initial  time.Duration // what counts where a setting is missing; 0: the file has to have it
-	fallback []string      // these count where timeouts are missing altogether
-	unit     time.Duration // of a number without one
-	needs    []need
+	timeouts     []string      // idle timeout settings; every occurrence is checked
+	initial      time.Duration // default if a setting is missing; 0 means that the setting is required
+	fallback     []string      // settings that apply if none of timeouts is present
+	unit         time.Duration // unit of a number without a suffix
+	requirements []requirement
 }
 
-// need is a setting without which clients suffer.
-type need struct {
-	pattern *regexp.Regexp // nil: the setting that with matches is always wrong
+// requirement is a setting that must be present or absent for clients to work.
+type requirement struct {
+	pattern *regexp.Regexp // required setting; if nil, a match of with is always an error
 	advice  string
-	with    *regexp.Regexp // only beside this; nil: always
+	with    *regexp.Regexp // the requirement applies only if this matches; nil means always
 }
 
 var dialects = map[string]dialect{
-	"haproxy": {timeouts: []string{"timeout tunnel"}, fallback: []string{"timeout client", "timeout server"}, unit: time.Millisecond, needs: []need{
+	"haproxy": {timeouts: []string{"timeout tunnel"}, fallback: []string{"timeout client", "timeout server"}, unit: time.Millisecond, requirements: []requirement{
 		{pattern: regexp.MustCompile(`http-request\s+disable-l7-retry`), with: regexp.MustCompile(`retry-on\b.*\b(empty-response|junk-response|response-timeout|all-retryable-errors|5\d\d)\b`),
 			advice: "retry-on can repeat a POST that was already executed: add http-request disable-l7-retry unless METH_GET"},
 	}},
-	"nginx": {timeouts: []string{"proxy_read_timeout", "proxy_send_timeout"}, initial: time.Minute, unit: time.Second, needs: []need{
-		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Upgrade\s+\$http_upgrade\s*;`), advice: "no WebSocket passes: add proxy_set_header Upgrade $http_upgrade;"},
-		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Connection\s+("?upgrade"?|\$\w+)\s*;`), advice: "no WebSocket passes: add proxy_set_header Connection upgrade;"},
-		{pattern: regexp.MustCompile(`proxy_http_version\s+1\.1\s*;`), advice: "no WebSocket passes before nginx 1.29.7: add proxy_http_version 1.1;"},
+	"nginx": {timeouts: []string{"proxy_read_timeout", "proxy_send_timeout"}, initial: time.Minute, unit: time.Second, requirements: []requirement{
+		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Upgrade\s+\$http_upgrade\s*;`), advice: "WebSocket upgrades fail: add proxy_set_header Upgrade $http_upgrade;"},
+		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Connection\s+("?upgrade"?|\$\w+)\s*;`), advice: "WebSocket upgrades fail: add proxy_set_header Connection upgrade;"},
+		{pattern: regexp.MustCompile(`proxy_http_version\s+1\.1\s*;`), advice: "WebSocket upgrades fail before nginx 1.29.7: add proxy_http_version 1.1;"},
 		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Host\s+"?\$(http_)?host"?\s*;`),
-			advice: "pages of this host get 403 where the nodes have no edge.origins: add proxy_set_header Host $http_host;"},
+			advice: "pages from this host get status 403 unless edge.origins is set: add proxy_set_header Host $http_host;"},
 		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Early-Data\s+\$ssl_early_data\s*;`), with: regexp.MustCompile(`ssl_early_data\s+on\s*;`),
-			advice: "others can send a client's request again, and the nodes do not know: add proxy_set_header Early-Data $ssl_early_data;"},
+			advice: "TLS early data can be replayed, and the nodes cannot detect it: add proxy_set_header Early-Data $ssl_early_data;"},
 		{with: regexp.MustCompile(`proxy_next_upstream\s[^;]*\bnon_idempotent\b`), advice: "proxy_next_upstream can repeat a POST that was already executed: remove non_idempotent"},
 	}},
-	"envoy": {timeouts: []string{"stream_idle_timeout:"}, initial: 5 * time.Minute, unit: time.Second, needs: []need{
-		{pattern: regexp.MustCompile(`(?i)upgrade_type:\s*"?websocket`), advice: "no WebSocket passes: add upgrade_configs: [{upgrade_type: websocket}] to the connection manager"},
+	"envoy": {timeouts: []string{"stream_idle_timeout:"}, initial: 5 * time.Minute, unit: time.Second, requirements: []requirement{
+		{pattern: regexp.MustCompile(`(?i)upgrade_type:\s*"?websocket`), advice: "WebSocket upgrades fail: add upgrade_configs: [{upgrade_type: websocket}] to the connection manager"},
 	}},
 }
 
-// Check returns what is wrong with a balancer's own file, in the order of its lines.
+// Check returns the problems in a load balancer configuration, sorted by line.
 func Check(kind, text string, t Times) ([]Finding, error) {
 	name, _ := strings.CutSuffix(kind, "-xds")
 	d, ok := dialects[name]
 	if !ok {
-		return nil, fmt.Errorf("no balancer %q: want one of %s", kind, strings.Join(Kinds, ", "))
+		return nil, fmt.Errorf("unknown load balancer %q: must be one of %s", kind, strings.Join(Kinds, ", "))
 	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
@@ -85,11 +85,11 @@ func Check(kind, text string, t Times) ([]Finding, error) {
 		settings = d.settings(lines, d.fallback)
 	}
 	if len(settings) == 0 && d.initial == 0 {
-		found = append(found, Finding{0, "no timeout at all: connections of clients that are gone stay for ever; add " + d.timeouts[0]})
+		found = append(found, Finding{0, "no idle timeout is set, so dead connections are never closed: add " + d.timeouts[0]})
 	}
 	for _, name := range d.timeouts {
 		if d.initial > 0 && !slices.ContainsFunc(settings, func(s setting) bool { return s.name == name }) {
-			settings = append(settings, setting{name: name + " (which is not set)", value: d.initial})
+			settings = append(settings, setting{name: name + " (not set)", value: d.initial})
 		}
 	}
 	for _, s := range settings {
@@ -98,7 +98,7 @@ func Check(kind, text string, t Times) ([]Finding, error) {
 		}
 	}
 	whole := strings.Join(lines, "\n")
-	for _, n := range d.needs {
+	for _, n := range d.requirements {
 		if (n.pattern == nil || !n.pattern.MatchString(whole)) && (n.with == nil || n.with.MatchString(whole)) {
 			found = append(found, Finding{0, n.advice})
 		}
@@ -110,25 +110,26 @@ func Check(kind, text string, t Times) ([]Finding, error) {
 	return found, nil
 }
 
-// compare names the pair of times that does not fit, if any.
+// compare describes how s conflicts with the node timeouts. It returns "" if there is no
+// conflict.
 func (t Times) compare(s setting) string {
 	switch {
 	case s.bad != "":
-		return fmt.Sprintf("%s %s: want a time such as 75s", s.name, s.bad)
+		return fmt.Sprintf("%s %s: must be a duration such as 75s", s.name, s.bad)
 	case s.value <= t.Ping+t.Pong:
-		return fmt.Sprintf("%s %v cuts healthy clients: want more than edge.ping_interval %v and edge.pong_timeout %v together", s.name, s.value, t.Ping, t.Pong)
+		return fmt.Sprintf("%s %v disconnects healthy clients: it must be greater than edge.ping_interval (%v) plus edge.pong_timeout (%v)", s.name, s.value, t.Ping, t.Pong)
 	case t.Cut > s.value:
-		return fmt.Sprintf("%s %v is less than edge.balancer_timeout %v, which the nodes go by: make them equal", s.name, s.value, t.Cut)
+		return fmt.Sprintf("%s %v is less than edge.balancer_timeout (%v) on the nodes: set both to the same value", s.name, s.value, t.Cut)
 	}
 	return ""
 }
 
-// setting is one time in a file.
+// setting is one timeout in a configuration file.
 type setting struct {
 	name  string
 	line  int
 	value time.Duration
-	bad   string // what stands there, when it is no time
+	bad   string // the raw value, if it is not a valid duration
 }
 
 func (d dialect) settings(lines, names []string) (all []setting) {
@@ -151,7 +152,7 @@ func (d dialect) settings(lines, names []string) (all []setting) {
 var units = map[string]time.Duration{"us": time.Microsecond, "ms": time.Millisecond, "s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour,
 	"w": 7 * 24 * time.Hour}
 
-// parseTime reads "75s", "75000", "1.5s" and, as nginx has it, "1m30s".
+// parseTime parses durations such as "75s", "75000", "1.5s" and nginx's "1m30s".
 func parseTime(s string, unit time.Duration) (sum time.Duration, ok bool) {
 	for s != "" {
 		n := strings.IndexFunc(s, func(r rune) bool { return r != '.' && (r < '0' || r > '9') })

@@ -12,12 +12,13 @@ import (
 // envoyDefaultLimit is the default of the thresholds in Envoy's circuit_breaker.proto.
 const envoyDefaultLimit = 1024
 
-// checkEnvoyLimits reports the static clusters that carry clients and keep a default circuit
-// breaker. If the file has no inline route for clients, all clusters except those of xDS count.
+// checkEnvoyLimits reports static clusters that serve clients but still have the default
+// circuit breaker limits. If the file has no inline route for clients, it checks every
+// cluster except the xDS cluster.
 func checkEnvoyLimits(text string) (found []Finding) {
 	var file any
 	if err := yaml.Unmarshal([]byte(text), &file); err != nil {
-		return []Finding{{0, "the circuit breakers cannot be checked: " + err.Error()}}
+		return []Finding{{0, "cannot check the circuit breakers: " + err.Error()}}
 	}
 	routed, control := clientClusters(file), findAll(findAll(file, "envoy_grpc"), "cluster_name")
 	for _, cluster := range items(field(field(file, "static_resources"), "clusters")) {
@@ -26,7 +27,7 @@ func checkEnvoyLimits(text string) (found []Finding) {
 			continue
 		}
 		if low := lowThresholds(cluster); low != nil {
-			found = append(found, Finding{0, fmt.Sprintf("cluster %s refuses clients beyond %d or fewer: raise %s in circuit_breakers.thresholds",
+			found = append(found, Finding{0, fmt.Sprintf("cluster %s accepts at most %d clients: raise %s in circuit_breakers.thresholds",
 				name, envoyDefaultLimit, strings.Join(low, ", "))})
 		}
 	}
@@ -39,7 +40,7 @@ func clientClusters(file any) (names []any) {
 	for _, routes := range findAll(file, "routes") {
 		for _, route := range items(routes) {
 			match, _ := field(route, "match").(map[string]any)
-			prefix, _ := match["prefix"].(string) // empty for other kinds of match, which may apply
+			prefix, _ := match["prefix"].(string) // empty for other kinds of match, which are assumed to apply
 			covers := strings.HasPrefix(path, prefix)
 			if !covers && !strings.HasPrefix(prefix, path) {
 				continue
@@ -47,7 +48,7 @@ func clientClusters(file any) (names []any) {
 			action := field(route, "route")
 			names = slices.Concat(names, findAll(action, "cluster"), findAll(field(action, "weighted_clusters"), "name"))
 			if covers && prefix != "" && len(match) == 1 {
-				break // later routes get no clients
+				break // later routes are unreachable for clients
 			}
 		}
 	}
@@ -70,7 +71,7 @@ func lowThresholds(cluster any) (low []string) {
 	return low
 }
 
-// field returns the value of a key, or nil if v is not a mapping that has it.
+// field returns the value of key in the mapping v, or nil if there is none.
 func field(v any, key string) any {
 	m, _ := v.(map[string]any)
 	return m[key]

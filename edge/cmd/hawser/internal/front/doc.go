@@ -1,7 +1,8 @@
-// Package front writes the configuration of load balancers in front of a cluster, and
-// checks one that was written by hand. Each balancer has a template beside the code;
-// deploy/front has their output for three nodes.
+// Package front generates load balancer configurations for a cluster and checks existing
+// ones. Each load balancer has a template in this directory. The directory deploy/front
+// contains the output for three nodes.
 //
-// The caller provides the Plan. Write rejects names that could inject a setting. Only a Monitor
-// uses the network: it checks the nodes' client ports for nginx, which has no health checks.
+// The caller provides a [Plan]. [Write] rejects node IDs and host names that could inject
+// configuration directives. Only [Monitor] uses the network: it checks the nodes' client
+// ports for nginx, which has no active health checks.
 package front

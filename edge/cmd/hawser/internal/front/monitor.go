@@ -16,9 +16,10 @@ const (
 	// checkFailures is how many consecutive checks must fail before a node is Failing.
 	checkFailures = 2
 
-	// A Failing node recovers after it has passed all checks for a period that begins at
-	// minRecovery and doubles with each relapse, because each change reloads nginx and the old
-	// workers stay until their connections end. The period is reset after twice maxRecovery.
+	// A Failing node recovers after it has passed all checks for a recovery period. The
+	// period starts at minRecovery and doubles with each relapse, because every change
+	// reloads nginx, and old workers keep running until their connections close. The period
+	// resets after the node has been healthy for twice maxRecovery.
 	minRecovery = 5 * time.Second
 	maxRecovery = 5 * time.Minute
 )
@@ -28,13 +29,14 @@ const (
 type Monitor struct{ nodes map[string]*nodeHealth }
 
 type nodeHealth struct {
-	failures    int // consecutive
+	failures    int // number of consecutive failed checks
 	failing     bool
 	lastFailure time.Time
 	recovery    time.Duration
 }
 
-// Check checks the nodes of p that take clients, and sets their Failing field.
+// Check runs a health check on each node in p that accepts clients, and updates its Failing
+// field.
 func (m *Monitor) Check(ctx context.Context, p Plan) {
 	passed := make([]bool, len(p.Nodes))
 	var checks sync.WaitGroup
@@ -83,7 +85,8 @@ func (h *nodeHealth) record(now time.Time, passed bool) {
 	}
 }
 
-// checkPort connects as nginx does: directly, without TLS and without a PROXY header.
+// checkPort reports whether a node's client port is healthy. Like nginx, it connects
+// directly, without TLS or a PROXY header.
 func checkPort(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

@@ -14,37 +14,38 @@ import (
 	"time"
 )
 
-// Plan is what a balancer has to know of a cluster.
+// Plan describes a cluster for a load balancer configuration.
 type Plan struct {
-	// Nodes are the servers, sorted by id.
+	// Nodes lists the nodes, sorted by ID.
 	Nodes []Node
-	// Clients is the port of edge.listen, the same on each node.
+	// Clients is the port of edge.listen, which is the same on every node.
 	Clients int
 	// State is the port of edge.balancer_listen.
 	State int
-	// Timeout is edge.balancer_timeout: after how long a silent connection is cut.
+	// Timeout is the idle timeout for connections (edge.balancer_timeout).
 	Timeout time.Duration
-	// Proxy tells the nodes the clients' addresses by PROXY protocol, which each node has
-	// to expect: edge.proxy_protocol_from.
+	// Proxy enables the PROXY protocol, which passes client addresses to the nodes. Every
+	// node must list the load balancer in edge.proxy_protocol_from.
 	Proxy bool
 }
 
-// Node is one server.
+// Node is one upstream server of the load balancer.
 type Node struct {
 	ID string
-	// Host is its address or name as the balancer reaches it, without a port.
+	// Host is the IP address or host name that the load balancer connects to, without a
+	// port.
 	Host string
-	// Percent is its weight in the ring, in percent of the heaviest node's; 0 takes no
-	// clients.
+	// Percent is the node's weight as a percentage of the highest weight in the placement
+	// ring. A node with 0 gets no clients.
 	Percent int
-	// Points is how many points it has in the ring.
+	// Points is the node's number of points in the placement ring.
 	Points int
 	// Failing is true if the node fails the checks of a Monitor.
 	Failing bool
 }
 
-// Kinds are the balancers that Write and Check know. envoy-xds is an Envoy that asks the
-// nodes for the ring.
+// Kinds lists the load balancers that Write and Check support. The kind envoy-xds is an
+// Envoy that gets the placement ring from the nodes over xDS.
 var Kinds = []string{"haproxy", "nginx", "envoy", "envoy-xds"}
 
 //go:embed *.tmpl
@@ -58,7 +59,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 // Write writes the configuration of a balancer of the given kind.
 func Write(w io.Writer, kind string, p Plan) error {
 	if !slices.Contains(Kinds, kind) {
-		return fmt.Errorf("no balancer %q: want one of %s", kind, strings.Join(Kinds, ", "))
+		return fmt.Errorf("unknown load balancer %q: must be one of %s", kind, strings.Join(Kinds, ", "))
 	}
 	if err := p.validate(); err != nil {
 		return err
@@ -70,7 +71,7 @@ func Write(w io.Writer, kind string, p Plan) error {
 	}{p, xds})
 }
 
-// Sum is the number of points of the whole ring.
+// Sum returns the total number of points in the placement ring.
 func (p Plan) Sum() (points int) {
 	for _, n := range p.Nodes {
 		points += n.Points
@@ -78,14 +79,14 @@ func (p Plan) Sum() (points int) {
 	return points
 }
 
-// Takes reports whether any node takes clients. Where none does, balancers that leave
-// out nodes of weight 0 would refuse all clients.
+// Takes reports whether any node accepts clients. If none does, the templates keep nodes
+// with weight 0, because the load balancer would otherwise reject every client.
 func (p Plan) Takes() bool {
 	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Percent > 0 })
 }
 
-// IsBackup reports whether n should get clients only if the other nodes refuse them. That
-// requires another node that takes clients and passes its checks.
+// IsBackup reports whether n should get clients only when the other nodes reject them. This
+// is the case if n is failing and at least one healthy node accepts clients.
 func (p Plan) IsBackup(n Node) bool {
 	return n.Failing && n.Percent > 0 && slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Percent > 0 && !n.Failing })
 }
@@ -97,14 +98,14 @@ var (
 
 func (p Plan) validate() error {
 	if len(p.Nodes) == 0 {
-		return fmt.Errorf("no nodes: a balancer needs one at least")
+		return fmt.Errorf("a load balancer needs at least one node")
 	}
 	for _, n := range p.Nodes {
 		if !nodeID.MatchString(n.ID) {
-			return fmt.Errorf("node %q: want an id of 1 to 64 letters, digits, _ and -", n.ID)
+			return fmt.Errorf("node %q: the ID must consist of 1 to 64 letters, digits, underscores and hyphens", n.ID)
 		}
 		if _, err := netip.ParseAddr(n.Host); err != nil && !hostName.MatchString(n.Host) {
-			return fmt.Errorf("node %s: address %q: want an IP address or a host name", n.ID, n.Host)
+			return fmt.Errorf("node %s: address %q must be an IP address or a host name", n.ID, n.Host)
 		}
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"hawser/edge/node/offline"
 )
 
-// How long certificates are good when nothing else is said.
+// Default validity periods of certificates.
 const (
 	caValid   = 10 * 365 * 24 * time.Hour
 	nodeValid = 365 * 24 * time.Hour
@@ -21,7 +21,7 @@ const (
 func newCert() *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "cert",
-		Short: "Make the certificates of nodes and operators, for those without a PKI",
+		Short: "Create a CA and certificates for nodes and operators",
 	}, newCertCA(), newCertNode(), newCertClient())
 }
 
@@ -30,17 +30,18 @@ func newCertCA() *cobra.Command {
 	var valid time.Duration
 	cmd := &cobra.Command{
 		Use:   "ca DIR",
-		Short: "Make an authority: DIR/ca.crt and DIR/ca.key",
-		Long: "ca makes the authority of one cluster. Every node needs ca.crt (cluster.tls_ca_file). ca.key signs new\n" +
-			"nodes: keep it off them. No file is replaced.",
+		Short: "Create a certificate authority (CA)",
+		Long: "Create the CA of a cluster as DIR/ca.crt and DIR/ca.key. Use this command if you have no PKI of\n" +
+			"your own. Every node needs ca.crt as cluster.tls_ca_file. The file ca.key signs new\n" +
+			"certificates, so do not copy it to the nodes. Existing files are never overwritten.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := offline.NewCA(args[0], name, time.Now(), valid)
 			return printFiles(cmd.OutOrStdout(), files, err)
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "hawser cluster CA", "its name, for people")
-	cmd.Flags().DurationVar(&valid, "valid", caValid, "how long it is good")
+	cmd.Flags().StringVar(&name, "name", "hawser cluster CA", "common name of the CA")
+	cmd.Flags().DurationVar(&valid, "valid", caValid, "validity period")
 	return cmd
 }
 
@@ -50,10 +51,11 @@ func newCertNode() *cobra.Command {
 	var valid time.Duration
 	cmd := &cobra.Command{
 		Use:   "node DIR ID",
-		Short: "Make the certificate of a node with the authority in DIR: DIR/ID.crt and DIR/ID.key",
-		Long: "node makes what cluster.tls_cert_file and cluster.tls_key_file want. Nodes know each other by name, so\n" +
-			"--host is only for others, as browsers at an admin endpoint with the same certificate. No file is\n" +
-			"replaced.",
+		Short: "Create a node certificate",
+		Long: "Create DIR/ID.crt and DIR/ID.key, signed by the CA in DIR. Use them as cluster.tls_cert_file and\n" +
+			"cluster.tls_key_file. Nodes verify each other by node ID, so you need --host only if other\n" +
+			"clients see the certificate, such as browsers that open the admin endpoint. Existing files are\n" +
+			"never overwritten.",
 		Example: "  hawser cert ca ./pki\n  hawser cert node ./pki node-1 --host 10.0.0.1 --host node-1.example.org",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -62,9 +64,9 @@ func newCertNode() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&cluster, "cluster", config.Default().Cluster.Name, "cluster.name of the nodes")
-	f.StringSliceVar(&hosts, "host", nil, "name or address of the node; may be repeated")
-	f.DurationVar(&valid, "valid", nodeValid, "how long it is good; never longer than the authority")
+	f.StringVar(&cluster, "cluster", config.Default().Cluster.Name, "cluster name, as set in cluster.name")
+	f.StringSliceVar(&hosts, "host", nil, "host name or IP address of the node (repeatable)")
+	f.DurationVar(&valid, "valid", nodeValid, "validity period, limited by that of the CA")
 	return cmd
 }
 
@@ -72,9 +74,11 @@ func newCertClient() *cobra.Command {
 	var valid time.Duration
 	cmd := &cobra.Command{
 		Use:   "client DIR NAME",
-		Short: "Make a certificate for who manages the cluster, with the authority in DIR: DIR/NAME.crt and DIR/NAME.key",
-		Long: "client makes what --cert and --key want, instead of a token. Nodes let it in once their admin.certificates\n" +
-			"have CN:NAME:ROLE and admin.tls_client_ca_file is the authority's ca.crt. No file is replaced.",
+		Short: "Create a client certificate for an operator",
+		Long: "Create DIR/NAME.crt and DIR/NAME.key, signed by the CA in DIR. Pass them to --cert and --key\n" +
+			"instead of an admin token. For the nodes to accept the certificate, add CN:NAME:ROLE to\n" +
+			"admin.certificates and set admin.tls_client_ca_file to the CA's ca.crt. Existing files are never\n" +
+			"overwritten.",
 		Example: "  hawser cert client ./pki ann\n  hawser node ls --cert ./pki/ann.crt --key ./pki/ann.key --ca ./pki/ca.crt",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,7 +86,7 @@ func newCertClient() *cobra.Command {
 			return printFiles(cmd.OutOrStdout(), files, err)
 		},
 	}
-	cmd.Flags().DurationVar(&valid, "valid", nodeValid, "how long it is good; never longer than the authority")
+	cmd.Flags().DurationVar(&valid, "valid", nodeValid, "validity period, limited by that of the CA")
 	return cmd
 }
 

@@ -1,4 +1,5 @@
-// Package keys makes and explains what proves an identity: keys and tokens of clients,
-// tokens of applications, operators and new nodes, and certificates. Only join tokens are the
-// cluster's; all else is printed or written to new files, which replace none.
+// Package keys implements the token and cert commands. They create and inspect credentials:
+// client tokens and their signing keys, API keys, admin tokens, join tokens, webhook
+// secrets and certificates. Only join tokens are stored in the cluster. Everything else is
+// printed or written to new files, and existing files are never overwritten.
 package keys

@@ -23,12 +23,12 @@ import (
 func newToken(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "token",
-		Short: "Make keys and tokens: of clients, of new nodes, of operators; and explain tokens",
+		Short: "Create and inspect tokens, API keys and secrets",
 	}, newTokenGen(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p), newTokenList(p), newTokenRevoke(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
 }
 
-// keySources is where the token commands look for keys. Unlike a node they may
-// find none.
+// keySources returns the configuration sources of the token commands. Unlike a node, these
+// commands accept a configuration without any key.
 func keySources(p command.Process) *command.Sources {
 	base := config.Default()
 	base.Auth.AllowAnonymous = true
@@ -40,10 +40,10 @@ func newTokenGen(p command.Process) *cobra.Command {
 	var secretFile, keyFile string
 	cmd := &cobra.Command{
 		Use:   "gen",
-		Short: "Sign a token for development",
-		Long: "gen signs with --key, --secret-file, or the auth.hmac_secret of the configuration\n" +
-			"(--config, HAWSER_AUTH_HMAC_SECRET). There is no flag for the secret itself: the arguments\n" +
-			"of a process are visible to every user of the machine.",
+		Short: "Sign a client token for development",
+		Long: "Sign a client token (JWT) and print it. The signing key comes from --key, --secret-file or\n" +
+			"auth.hmac_secret, which you can set through --config or HAWSER_AUTH_HMAC_SECRET. There is no\n" +
+			"flag for the secret itself, because all users of a machine can see command-line arguments.",
 		Example: "  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 1h --sub 'room.*' --pub 'room.*'",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,32 +52,32 @@ func newTokenGen(p command.Process) *cobra.Command {
 			}
 			token, err := auth.Mint(opts)
 			if err != nil {
-				return command.Usage(err) // an option that cannot work
+				return command.Usage(err) // Mint fails only for invalid options
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), token)
 			return nil
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.Tenant, "tenant", "", "tenant that the token is for; required, unless the configuration has auth.tenant")
-	f.StringVar(&opts.User, "user", "", "user that the token names (sub); required")
-	f.DurationVar(&opts.TTL, "ttl", auth.DefaultTTL, "how long the token is good")
-	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that it may subscribe to")
-	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that it may publish to")
-	f.StringVar(&opts.Issuer, "issuer", "", "iss claim; auth.issuer of the configuration when it has one")
-	f.StringVar(&opts.Audience, "audience", "", "aud claim beside the tenant; auth.audience when the configuration has one")
-	f.StringVar(&opts.KeyID, "kid", "", "key id; the thumbprint of --key when left out")
-	f.StringVar(&keyFile, "key", "", "PEM file of a private key, to sign with RS256, ES256 or EdDSA by its type")
-	f.StringVar(&secretFile, "secret-file", "", "file of a secret, to sign with HS256")
+	f.StringVar(&opts.Tenant, "tenant", "", "tenant of the token (required unless auth.tenant is configured)")
+	f.StringVar(&opts.User, "user", "", "user ID for the sub claim (required)")
+	f.DurationVar(&opts.TTL, "ttl", auth.DefaultTTL, "lifetime of the token")
+	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that the user may subscribe to")
+	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that the user may publish to")
+	f.StringVar(&opts.Issuer, "issuer", "", "iss claim (default: the first entry of auth.issuer)")
+	f.StringVar(&opts.Audience, "audience", "", "aud claim in addition to the tenant (default: the first entry of auth.audience)")
+	f.StringVar(&opts.KeyID, "kid", "", "key ID (default: the thumbprint of --key)")
+	f.StringVar(&keyFile, "key", "", "PEM private key file; its type selects RS256, ES256 or EdDSA")
+	f.StringVar(&secretFile, "secret-file", "", "file with a secret for HS256")
 	s.AddFileFlag(cmd)
 	return cmd
 }
 
-// findKey puts the key into opts, and the claims that the configuration asks
-// of tokens.
+// findKey sets the signing key in opts, along with the claims that the configuration
+// requires.
 func findKey(s *command.Sources, opts *auth.MintOptions, keyFile, secretFile string) error {
 	if keyFile != "" && secretFile != "" {
-		return errors.New("--key and --secret-file: want one of them")
+		return errors.New("--key and --secret-file cannot be combined")
 	}
 	cfg, err := s.Load()
 	if err != nil {
@@ -103,18 +103,20 @@ func findKey(s *command.Sources, opts *auth.MintOptions, keyFile, secretFile str
 		opts.Secret = cfg.Auth.HMACSecret.Reveal()
 		return nil
 	}
-	return errors.New("no key to sign with: give --key, --secret-file, --config or HAWSER_AUTH_HMAC_SECRET")
+	return errors.New("no signing key; use --key, --secret-file, --config or HAWSER_AUTH_HMAC_SECRET")
 }
 
 func newTokenKeygen() *cobra.Command {
 	var algorithm, name string
 	cmd := &cobra.Command{
 		Use:   "keygen",
-		Short: "Make a secret or a key pair for tokens",
-		Long: "keygen prints a new key. With --out NAME it writes files instead: NAME.secret for HS256, or NAME\n" +
-			"itself where it ends in secret; else NAME.key.pem (private), NAME.pub.pem for auth.public_keys, and\n" +
-			"NAME.jwks.json to serve at an auth.jwks_url. Others cannot read what is secret, as they could behind\n" +
-			"a >. It never overwrites a file.",
+		Short: "Generate a secret or key pair for signing client tokens",
+		Long: "Generate a signing key and print it, or write it to files with --out NAME.\n\n" +
+			"For HS256, the file is NAME.secret, or just NAME if NAME is \"secret\" or ends in \".secret\". For\n" +
+			"other algorithms, the files are NAME.key.pem (the private key), NAME.pub.pem (for\n" +
+			"auth.public_keys) and NAME.jwks.json (to serve at auth.jwks_url).\n\n" +
+			"Prefer --out to shell redirection, because it makes secret files readable only by you. Existing\n" +
+			"files are never overwritten.",
 		Example: "  hawser token keygen --out secret",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -134,11 +136,11 @@ func newTokenKeygen() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&algorithm, "alg", auth.HS256, "algorithm: "+strings.Join(auth.KeyAlgorithms(), ", "))
-	cmd.Flags().StringVar(&name, "out", "", "write files whose names start with this, instead of printing")
+	cmd.Flags().StringVar(&name, "out", "", "write the key to files with this name prefix instead of printing it")
 	return cmd
 }
 
-// writeKey writes the files of a key and names each.
+// writeKey writes the files of a key and prints their paths.
 func writeKey(w io.Writer, name string, pair auth.KeyPair) error {
 	if pair.Secret != "" {
 		name = strings.TrimSuffix(name, ".secret")
@@ -154,7 +156,7 @@ func writeKey(w io.Writer, name string, pair auth.KeyPair) error {
 	})
 }
 
-// keyFile is one file of a key; none without text.
+// keyFile is one output file of keygen. It is skipped if text is empty.
 type keyFile struct {
 	suffix, text string
 	mode         os.FileMode
@@ -173,7 +175,7 @@ func writeFiles(w io.Writer, name string, files []keyFile) error {
 	return nil
 }
 
-// inspectTimeout is how long token check waits for an auth.jwks_url.
+// inspectTimeout is how long token check waits for auth.jwks_url.
 const inspectTimeout = 10 * time.Second
 
 func newTokenCheck(p command.Process) *cobra.Command {
@@ -181,18 +183,20 @@ func newTokenCheck(p command.Process) *cobra.Command {
 	var tenant string
 	cmd := &cobra.Command{
 		Use:   "check [token]",
-		Short: "Explain a token and why it is accepted or refused",
-		Long: "check reads the token from its argument or, without one or with -, from standard input.\n" +
-			"With keys in the configuration (--config, HAWSER_AUTH_…) it verifies as a node would and exits 0\n" +
-			"when the token is good, else 1. Without keys it says what the token claims, and exits 0 when its\n" +
-			"form is right.",
+		Short: "Decode a client token and verify it",
+		Long: "Show a token's claims and the result of each check. If the argument is missing or is -, the\n" +
+			"token is read from standard input.\n\n" +
+			"If the configuration has keys (from --config or HAWSER_AUTH_ variables), the token is verified\n" +
+			"as a node would verify it. The exit code is 0 if the token is valid, and 1 otherwise. Without\n" +
+			"keys, the signature is not verified, and the exit code is 0 if the token is well-formed.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			token, err := readToken(cmd.InOrStdin(), args)
 			if err != nil {
 				return command.Usage(err)
 			}
-			// The log says why keys cannot be fetched, which clients are not told.
+			// The log shows why keys could not be fetched, which the error for clients
+			// omits.
 			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			in, err := inspect(cmd.Context(), s, log, tenant, token)
 			if err != nil {
@@ -204,14 +208,14 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			return verdict(in)
 		},
 	}
-	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant to check for; the token's own when left out")
+	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant to verify the token for (default: the token's tenant)")
 	s.AddFileFlag(cmd)
 	out.AddFlag(cmd)
 	return cmd
 }
 
-// maxTokenInput is the most that check reads: in UTF-16 the longest token that
-// auth.max_token_bytes allows, and its line end.
+// maxTokenInput limits the input of token check. It fits the largest token that
+// auth.max_token_bytes can allow, in UTF-16 and with a line ending.
 const maxTokenInput = 2<<20 + 1<<10 // bytes
 
 func readToken(stdin io.Reader, args []string) (string, error) {
@@ -224,12 +228,13 @@ func readToken(stdin io.Reader, args []string) (string, error) {
 		return "", fmt.Errorf("standard input: %w", err)
 	}
 	if text = strings.TrimSpace(text); text == "" {
-		return "", errors.New("no token: give it as an argument or on standard input")
+		return "", errors.New("no token; pass it as an argument or on standard input")
 	}
 	return text, nil
 }
 
-// inspect asks the configured keys; without any it looks at the form alone.
+// inspect verifies token with the configured keys. Without keys, it checks only that the
+// token is well-formed.
 func inspect(ctx context.Context, s *command.Sources, log *slog.Logger, tenant, token string) (auth.Inspection, error) {
 	cfg, err := s.Load()
 	if err != nil {
@@ -285,11 +290,11 @@ func checkText(c auth.Check) string {
 	return "failed: " + c.Detail
 }
 
-// verdict is the exit code's error: nil for a good token, or for one of right
-// form that no key was asked about.
+// verdict returns an error unless the token is valid, or is well-formed and there was no
+// key to verify it with.
 func verdict(in auth.Inspection) error {
 	if in.Accepted || !in.Verified && in.Reason == auth.ReasonOK.String() {
 		return nil
 	}
-	return fmt.Errorf("token refused: %s", in.Reason)
+	return fmt.Errorf("token rejected: %s", in.Reason)
 }

@@ -12,12 +12,12 @@ import (
 	"hawser/proto/support/spell"
 )
 
-// appKey is a new key for the API for applications.
+// appKey is a newly generated key for the backend API.
 type appKey struct {
 	Name   string `json:"name"`
 	Tenant string `json:"tenant"`
 	Key    string `json:"key"`
-	// Config is the entry of applications.keys.
+	// Config is the entry to add to applications.keys.
 	Config string `json:"config"`
 }
 
@@ -26,9 +26,10 @@ func newTokenApp() *cobra.Command {
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "app NAME",
-		Short: "Make a key for an application that calls by HTTP or gRPC, and its line for applications.keys",
-		Long: "app prints a key, once, and the entry with its SHA-256 that every node needs in applications.keys. It asks\n" +
-			"nobody: the key is good once the nodes have the entry.",
+		Short: "Generate an API key for a backend",
+		Long: "Print a new key for the HTTP and gRPC API, and an entry with its SHA-256 hash. The key is shown\n" +
+			"only once. The command does not contact the cluster; the key becomes valid when you add the\n" +
+			"entry to applications.keys on every node.",
 		Example: "  hawser token app shop --tenant demo --scope publish,read",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,8 +46,8 @@ func newTokenApp() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant that the key is for, or * for all; required")
-	cmd.Flags().StringSliceVar(&scopes, "scope", scopes, "what it may do: publish, read, users")
+	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant that the key is valid for, or * for all tenants (required)")
+	cmd.Flags().StringSliceVar(&scopes, "scope", scopes, "scopes of the key: publish, read, users")
 	out.AddFlag(cmd)
 	return cmd
 }
@@ -60,7 +61,7 @@ func makeAppKey(name, tenant string, names []string) (*appKey, error) {
 		scopes = append(scopes, appapi.Scope(name))
 	}
 	if tenant == "" {
-		return nil, command.Usage(errors.New("--tenant: want the one that the key is for, or * for all"))
+		return nil, command.Usage(errors.New("--tenant is required; specify a tenant, or * for all tenants"))
 	}
 	bearer, k, err := appapi.NewKey(name, tenant, scopes)
 	if err != nil {

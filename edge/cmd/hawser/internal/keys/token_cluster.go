@@ -26,19 +26,20 @@ func newTokenJoin(p command.Process) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "join",
-		Short: "Make a token that lets new nodes into the cluster (cluster.join_token)",
-		Long: "join prints the token once: the cluster keeps only its SHA-256. Give it to the new node as\n" +
-			"cluster.join_token_file or HAWSER_CLUSTER_JOIN_TOKEN.",
+		Short: "Create a token that lets new nodes join the cluster",
+		Long: "Create a join token and print it. The token is shown only once, because the cluster stores only\n" +
+			"its SHA-256 hash. Pass it to the new node in cluster.join_token_file or\n" +
+			"HAWSER_CLUSTER_JOIN_TOKEN.",
 		Args: cobra.NoArgs,
 	}
 	f := cmd.Flags()
-	f.Uint32Var(&uses, "uses", 1, "how often it may be used; 0 is as often as wanted")
-	f.DurationVar(&ttl, "ttl", time.Hour, "how long it is good, at most 30 days")
-	f.BoolVar(&create.Voter, "voter", true, "let the nodes that use it vote")
-	f.BoolVar(&dryRun, "dry-run", false, "check it and change nothing")
+	f.Uint32Var(&uses, "uses", 1, "number of times that the token can be used (0 means no limit)")
+	f.DurationVar(&ttl, "ttl", time.Hour, "lifetime of the token, at most 720h")
+	f.BoolVar(&create.Voter, "voter", true, "allow nodes that join with this token to become voters")
+	f.BoolVar(&dryRun, "dry-run", false, "validate the request without making changes")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.CreatedToken, error) {
 		if ttl < time.Second {
-			return nil, command.Usagef("--ttl %v: want 1s to 720h", ttl)
+			return nil, command.Usagef("--ttl %v: must be between 1s and 720h", ttl)
 		}
 		create.Uses, create.TTLSeconds = &uses, uint32(ttl/time.Second)
 		return c.CreateToken(ctx, create, remote.DryRun(dryRun)...)
@@ -49,7 +50,7 @@ func newTokenJoin(p command.Process) *cobra.Command {
 		command.Row(w, "uses", command.Limit(uint64(t.Token.UsesLeft)))
 		command.Row(w, "may vote", command.YesNo(t.Token.Voter))
 		if t.DryRun {
-			command.Row(w, "outcome", "dry run: nothing was changed, and this token is good for nothing")
+			command.Row(w, "outcome", "dry run: nothing was changed, and this token is not valid")
 		}
 	})
 }
@@ -57,9 +58,10 @@ func newTokenJoin(p command.Process) *cobra.Command {
 func newTokenList(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls",
-		Short: "List the join tokens that are still good, without their secrets",
-		Long:  "ls lists what hawser token join has made. Tokens of operators are in admin.tokens.",
-		Args:  cobra.NoArgs,
+		Short: "List the valid join tokens",
+		Long: "List the valid tokens created by hawser token join, without their secrets. Admin tokens are not\n" +
+			"listed, because they are configured in admin.tokens.",
+		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Tokens, error) {
 		return c.Tokens(ctx)
@@ -74,21 +76,22 @@ func newTokenList(p command.Process) *cobra.Command {
 func newTokenRevoke(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke ID",
-		Short: "Take a join token away; nodes that have joined with it stay",
-		Long:  "revoke takes the id of hawser token ls, which is also in the token: hwj_ID_….",
-		Args:  cobra.ExactArgs(1),
+		Short: "Revoke a join token",
+		Long: "Revoke a join token. Nodes that have already joined with it remain in the cluster. You can find\n" +
+			"the ID with hawser token ls, or in the token itself, which has the form hwj_ID_SECRET.",
+		Args: cobra.ExactArgs(1),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.DeleteToken(ctx, args[0], opts...)
 	})
 }
 
-// adminToken is a new token for the admin endpoint.
+// adminToken is a newly generated token for the admin API.
 type adminToken struct {
 	Name  string `json:"name"`
 	Role  string `json:"role"`
 	Token string `json:"token"`
-	// Config is the entry of admin.tokens.
+	// Config is the entry to add to admin.tokens.
 	Config string `json:"config"`
 }
 
@@ -99,9 +102,10 @@ func newTokenAdmin() *cobra.Command {
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "admin NAME",
-		Short: "Make a token for the admin endpoint, and its line for admin.tokens",
-		Long: "admin prints a token, once, and the entry with its SHA-256 that every node needs in admin.tokens. It\n" +
-			"asks nobody: the token is good once the nodes have the entry.",
+		Short: "Generate a token for the admin API",
+		Long: "Print a new admin token, and an entry with its SHA-256 hash. The token is shown only once. The\n" +
+			"command does not contact the cluster; the token becomes valid when you add the entry to\n" +
+			"admin.tokens on every node.",
 		Example: "  hawser token admin ann --role operator",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -118,14 +122,14 @@ func newTokenAdmin() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&role, "role", roles[0], "what its bearer may do: "+strings.Join(roles, ", "))
+	cmd.Flags().StringVar(&role, "role", roles[0], "role of the token: "+strings.Join(roles, ", "))
 	out.AddFlag(cmd)
 	return cmd
 }
 
 func makeAdminToken(name, role string) (*adminToken, error) {
 	if name == "" || strings.ContainsAny(name, ":, \t\n") {
-		return nil, command.Usagef("name %q: want one without spaces, colons and commas", name)
+		return nil, command.Usagef("name %q: must not be empty or contain spaces, colons or commas", name)
 	}
 	if !slices.Contains(roles, role) {
 		return nil, command.Usagef("--role %q%s", role, spell.OneOf(role, roles))

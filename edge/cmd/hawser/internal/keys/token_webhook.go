@@ -11,9 +11,10 @@ import (
 func newTokenWebhook() *cobra.Command {
 	return &cobra.Command{
 		Use:   "webhook",
-		Short: "Make a secret that signs the requests of a webhook",
-		Long: "webhook prints a new secret for webhooks[].secrets, and for the application that gets the events. To replace\n" +
-			"one, put the new one in front of it, give it to the application, and then take the old one out.",
+		Short: "Generate a webhook signing secret",
+		Long: "Print a new secret. Add it to webhooks[].secrets and to the backend that receives the events.\n\n" +
+			"To rotate a secret, add the new secret before the old one, update the backend, and then remove\n" +
+			"the old secret.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fmt.Fprintln(cmd.OutOrStdout(), webhook.NewSecret())

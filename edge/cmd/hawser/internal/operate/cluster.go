@@ -23,12 +23,18 @@ import (
 func newCluster(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "cluster",
-		Short: "Show the state of a cluster, freeze its ring, follow its events, restart its nodes",
+		Short: "Show the status and events of a cluster, freeze it or restart it",
 	}, newClusterStatus(p), newClusterFreeze(p), newClusterUnfreeze(p), newClusterEvents(p), newClusterRestart(p))
 }
 
 func newClusterStatus(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show the cluster in a few lines", Args: cobra.NoArgs}
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show a summary of the cluster's state",
+		Example: "  hawser cluster status\n" +
+			"  hawser cluster status --admin https://10.0.0.1:8090 --ca ca.crt --token-file admin.token",
+		Args: cobra.NoArgs,
+	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Cluster, error) {
 		return c.Cluster(ctx)
 	}, clusterTable)
@@ -45,12 +51,12 @@ func clusterTable(w io.Writer, c *api.Cluster) {
 	command.Row(w, "sessions", fmt.Sprint(c.Sessions))
 	command.Row(w, "frozen", frozen(c.Frozen, c.FrozenReason))
 	if c.Survives != nil {
-		command.Row(w, "may fail", nodesOf(*c.Survives))
+		command.Row(w, "failure tolerance", nodesOf(*c.Survives))
 	}
 	if len(c.Zones) > 0 {
 		command.Row(w, "zone loss", checkup.ZoneLoss(c.Zones))
 	}
-	command.Row(w, "answered by", answeredBy(c.Source))
+	command.Row(w, "reported by", answeredBy(c.Source))
 	if len(c.Zones) > 0 {
 		zoneTable(w, c.Zones)
 	}
@@ -59,7 +65,7 @@ func clusterTable(w io.Writer, c *api.Cluster) {
 	}
 }
 
-// zoneTable shows the result of losing each zone.
+// zoneTable prints the effect of losing each zone.
 func zoneTable(w io.Writer, zones []api.Zone) {
 	fmt.Fprintf(w, "\nZONE\tNODES\tLOSS\tREASON\n")
 	for _, z := range zones {
@@ -70,35 +76,34 @@ func zoneTable(w io.Writer, zones []api.Zone) {
 func nodesOf(n int) string {
 	switch n {
 	case 0:
-		return "no node"
+		return "0 nodes"
 	case 1:
 		return "1 node"
 	}
 	return fmt.Sprintf("%d nodes", n)
 }
 
-// natsTables are the NATS servers inside the nodes, and where streams have
-// their copies.
+// natsTables prints the embedded NATS servers and the locations of the stream replicas.
 func natsTables(w io.Writer, n *api.NATS) {
 	if len(n.Servers) > 0 {
 		fmt.Fprintf(w, "\nNATS SERVER\tUP\tREASON\n")
 		for _, s := range n.Servers {
 			reason := s.Reason
 			if !s.Member {
-				reason = "still counts: " + reason
+				reason = "still counts toward the quorum: " + reason
 			}
 			fmt.Fprintf(w, "%s%s\t%s\t%s\n", s.Node, leaderMark(s.Node == n.Leader), command.YesNo(s.Up), command.Dash(reason))
 		}
 	}
 	if len(n.Streams) > 0 {
-		fmt.Fprintf(w, "\nSTREAM\tCOPIES\tON\tREASON\n")
+		fmt.Fprintf(w, "\nSTREAM\tREPLICAS\tNODES\tREASON\n")
 		for _, s := range n.Streams {
 			fmt.Fprintf(w, "%s\t%d of %d\t%s\t%s\n", s.Name, max(s.Replicas, len(s.Copies))-s.Missing, s.Replicas, command.Dash(checkup.CopiesOn(s)), command.Dash(s.Reason))
 		}
 	}
 }
 
-// counts is "3 active, 1 draining".
+// counts formats node counts by state, such as "3 active, 1 draining".
 func counts(byState map[string]int) string {
 	var parts []string
 	for _, state := range slices.Sorted(maps.Keys(byState)) {
@@ -117,7 +122,7 @@ func frozen(is bool, reason string) string {
 	return "yes: " + reason
 }
 
-// answeredBy returns the node that answered, and how fresh its state was.
+// answeredBy describes which node responded and how current its state was.
 func answeredBy(s api.Source) string {
 	if s.Consistency == "stale" {
 		return fmt.Sprintf("%s, stale by %v", s.Node, time.Duration(s.AgeMS)*time.Millisecond)
@@ -129,18 +134,20 @@ func newClusterFreeze(p command.Process) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "freeze",
-		Short: "Have nothing change the ring by itself: no eviction, no health step",
-		Long:  "freeze stops what the cluster decides by itself, for maintenance of the network say. Operators can\nstill change everything.",
-		Args:  cobra.NoArgs,
+		Short: "Suspend automatic evictions and health-based weight changes",
+		Long: "Stop the cluster from changing the placement ring automatically, for example during network\n" +
+			"maintenance. Operators can still make any change. Use hawser cluster unfreeze to resume.",
+		Example: "  hawser cluster freeze --reason \"switch maintenance\"",
+		Args:    cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit log and for people")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log and show in the status")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.Freeze(ctx, reason, opts...)
 	})
 }
 
 func newClusterUnfreeze(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "unfreeze", Short: "Let the ring change by itself again", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "unfreeze", Short: "Resume automatic evictions and health-based weight changes", Args: cobra.NoArgs}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.Unfreeze(ctx, opts...)
 	})
@@ -150,39 +157,42 @@ func newClusterEvents(p command.Process) *cobra.Command {
 	var most, recent int
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Follow what happens: nodes, ring, leadership, drains, rebalances, suspicions",
-		Long: "events prints a line for each event until it is interrupted. With --recent it begins with what has\n" +
-			"happened, as far as the node that answers remembers. With -o json each line is a JSON document.",
-		Args: cobra.NoArgs,
+		Short: "Stream cluster events",
+		Long: "Print one line for each cluster event until interrupted. Events cover nodes, the placement ring,\n" +
+			"leader changes, drains, rebalances and suspected failures. With --recent, the output starts with\n" +
+			"past events, as far back as the responding node has them. With -o json, each line is a JSON\n" +
+			"object.",
+		Example: "  hawser cluster events --recent 20",
+		Args:    cobra.NoArgs,
 	}
-	cmd.Flags().IntVar(&most, "count", 0, "end after so many events; 0 is never")
-	cmd.Flags().IntVar(&recent, "recent", 0, "begin with so many of the last events")
+	cmd.Flags().IntVar(&most, "count", 0, "exit after this many events (0 means no limit)")
+	cmd.Flags().IntVar(&recent, "recent", 0, "first print this many recent events")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := r.Out.Check(); err != nil {
 			return err
 		}
-		follower := &follower{remote: r, w: cmd.OutOrStdout(), most: most, recent: recent}
+		follower := &follower{remote: r, w: cmd.OutOrStdout(), limit: most, recent: recent}
 		return follower.run(cmd.Context())
 	}
 	return cmd
 }
 
-// follower prints events, and goes on after the stream of a node broke.
+// follower prints cluster events and reconnects if the event stream breaks.
 type follower struct {
 	remote *remote.Access
 	w      io.Writer
-	most   int // 0: no end
-	recent int // events to begin with
+	limit  int // value of --count; 0 means no limit
+	recent int // number of past events to request
 
 	seen int
-	last string // id of the last event
+	last string // ID of the last event
 }
 
-// errEnough ends a stream after --count events.
+// errEnough stops an event stream after --count events.
 var errEnough = errors.New("enough")
 
-// run follows until --count, until no node answers, or until ctx ends.
+// run prints events until --count is reached, no node responds, or ctx is done.
 func (f *follower) run(ctx context.Context) error {
 	c, done, err := f.remote.Client()
 	if err != nil {
@@ -201,17 +211,17 @@ func (f *follower) run(ctx context.Context) error {
 		case errors.As(err, &refused) && !refused.Temporary:
 			return f.remote.Explain(err)
 		}
-		if err := f.pick(ctx, c); err != nil {
+		if err := f.findResponsiveNode(ctx, c); err != nil {
 			return err
 		}
 	}
 }
 
-// eventsPause is before a stream that broke is opened again.
+// eventsPause is the delay before a broken event stream is reopened.
 const eventsPause = 500 * time.Millisecond
 
-// pick has the client find a node that answers, for the next stream.
-func (f *follower) pick(ctx context.Context, c *adminclient.Client) error {
+// findResponsiveNode pauses briefly and then points the client at a node that responds.
+func (f *follower) findResponsiveNode(ctx context.Context, c *adminclient.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.remote.Timeout)
 	defer cancel()
 	pause := time.NewTimer(eventsPause)
@@ -227,11 +237,11 @@ func (f *follower) pick(ctx context.Context, c *adminclient.Client) error {
 
 func (f *follower) print(e api.Event) error {
 	f.seen++
-	f.last, f.recent = e.ID, 0 // the next stream goes on, be it another node's
+	f.last, f.recent = e.ID, 0 // resume after this event, even on another node
 	if err := f.write(e); err != nil {
 		return err
 	}
-	if f.seen == f.most {
+	if f.seen == f.limit {
 		return errEnough
 	}
 	return nil
@@ -239,12 +249,12 @@ func (f *follower) print(e api.Event) error {
 
 func (f *follower) write(e api.Event) error {
 	return writeEvent(f.w, f.remote.Out.Format, e, func(w io.Writer) error {
-		_, err := fmt.Fprintf(command.Lines(w), "%s  %-12s  %s\n", e.Time.UTC().Format("15:04:05.000"), e.Kind, happened(e))
+		_, err := fmt.Fprintf(command.Lines(w), "%s  %-12s  %s\n", e.Time.UTC().Format("15:04:05.000"), e.Kind, describeEvent(e))
 		return err
 	})
 }
 
-// writeEvent writes an event as a document, or as a line for people.
+// writeEvent writes an event as JSON or YAML, or calls line for the table format.
 func writeEvent(w io.Writer, format string, e any, line func(io.Writer) error) error {
 	switch format {
 	case "json":
@@ -263,9 +273,9 @@ func writeEvent(w io.Writer, format string, e any, line func(io.Writer) error) e
 	return line(w)
 }
 
-// happened is an event as a sentence.
-func happened(e api.Event) string {
-	var d struct { // what any kind has; those that a kind has not stay empty
+// describeEvent returns a one-line description of an event.
+func describeEvent(e api.Event) string {
+	var d struct { // union of the fields of all event kinds
 		ID             string  `json:"id"`
 		State          string  `json:"state"`
 		Weight         uint32  `json:"weight"`
@@ -274,7 +284,7 @@ func happened(e api.Event) string {
 		What           string  `json:"what"`
 		Reason         string  `json:"reason"`
 		Frozen         bool    `json:"frozen"`
-		Leader         any     `json:"leader"` // the leader's id, or of a node whether it leads
+		Leader         any     `json:"leader"` // the leader's ID, or a bool in node events
 		Version        uint64  `json:"version"`
 		MovedPercent   float64 `json:"moved_percent"`
 		Moved          uint64  `json:"moved"`
@@ -294,14 +304,14 @@ func happened(e api.Event) string {
 	case api.EventRebalance:
 		return fmt.Sprintf("%s is %s, %d moved", d.ID, d.State, d.Moved)
 	case api.EventLeader:
-		return fmt.Sprintf("%v leads", d.Leader)
+		return fmt.Sprintf("%v is the leader", d.Leader)
 	case api.EventHealth:
-		if d.Node == "" { // it is about many
+		if d.Node == "" { // the event concerns several nodes
 			return withReason(d.What, d.Reason)
 		}
 		return withReason(d.Node+": "+d.What, d.Reason)
 	}
-	return "events may be missing before this one"
+	return "some earlier events may have been missed"
 }
 
 func withReason(text, reason string) string {

@@ -1,7 +1,7 @@
-// Package operate is how people look after a cluster: its nodes, ring, sessions and voters,
-// what is wrong with it, and restarts. Commands ask the admin endpoint of any node; raft
-// inspect and raft recover work on the files of a node that does not run.
+// Package operate implements the commands that inspect and manage a cluster. Most of them
+// use the admin API of any node. The exceptions are raft inspect and raft recover, which
+// work on the files of a stopped node.
 //
-// The cluster decides: a command sends one request, prints the answer, and may wait for what
-// the cluster does.
+// The cluster makes all placement decisions. A typical command sends one request, prints
+// the response, and optionally waits for the operation to finish.
 package operate

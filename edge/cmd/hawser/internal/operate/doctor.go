@@ -20,17 +20,21 @@ import (
 	"hawser/proto/names"
 )
 
-// runbook is where to read on, as alarms have it.
+// runbook returns a reference to a runbook section, in the same form that alerts use.
 func runbook(anchor string) string { return "RUNBOOK.md#" + anchor }
 
 func newDoctor(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Say what is wrong with a cluster, and where the RUNBOOK helps",
-		Long: "doctor checks the nodes, the leader, fault tolerance, streams, certificates, clocks, disks, limits,\n" +
-			"versions, the client and API ports, rejected and lost clients, and each URL of --admin. It lists\n" +
-			"causes before their effects, and changes nothing.\n\n" +
-			"It exits with 1 if it finds a fault, and otherwise with 0. Lines that begin with \"unsure\" are not faults.",
+		Short: "Check a cluster for problems",
+		Long: "Check the nodes, the leader, failure tolerance, streams, certificates, clocks, disks, limits,\n" +
+			"versions, the client and API ports, rejected and lost clients, and each --admin URL. Root causes\n" +
+			"are listed before their effects, each with the relevant section of deploy/RUNBOOK.md. The\n" +
+			"command changes nothing.\n\n" +
+			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" are\n" +
+			"inconclusive checks and do not affect the exit code.",
+		Example: "  hawser doctor\n" +
+			"  hawser doctor --admin http://10.0.0.1:8090,http://10.0.0.2:8090 -o json",
 		Args: cobra.NoArgs,
 	}
 	r := remote.New(p, cmd)
@@ -52,19 +56,19 @@ func newDoctor(p command.Process) *cobra.Command {
 	return cmd
 }
 
-func checkupTable(w io.Writer, c *api.Checkup, s *examined) {
+func checkupTable(w io.Writer, c *api.Checkup, s *clusterReport) {
 	if c.OK {
-		summary := fmt.Sprintf("%s, %s may fail", counts(s.Cluster.Nodes), nodesOf(*cmp.Or(s.Cluster.Survives, new(int))))
+		summary := fmt.Sprintf("%s; failure tolerance: %s", counts(s.Cluster.Nodes), nodesOf(*cmp.Or(s.Cluster.Survives, new(int))))
 		if loss := checkup.ZoneLoss(s.Cluster.Zones); loss != "" {
 			summary += "; zone loss: " + loss
 		}
 		if len(c.Unsure) == 0 {
-			fmt.Fprintln(w, "all is well: "+summary)
+			fmt.Fprintln(w, "no problems found: "+summary)
 			return
 		}
-		fmt.Fprintln(w, "no fault was found, but some checks are inconclusive: "+summary)
+		fmt.Fprintln(w, "no problems found, but some checks were inconclusive: "+summary)
 	}
-	fmt.Fprintln(w, "WHERE\tWHAT IS WRONG\tWHAT TO DO")
+	fmt.Fprintln(w, "WHERE\tPROBLEM\tRUNBOOK")
 	for _, f := range c.Findings {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Where, command.Printable(f.What), runbook(f.Runbook))
 	}
@@ -73,25 +77,26 @@ func checkupTable(w io.Writer, c *api.Checkup, s *examined) {
 	}
 }
 
-// examined is what is known of a cluster at one moment.
-type examined struct {
+// clusterReport is a snapshot of the cluster's state for diagnosis.
+type clusterReport struct {
 	checkup.State
-	silent map[string]error // URLs of --admin that do not answer, and why
+	unresponsive map[string]error // errors of the --admin URLs that did not respond
 }
 
-// examine asks the cluster. Every route of it is as old as the first release.
-func examine(ctx context.Context, r *remote.Access) (*examined, error) {
+// examine fetches the cluster's state. It uses only admin routes that every release
+// supports.
+func examine(ctx context.Context, r *remote.Access) (*clusterReport, error) {
 	return examineWithin(ctx, r, patientCheck)
 }
 
-// examineWithin is examine with a limit on the wait for URLs of --admin that hang.
-func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*examined, error) {
-	s := new(examined)
+// examineWithin is like examine, but sets how long to wait for unresponsive --admin URLs.
+func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*clusterReport, error) {
+	s := new(clusterReport)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var checking sync.WaitGroup
 	var checkErr error
-	checking.Go(func() { s.silent, checkErr = checkURLs(ctx, r, wait) })
+	checking.Go(func() { s.unresponsive, checkErr = checkURLs(ctx, r, wait) })
 	err := r.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
 		if s.Cluster, err = c.Cluster(ctx); err != nil {
 			return err
@@ -100,7 +105,7 @@ func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*
 			return err
 		}
 		if s.Voters, err = c.RaftServers(ctx); err != nil {
-			s.Voters = new(api.RaftServers) // a node outside of the group, without a leader
+			s.Voters = new(api.RaftServers) // the node is outside the Raft group and has no leader
 		}
 		return nil
 	})
@@ -114,11 +119,11 @@ func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*
 	return s, nil
 }
 
-// diagnose returns the faults, with causes before their effects.
-func (s *examined) diagnose() []api.Finding {
+// diagnose returns the problems found, with root causes before their effects.
+func (s *clusterReport) diagnose() []api.Finding {
 	all := s.Findings()
-	for _, at := range slices.Sorted(maps.Keys(s.silent)) {
-		all = append(all, api.Finding{Where: names.RedactURLs(at), What: "it does not answer: " + s.silent[at].Error(), Runbook: "a-node-does-not-answer"})
+	for _, at := range slices.Sorted(maps.Keys(s.unresponsive)) {
+		all = append(all, api.Finding{Where: names.RedactURLs(at), What: "no response: " + s.unresponsive[at].Error(), Runbook: "a-node-does-not-answer"})
 	}
 	checkup.Sort(all)
 	return all

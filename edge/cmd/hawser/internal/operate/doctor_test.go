@@ -70,7 +70,7 @@ func TestDoctorAndOlderPrograms(t *testing.T) {
 		source string
 		want   string
 	}{{"n1", "n2 cluster"}, {"n2", "n2 cluster"}} {
-		s := &examined{State: checkup.State{Cluster: &api.Cluster{Leader: test.source}, Voters: new(api.RaftServers),
+		s := &clusterReport{State: checkup.State{Cluster: &api.Cluster{Leader: test.source}, Voters: new(api.RaftServers),
 			Nodes: &api.Nodes{Nodes: []api.Node{node("n1", "v0.2.0", test.source == "n1"), node("n2", "v0.1.0", false)}, Source: api.Source{Node: test.source}}}}
 		var where []string
 		for _, f := range s.diagnose() {

@@ -15,19 +15,22 @@ import (
 )
 
 const (
-	// quickCheck is how long doctor waits for a URL of --admin if another one responds quickly.
+	// quickCheck is how long doctor waits for an --admin URL if another URL responds
+	// quickly.
 	quickCheck = 700 * time.Millisecond
-	// patientCheck is the same for commands that stop at a finding, and the limit if none responds.
+	// patientCheck replaces quickCheck for commands that abort on a finding. It is also the
+	// timeout if no URL responds.
 	patientCheck = 2 * remote.DialTimeout
-	// slowFactor scales the wait to the fastest response, for distant or busy clusters.
+	// slowFactor extends the wait to a multiple of the fastest response time, for distant
+	// or busy clusters.
 	slowFactor = 4
 )
 
-// checkURLs returns the URLs of --admin that do not respond, with the reasons.
+// checkURLs returns an error for each --admin URL that does not respond.
 func checkURLs(ctx context.Context, r *remote.Access, wait time.Duration) (map[string]error, error) {
 	silent := make(map[string]error)
 	if len(r.Addresses()) == 1 {
-		return silent, nil // the examination itself fails without it
+		return silent, nil // examine itself fails if the only URL is down
 	}
 	transport, err := r.Transport()
 	if err != nil {
@@ -61,7 +64,7 @@ func checkURLs(ctx context.Context, r *remote.Access, wait time.Duration) (map[s
 	return silent, nil
 }
 
-// checkURL returns nil for any response, and an error that does not repeat the URL.
+// checkURL returns nil if the URL responds with any status. Its errors omit the URL.
 func checkURL(ctx context.Context, transport http.RoundTripper, at string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(at, "/")+"/livez", nil)
 	var withURL *url.Error

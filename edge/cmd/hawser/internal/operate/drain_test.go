@@ -35,7 +35,7 @@ func TestDrainWait(t *testing.T) {
 // TestDrainWaitRelayed: --wait ends although clients that a node passes on never leave.
 // It does not end while there are sessions.
 func TestDrainWaitRelayed(t *testing.T) {
-	var d watch
+	var d drainWatcher
 	left := api.DrainProgress{Node: "n3", State: "draining", Known: true, Done: 7, Pending: 2, Relayed: 2}
 	moving := left
 	moving.Relayed = 1
@@ -44,16 +44,16 @@ func TestDrainWaitRelayed(t *testing.T) {
 		for range times {
 			var last bool
 			var err error
-			if line, last, err = d.look(&p); last || err != nil {
+			if line, last, err = d.recordProgress(&p); last || err != nil {
 				t.Fatalf("ended with %q, %v", line, err)
 			}
 		}
 		return line
 	}
-	look(left, relayedLooks-1)
-	look(moving, 2*relayedLooks)
-	look(left, relayedLooks-1)
-	line, last, err := d.look(&left)
+	look(left, relayedPolls-1)
+	look(moving, 2*relayedPolls)
+	look(left, relayedPolls-1)
+	line, last, err := d.recordProgress(&left)
 	if !last || err != nil || !strings.Contains(line, "7 moved. 2 clients still come through it") {
 		t.Errorf("got %q, %v, %v", line, last, err)
 	}

@@ -14,13 +14,13 @@ import (
 )
 
 func newExplain(p command.Process) *cobra.Command {
-	return command.Group(&cobra.Command{Use: "explain", Short: "Say why something is as it is"}, newExplainSession(p), newExplainChannel(p))
+	return command.Group(&cobra.Command{Use: "explain", Short: "Explain a channel's rules or a session's placement"}, newExplainSession(p), newExplainChannel(p))
 }
 
 func newExplainSession(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "session TENANT ID",
-		Short: "Say where a session lives, why there, and what else was possible",
+		Short: "Explain why a session is on its node, and list the other candidates",
 		Args:  cobra.ExactArgs(2),
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*ring.Explanation, error) {
@@ -30,13 +30,13 @@ func newExplainSession(p command.Process) *cobra.Command {
 
 func explanationTable(w io.Writer, e *ring.Explanation) {
 	command.Row(w, "session", e.Key)
-	command.Row(w, "lives on", command.Dash(e.Home))
-	command.Row(w, "placed on", command.Dash(e.Node))
+	command.Row(w, "current node", command.Dash(e.Home))
+	command.Row(w, "placement", command.Dash(e.Node))
 	command.Row(w, "why", e.Why)
 	command.Row(w, "reason", string(e.Reason))
 	command.Row(w, "pinned to", e.Pin)
 	command.Row(w, "hash", e.Hash)
-	command.Row(w, "decided by", fmt.Sprintf("point %s of %s", e.Point, command.Dash(e.Owner)))
+	command.Row(w, "ring position", fmt.Sprintf("point %s, owned by %s", e.Point, command.Dash(e.Owner)))
 	command.Row(w, "ring", fmt.Sprintf("version %d, hash %s, index %d", e.Version, e.RingHash, e.ModifyIndex))
 	if e.Frozen {
 		command.Row(w, "frozen", command.YesNo(e.Frozen))
@@ -48,7 +48,7 @@ func explanationTable(w io.Writer, e *ring.Explanation) {
 	}
 }
 
-// bound is the number of sessions above which a node takes no new one.
+// bound formats the session count at which a node stops accepting new sessions.
 func bound(c ring.Candidate) string {
 	switch {
 	case c.Bound > 0 && c.MaxSessions > 0:

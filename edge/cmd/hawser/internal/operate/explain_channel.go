@@ -17,9 +17,10 @@ import (
 
 func newExplainChannel(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "channel TENANT CHANNEL",
-		Short: "Say who may use a channel, where to publish to it, who is subscribed, and what is kept",
-		Args:  cobra.ExactArgs(2),
+		Use:     "channel TENANT CHANNEL",
+		Short:   "Show a channel's rule, NATS subject, subscribers and history",
+		Example: "  hawser explain channel demo chat",
+		Args:    cobra.ExactArgs(2),
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Channel, error) {
 		return c.Channel(ctx, args[0], args[1])
@@ -28,24 +29,24 @@ func newExplainChannel(p command.Process) *cobra.Command {
 
 func channelTable(w io.Writer, c *api.Channel) {
 	command.Row(w, "channel", c.Tenant+"/"+c.Channel)
-	command.Row(w, "publish to", c.Subject)
+	command.Row(w, "NATS subject", c.Subject)
 	if r := c.Rule; r != nil {
 		command.Row(w, "rule", fmt.Sprintf("channels[%d], %s", r.Number-1, r.Pattern))
 		command.Row(w, "subscribe", r.Subscribe)
 		command.Row(w, "publish", publishText(r))
 		command.Row(w, "class", classText(r))
-		command.Row(w, "slow readers", r.Slow)
+		command.Row(w, "slow policy", r.Slow)
 	}
 	if h := c.History; h != nil {
-		command.Row(w, "kept", keptText(h))
+		command.Row(w, "history", keptText(h))
 	}
 	command.Row(w, "subscribers", fmt.Sprint(c.Subscribers))
-	fmt.Fprintln(w, "\nNODE\tSUBSCRIBERS\tREAD UP TO")
+	fmt.Fprintln(w, "\nNODE\tSUBSCRIBERS\tLAST SEQ READ")
 	for _, n := range c.Nodes {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", n.Node, n.Subscribers, orDash(n.ReadSeq))
 	}
 	if len(c.Unanswered) > 0 {
-		fmt.Fprintf(w, "\nno answer from %s: their subscribers are missing\n", strings.Join(c.Unanswered, ", "))
+		fmt.Fprintf(w, "\nno response from %s; subscribers there are not included\n", strings.Join(c.Unanswered, ", "))
 	}
 	for i, note := range c.Notes {
 		if i == 0 {
@@ -64,19 +65,19 @@ func publishText(r *api.ChannelRule) string {
 
 func classText(r *api.ChannelRule) string {
 	if r.HistoryMessages == 0 {
-		return r.Class + ": at most once, nothing is kept"
+		return r.Class + ": delivered at most once, no history"
 	}
-	return fmt.Sprintf("%s: %d publications, for %s", r.Class, r.HistoryMessages, command.Seconds(r.HistorySeconds))
+	return fmt.Sprintf("%s: retains %d publications for %s", r.Class, r.HistoryMessages, command.Seconds(r.HistorySeconds))
 }
 
 func keptText(h *api.ChannelHistory) string {
 	if h.Messages == 0 {
-		return "nothing yet, in stream " + h.Stream
+		return "no publications yet in stream " + h.Stream
 	}
-	return fmt.Sprintf("%d in stream %s, %d to %d; the last of %s", h.Messages, h.Stream, h.FirstSeq, h.LastSeq, h.LastTime.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%d publications in stream %s, sequence %d to %d, last published at %s", h.Messages, h.Stream, h.FirstSeq, h.LastSeq, h.LastTime.UTC().Format(time.RFC3339))
 }
 
-// orDash is n, or - for 0.
+// orDash formats n, or returns "-" if n is 0.
 func orDash(n uint64) string {
 	if n == 0 {
 		return "-"
@@ -84,13 +85,13 @@ func orDash(n uint64) string {
 	return fmt.Sprint(n)
 }
 
-// stateRows are what the connection of a session has.
+// stateRows prints the subscriptions and queue statistics of a session's connection.
 func stateRows(w io.Writer, s *api.SessionState) {
 	if s == nil {
 		return
 	}
 	command.Row(w, "channels", command.Dash(strings.Join(s.Channels, ", ")))
-	command.Row(w, "catching up", strings.Join(s.CatchingUp, ", "))
-	command.Row(w, "unread", fmt.Sprintf("%d bytes", s.OutboxBytes))
+	command.Row(w, "recovering", strings.Join(s.CatchingUp, ", "))
+	command.Row(w, "send queue", fmt.Sprintf("%d bytes", s.OutboxBytes))
 	command.Row(w, "dropped", fmt.Sprintf("%d publications", s.Dropped))
 }

@@ -18,7 +18,7 @@ import (
 func newNode(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "node",
-		Short: "List, weigh, drain and remove the nodes of a cluster",
+		Short: "List, drain, reweight and remove nodes",
 	}, newNodeList(p), newNodeShow(p), newNodeWeight(p), newNodeDrain(p), newNodeUndrain(p), newNodeDown(p), newNodeRemove(p))
 }
 
@@ -38,7 +38,7 @@ func nodesTable(w io.Writer, all *api.Nodes) {
 	}
 }
 
-// leaderMark is behind the id of the node that leads.
+// leaderMark returns the suffix that marks the leader in tables.
 func leaderMark(leads bool) string {
 	if leads {
 		return " *"
@@ -46,7 +46,7 @@ func leaderMark(leads bool) string {
 	return ""
 }
 
-// status is what a node's heartbeats say; a dash where none are heard.
+// status returns a field from the node's last heartbeat, or "-" if there is no heartbeat.
 func status(n api.Node, field func(*api.NodeStatus) string) string {
 	if n.Status == nil {
 		return "-"
@@ -65,7 +65,7 @@ func readiness(s *api.NodeStatus) string {
 }
 
 func newNodeShow(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "show ID", Short: "Show all that is known of a node", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "show ID", Short: "Show the details of a node", Args: cobra.ExactArgs(1)}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Node, error) {
 		return c.Node(ctx, args[0])
 	}, nodeTable)
@@ -82,11 +82,11 @@ func nodeTable(w io.Writer, n *api.Node) {
 	command.Row(w, "share", command.Percent(n.SharePercent))
 	command.Row(w, "max sessions", command.Limit(uint64(n.MaxSessions)))
 	command.Row(w, "reduced weight", n.HealthReason)
-	command.Row(w, "clients at", n.PublicURL)
-	command.Row(w, "nodes at", n.PeerAddr)
-	command.Row(w, "admin at", n.AdminURL)
+	command.Row(w, "client URL", n.PublicURL)
+	command.Row(w, "peer address", n.PeerAddr)
+	command.Row(w, "admin URL", n.AdminURL)
 	command.Row(w, "zone", n.Zone)
-	command.Row(w, "program", n.Program)
+	command.Row(w, "version", n.Program)
 	command.Row(w, "may vote", strconv.FormatBool(n.VoterEligible))
 	command.Row(w, "joined", command.Instant(n.Joined))
 	command.Row(w, "incarnation", fmt.Sprint(n.Incarnation))
@@ -115,7 +115,7 @@ func statusTable(w io.Writer, s *api.NodeStatus) {
 	command.Row(w, "moves pending", fmt.Sprint(s.MovesPending))
 	command.Row(w, "moves done", fmt.Sprint(s.MovesDone))
 	for _, t := range s.Troubles {
-		command.Row(w, "trouble", t.What+": see "+runbook(t.Runbook))
+		command.Row(w, "problem", t.What+": see "+runbook(t.Runbook))
 	}
 	for _, t := range s.Unsure {
 		command.Row(w, "unsure", t.What+": see "+runbook(t.Runbook))
@@ -124,9 +124,9 @@ func statusTable(w io.Writer, s *api.NodeStatus) {
 
 func rate(perSecond uint32) string {
 	if perSecond == 0 {
-		return "2 % a second, at least 50"
+		return "2 % per second (at least 50)"
 	}
-	return fmt.Sprintf("%d a second", perSecond)
+	return fmt.Sprintf("%d per second", perSecond)
 }
 
 func deadline(at *time.Time) string {
@@ -139,22 +139,24 @@ func deadline(at *time.Time) string {
 func newNodeWeight(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "weight ID N",
-		Short: "Change a node's weight: 100 is nominal, 0 takes no new session",
-		Long: "weight steers new sessions, by the ring. Those that live stay where they are: hawser rebalance\n" +
-			"moves them, hawser node drain empties a node.",
-		Args: cobra.ExactArgs(2),
+		Short: "Set a node's weight",
+		Long: "Set a node's relative share of new sessions. The normal weight is 100, and a node with weight 0\n" +
+			"gets no new sessions. Existing sessions are not moved. To move them, use hawser rebalance or\n" +
+			"hawser node drain.",
+		Example: "  hawser node weight node-2 50 --dry-run",
+		Args:    cobra.ExactArgs(2),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		weight, err := strconv.ParseUint(args[1], 10, 32)
 		if err != nil {
-			return nil, command.Usagef("weight %q: want a whole number, 0 to 10000", args[1])
+			return nil, command.Usagef("weight %q: must be a whole number between 0 and 10000", args[1])
 		}
 		return c.SetWeight(ctx, args[0], uint32(weight), opts...)
 	})
 }
 
 func newNodeUndrain(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "undrain ID", Short: "Put a draining node back into the ring; what has moved stays moved", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "undrain ID", Short: "Cancel a drain; sessions that have already moved do not return", Args: cobra.ExactArgs(1)}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.CancelDrain(ctx, args[0], opts...)
 	})
@@ -164,11 +166,13 @@ func newNodeDown(p command.Process) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "down ID",
-		Short: "Evict a node that is lost, before the failure detector does",
-		Long:  "down takes a lost node out of the ring at once. A node that lives after all comes back by itself.",
-		Args:  cobra.ExactArgs(1),
+		Short: "Evict a failed node without waiting for the failure detector",
+		Long: "Remove a failed node from the placement ring immediately. If the node turns out to be alive, it\n" +
+			"rejoins automatically.",
+		Example: "  hawser node down node-3 --reason \"disk failure\"",
+		Args:    cobra.ExactArgs(1),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit log and for people")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log and show in the status")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.SetDown(ctx, args[0], reason, opts...)
 	})
@@ -178,15 +182,18 @@ func newNodeRemove(p command.Process) *cobra.Command {
 	var how api.RemoveNode
 	cmd := &cobra.Command{
 		Use:   "remove ID",
-		Short: "Forget a node that will not come back, so that nothing counts on it",
-		Long: "remove takes a node out of the ring with the pins on it, out of the consensus group, and its NATS\n" +
-			"server out of JetStream; its copies of streams are made anew on other nodes. Drain it first. The\n" +
-			"machine is not let in again without a new join token. If the node is the leader, another node is made\n" +
-			"the leader first. The only node of a cluster cannot be removed.",
+		Short: "Remove a node from the cluster permanently",
+		Long: "Remove a node and its pins from the placement ring, remove it from the Raft group, and remove\n" +
+			"its NATS server from JetStream. Its stream replicas are rebuilt on other nodes. Drain the node\n" +
+			"first. To join again, it needs a new join token.\n\n" +
+			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +
+			"cluster.",
+		Example: "  hawser node drain node-3 --wait\n" +
+			"  hawser node remove node-3",
 		Args: cobra.ExactArgs(1),
 	}
-	cmd.Flags().BoolVar(&how.Force, "force", false, "remove it even while it is active")
-	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove it even when its NATS server has the only copy of something, which is then lost")
+	cmd.Flags().BoolVar(&how.Force, "force", false, "remove the node even if it is active")
+	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only replica of some data, which is then lost")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.ForgetNode(ctx, args[0], how, opts...)
 	})

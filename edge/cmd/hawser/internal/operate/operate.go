@@ -6,7 +6,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// New returns the commands.
+// New returns the cluster management commands.
 func New(p command.Process) []*cobra.Command {
 	return []*cobra.Command{newNode(p), newCluster(p), newRing(p), newRebalance(p), newSession(p), newWebhook(p), newTickets(p), newRaft(p), newExplain(p), newWhy(p), newTrace(p), newDoctor(p)}
 }

@@ -18,11 +18,14 @@ func newRaftInspect() *cobra.Command {
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
-		Short: "Say what the log of a voter that does not run holds",
-		Long: "inspect reads the node.data_dir of a voter, or the directory raft in it, and changes nothing. After\n" +
-			"a quorum is lost for good, the voter with the highest last term, then last index, has everything\n" +
-			"that any has: recover that one.",
-		Args: cobra.ExactArgs(1),
+		Short: "Show the Raft log of a stopped voter",
+		Long: "Read the Raft state in DIR without changing it. DIR is a voter's node.data_dir or its raft\n" +
+			"subdirectory.\n\n" +
+			"After a permanent loss of quorum, use this command to choose the voter for hawser raft recover.\n" +
+			"The most up-to-date voter has the highest last term, or the highest last index if the terms are\n" +
+			"equal.",
+		Example: "  hawser raft inspect /var/lib/hawser",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := out.Check(); err != nil {
 				return err
@@ -69,16 +72,18 @@ func newRaftRecover(p command.Process) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover DIR --yes",
-		Short: "Give the log of a voter new members, when a majority is lost for good",
-		Long: "recover works on the node.data_dir of a voter that does not run, on this machine. Every entry of\n" +
-			"its log counts as committed from then on: so choose the voter that hawser raft inspect shows to be\n" +
-			"furthest along, and do it on that one alone. All other voters start with an empty directory and\n" +
-			"join again. --peers is a file with the ids of the new voters, one a line, this one among them;\n" +
-			"without it, it is this one alone.",
-		Args: cobra.ExactArgs(1),
+		Short: "Recover from a permanent loss of quorum",
+		Long: "Replace the Raft membership in DIR, which is the node.data_dir of a stopped voter on this\n" +
+			"machine. Every entry in its log is then treated as committed. Run the command on only one voter,\n" +
+			"the most up-to-date one according to hawser raft inspect. Then start all other voters with an\n" +
+			"empty data directory and let them join again.\n\n" +
+			"The --peers file lists the IDs of the new voters, one per line, and must include this node.\n" +
+			"Without it, this node becomes the only voter.",
+		Example: "  hawser raft recover /var/lib/hawser --yes",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !yes {
-				return command.Usage(errors.New("recover cannot be undone: copy the directory first, then add --yes"))
+				return command.Usage(errors.New("recover cannot be undone; copy the directory first, then add --yes"))
 			}
 			peers, err := readPeers(peersFile)
 			if err != nil {
@@ -87,19 +92,19 @@ func newRaftRecover(p command.Process) *cobra.Command {
 			if err := offline.RecoverRaft(args[0], id, peers, slog.New(slog.NewTextHandler(p.Stderr, nil))); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "recovered: start this node; give every other voter an empty node.data_dir, and have it join again")
+			fmt.Fprintln(cmd.OutOrStdout(), "recovered: start this node, then let every other voter rejoin with an empty node.data_dir")
 			return nil
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&peersFile, "peers", "", "`file` with the ids of the new voters; none: this one alone")
-	f.StringVar(&id, "node", "", "`id` of the node; its data directory knows it")
-	f.BoolVar(&yes, "yes", false, "yes, take the log as it is")
+	f.StringVar(&peersFile, "peers", "", "`file` with the IDs of the new voters (default: only this node)")
+	f.StringVar(&id, "node", "", "`id` of this node (default: read from the data directory)")
+	f.BoolVar(&yes, "yes", false, "confirm that all entries in the log will be treated as committed")
 	return cmd
 }
 
-// readPeers reads ids, one a line; empty lines and those that begin with # are
-// skipped.
+// readPeers reads node IDs from a file, one per line. It skips empty lines and lines that
+// start with #.
 func readPeers(path string) ([]string, error) {
 	if path == "" {
 		return nil, nil
@@ -115,7 +120,7 @@ func readPeers(path string) ([]string, error) {
 		}
 	}
 	if len(ids) == 0 {
-		return nil, fmt.Errorf("--peers: %s names no node: want ids of nodes, one a line", path)
+		return nil, fmt.Errorf("--peers: %s contains no node IDs; list one ID per line", path)
 	}
 	return ids, nil
 }

@@ -16,17 +16,17 @@ import (
 func newRebalance(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "rebalance",
-		Short: "Move live sessions until each node has its share: after a node came, or a weight changed",
+		Short: "Redistribute sessions after adding a node or changing a weight",
 	}, newRebalancePlan(p), newRebalanceApply(p), newRebalanceStatus(p),
-		newRebalanceStep(p, "pause", "Stop moving for now", (*adminclient.Client).PauseRebalance),
-		newRebalanceStep(p, "resume", "Go on with a paused rebalance", (*adminclient.Client).ResumeRebalance),
-		newRebalanceStep(p, "cancel", "End a rebalance; what has moved stays moved", (*adminclient.Client).CancelRebalance))
+		newRebalanceStep(p, "pause", "Pause a rebalance", (*adminclient.Client).PauseRebalance),
+		newRebalanceStep(p, "resume", "Resume a paused rebalance", (*adminclient.Client).ResumeRebalance),
+		newRebalanceStep(p, "cancel", "Cancel a rebalance; sessions that have already moved do not return", (*adminclient.Client).CancelRebalance))
 }
 
 func newRebalancePlan(p command.Process) *cobra.Command {
 	var perSecond uint32
-	cmd := &cobra.Command{Use: "plan", Short: "Say what a rebalance would move, and how long it takes", Args: cobra.NoArgs}
-	cmd.Flags().Uint32Var(&perSecond, "rate", 0, "sessions per second, of the whole cluster; 0 is 200")
+	cmd := &cobra.Command{Use: "plan", Short: "Show which sessions a rebalance would move and how long it would take", Args: cobra.NoArgs}
+	cmd.Flags().Uint32Var(&perSecond, "rate", 0, "sessions to move per second across the cluster (0 means 200)")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RebalancePlan, error) {
 		return c.PlanRebalance(ctx, perSecond)
 	}, planTable)
@@ -35,7 +35,7 @@ func newRebalancePlan(p command.Process) *cobra.Command {
 func planTable(w io.Writer, p *api.RebalancePlan) {
 	command.Row(w, "sessions to move", fmt.Sprint(p.Sessions))
 	if p.Sessions > 0 {
-		command.Row(w, "takes", fmt.Sprintf("%s at %d a second", command.Seconds(p.ETASeconds), p.Rate))
+		command.Row(w, "duration", fmt.Sprintf("%s at %d per second", command.Seconds(p.ETASeconds), p.Rate))
 	}
 	transfersTable(w, p.Transfers)
 	fmt.Fprintln(w, "\nNODE\tSHARE\tNOW\tAFTER")
@@ -58,19 +58,23 @@ func newRebalanceApply(p command.Process) *cobra.Command {
 	var start api.StartRebalance
 	cmd := &cobra.Command{
 		Use:   "apply",
-		Short: "Plan anew and move the sessions",
-		Long:  "apply starts what hawser rebalance plan shows. Clients with an SDK do not notice. --if-match with the\nmodify_index of a plan applies it only while nothing else has changed.",
-		Args:  cobra.NoArgs,
+		Short: "Start a rebalance",
+		Long: "Compute a new plan, as hawser rebalance plan does, and start moving sessions. Clients that use\n" +
+			"an SDK move transparently. To make sure that the cluster has not changed since you reviewed a\n" +
+			"plan, pass the plan's modify_index to --if-match.",
+		Example: "  hawser rebalance plan\n" +
+			"  hawser rebalance apply --rate 500",
+		Args: cobra.NoArgs,
 	}
-	cmd.Flags().Uint32Var(&start.Rate, "rate", 0, "sessions per second, of the whole cluster; 0 is 200")
-	cmd.Flags().StringVar(&start.Reason, "reason", "", "why, for the audit log and for people")
+	cmd.Flags().Uint32Var(&start.Rate, "rate", 0, "sessions to move per second across the cluster (0 means 200)")
+	cmd.Flags().StringVar(&start.Reason, "reason", "", "reason to record in the audit log and show in the status")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.StartRebalance(ctx, start, opts...)
 	})
 }
 
 func newRebalanceStatus(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show the rebalance under way, or the last one", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "status", Short: "Show the current or most recent rebalance", Args: cobra.NoArgs}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RebalanceStatus, error) {
 		return c.Rebalance(ctx)
 	}, rebalanceTable)
@@ -79,22 +83,22 @@ func newRebalanceStatus(p command.Process) *cobra.Command {
 func rebalanceTable(w io.Writer, s *api.RebalanceStatus) {
 	r := s.Rebalance
 	if r == nil {
-		fmt.Fprintln(w, "There was no rebalance yet.")
+		fmt.Fprintln(w, "No rebalance has been run yet.")
 		return
 	}
 	command.Row(w, "rebalance", r.ID)
 	state, moved := r.State, fmt.Sprintf("%d of %d, %.0f %%", r.Moved, r.Sessions, r.Percent)
-	if r.Shortfall != "" { // the nodes have lowered the total to the number that moved
-		state, moved = state+", but the shares were not reached", fmt.Sprint(r.Moved)
+	if r.Shortfall != "" { // the total has been lowered to the number moved
+		state, moved = state+", but the target shares were not reached", fmt.Sprint(r.Moved)
 	}
 	command.Row(w, "state", state)
 	command.Row(w, "reason", r.Reason)
 	command.Row(w, "started", command.Instant(r.Started))
 	command.Row(w, "moved", moved)
 	if r.State == "running" {
-		command.Row(w, "left", fmt.Sprintf("at least %s at %d a second", command.Seconds(r.ETASeconds), r.Rate))
+		command.Row(w, "time left", fmt.Sprintf("at least %s at %d per second", command.Seconds(r.ETASeconds), r.Rate))
 	}
-	command.Row(w, "shares not reached", r.Shortfall)
+	command.Row(w, "shortfall", r.Shortfall)
 	transfersTable(w, r.Transfers)
 	if len(r.Nodes) > 0 {
 		fmt.Fprintln(w, "\nNODE\tSHARE\tNOW")
@@ -104,15 +108,16 @@ func rebalanceTable(w io.Writer, s *api.RebalanceStatus) {
 	}
 }
 
-// newRebalanceStep is a command about the rebalance under way, or of an id.
+// newRebalanceStep returns a command that acts on the rebalance with the given ID, or on
+// the current one.
 func newRebalanceStep(p command.Process, verb, short string,
-	ask func(*adminclient.Client, context.Context, string, ...adminclient.Option) (*api.Outcome, error)) *cobra.Command {
+	request func(*adminclient.Client, context.Context, string, ...adminclient.Option) (*api.Outcome, error)) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " [ID]", Short: short, Args: cobra.MaximumNArgs(1)}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		id := ""
 		if len(args) == 1 {
 			id = args[0]
 		}
-		return ask(c, ctx, id, opts...)
+		return request(c, ctx, id, opts...)
 	})
 }

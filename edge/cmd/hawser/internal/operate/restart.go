@@ -19,36 +19,39 @@ import (
 )
 
 const (
-	// restartWait is how long a node may take to come back, and its copies of
-	// streams to be whole.
+	// restartWait is the default time limit for a node to restart and for its stream
+	// replicas to catch up.
 	restartWait = 10 * time.Minute
-	// copiesLook is how old what nodes know of the copies of their streams may be, and
-	// a little more: they look each 30 s. A copy that a restart left behind may look
-	// whole until then.
-	copiesLook  = 35 * time.Second
-	restartNote = "hawser cluster restart"
+	// replicaSettleTime is slightly longer than the 30 s interval at which nodes check
+	// their stream replicas. Until the next check, a replica that fell behind during a
+	// restart may still appear current.
+	replicaSettleTime = 35 * time.Second
+	restartNote       = "hawser cluster restart"
 )
 
 func newClusterRestart(p command.Process) *cobra.Command {
 	x := &restart{}
 	cmd := &cobra.Command{
 		Use:   "restart [ID...]",
-		Short: "Restart the nodes one after the other, and stop when something is wrong",
-		Long: "restart drains a node, has it end, and waits until its supervisor has started it again, it is ready\n" +
-			"and all copies of streams are whole; then the next, the leader last. Clients with an SDK do not notice.\n" +
-			"At the end it rebalances the sessions.\n" +
-			"Install a new program on all nodes first, and this is the upgrade. With IDs it restarts those.\n\n" +
-			"Nodes must run under systemd, or have node.supervised. It begins only while every node may fail, and\n" +
-			"stops at the first thing that is wrong, such as a new release that makes round trips of clients jitter.\n" +
-			"Ctrl-C stops it as well, and it says how to go on.",
+		Short: "Perform a rolling restart or upgrade",
+		Long: "Restart the nodes one at a time, with the leader last. If you specify IDs, only those nodes are\n" +
+			"restarted. The command drains each node, stops it, and waits until its supervisor has restarted\n" +
+			"it, it is ready, and all stream replicas are current. Finally, it rebalances the sessions.\n" +
+			"Clients that use an SDK move transparently. To upgrade, first install the new binary on all\n" +
+			"nodes.\n\n" +
+			"The nodes must run under systemd or set node.supervised. The restart begins only if the cluster\n" +
+			"can survive the loss of any one node. It stops at the first problem, such as a new release that\n" +
+			"increases the jitter of client round trips. You can also stop it with Ctrl-C. In both cases, it\n" +
+			"prints how to continue.\n\n" +
+			"See deploy/manual/operate/upgrade.md.",
 	}
-	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "check, say in which order, and restart nothing")
-	cmd.Flags().BoolVar(&x.force, "force", false, "go on although another node is down or none may fail: clients may be cut off")
-	cmd.Flags().DurationVar(&x.wait, "wait", restartWait, "how long a node may take to be back")
+	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the order without restarting any node")
+	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot tolerate a failure; may disconnect clients")
+	cmd.Flags().DurationVar(&x.wait, "wait", restartWait, "time limit for each node to restart")
 	x.remote = remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if x.remote.Out.Format != command.Formats[0] {
-			return command.Usage(errors.New("-o: restart prints lines for people only; hawser node ls -o json has the versions"))
+			return command.Usage(errors.New("-o: restart supports only text output; use hawser node ls -o json to get the versions"))
 		}
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()
@@ -58,17 +61,17 @@ func newClusterRestart(p command.Process) *cobra.Command {
 	return cmd
 }
 
-// restart is one hawser cluster restart.
+// restart holds the state of one rolling restart.
 type restart struct {
 	remote        *remote.Access
 	w             io.Writer
 	dryRun, force bool
 	wait          time.Duration
 
-	streams bool   // some streams have several replicas, which must catch up
-	again   bool   // the node that is being restarted has been started again
-	rids    bool   // it had a release that makes clients jitter, and gets rid of it
-	told    string // the last line that was printed while waiting
+	streams     bool   // some streams have several replicas, which must catch up
+	restarted   bool   // whether the current node's process has been restarted
+	rollingBack bool   // whether the current node is being rolled back from a release that causes jitter
+	lastLine    string // last progress line printed
 }
 
 func (x *restart) run(ctx context.Context, ids []string) error {
@@ -81,10 +84,10 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 		return err
 	}
 	if err := x.check(state, order[0].ID); err != nil {
-		return err // a node that is down, before it is asked
+		return err // report a node that is down before sending it a request
 	}
-	for _, n := range order { // before anything is done
-		if err := x.ask(ctx, n, adminclient.DryRun()); err != nil {
+	for _, n := range order { // check all nodes before restarting any
+		if err := x.requestRestart(ctx, n, adminclient.DryRun()); err != nil {
 			return err
 		}
 	}
@@ -92,56 +95,58 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	for i, n := range order {
 		left[i] = n.ID
 	}
-	fmt.Fprintf(x.w, "in this order: %s\n", strings.Join(left, ", "))
+	fmt.Fprintf(x.w, "restart order: %s\n", strings.Join(left, ", "))
 	if x.dryRun {
 		fmt.Fprintln(x.w, "dry run: nothing was restarted")
 		return nil
 	}
 	for i, n := range order {
-		if err := x.one(ctx, n.ID); err != nil {
-			return x.stopped(err, left[i:])
+		if err := x.restartNode(ctx, n.ID); err != nil {
+			return x.withResumeAdvice(err, left[i:])
 		}
 	}
 	if len(state.Nodes.Nodes) > 1 {
 		if err := x.rebalance(ctx); err != nil {
-			return fmt.Errorf("all nodes were restarted, but the sessions may be unbalanced: %w\nsee hawser rebalance status, then hawser rebalance apply", err)
+			return fmt.Errorf("all nodes were restarted, but the sessions may be unbalanced: %w\ncheck hawser rebalance status, then run hawser rebalance apply", err)
 		}
 	}
 	fmt.Fprintln(x.w, "done")
 	return nil
 }
 
-// stopped says how to go on from the first of left.
-func (x *restart) stopped(err error, left []string) error {
+// withResumeAdvice adds instructions for continuing the restart to err. The slice left
+// holds the remaining nodes, starting with the current node.
+func (x *restart) withResumeAdvice(err error, left []string) error {
 	err = fmt.Errorf("stopped at %s: %w", left[0], err)
 	if errors.Is(err, errJitters) {
-		if x.again {
+		if x.restarted {
 			left = left[1:]
 		}
-		err = fmt.Errorf("%w\nto go back: install the former program on the nodes that it names, and hawser cluster restart with their names", err)
+		err = fmt.Errorf("%w\nto roll back: install the previous binary on the nodes named above, and run hawser cluster restart with their IDs", err)
 		if len(left) > 0 {
-			err = fmt.Errorf("%w\nto go on all the same: hawser cluster restart --force %s", err, strings.Join(left, " "))
+			err = fmt.Errorf("%w\nto continue anyway: hawser cluster restart --force %s", err, strings.Join(left, " "))
 		}
-		if !x.again {
-			err = fmt.Errorf("%w\nif hawser node ls has %s as draining: hawser node undrain %[2]s", err, left[0])
+		if !x.restarted {
+			err = fmt.Errorf("%w\nif hawser node ls shows %s as draining: hawser node undrain %[2]s", err, left[0])
 		}
 		return err
 	}
 	switch {
-	case !x.again:
-		return fmt.Errorf("%w\nto go on: hawser cluster restart %s\nto leave it: hawser node undrain %s, if hawser node ls has it as draining",
+	case !x.restarted:
+		return fmt.Errorf("%w\nto continue: hawser cluster restart %s\nto abort: hawser node undrain %s (if hawser node ls shows it as draining)",
 			err, strings.Join(left, " "), left[0])
 	case len(left) > 1:
-		return fmt.Errorf("%w\nit runs again; to go on once hawser doctor says that all is well: hawser cluster restart %s", err, strings.Join(left[1:], " "))
+		return fmt.Errorf("%w\nthe node is running again; once hawser doctor finds no problems, continue with: hawser cluster restart %s", err, strings.Join(left[1:], " "))
 	}
-	return fmt.Errorf("%w\nit runs again, and was the last one", err)
+	return fmt.Errorf("%w\nthe node is running again, and no other nodes remain to be restarted", err)
 }
 
-// restartOrder is the nodes that ids name, or all; the leader is last.
+// restartOrder returns the nodes with the given IDs, or all nodes if ids is empty. The
+// leader comes last.
 func restartOrder(nodes []api.Node, ids []string) (order []api.Node, err error) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.ID == id }) {
-			return nil, command.Usagef("there is no node %q: see hawser node ls", id)
+			return nil, command.Usagef("unknown node %q; see hawser node ls", id)
 		}
 	}
 	for _, n := range nodes {
@@ -164,51 +169,53 @@ func restartOrder(nodes []api.Node, ids []string) (order []api.Node, err error) 
 	return order, nil
 }
 
-// ask has a node restart itself, or say in a dry run whether it can.
-func (x *restart) ask(ctx context.Context, n api.Node, opts ...adminclient.Option) error {
+// requestRestart asks a node to restart itself. With the dry-run option, it only checks
+// that the node can.
+func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminclient.Option) error {
 	err := x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
 		_, err := c.RestartNode(ctx, n.ID, api.RestartNode{Incarnation: n.Incarnation, Reason: restartNote}, opts...)
 		var refused *api.Error
 		switch {
 		case !errors.As(err, &refused):
 		case refused.Reason == api.ReasonConflict:
-			return nil // the answer to the first try was lost
+			return nil // an earlier attempt succeeded, but its response was lost
 		case refused.Reason == api.ReasonNotFound || refused.Reason == api.ReasonMethodNotAllowed:
-			return errors.New("its program is older than this command, or the node that was asked is")
+			return errors.New("this node or the node that received the request runs an older version without restart support")
 		}
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%s cannot restart itself: %w\nby hand: hawser node drain %s --wait, then on it: systemctl restart hawser", n.ID, err, n.ID)
+		return fmt.Errorf("%s cannot restart itself: %w\nto restart it manually, run hawser node drain %s --wait, then run systemctl restart hawser on that node", n.ID, err, n.ID)
 	}
 	return nil
 }
 
-// harmless are the sections of findings that a restart makes no worse.
+// harmless lists the runbook sections of findings that do not block a restart.
 var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
 	"clients-are-lost", "slow-clients", "messages-were-lost"}
 
-// errJitters is a release that clients notice: a restart that spreads it has to end.
-var errJitters = errors.New("the new release is no good")
+// errJitters stops a rolling restart that would spread a release with degraded client
+// latency.
+var errJitters = errors.New("the new release degrades client latency")
 
-// check reports the first thing that is wrong elsewhere than on the node that is
-// next, or that no node may fail.
-func (x *restart) check(state *examined, next string) error {
+// check returns an error if it is unsafe to restart the node next. That is the case if the
+// cluster cannot tolerate a failure or another node has a problem.
+func (x *restart) check(state *clusterReport, next string) error {
 	if x.force {
 		return nil
 	}
 	if survives := state.Cluster.Survives; survives != nil && *survives == 0 && len(state.Nodes.Nodes) < 3 {
-		return fmt.Errorf("without %s the cluster does not go on, as it has %d nodes: --force restarts it all the same", next, len(state.Nodes.Nodes))
+		return fmt.Errorf("the cluster would be unavailable without %s, because it has only %d nodes; use --force to restart anyway", next, len(state.Nodes.Nodes))
 	}
 	all := state.diagnose()
-	rids := x.rids || state.jitters(next) // then the restarts are the way back to a good release
-	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rids {
+	rollingBack := x.rollingBack || state.jitters(next) // this restart is a rollback
+	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
 		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbook(all[i].Runbook))
 	}
 	for _, f := range all {
 		switch {
 		case f.Where == next || f.Runbook == checkup.ReleaseRunbook || slices.Contains(harmless, f.Runbook):
-		case rids && f.Runbook == "a-node-is-unwell" && state.jitters(f.Where):
+		case rollingBack && f.Runbook == "a-node-is-unwell" && state.jitters(f.Where):
 		default:
 			return fmt.Errorf("%s: %s: see %s", f.Where, f.What, runbook(f.Runbook))
 		}
@@ -216,15 +223,16 @@ func (x *restart) check(state *examined, next string) error {
 	return nil
 }
 
-// jitters reports whether the release of a node makes round trips of clients jitter.
-func (s *examined) jitters(id string) bool {
+// jitters reports whether a node runs a release that increases the jitter of client round
+// trips.
+func (s *clusterReport) jitters(id string) bool {
 	n := s.node(id)
 	return n != nil && n.Status != nil && n.Status.ReleaseJitter != ""
 }
 
-// one restarts a node and waits until all is well again.
-func (x *restart) one(ctx context.Context, id string) error {
-	x.again, x.rids = false, false
+// restartNode restarts one node and waits until the cluster is healthy again.
+func (x *restart) restartNode(ctx context.Context, id string) error {
+	x.restarted, x.rollingBack = false, false
 	state, err := examine(ctx, x.remote)
 	if err != nil {
 		return err
@@ -232,26 +240,26 @@ func (x *restart) one(ctx context.Context, id string) error {
 	if err := x.check(state, id); err != nil {
 		return err
 	}
-	x.rids = state.jitters(id)
+	x.rollingBack = state.jitters(id)
 	x.streams = state.Cluster.NATS != nil && slices.ContainsFunc(state.Cluster.NATS.Streams, func(s api.NATSStream) bool {
 		return s.Replicas > 1 || len(s.Copies) > 1
 	})
 	before := state.node(id)
 	if before == nil {
-		return errors.New("it is no member any more")
+		return errors.New("the node is no longer a cluster member")
 	}
 	began := time.Now()
-	// The cluster refuses to drain the last node that takes sessions. That node closes its
-	// clients as it ends.
+	// The cluster refuses to drain the last node that accepts sessions. That node
+	// disconnects its clients when it stops.
 	drains := slices.ContainsFunc(state.Nodes.Nodes, func(n api.Node) bool {
 		return n.ID != id && n.State == "active" && n.Weight > 0 && n.HealthPermille > 0
 	})
 	if !drains && !x.force {
-		return errors.New("no other node takes its sessions: --force restarts it and disconnects its clients")
+		return errors.New("no other node can take over the sessions; use --force to restart the node and disconnect its clients")
 	}
 	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
 		if before.Leader && len(state.Nodes.Nodes) > 1 {
-			_, _ = c.TransferLeadership(ctx, "") // else it does so itself as it ends
+			_, _ = c.TransferLeadership(ctx, "") // on failure, the node transfers leadership when it stops
 		}
 		if !drains {
 			return nil
@@ -263,10 +271,11 @@ func (x *restart) one(ctx context.Context, id string) error {
 		return err
 	}
 	if drains {
-		if err := (&watch{remote: x.remote, w: x.w, id: id}).run(ctx); err != nil {
+		if err := (&drainWatcher{remote: x.remote, w: x.w, id: id}).run(ctx); err != nil {
 			return err
 		}
-		// Meanwhile clients have come to the nodes that were restarted before.
+		// The drain has moved clients to the nodes that were already restarted, so check
+		// for jitter again.
 		if state, err = examine(ctx, x.remote); err != nil {
 			return err
 		}
@@ -274,10 +283,10 @@ func (x *restart) one(ctx context.Context, id string) error {
 			return err
 		}
 	}
-	if err := x.ask(ctx, *before); err != nil {
+	if err := x.requestRestart(ctx, *before); err != nil {
 		return err
 	}
-	after, err := x.back(ctx, before)
+	after, err := x.awaitRestart(ctx, before)
 	if err != nil {
 		return err
 	}
@@ -285,11 +294,11 @@ func (x *restart) one(ctx context.Context, id string) error {
 	if before.Program != after.Program {
 		version = before.Program + " → " + after.Program
 	}
-	fmt.Fprintf(x.w, "%s is back after %v: %s\n", id, time.Since(began).Round(time.Second), version)
+	fmt.Fprintf(x.w, "%s restarted in %v: %s\n", id, time.Since(began).Round(time.Second), version)
 	return nil
 }
 
-func (s *examined) node(id string) *api.Node {
+func (s *clusterReport) node(id string) *api.Node {
 	for i, n := range s.Nodes.Nodes {
 		if n.ID == id {
 			return &s.Nodes.Nodes[i]
@@ -298,32 +307,32 @@ func (s *examined) node(id string) *api.Node {
 	return nil
 }
 
-// back waits for a later start of the node, and until all is well.
-func (x *restart) back(ctx context.Context, before *api.Node) (*api.Node, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("it is not back after %v: see its log, journalctl -u hawser", x.wait))
+// awaitRestart waits until the node has a new incarnation and the cluster is healthy.
+func (x *restart) awaitRestart(ctx context.Context, before *api.Node) (*api.Node, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("the node did not become ready within %v; check its log with journalctl -u hawser", x.wait))
 	defer cancel()
-	ticker := time.NewTicker(drainLook)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	var calm time.Time // since when all is well; zero: it is not
+	var healthySince time.Time // when the cluster became healthy; zero while it is unhealthy
 	for {
-		n, why := x.look(ctx, before)
+		n, why := x.pollNode(ctx, before)
 		if errors.Is(why, errJitters) {
 			return nil, why
 		}
 		switch {
 		case why != nil:
-			calm = time.Time{}
-		case calm.IsZero():
-			calm = time.Now()
+			healthySince = time.Time{}
+		case healthySince.IsZero():
+			healthySince = time.Now()
 		}
-		if why == nil && (!x.streams || time.Since(calm) >= copiesLook) {
+		if why == nil && (!x.streams || time.Since(healthySince) >= replicaSettleTime) {
 			return n, nil
 		}
 		if why == nil {
-			why = fmt.Errorf("it is ready; the copies of streams are looked at for %v", copiesLook)
+			why = fmt.Errorf("the node is ready; monitoring the stream replicas for %v", replicaSettleTime)
 		}
-		if line := before.ID + ": waiting: " + why.Error(); ctx.Err() == nil && line != x.told {
-			x.told = line
+		if line := before.ID + ": waiting: " + why.Error(); ctx.Err() == nil && line != x.lastLine {
+			x.lastLine = line
 			fmt.Fprintln(x.w, line)
 		}
 		select {
@@ -334,19 +343,19 @@ func (x *restart) back(ctx context.Context, before *api.Node) (*api.Node, error)
 	}
 }
 
-// look returns why there is still something to wait for.
-func (x *restart) look(ctx context.Context, before *api.Node) (*api.Node, error) {
+// pollNode returns the restarted node, or an error that describes what is still pending.
+func (x *restart) pollNode(ctx context.Context, before *api.Node) (*api.Node, error) {
 	state, err := examine(ctx, x.remote)
 	if err != nil {
-		return nil, errors.New("the cluster does not answer")
+		return nil, errors.New("the cluster is not responding")
 	}
 	n := state.node(before.ID)
 	if n == nil || n.Incarnation == before.Incarnation {
-		return nil, errors.New("it has not been started again yet")
+		return nil, errors.New("the process has not restarted yet")
 	}
-	x.again = true
+	x.restarted = true
 	if n.State != "active" || n.Status == nil || !n.Status.Ready {
-		return nil, errors.New("it is not ready yet")
+		return nil, errors.New("the node is not ready yet")
 	}
 	return n, x.check(state, "")
 }

@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// restartRebalances is the most rebalances after a restart. A second one is needed if
-	// relays ended or clients reconnected during the first.
+	// restartRebalances is the maximum number of rebalances after a restart. Another pass
+	// is needed if relays ended or clients reconnected during the previous pass.
 	restartRebalances = 3
-	// countsAge is how long it takes until heartbeats show the last moves.
+	// countsAge is the time until heartbeats reflect the latest moves.
 	countsAge = 2 * time.Second
-	// rebalanceSeconds is how long a large rebalance takes: as long as a default drain.
+	// rebalanceSeconds is the target duration of a large rebalance. It matches a drain at
+	// the default rate.
 	rebalanceSeconds = 50
 )
 
-// rebalance moves sessions to the node that was restarted last, which is empty. Clients
-// that cannot be moved are reported, and are not an error of the restart.
+// rebalance moves sessions to the last restarted node, which is empty. It reports clients
+// that cannot be moved, but does not treat them as an error.
 func (x *restart) rebalance(ctx context.Context) error {
 	for pass := 0; ; pass++ {
 		if err := pause(ctx, countsAge); err != nil {
@@ -40,13 +41,13 @@ func (x *restart) rebalance(ctx context.Context) error {
 		case err != nil:
 			return err
 		case plan.Sessions == 0:
-			fmt.Fprintln(x.w, "every node has its share of the sessions")
+			fmt.Fprintln(x.w, "sessions are balanced")
 			return nil
 		case pass > 0 && last.Rebalance != nil && last.Rebalance.Shortfall != "":
-			fmt.Fprintf(x.w, "the shares were not reached: %s\n", last.Rebalance.Shortfall)
+			fmt.Fprintf(x.w, "the target shares were not reached: %s\n", last.Rebalance.Shortfall)
 			return nil
 		case pass == restartRebalances:
-			fmt.Fprintf(x.w, "the shares were not reached: hawser rebalance apply would move %d more sessions\n", plan.Sessions)
+			fmt.Fprintf(x.w, "the target shares were not reached; hawser rebalance apply would move %d more sessions\n", plan.Sessions)
 			return nil
 		}
 		rate := min(max(uint64(plan.Rate), plan.Sessions/rebalanceSeconds), ring.MaxRate)
@@ -75,8 +76,8 @@ func (x *restart) awaitRebalance(ctx context.Context) error {
 			return err
 		}
 		r := status.Rebalance
-		if line := fmt.Sprintf("rebalancing: %d of %d sessions have arrived", r.Moved, r.Sessions); line != x.told {
-			x.told = line
+		if line := fmt.Sprintf("rebalancing: %d of %d sessions moved", r.Moved, r.Sessions); line != x.lastLine {
+			x.lastLine = line
 			fmt.Fprintln(x.w, line)
 		}
 		switch r.State {
@@ -85,7 +86,7 @@ func (x *restart) awaitRebalance(ctx context.Context) error {
 		case "paused", "cancelled":
 			return errors.New("the rebalance was " + r.State)
 		}
-		if err := pause(ctx, drainLook); err != nil {
+		if err := pause(ctx, pollInterval); err != nil {
 			return err
 		}
 	}

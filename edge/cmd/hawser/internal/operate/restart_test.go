@@ -86,11 +86,11 @@ func TestRestartStopsForItsRelease(t *testing.T) {
 			t.Errorf("%v: got %+v, want it allowed", args, r)
 		}
 	}
-	err := (&restart{again: true}).stopped(errJitters, []string{"n1", "n2", "n3"}).Error()
+	err := (&restart{restarted: true}).withResumeAdvice(errJitters, []string{"n1", "n2", "n3"}).Error()
 	if !strings.Contains(err, "hawser cluster restart --force n2 n3") || !strings.Contains(err, "former program") || strings.Contains(err, "undrain") {
 		t.Errorf("after n1: got %q", err)
 	}
-	if err = (&restart{}).stopped(errJitters, []string{"n2", "n3"}).Error(); !strings.Contains(err, "--force n2 n3") || !strings.Contains(err, "hawser node undrain n2") {
+	if err = (&restart{}).withResumeAdvice(errJitters, []string{"n2", "n3"}).Error(); !strings.Contains(err, "--force n2 n3") || !strings.Contains(err, "hawser node undrain n2") {
 		t.Errorf("before n2: got %q", err)
 	}
 }
@@ -106,8 +106,8 @@ func TestRestartGoesOn(t *testing.T) {
 		{true, []string{"n1", "n2"}, "hawser cluster restart n2"},
 		{true, []string{"n2"}, "was the last one"},
 	} {
-		x := &restart{again: test.again}
-		if got := x.stopped(command.ErrInterrupted, test.left).Error(); !strings.Contains(got, "stopped at "+test.left[0]+": interrupted\n") || !strings.Contains(got, test.want) {
+		x := &restart{restarted: test.again}
+		if got := x.withResumeAdvice(command.ErrInterrupted, test.left).Error(); !strings.Contains(got, "stopped at "+test.left[0]+": interrupted\n") || !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %q", test, got)
 		}
 	}

@@ -17,16 +17,17 @@ import (
 func newRing(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "ring",
-		Short: "Show the placement ring, look keys up, pin them, and ask what a change would move",
+		Short: "Inspect the placement ring, pin sessions and simulate changes",
 	}, newRingShow(p), newRingLookup(p), newRingPin(p), newRingUnpin(p), newRingDiff(p), newRingSimulate(p))
 }
 
 func newRingShow(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Show what the cluster has decided about placement",
-		Long:  "show prints the ring. Keep what -o json prints for a later hawser ring diff.",
-		Args:  cobra.NoArgs,
+		Short: "Show the placement ring",
+		Long: "Show the placement ring with each node's state, weight and share, and list the pinned sessions.\n" +
+			"Save the output of -o json to compare it later with hawser ring diff.",
+		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Ring, error) {
 		return c.Ring(ctx, 0, 0)
@@ -42,11 +43,11 @@ func ringTable(w io.Writer, r *api.Ring) {
 	command.Row(w, "cluster", r.ClusterID)
 	command.Row(w, "ring version", fmt.Sprint(s.Version))
 	command.Row(w, "ring hash", s.RingHash)
-	command.Row(w, "points", fmt.Sprintf("%d, %d for weight 100", s.Points, s.Config.PointsPerWeight100))
+	command.Row(w, "points", fmt.Sprintf("%d (%d per node of weight 100)", s.Points, s.Config.PointsPerWeight100))
 	command.Row(w, "bounded load", fmt.Sprintf("%d %% of a node's share", s.Config.BoundedLoadPercent))
 	command.Row(w, "frozen", frozen(s.Frozen, s.FrozenReason))
 	command.Row(w, "modify index", fmt.Sprint(r.ModifyIndex))
-	command.Row(w, "answered by", answeredBy(r.Source))
+	command.Row(w, "reported by", answeredBy(r.Source))
 	fmt.Fprintln(w, "\nNODE\tSTATE\tWEIGHT\tHEALTH\tSHARE")
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", n.ID, n.State, n.Weight, command.Permille(n.HealthPermille), command.Percent(n.SharePercent))
@@ -62,8 +63,8 @@ func ringTable(w io.Writer, r *api.Ring) {
 
 func newRingLookup(p command.Process) *cobra.Command {
 	var most int
-	cmd := &cobra.Command{Use: "lookup TENANT SESSION", Short: "Name the nodes that own a session's key, in order", Args: cobra.ExactArgs(2)}
-	cmd.Flags().IntVar(&most, "owners", 3, "how many owners to name")
+	cmd := &cobra.Command{Use: "lookup TENANT SESSION", Short: "List the nodes that own a session's key, in order of preference", Args: cobra.ExactArgs(2)}
+	cmd.Flags().IntVar(&most, "owners", 3, "number of owners to list")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Lookup, error) {
 		return c.Lookup(ctx, args[0], args[1], most)
 	}, func(w io.Writer, l *api.Lookup) {
@@ -72,16 +73,17 @@ func newRingLookup(p command.Process) *cobra.Command {
 		command.Row(w, "pinned to", l.Pinned)
 		command.Row(w, "owners", command.Dash(strings.Join(l.Owners, ", ")))
 		command.Row(w, "ring version", fmt.Sprint(l.Version))
-		command.Row(w, "answered by", answeredBy(l.Source))
+		command.Row(w, "reported by", answeredBy(l.Source))
 	})
 }
 
 func newRingPin(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pin TENANT SESSION NODE",
-		Short: "Give one session a node by hand, whatever the ring says",
-		Long: "pin counts while the node is active. A session that lives elsewhere moves with the next hawser\n" +
-			"rebalance. Pins are for exceptions, weights for the rest. hawser ring show lists them.",
+		Short: "Pin a session to a node, overriding the placement ring",
+		Long: "Pin a session to a node. The pin applies while that node is active. If the session is on another\n" +
+			"node, the next hawser rebalance moves it. Use pins only for exceptions, and weights for general\n" +
+			"load distribution. To list the pins, run hawser ring show.",
 		Args: cobra.ExactArgs(3),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
@@ -90,7 +92,7 @@ func newRingPin(p command.Process) *cobra.Command {
 }
 
 func newRingUnpin(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "unpin TENANT SESSION", Short: "Take a pin away: the ring decides again", Args: cobra.ExactArgs(2)}
+	cmd := &cobra.Command{Use: "unpin TENANT SESSION", Short: "Remove a session's pin", Args: cobra.ExactArgs(2)}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.DeletePin(ctx, args[0], args[1], opts...)
 	})

@@ -17,14 +17,14 @@ import (
 	"hawser/proto/textfile"
 )
 
-// ringDiff is what moved between two rings.
+// ringDiff describes the keys that moved between two placement rings.
 type ringDiff struct {
 	Before ringName   `json:"before"`
 	After  ringName   `json:"after"`
 	Effect api.Effect `json:"effect"`
 }
 
-// ringName is which ring it is.
+// ringName identifies a placement ring.
 type ringName struct {
 	Version  uint64 `json:"version"`
 	RingHash string `json:"ring_hash"`
@@ -33,9 +33,10 @@ type ringName struct {
 func newRingDiff(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff BEFORE [AFTER]",
-		Short: "Say which share of the keys moved between two rings",
-		Long: "diff compares files of hawser ring show -o json; without AFTER, the first one with the cluster's\n" +
-			"ring of now. Only keys of the ring count: live sessions stay until a drain or a rebalance.",
+		Short: "Compare two versions of the placement ring",
+		Long: "Show the share of keys that moved between two files written by hawser ring show -o json. Without\n" +
+			"AFTER, compare BEFORE with the cluster's current ring. The result describes key ownership only;\n" +
+			"existing sessions stay on their nodes until a drain or rebalance.",
 		Example: "  hawser ring show -o json > before.json\n  hawser ring diff before.json",
 		Args:    cobra.RangeArgs(1, 2),
 	}
@@ -63,7 +64,7 @@ func newRingDiff(p command.Process) *cobra.Command {
 	})
 }
 
-// readRing reads what ring show printed.
+// readRing reads a file written by hawser ring show -o json.
 func readRing(path string) (*api.Ring, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -71,7 +72,7 @@ func readRing(path string) (*api.Ring, error) {
 	}
 	var r api.Ring
 	if err := json.Unmarshal([]byte(text), &r); err != nil || r.State == nil {
-		return nil, fmt.Errorf("%s is no ring: want what hawser ring show -o json prints", path)
+		return nil, fmt.Errorf("%s is not a ring file; create one with hawser ring show -o json", path)
 	}
 	return &r, nil
 }
@@ -100,10 +101,10 @@ func compare(before, after *api.Ring) (*ringDiff, error) {
 	return d, nil
 }
 
-// percentOf is a share in millionths as percent.
+// percentOf converts parts per million to a percentage.
 func percentOf(ppm uint32) float64 { return float64(ppm) / 1e4 }
 
-// rebuild makes the points again, and checks that they are those of the file.
+// rebuild recomputes the points of a ring and verifies them against its recorded hash.
 func rebuild(r *api.Ring) (*ring.View, error) {
 	state := &clusterv1.State{Version: r.State.Version, Config: &clusterv1.RingConfig{PointsPerWeight_100: r.State.Config.PointsPerWeight100,
 		MaxPoints: r.State.Config.MaxPoints, BoundedLoadPercent: r.State.Config.BoundedLoadPercent}}
@@ -112,12 +113,12 @@ func rebuild(r *api.Ring) (*ring.View, error) {
 	}
 	v := ring.NewView(state)
 	if hash := fmt.Sprintf("%016x", v.Ring.Hash()); hash != r.State.RingHash {
-		return nil, command.Usagef("the ring of version %d has the hash %s and not %s: its file was changed, or it is of a newer hawser", r.State.Version, hash, r.State.RingHash)
+		return nil, command.Usagef("ring version %d has hash %s, but %s was recorded; the file was edited or was written by a newer hawser", r.State.Version, hash, r.State.RingHash)
 	}
 	return v, nil
 }
 
-// stateOf is the state that ring.StateName calls so.
+// stateOf is the inverse of ring.StateName.
 func stateOf(name string) clusterv1.NodeState {
 	for number := range clusterv1.NodeState_name {
 		if state := clusterv1.NodeState(number); ring.StateName(state) == name {

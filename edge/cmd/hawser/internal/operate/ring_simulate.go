@@ -20,24 +20,24 @@ func newRingSimulate(p command.Process) *cobra.Command {
 	var changes changes
 	cmd := &cobra.Command{
 		Use:   "simulate",
-		Short: "Say what changes would move, without making them",
-		Long: "simulate applies changes to a copy of the ring, in the order in which they are given, and says which\n" +
-			"share of the keys would go from which node to which.",
+		Short: "Preview the effect of changes to the placement ring",
+		Long: "Apply changes to a copy of the placement ring, in the order given, and show the share of keys\n" +
+			"that would move between nodes. The cluster is not changed.",
 		Example: "  hawser ring simulate --weight node-1=50 --remove node-2 --add node-4=200",
 		Args:    cobra.NoArgs,
 	}
 	for _, flag := range []struct{ name, op, form, help string }{
-		{"add", "add", "ID[=WEIGHT]", "a new node, of weight 100 if it is not said"},
-		{"remove", "remove", "ID", "a node goes"},
-		{"drain", "drain", "ID", "a node drains"},
-		{"weight", "weight", "ID=N", "a node's weight becomes N"},
-		{"health", "health", "ID=PERMILLE", "a node's health becomes 0, 250, 500, 750 or 1000"},
+		{"add", "add", "ID[=WEIGHT]", "add a node (default weight 100)"},
+		{"remove", "remove", "ID", "remove a node"},
+		{"drain", "drain", "ID", "drain a node"},
+		{"weight", "weight", "ID=N", "set a node's weight to N"},
+		{"health", "health", "ID=PERMILLE", "set a node's health to 0, 250, 500, 750 or 1000"},
 	} {
 		cmd.Flags().Var(&changeFlag{&changes, flag.op, flag.form}, flag.name, flag.help)
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Simulation, error) {
 		if len(changes) == 0 {
-			return nil, command.Usage(errors.New("nothing to simulate: give --add, --remove, --drain, --weight or --health"))
+			return nil, command.Usage(errors.New("nothing to simulate; use --add, --remove, --drain, --weight or --health"))
 		}
 		return c.Simulate(ctx, changes)
 	}, func(w io.Writer, s *api.Simulation) {
@@ -47,27 +47,27 @@ func newRingSimulate(p command.Process) *cobra.Command {
 	})
 }
 
-// changes are those of all flags, in the order in which they were typed.
+// changes collects the changes from all flags in command-line order.
 type changes []api.Change
 
-// changeFlag adds changes of one kind. It may be repeated.
+// changeFlag is a repeatable flag that appends changes of one kind.
 type changeFlag struct {
 	all      *changes
 	op, form string
 }
 
-// Set makes it a pflag.Value.
+// Set implements pflag.Value.
 func (f *changeFlag) Set(text string) error {
 	id, number, numbered := strings.Cut(text, "=")
 	c := api.Change{Op: f.op, Node: id}
 	wants, may := strings.HasSuffix(f.form, "=N") || f.op == "health", f.op == "add"
 	if id == "" || numbered && !wants && !may || !numbered && wants {
-		return fmt.Errorf("want %s", f.form)
+		return fmt.Errorf("must have the form %s", f.form)
 	}
 	if numbered {
 		n, err := strconv.ParseUint(number, 10, 32)
 		if err != nil {
-			return fmt.Errorf("want %s, with a whole number", f.form)
+			return fmt.Errorf("must have the form %s, with a whole number", f.form)
 		}
 		value := uint32(n)
 		if f.op == "health" {
@@ -80,8 +80,8 @@ func (f *changeFlag) Set(text string) error {
 	return nil
 }
 
-// String is the default's: none.
+// String implements pflag.Value. The flag has no default.
 func (f *changeFlag) String() string { return "" }
 
-// Type is the word after the flag's name in --help.
+// Type returns the placeholder that follows the flag's name in the help.
 func (f *changeFlag) Type() string { return f.form }

@@ -19,26 +19,31 @@ import (
 func newSession(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "session",
-		Short: "List and end sessions, and say what became of them",
+		Short: "List, inspect and disconnect sessions",
 	}, newSessionList(p), newSessionGet(p), newSessionKick(p), newSessionAutopsy(p), newSessionAudit(p))
 }
 
 func newSessionList(p command.Process) *cobra.Command {
 	var q api.SessionQuery
 	var all bool
-	cmd := &cobra.Command{Use: "ls", Short: "List the sessions that have a connection", Args: cobra.NoArgs}
-	cmd.Flags().StringVar(&q.Tenant, "tenant", "", "only those of this `tenant`")
-	cmd.Flags().StringVar(&q.User, "user", "", "only those of this `user`")
-	cmd.Flags().StringVar(&q.Node, "node", "", "only those on this `node`")
-	cmd.Flags().StringVar(&q.After, "after", "", "go on behind this `TENANT/ID`, which the page before named")
-	cmd.Flags().IntVar(&q.Limit, "limit", 100, "most sessions of one page, up to 1000")
-	cmd.Flags().BoolVar(&all, "all", false, "fetch every page")
+	cmd := &cobra.Command{
+		Use:     "ls",
+		Short:   "List connected sessions",
+		Example: "  hawser session ls --tenant demo --user ann",
+		Args:    cobra.NoArgs,
+	}
+	cmd.Flags().StringVar(&q.Tenant, "tenant", "", "list only the sessions of this `tenant`")
+	cmd.Flags().StringVar(&q.User, "user", "", "list only the sessions of this `user`")
+	cmd.Flags().StringVar(&q.Node, "node", "", "list only the sessions on this `node`")
+	cmd.Flags().StringVar(&q.After, "after", "", "continue after this `TENANT/ID` from the previous page")
+	cmd.Flags().IntVar(&q.Limit, "limit", 100, "maximum number of sessions per page, up to 1000")
+	cmd.Flags().BoolVar(&all, "all", false, "fetch all pages")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Sessions, error) {
 		return listSessions(ctx, c, q, all)
 	}, sessionsTable)
 }
 
-// listSessions fetches one page, or all of them.
+// listSessions fetches one page of sessions, or every page if all is set.
 func listSessions(ctx context.Context, c *adminclient.Client, q api.SessionQuery, all bool) (*api.Sessions, error) {
 	list, err := c.Sessions(ctx, q)
 	for err == nil && all && list.Next != "" {
@@ -61,21 +66,21 @@ func sessionsTable(w io.Writer, s *api.Sessions) {
 			one.Opened.Format(time.RFC3339), one.Protocol, command.YesNo(one.Moving))
 	}
 	if len(s.Unanswered) > 0 {
-		fmt.Fprintf(w, "\nno answer from %s: what they have is missing\n", strings.Join(s.Unanswered, ", "))
+		fmt.Fprintf(w, "\nno response from %s; sessions there are not included\n", strings.Join(s.Unanswered, ", "))
 	}
 	if s.Next != "" {
-		fmt.Fprintf(w, "\nthere are more: --after %s, or --all\n", s.Next)
+		fmt.Fprintf(w, "\nmore sessions are available; use --after %s or --all\n", s.Next)
 	}
 }
 
 func newSessionGet(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "get TENANT ID", Short: "Show a session that has a connection", Args: cobra.ExactArgs(2)}
+	cmd := &cobra.Command{Use: "get TENANT ID", Short: "Show a connected session", Args: cobra.ExactArgs(2)}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Session, error) {
 		return c.Session(ctx, args[0], args[1])
 	}, func(w io.Writer, s *api.Session) {
 		command.Row(w, "session", s.Tenant+"/"+s.Session)
 		command.Row(w, "user", command.Dash(s.User))
-		command.Row(w, "lives on", s.Node)
+		command.Row(w, "node", s.Node)
 		command.Row(w, "connection", strconv.FormatUint(s.Generation, 10))
 		command.Row(w, "since", s.Opened.Format(time.RFC3339))
 		command.Row(w, "protocol", s.Protocol)
@@ -88,23 +93,23 @@ func newSessionKick(p command.Process) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "kick TENANT ID",
-		Short: "End a session: close its connection with cause kicked, and let no node resume it",
+		Short: "Disconnect a session and prevent it from resuming",
 		Args:  cobra.ExactArgs(2),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit log")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Kicked, error) {
 		return c.KickSession(ctx, args[0], args[1], reason)
 	}, func(w io.Writer, k *api.Kicked) {
 		command.Row(w, "closed on", command.Dash(k.Node))
-		command.Row(w, "refused by", strings.Join(k.Refusing, ", "))
-		command.Row(w, "no answer", strings.Join(k.Unanswered, ", "))
+		command.Row(w, "blocked on", strings.Join(k.Refusing, ", "))
+		command.Row(w, "no response", strings.Join(k.Unanswered, ", "))
 	})
 }
 
 func newSessionAutopsy(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "autopsy TENANT ID",
-		Short: "Say what became of each connection of a session, also when its node died",
+		Short: "Show how each connection of a session ended, even after a node crash",
 		Args:  cobra.ExactArgs(2),
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Autopsy, error) {
@@ -115,9 +120,9 @@ func newSessionAutopsy(p command.Process) *cobra.Command {
 func autopsyTable(w io.Writer, a *api.Autopsy) {
 	fmt.Fprintf(w, "%s/%s: %s\n\n", a.Tenant, a.Session, a.Verdict)
 	if a.More {
-		fmt.Fprintln(w, "older ones are not shown")
+		fmt.Fprintln(w, "older entries are not shown")
 	}
-	fmt.Fprintln(w, "TIME\tCONNECTION\tNODE\tWHAT")
+	fmt.Fprintln(w, "TIME\tCONNECTION\tNODE\tEVENT")
 	for _, e := range a.Entries {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", e.Time.Format("2006-01-02T15:04:05.000Z07:00"), e.Generation, e.Node, e.Text)
 	}
@@ -126,7 +131,7 @@ func autopsyTable(w io.Writer, a *api.Autopsy) {
 func newSessionAudit(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Check that the accounts of all connections add up: opened = closed + open",
+		Short: "Verify that the session journal accounts for every connection",
 		Args:  cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Audit, error) {
@@ -140,7 +145,7 @@ func auditTable(w io.Writer, a *api.Audit) {
 	command.Row(w, "closed", fmt.Sprint(a.Closed))
 	command.Row(w, "open", fmt.Sprint(a.Open))
 	if a.Forgotten > 0 {
-		command.Row(w, "forgotten", fmt.Sprint(a.Forgotten))
+		command.Row(w, "expired", fmt.Sprint(a.Forgotten))
 	}
 	command.Row(w, "causes", causesOf(a.Causes))
 	fmt.Fprintln(w, "\nNODE\tINCARNATION\tSTATE\tOPENED\tCLOSED\tOPEN\tCAUSES")
@@ -155,7 +160,7 @@ func auditTable(w io.Writer, a *api.Audit) {
 	}
 }
 
-// causesOf is "3 moved, 1 node_lost".
+// causesOf formats counts by close cause, such as "3 moved, 1 node_lost".
 func causesOf(n map[string]uint64) string {
 	parts := map[string]int{}
 	for name, count := range n {

@@ -21,18 +21,19 @@ import (
 func newTrace(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "trace",
-		Short: "Follow live what happens to a user, a session or a channel, and say what became of a message",
+		Short: "Trace a user, session, channel or publication",
 	}, newTraceUser(p), newTraceSession(p), newTraceChannel(p), newTraceMessage(p))
 }
 
 func newTraceUser(p command.Process) *cobra.Command {
 	var tenant string
 	cmd := &cobra.Command{
-		Use:   "user USER",
-		Short: "Follow the connections of a user: connects, subscriptions, publications, deliveries, closes",
-		Args:  cobra.ExactArgs(1),
+		Use:     "user USER",
+		Short:   "Trace a user's connections, subscriptions, publications and deliveries",
+		Example: "  hawser trace user ann --tenant demo",
+		Args:    cobra.ExactArgs(1),
 	}
-	cmd.Flags().StringVar(&tenant, "tenant", "", "the `tenant` of the user; without it, the one where the user is connected now")
+	cmd.Flags().StringVar(&tenant, "tenant", "", "`tenant` of the user (default: the tenant in which the user is connected)")
 	return followLive(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (api.TraceQuery, error) {
 		var err error
 		if tenant == "" {
@@ -42,24 +43,25 @@ func newTraceUser(p command.Process) *cobra.Command {
 	})
 }
 
-// tenantOf is the one tenant that has a user of this name now.
+// tenantOf returns the tenant in which user is connected. It fails unless there is exactly
+// one.
 func tenantOf(ctx context.Context, c *adminclient.Client, user string) (string, error) {
 	list, err := c.Sessions(ctx, api.SessionQuery{User: user, Limit: 1000})
 	if err != nil {
 		return "", err
 	}
 	if len(list.Sessions) == 0 {
-		return "", command.Usagef("no user %s is connected now: name the tenant, such as --tenant acme, to wait for one", user)
+		return "", command.Usagef("user %s is not connected; specify --tenant to wait for the user to connect", user)
 	}
-	first, last := list.Sessions[0].Tenant, list.Sessions[len(list.Sessions)-1].Tenant // they are in order
+	first, last := list.Sessions[0].Tenant, list.Sessions[len(list.Sessions)-1].Tenant // the list is sorted by tenant
 	if first != last {
-		return "", command.Usagef("%s and %s both have a user %s: choose one by --tenant", first, last, user)
+		return "", command.Usagef("tenants %s and %s both have a user %s; select one with --tenant", first, last, user)
 	}
 	return first, nil
 }
 
 func newTraceSession(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "session TENANT ID", Short: "Follow one session, as trace user does", Args: cobra.ExactArgs(2)}
+	cmd := &cobra.Command{Use: "session TENANT ID", Short: "Trace one session's connections, subscriptions, publications and deliveries", Args: cobra.ExactArgs(2)}
 	return followLive(p, cmd, func(_ context.Context, _ *adminclient.Client, args []string) (api.TraceQuery, error) {
 		return api.TraceQuery{Tenant: args[0], Session: args[1]}, nil
 	})
@@ -67,22 +69,23 @@ func newTraceSession(p command.Process) *cobra.Command {
 
 func newTraceChannel(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "channel TENANT CHANNEL",
-		Short: "Follow a channel: subscribers that come and go, and how many got each publication",
-		Args:  cobra.ExactArgs(2),
+		Use:     "channel TENANT CHANNEL",
+		Short:   "Trace a channel's subscriptions and the delivery of each publication",
+		Example: "  hawser trace channel demo chat --count 50",
+		Args:    cobra.ExactArgs(2),
 	}
 	return followLive(p, cmd, func(_ context.Context, _ *adminclient.Client, args []string) (api.TraceQuery, error) {
 		return api.TraceQuery{Tenant: args[0], Channel: args[1]}, nil
 	})
 }
 
-// followLive makes cmd print events until it is interrupted.
+// followLive configures cmd to print trace events until it is interrupted.
 func followLive(p command.Process, cmd *cobra.Command, query func(context.Context, *adminclient.Client, []string) (api.TraceQuery, error)) *cobra.Command {
 	var most int
-	cmd.Long = cmd.Short + ".\n\nIt prints a line for each event until it is interrupted, and no payloads. While nothing is followed it\n" +
-		"costs the nodes nothing. Beyond 500 events at a time, a node leaves some out and says how many.\n" +
-		"With -o json each line is a JSON document."
-	cmd.Flags().IntVar(&most, "count", 0, "end after so many events; 0 is never")
+	cmd.Long = cmd.Short + ".\n\nThe command prints one line for each event until it is interrupted. Payloads are never shown.\n" +
+		"Tracing has no overhead while no trace is running. If more than 500 events occur at once, the node\n" +
+		"drops some and reports how many. With -o json, each line is a JSON object."
+	cmd.Flags().IntVar(&most, "count", 0, "exit after this many events (0 means no limit)")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := r.Out.Check(); err != nil {
@@ -140,7 +143,7 @@ func traceLine(w io.Writer, e api.TraceEvent) error {
 		add("to %s", connections(e.Reached))
 	}
 	if e.Missed > 0 {
-		add("%d missed it", e.Missed)
+		add("missed by %d", e.Missed)
 	}
 	if e.Detail != "" {
 		parts = append(parts, e.Detail)
@@ -156,50 +159,52 @@ func connections(n int) string {
 	return fmt.Sprintf("%d connections", n)
 }
 
-// fates are the states of api.MessageNode, for people.
-var fates = map[string]string{"delivered": "delivered it", "forgotten": "read it, and remembers no more", "late": "has not read so far", "idle": "has no subscriber"}
+// deliveryStates describes the values of api.MessageNode.State.
+var deliveryStates = map[string]string{"delivered": "delivered", "forgotten": "read; details no longer cached", "late": "not read yet", "idle": "no subscribers"}
 
 func newTraceMessage(p command.Process) *cobra.Command {
 	var byID bool
 	cmd := &cobra.Command{
 		Use:   "message TENANT CHANNEL SEQ",
-		Short: "Say what became of a publication: when it was stored, and how many connections got it",
-		Long: "message says when the stream of a channel with history accepted a publication, which nodes have read it,\n" +
-			"and how many connections it was queued to, missed it, or have a filter that left it out. SEQ is its number in\n" +
-			"the channel, or with --id its Nats-Msg-Id, or the key that it was published with.\n\n" +
-			"Nodes remember the newest publications only, as long as edge.hot_bytes has room. Which clients got one is\n" +
-			"known only while it happens: hawser trace channel.",
-		Args: cobra.ExactArgs(3),
+		Short: "Show when a publication was stored and how many connections received it",
+		Long: "Show when a publication was stored in a channel's history and which nodes have read it. For each\n" +
+			"node, show how many connections had it queued, missed it, or filtered it out. SEQ is the\n" +
+			"publication's sequence number in the channel. With --id, it is the Nats-Msg-Id or the\n" +
+			"idempotency key of the publication.\n\n" +
+			"Nodes keep delivery counts only for the recent publications that fit in edge.hot_bytes. To see\n" +
+			"deliveries as they happen, use hawser trace channel.",
+		Example: "  hawser trace message demo chat 42",
+		Args:    cobra.ExactArgs(3),
 	}
-	cmd.Flags().BoolVar(&byID, "id", false, "SEQ is a Nats-Msg-Id, though it is a number")
+	cmd.Flags().BoolVar(&byID, "id", false, "treat SEQ as a Nats-Msg-Id even if it is a number")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.MessageTrace, error) {
 		seq, err := strconv.ParseUint(args[2], 10, 64)
 		if byID || err != nil {
 			return c.TraceMessage(ctx, args[0], args[1], 0, args[2])
 		}
 		if seq == 0 {
-			return nil, command.Usagef("SEQ 0: want the number of a publication, from 1")
+			return nil, command.Usagef("SEQ 0: sequence numbers start at 1")
 		}
 		return c.TraceMessage(ctx, args[0], args[1], seq, "")
 	}, messageTable)
 }
 
 func messageTable(w io.Writer, m *api.MessageTrace) {
-	command.Row(w, "publication", fmt.Sprintf("%d of %s/%s", m.Seq, m.Tenant, m.Channel))
-	command.Row(w, "stored", fmt.Sprintf("%s, by stream %s", m.Stored.UTC().Format(time.RFC3339Nano), m.Stream))
+	command.Row(w, "publication", fmt.Sprintf("%d in %s/%s", m.Seq, m.Tenant, m.Channel))
+	command.Row(w, "stored", fmt.Sprintf("%s in stream %s", m.Stored.UTC().Format(time.RFC3339Nano), m.Stream))
 	command.Row(w, "from", senderText(m.Sender))
 	command.Row(w, "length", fmt.Sprintf("%d bytes", m.Bytes))
 	command.Row(w, "id", m.MessageID)
-	fmt.Fprintln(w, "\nNODE\tFATE\tQUEUED TO\tMISSED BY\tFILTERED OUT BY\tSUBSCRIBERS NOW")
+	fmt.Fprintln(w, "\nNODE\tSTATUS\tQUEUED TO\tMISSED BY\tFILTERED OUT BY\tSUBSCRIBERS NOW")
 	for _, n := range m.Nodes {
 		reached, missed, filtered := "?", "?", "?"
 		if n.State == "delivered" {
 			reached, missed, filtered = strconv.Itoa(n.Reached), strconv.Itoa(n.Missed), strconv.Itoa(n.Filtered)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\n", n.Node, cmp.Or(fates[n.State], n.State), reached, missed, filtered, n.Subscribers)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\n", n.Node, cmp.Or(deliveryStates[n.State], n.State), reached, missed, filtered, n.Subscribers)
 	}
 	if len(m.Unanswered) > 0 {
-		fmt.Fprintf(w, "\nno answer from %s\n", strings.Join(m.Unanswered, ", "))
+		fmt.Fprintf(w, "\nno response from %s\n", strings.Join(m.Unanswered, ", "))
 	}
 	for i, note := range m.Notes {
 		if i == 0 {
@@ -209,11 +214,11 @@ func messageTable(w io.Writer, m *api.MessageTrace) {
 	}
 }
 
-// senderText names the user. Without one it may also have been a client: most channels do not
-// keep which.
+// senderText describes the sender of a publication. An empty user does not imply a backend,
+// because most channels do not record the sender.
 func senderText(user string) string {
 	if user == "" {
-		return "an application, or a client that is not named"
+		return "a backend or an unidentified client"
 	}
 	return "user " + user
 }

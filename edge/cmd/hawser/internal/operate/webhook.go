@@ -17,19 +17,19 @@ import (
 func newWebhook(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "webhook",
-		Short: "Show the receivers of webhooks, and send them again what was given up",
+		Short: "List webhooks and replay dead letters",
 	}, newWebhookList(p), newWebhookReplay(p))
 }
 
 func newWebhookList(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the receivers, with what waits for them", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "ls", Short: "List the webhooks with their pending events and dead letters", Args: cobra.NoArgs}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Webhooks, error) {
 		return c.Webhooks(ctx)
 	}, webhooksTable)
 }
 
 func webhooksTable(w io.Writer, all *api.Webhooks) {
-	fmt.Fprintln(w, "NAME\tSENT BY\tWAITING\tOLDEST\tGIVEN UP\tURL")
+	fmt.Fprintln(w, "NAME\tSENT BY\tWAITING\tOLDEST\tDEAD LETTERS\tURL")
 	for _, one := range all.Webhooks {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\t%s\n", one.Name, command.Dash(one.Node), one.Waiting, dashTime(one.Oldest), one.Dead, one.URL)
 	}
@@ -41,12 +41,12 @@ func webhooksTable(w io.Writer, all *api.Webhooks) {
 			fmt.Fprintf(w, "\n! %s rejects %s\n", one.Name, one.Failing)
 		}
 		if one.Backlogs > 0 {
-			fmt.Fprintf(w, "\n! %s: failing sessions, users or tenants with more events in the journal than WAITING counts: %d\n", one.Name, one.Backlogs)
+			fmt.Fprintf(w, "\n! %s: %d failing sessions, users or tenants have more events in the journal that are not counted in WAITING\n", one.Name, one.Backlogs)
 		}
 	}
 }
 
-// dashTime is a time, or a dash without one.
+// dashTime formats a time, or returns "-" if t is nil.
 func dashTime(t *time.Time) string {
 	if t == nil {
 		return command.Dash("")
@@ -57,11 +57,12 @@ func dashTime(t *time.Time) string {
 func newWebhookReplay(p command.Process) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "replay NAME",
-		Short: "Send a receiver the events again that were given up, as far as the journal has them",
-		Args:  cobra.ExactArgs(1),
+		Use:     "replay NAME",
+		Short:   "Resend a webhook's dead letters that are still in the journal",
+		Example: "  hawser webhook replay crm",
+		Args:    cobra.ExactArgs(1),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for the audit log")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Replayed, error) {
 		return c.ReplayWebhook(ctx, args[0], reason)
 	}, func(w io.Writer, r *api.Replayed) { command.Row(w, "events", fmt.Sprint(r.Events)) })

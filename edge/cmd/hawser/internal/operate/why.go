@@ -20,27 +20,29 @@ import (
 func newWhy(p command.Process) *cobra.Command {
 	var since time.Duration
 	cmd := &cobra.Command{
-		Use:   "why",
-		Short: "Say why clients were lost: what many of them have in common",
-		Args:  cobra.NoArgs,
+		Use:     "why",
+		Short:   "Find the common causes of recent connection losses",
+		Example: "  hawser why --since 6h",
+		Args:    cobra.NoArgs,
 	}
-	cmd.Flags().DurationVar(&since, "since", time.Hour, "how far back to look, such as 30m or 48h")
+	cmd.Flags().DurationVar(&since, "since", time.Hour, "time range to analyze, such as 30m or 48h")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Losses, error) {
 		if since <= 0 {
-			return nil, command.Usagef("--since %v: want more than 0, such as 2h", since)
+			return nil, command.Usagef("--since %v: must be a positive duration, such as 2h", since)
 		}
 		return c.Losses(ctx, since)
 	}, lossTable)
 }
 
-// writeReplaced reports clients that left a connection before its node noticed a fault.
+// writeReplaced prints the number of connections that clients replaced before the node
+// detected a failure.
 func writeReplaced(w io.Writer, byNode map[string]int, since string) {
 	var parts []string
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		parts = append(parts, fmt.Sprintf("%d on %s", byNode[node], node))
 	}
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "connections that clients abandoned and replaced before the node noticed a fault, since %s: %s\n", since, strings.Join(parts, ", "))
+		fmt.Fprintf(w, "connections that clients replaced before the node detected a failure, since %s: %s\n", since, strings.Join(parts, ", "))
 	}
 }
 
@@ -56,12 +58,12 @@ func lossTable(w io.Writer, l *api.Losses) {
 	since := l.Since.Format(time.RFC3339)
 	writeReplaced(w, l.Replaced, since)
 	if l.Lost == 0 && len(l.Replaced) == 0 {
-		fmt.Fprintf(w, "no client was lost since %s\n", since)
+		fmt.Fprintf(w, "no connections lost since %s\n", since)
 	}
 	if single := l.Compared - grouped; single > 0 {
 		fmt.Fprintf(w, "%d of %d losses since %s are not part of a group large enough to report\n", single, l.Compared, since)
 	}
 	if l.Compared < l.Lost {
-		fmt.Fprintf(w, "%d were lost since %s: these are the newest %d\n", l.Lost, since, l.Compared)
+		fmt.Fprintf(w, "%d connections were lost since %s; only the most recent %d were analyzed\n", l.Lost, since, l.Compared)
 	}
 }

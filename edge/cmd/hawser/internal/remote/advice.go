@@ -12,8 +12,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// commandWording rewrites advice that is addressed to HTTP clients, or that comes from an older
-// node, for users of the command line.
+// commandWording translates advice in admin API errors from HTTP terms to command-line
+// terms. It also matches the wording of older nodes.
 var commandWording = strings.NewReplacer(
 	"list /v1/nodes for the ids there are", "see hawser node ls",
 	"read /v1/raft/servers again", "run hawser raft servers again",
@@ -26,19 +26,19 @@ var commandWording = strings.NewReplacer(
 	"; reads with consistency=stale work", "; commands that only read still work",
 )
 
-// advise turns the error response of a node into a message that says what the user can do.
+// advise converts a node's error response to an error that suggests what to do next.
 func advise(refused *api.Error) error {
 	if isUnknownRoute(refused) {
-		return fmt.Errorf("%s: the node does not support this command, probably because it runs an older version: "+
-			"see the versions in hawser node ls, and upgrade the node or select another one with --admin", refused.Reason)
+		return fmt.Errorf("%s: the node does not support this command, probably because it runs an older version; "+
+			"check the versions with hawser node ls, then upgrade the node or select another node with --admin", refused.Reason)
 	}
 	said := fmt.Errorf("%s: %s", refused.Reason, commandWording.Replace(refused.Message))
 	switch {
 	case refused.Reason == api.ReasonUnauthorized:
-		return fmt.Errorf("%w\ngive a token by --token-file or %s, or a certificate by --cert and --key: hawser token admin makes a token, and its line for the nodes", said, config.AdminTokenEnv)
+		return fmt.Errorf("%w\npass a token with --token-file or %s, or a certificate with --cert and --key; hawser token admin generates a token", said, config.AdminTokenEnv)
 	case refused.Reason == api.ReasonBadRequest && strings.HasPrefix(refused.Message, "unknown parameter "),
 		refused.Reason == api.ReasonBadRequest && strings.HasPrefix(refused.Message, "body: unknown field "):
-		return fmt.Errorf("%w\nthe node probably runs an older version that does not support an option of this command: see hawser node ls", said)
+		return fmt.Errorf("%w\nthe node probably runs an older version that does not support one of the options; see hawser node ls", said)
 	case refused.Reason == api.ReasonInvalid || refused.Reason == api.ReasonBadRequest:
 		return command.Usage(said)
 	case refused.Temporary || refused.Code >= http.StatusInternalServerError:
@@ -47,12 +47,14 @@ func advise(refused *api.Error) error {
 	return said
 }
 
-// isUnknownRoute reports whether the node lacks the operation itself, not the object that it names.
+// isUnknownRoute reports whether the error means that the operation is unsupported, as
+// opposed to an object being missing.
 func isUnknownRoute(refused *api.Error) bool {
 	return refused.Reason == api.ReasonMethodNotAllowed || refused.Reason == api.ReasonNotFound && strings.HasPrefix(refused.Message, "no such path ")
 }
 
-// withoutPath makes the error of a request name only the node's address, not the method and the path.
+// withoutPath removes the method and path from an HTTP request error, leaving only the
+// node's address.
 func withoutPath(err error) error {
 	var request *url.Error
 	if !errors.As(err, &request) {

@@ -12,19 +12,19 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// Condition is the flags of every command that changes a cluster.
+// Condition holds the --dry-run and --if-match flags of commands that modify the cluster.
 type Condition struct {
 	DryRun  bool
 	ifMatch uint64
 }
 
-// AddFlags gives cmd the flags.
+// AddFlags adds the flags to cmd.
 func (d *Condition) AddFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&d.DryRun, "dry-run", false, "check it and say what it would do, and change nothing")
-	cmd.Flags().Uint64Var(&d.ifMatch, "if-match", 0, "do it only while the modify_index of the node, or else of the state, is this `index`")
+	cmd.Flags().BoolVar(&d.DryRun, "dry-run", false, "show the effect without making changes")
+	cmd.Flags().Uint64Var(&d.ifMatch, "if-match", 0, "apply only if the modify_index of the node or cluster state equals this `index`")
 }
 
-// Options are the condition for the admin client.
+// Options returns the admin client options for the flags.
 func (d *Condition) Options() []adminclient.Option {
 	opts := []adminclient.Option{adminclient.IfMatch(d.ifMatch)}
 	if d.DryRun {
@@ -33,19 +33,19 @@ func (d *Condition) Options() []adminclient.Option {
 	return opts
 }
 
-// Ask makes one change.
-type Ask func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error)
+// Request sends one change request to the cluster.
+type Request func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error)
 
-// Change makes cmd a command that changes the cluster.
-func Change(p command.Process, cmd *cobra.Command, ask Ask) *cobra.Command {
+// Change configures cmd to modify the cluster and print the outcome.
+func Change(p command.Process, cmd *cobra.Command, request Request) *cobra.Command {
 	var when Condition
 	when.AddFlags(cmd)
 	return view(p, cmd, false, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Outcome, error) {
-		return ask(ctx, c, args, when.Options())
+		return request(ctx, c, args, when.Options())
 	}, OutcomeTable)
 }
 
-// OutcomeTable is what became of a change, and what it would do in a dry run.
+// OutcomeTable prints the outcome of a change, or its predicted effect in a dry run.
 func OutcomeTable(w io.Writer, o *api.Outcome) {
 	outcome := o.Outcome
 	if o.DryRun {
@@ -77,7 +77,7 @@ func EffectTable(w io.Writer, e api.Effect) {
 	}
 }
 
-// DryRun is for changes that have --dry-run, but no other condition.
+// DryRun returns the client options for commands that have --dry-run but not --if-match.
 func DryRun(is bool) []adminclient.Option {
 	if is {
 		return []adminclient.Option{adminclient.DryRun()}

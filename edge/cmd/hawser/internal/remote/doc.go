@@ -1,4 +1,5 @@
-// Package remote is how commands reach a cluster: over the admin endpoint of any node.
-// Access has the flags and the environment for that, View makes a command that asks and
-// prints, and Change one that changes the cluster.
+// Package remote connects commands to a cluster through the admin API of any node. [Access]
+// holds the connection settings from flags and the environment. [View] builds a command
+// that sends a request and prints the response, and [Change] builds a command that modifies
+// the cluster.
 package remote

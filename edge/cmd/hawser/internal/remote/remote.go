@@ -26,18 +26,19 @@ import (
 )
 
 const (
-	// DefaultAdmin is where commands look for a node without --admin.
+	// DefaultAdmin is the admin URL to use if neither --admin nor HAWSER_ADMIN is set.
 	DefaultAdmin   = "http://127.0.0.1:8090"
-	defaultTimeout = 15 * time.Second // of one call, with its repeats
-	// adminAttempts is how often a call is tried; with its pauses about 3 s, which
-	// outlasts an election, and is short where the host that was named is down.
+	defaultTimeout = 15 * time.Second // for one request, including retries
+	// adminAttempts is the number of attempts for each request. With backoff they take
+	// about 3 s, which outlasts a leader election but still fails quickly if the host is
+	// down.
 	adminAttempts = 5
-	// DialTimeout bounds one connection: a machine that is cut off does not
-	// answer at all, and the next URL must have its turn within --timeout.
+	// DialTimeout limits each connection attempt. An unreachable machine does not respond
+	// at all, and the next URL must still be tried within --timeout.
 	DialTimeout = 2 * time.Second
 )
 
-// Access is how a command reaches a cluster: its flags, and the environment.
+// Access holds the flags and environment variables that a command uses to reach a cluster.
 type Access struct {
 	// Immutable after New.
 	environ []string
@@ -56,22 +57,23 @@ type Access struct {
 	transport *http.Transport
 }
 
-// New gives cmd the flags of a command that speaks to a cluster.
+// New adds the admin API flags to cmd and returns an Access that uses them.
 func New(p command.Process, cmd *cobra.Command) *Access {
 	r := &Access{environ: p.Environ}
 	f := cmd.Flags()
-	f.StringSliceVar(&r.urls, "admin", nil, "admin `URLs` of one or more nodes; also "+config.AdminEnv+" (default "+DefaultAdmin+")")
-	f.StringVar(&r.token, "token", "", "bearer token, which every user of this machine can see: better --token-file or "+config.AdminTokenEnv)
-	f.StringVar(&r.tokenFile, "token-file", "", "`file` of the bearer token")
-	f.StringVar(&r.caFile, "ca", "", "PEM `file` of the authority of https:// URLs, instead of the system's; also "+config.AdminCAEnv)
-	f.StringVar(&r.certFile, "cert", "", "PEM `file` of a client certificate, instead of a token; with --key; also "+config.AdminCertEnv)
-	f.StringVar(&r.keyFile, "key", "", "PEM `file` of the private key of --cert; also "+config.AdminKeyEnv)
-	f.DurationVar(&r.Timeout, "timeout", defaultTimeout, "how long one call may take, with its repeats")
+	f.StringSliceVar(&r.urls, "admin", nil, "admin `URLs` of one or more nodes; can also be set with "+config.AdminEnv+" (default "+DefaultAdmin+")")
+	f.StringVar(&r.token, "token", "", "admin token; other users of this machine can see it, so prefer --token-file or "+config.AdminTokenEnv)
+	f.StringVar(&r.tokenFile, "token-file", "", "`file` that contains the admin token")
+	f.StringVar(&r.caFile, "ca", "", "PEM `file` with the CA to trust instead of the system CAs; can also be set with "+config.AdminCAEnv)
+	f.StringVar(&r.certFile, "cert", "", "PEM `file` with a client certificate to use instead of a token; can also be set with "+config.AdminCertEnv)
+	f.StringVar(&r.keyFile, "key", "", "PEM `file` with the private key for --cert; can also be set with "+config.AdminKeyEnv)
+	f.DurationVar(&r.Timeout, "timeout", defaultTimeout, "timeout for each request, including retries")
 	r.Out.AddFlag(cmd)
 	return r
 }
 
-// Client opens nothing yet. Its errors are the user's to repair.
+// Client returns the admin client and a function that closes its idle connections. It does
+// not connect yet. All of its errors are usage errors.
 func (r *Access) Client() (*adminclient.Client, func(), error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +97,8 @@ func (r *Access) Client() (*adminclient.Client, func(), error) {
 	return c, transport.CloseIdleConnections, nil
 }
 
-// Addresses are those of --admin, else of the environment, else the default.
+// Addresses returns the admin URLs from --admin, HAWSER_ADMIN or DefaultAdmin, in that
+// order of precedence.
 func (r *Access) Addresses() []string {
 	if len(r.urls) > 0 {
 		return r.urls
@@ -112,11 +115,11 @@ func (r *Access) Addresses() []string {
 	return []string{DefaultAdmin}
 }
 
-// bearer is the token of --token or --token-file, else of the environment.
+// bearer returns the token from --token, --token-file or the environment.
 func (r *Access) bearer() (string, error) {
 	switch {
 	case r.token != "" && r.tokenFile != "":
-		return "", errors.New("--token and --token-file: want one of them")
+		return "", errors.New("--token and --token-file cannot be combined")
 	case r.token != "":
 		return r.token, nil
 	case r.tokenFile == "":
@@ -125,8 +128,8 @@ func (r *Access) bearer() (string, error) {
 	return command.ReadSecret("--token-file", r.tokenFile)
 }
 
-// files are those of --ca, --cert and --key, else of the environment. A
-// certificate of a flag takes its key from one, too.
+// files returns the paths from --ca, --cert and --key, or from the environment. The
+// certificate and its key always come from the same source.
 func (r *Access) files() (ca, cert, key string) {
 	ca, cert, key = cmp.Or(r.caFile, command.Getenv(r.environ, config.AdminCAEnv)), r.certFile, r.keyFile
 	if cert == "" && key == "" {
@@ -135,7 +138,8 @@ func (r *Access) files() (ca, cert, key string) {
 	return ca, cert, key
 }
 
-// Transport has the certificates of the flags; its caller closes idle connections.
+// Transport returns a new transport with the configured certificates. The caller must close
+// its idle connections.
 func (r *Access) Transport() (*http.Transport, error) {
 	caFile, certFile, keyFile := r.files()
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -158,15 +162,15 @@ func (r *Access) Transport() (*http.Transport, error) {
 	}
 	tlsConfig.RootCAs = x509.NewCertPool()
 	if !tlsConfig.RootCAs.AppendCertsFromPEM([]byte(text)) {
-		return nil, fmt.Errorf("--ca: %s has no certificate: want a PEM file", caFile)
+		return nil, fmt.Errorf("--ca: %s contains no PEM certificate", caFile)
 	}
 	return transport, nil
 }
 
-// clientPair is the client certificate of --cert and --key.
+// clientPair loads the client certificate from --cert and --key.
 func clientPair(certFile, keyFile string) (tls.Certificate, error) {
 	if certFile == "" || keyFile == "" {
-		return tls.Certificate{}, errors.New("--cert and --key: want both of them")
+		return tls.Certificate{}, errors.New("--cert and --key must be used together")
 	}
 	pair, err := textfile.KeyPair(certFile, keyFile)
 	if err != nil {
@@ -175,37 +179,38 @@ func clientPair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// Call runs ask for at most --timeout. It prefers a node that knows a leader.
-func (r *Access) Call(ctx context.Context, ask func(context.Context, *adminclient.Client) error) error {
-	return r.call(ctx, nil, ask)
+// Call runs request with a deadline of --timeout. It prefers a node that has a leader.
+func (r *Access) Call(ctx context.Context, request func(context.Context, *adminclient.Client) error) error {
+	return r.call(ctx, nil, request)
 }
 
-// call is Call. If warnings is not nil, it reports there that no node knows a leader.
-func (r *Access) call(ctx context.Context, warnings io.Writer, ask func(context.Context, *adminclient.Client) error) error {
+// call implements Call. If no node has a leader and warnings is not nil, it writes a
+// warning there.
+func (r *Access) call(ctx context.Context, warnings io.Writer, request func(context.Context, *adminclient.Client) error) error {
 	c, done, err := r.Client()
 	if err != nil {
 		return err
 	}
 	defer done()
-	ctx, cancel := context.WithTimeoutCause(ctx, r.Timeout, fmt.Errorf("no answer within --timeout %v", r.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, r.Timeout, fmt.Errorf("no response within --timeout %v", r.Timeout))
 	defer cancel()
 	if warnings != nil || len(r.Addresses()) > 1 {
 		if node := r.PreferLeader(ctx, c); node != "" && warnings != nil {
-			fmt.Fprintf(warnings, "hawser: warning: no responding node of --admin knows a leader; this is the view of %s, which may be outdated or incomplete\n", command.Printable(node))
+			fmt.Fprintf(warnings, "hawser: warning: no reachable --admin node has a leader; showing the state of %s, which may be outdated or incomplete\n", command.Printable(node))
 		}
 	}
-	return r.Explain(ask(ctx, c))
+	return r.Explain(request(ctx, c))
 }
 
-// PreferLeader calls c.PreferLeader, and leaves most of --timeout to the command.
+// PreferLeader calls c.PreferLeader with a quarter of --timeout, which leaves the rest for
+// the request.
 func (r *Access) PreferLeader(ctx context.Context, c *adminclient.Client) (leaderless string) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
 	return c.PreferLeader(ctx)
 }
 
-// Explain returns the cluster's error, or that no node answered, as a sentence that
-// says what to do.
+// Explain adds advice for the user to an error from the admin client.
 func (r *Access) Explain(err error) error {
 	var refused *api.Error
 	switch {
@@ -216,18 +221,19 @@ func (r *Access) Explain(err error) error {
 	case errors.As(err, &refused):
 		return advise(refused)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("no node answers at %s: start one (hawser dev), or name another with --admin or %s", strings.ReplaceAll(names.RedactURLs(strings.Join(r.Addresses(), ",")), ",", ", "), config.AdminEnv)
+		return fmt.Errorf("cannot connect to a node at %s; start one with hawser dev, or select another with --admin or %s", strings.ReplaceAll(names.RedactURLs(strings.Join(r.Addresses(), ",")), ",", ", "), config.AdminEnv)
 	}
 	return withoutPath(err)
 }
 
-// View makes cmd a command that asks and prints. It warns if the node knows no leader.
-func View[T any](p command.Process, cmd *cobra.Command, ask func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
+// View configures cmd to send a request and print the response. The command warns if the
+// node has no leader.
+func View[T any](p command.Process, cmd *cobra.Command, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
 	table func(io.Writer, T)) *cobra.Command {
-	return view(p, cmd, true, ask, table)
+	return view(p, cmd, true, request, table)
 }
 
-func view[T any](p command.Process, cmd *cobra.Command, warn bool, ask func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
+func view[T any](p command.Process, cmd *cobra.Command, warn bool, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
 	table func(io.Writer, T)) *cobra.Command {
 	r := New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -239,7 +245,7 @@ func view[T any](p command.Process, cmd *cobra.Command, warn bool, ask func(ctx 
 			warnings = cmd.ErrOrStderr()
 		}
 		return r.call(cmd.Context(), warnings, func(ctx context.Context, c *adminclient.Client) error {
-			answer, err := ask(ctx, c, args)
+			answer, err := request(ctx, c, args)
 			if err != nil {
 				return err
 			}

@@ -13,25 +13,25 @@ import (
 	"hawser/proto/names"
 )
 
-// What the demo page starts with, so that the examples appear on it; in dev
-// any tenant and channel will do.
+// The banner's examples use the demo page's initial tenant and channel, so that their
+// messages appear on the page.
 const (
 	devTenant  = "demo"
 	devChannel = "chat"
 	devMessage = `{"from":"terminal","text":"hello"}`
 )
 
-// writeStarting is for the seconds before the banner.
+// writeStarting prints a message while the nodes start.
 func writeStarting(w io.Writer, nodes int) {
 	what := "a node"
 	if nodes > 1 {
 		what = fmt.Sprintf("a cluster of %d nodes", nodes)
 	}
-	fmt.Fprintf(w, "hawser dev starts %s, which takes some seconds …\n", what)
+	fmt.Fprintf(w, "hawser dev is starting %s; this takes a few seconds...\n", what)
 }
 
-// writeBanner greets the developer of one node or of several; the first is the
-// one that is shown around.
+// writeBanner prints the addresses and example commands for hawser dev. The examples use
+// the first node.
 func writeBanner(w io.Writer, members []member) {
 	cfg, at := members[0].cfg, members[0].at
 	web, socket := "http://", "ws://"
@@ -44,7 +44,7 @@ func writeBanner(w io.Writer, members []member) {
 	}
 	fmt.Fprintf(w, "\nhawser dev is up: %s\n\n", clusterTitle(members))
 	fmt.Fprintf(w, "  demo page  %s/\n", web+at.Edge)
-	fmt.Fprintf(w, "  WebSocket  %s/ws/%s     (any tenant name will do)\n", socket+at.Edge, devTenant)
+	fmt.Fprintf(w, "  WebSocket  %s/ws/%s     (any tenant name works)\n", socket+at.Edge, devTenant)
 	fmt.Fprintf(w, "  NATS       %s\n", natsURL(cfg, at))
 	if at.App != "" {
 		base, _, hint := describeAPI(cfg, at)
@@ -56,19 +56,20 @@ func writeBanner(w io.Writer, members []member) {
 		writeMembers(w, members)
 	}
 	if cfg.Auth.AllowAnonymous && !cfg.Hooks.Connect {
-		fmt.Fprintf(w, "\nNo token is needed: this is development, and only this machine can connect.\n\"hawser serve\" asks for one.\n")
+		fmt.Fprintf(w, "\nIn development mode, clients need no token and only this machine can connect.\n\"hawser serve\" requires tokens.\n")
 	} else {
-		fmt.Fprintf(w, "\nClients must log in as your configuration requires. Only this machine can connect.\n")
+		fmt.Fprintf(w, "\nClients must authenticate as your configuration requires. Only this machine can connect.\n")
 	}
 	writePublish(w, cfg, at)
 	if len(members) > 1 {
-		writeTrials(w, admin, members)
+		writeDrainExample(w, admin, members)
 	}
-	fmt.Fprintf(w, "\nThe README has it in Go, the tutorial (deploy/manual/examples/chat) in Python and Node. Ctrl-C drains and stops.\n\n")
+	fmt.Fprintf(w, "\nNext steps: deploy/manual/start/quickstart.md. Press Ctrl-C to drain and stop.\n\n")
 }
 
-// describeAPI returns the URL of the API, the Authorization header as a shell word, and a hint
-// about the key. Configured keys replace the development key, and only their hashes are known.
+// describeAPI returns the URL of the backend API, the Authorization header as a shell word,
+// and a hint about the API key. If keys are configured, they replace the development key
+// and only their hashes are available.
 func describeAPI(cfg config.Config, at node.Addrs) (base, header, hint string) {
 	base = "http://" + at.App
 	if cfg.Applications.TLSCertFile != "" {
@@ -87,7 +88,7 @@ func clusterTitle(members []member) string {
 	return fmt.Sprintf("a cluster of %d nodes", len(members))
 }
 
-// writeMembers has the addresses of each node.
+// writeMembers prints the addresses of each node.
 func writeMembers(w io.Writer, members []member) {
 	fmt.Fprintf(w, "\n  %-10s %-21s  %-21s  %s\n", "node", "clients", "admin", "NATS")
 	for _, m := range members {
@@ -95,10 +96,10 @@ func writeMembers(w io.Writer, members []member) {
 	}
 }
 
-// writePublish has commands that publish to the chat of the demo page.
+// writePublish prints example commands that publish to the demo page's channel.
 func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
 	subject := cfg.Subject(devTenant, devChannel)
-	fmt.Fprintf(w, "\nPublish to the chat of the demo page, and to its other subscribers:\n\n")
+	fmt.Fprintf(w, "\nPublish a message to the demo page's chat channel:\n\n")
 	if at.App != "" {
 		base, header, _ := describeAPI(cfg, at)
 		fmt.Fprintf(w, "  curl %s/v1/publish -H %s -d '{\"tenant\":%q,\"channel\":%q,\"data\":%s}'\n\nor\n\n",
@@ -109,24 +110,22 @@ func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
 	fmt.Fprint(w, bashPublish(cfg, at, subject))
 }
 
-// writeTrials has what a cluster is for. The default of --admin needs no flag.
-func writeTrials(w io.Writer, admin string, members []member) {
+// writeDrainExample prints example commands that drain a node. It omits --admin if the URL
+// is the default.
+func writeDrainExample(w io.Writer, admin string, members []member) {
 	flag := ""
 	if admin != remote.DefaultAdmin {
 		flag = " --admin " + admin
 	}
 	id := members[1].cfg.Node.ID
-	fmt.Fprintf(w, `
-Move every client off a node; none of them notices, as the demo page shows:
-
-  hawser node ls%[1]s
-  hawser node drain %[2]s --wait%[1]s
-  hawser node undrain %[2]s%[1]s
-`, flag, id)
+	fmt.Fprintf(w, "\nDrain a node and watch the demo page move to another node without interruption:\n\n"+
+		"  hawser node ls%[1]s\n"+
+		"  hawser node drain %[2]s --wait%[1]s\n"+
+		"  hawser node undrain %[2]s%[1]s\n", flag, id)
 }
 
-// natsURL is where applications connect, without its passwords: a banner ends
-// up in screenshots.
+// natsURL returns the NATS URL for backends. It hides passwords, because banners end up in
+// screenshots.
 func natsURL(cfg config.Config, at node.Addrs) string {
 	servers := strings.Split(cmp.Or(cfg.NATS.URL, at.NATS), ",")
 	for i, server := range servers {
@@ -138,9 +137,9 @@ func natsURL(cfg config.Config, at node.Addrs) string {
 	return names.RedactURLs(strings.Join(servers, ","))
 }
 
-// bashPublish is the same publish without a NATS client. It reads INFO before it writes
-// and waits for PONG before it closes: a close with unread bytes would reset the
-// connection and could lose the message.
+// bashPublish returns a bash command that publishes without a NATS client. The command
+// reads INFO before writing and waits for PONG before closing. Closing with unread data
+// would reset the connection and could lose the message.
 func bashPublish(cfg config.Config, at node.Addrs, subject string) string {
 	if cfg.NATS.URL != "" || cfg.NATS.User != "" || cfg.NATS.Token != "" {
 		return ""

@@ -16,7 +16,7 @@ import (
 	"hawser/proto/origin"
 )
 
-// How many nodes dev runs. Above nine, their ports would run into each other.
+// Number of nodes that dev runs. With more than nine, their port ranges would overlap.
 const (
 	defaultDevNodes = 3
 	maxDevNodes     = 9
@@ -27,21 +27,23 @@ func newDev(p command.Process, open opener) *cobra.Command {
 	s := &command.Sources{Base: config.Dev(), Environ: p.Environ, Adapt: adaptDev(), Check: config.CheckDev}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster for development on this machine: demo page, NATS inside, no token needed",
-		Long: "dev is serve with defaults for development: the demo page is on, clients need no token and may\n" +
-			"publish, any tenant and channel exists, and the log is text. So it listens on loopback only.\n\n" +
-			"Pages that this machine serves may connect. A page that a browser opens as a file is refused, because\n" +
-			"its origin is null; file:// in --edge.origins is the origin of Electron and Cordova apps.\n\n" +
-			"It runs --nodes nodes in this process, as a cluster with its own NATS. The first listens where\n" +
-			"the configuration says; each further one on the ports after those: 8080, 8081, …; 8090, 8091, …;\n" +
-			"4222, 4223, …. Each has a directory of its own in node.data_dir, and is called node-1, node-2, ….\n" +
-			"Ctrl-C drains all; a second one ends them at once.\n\n" +
-			"A second cluster on this machine needs a --node.data_dir, --edge.listen, --admin.listen, --nats.listen and\n" +
-			"--cluster.listen of its own.",
+		Short: "Run a local development cluster with a demo page",
+		Long: "Run a cluster with defaults for development. The demo page is enabled, NATS is embedded, and\n" +
+			"logs are plain text. Clients need no token and may publish to any channel in any tenant. For\n" +
+			"that reason, all listeners must be on loopback.\n\n" +
+			"Web pages served from this machine may connect. Pages opened directly from a file are rejected,\n" +
+			"because their origin is null. (The entry file:// in --edge.origins matches only Electron and\n" +
+			"Cordova apps.)\n\n" +
+			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
+			"subdirectory in node.data_dir. The first node uses the configured ports, and the others use the\n" +
+			"ports that follow: 8080, 8081, ... for clients, 8090, 8091, ... for the admin API, and 4222,\n" +
+			"4223, ... for NATS. Press Ctrl-C once to drain and stop all nodes, or twice to stop immediately.\n\n" +
+			"To run a second cluster on the same machine, give it a different --node.data_dir, --edge.listen,\n" +
+			"--admin.listen, --nats.listen and --cluster.listen.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if nodes < 1 || nodes > maxDevNodes {
-				return command.Usagef("--nodes %d: want 1 to %d", nodes, maxDevNodes)
+				return command.Usagef("--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
 			}
 			cfg, err := s.Load()
 			if err != nil {
@@ -50,18 +52,18 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			return runDev(cmd, p, s, cfg, nodes, open)
 		},
 	}
-	cmd.Flags().IntVar(&nodes, "nodes", defaultDevNodes, fmt.Sprintf("how many nodes, 1 to %d", maxDevNodes))
+	cmd.Flags().IntVar(&nodes, "nodes", defaultDevNodes, fmt.Sprintf("number of nodes, from 1 to %d", maxDevNodes))
 	s.AddFileFlag(cmd)
 	s.AddKeyFlags(cmd)
 	return cmd
 }
 
-// appListen is where dev answers applications, unless another program does.
+// appListen is the preferred address of the backend API in dev.
 const appListen = "127.0.0.1:8060"
 
-// adaptDev returns what dev changes in each configuration that it loads.
+// adaptDev returns a function that adjusts each loaded configuration for dev.
 func adaptDev() func(*config.Config) {
-	chosen := "" // by the first load: by the next one the port is taken
+	chosen := "" // chosen on the first load, because the port is in use on a reload
 	return func(cfg *config.Config) {
 		allowLocalPages(cfg)
 		if cfg.Applications.Listen != "" {
@@ -74,8 +76,8 @@ func adaptDev() func(*config.Config) {
 	}
 }
 
-// chooseAppListen takes a free port where clients have one, or where the usual one
-// is taken.
+// chooseAppListen returns appListen, or an address with port 0 if appListen is in use or
+// the client listener also uses port 0.
 func chooseAppListen(clients string) string {
 	if _, port, err := net.SplitHostPort(clients); err == nil && port == "0" {
 		return "127.0.0.1:0"
@@ -84,19 +86,19 @@ func chooseAppListen(clients string) string {
 	if err != nil {
 		return "127.0.0.1:0"
 	}
-	_ = l.Close() // nothing was accepted
+	_ = l.Close() // the listener only tested the port
 	return appListen
 }
 
-// allowLocalPages keeps the pages of this machine, the demo page among them,
-// allowed beside those that edge.origins names.
+// allowLocalPages adds loopback to edge.origins, so that local pages such as the demo page
+// can always connect.
 func allowLocalPages(cfg *config.Config) {
 	if !slices.Contains(cfg.Edge.Origins, origin.Local) {
 		cfg.Edge.Origins = append(slices.Clone(cfg.Edge.Origins), origin.Local)
 	}
 }
 
-// runDev runs one node as serve does, or a fleet.
+// runDev runs a single node or a fleet, and prints the banner when it is ready.
 func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg config.Config, nodes int, open opener) error {
 	members := func(n server) []member { return []member{{cfg.Resolve(), n.Addrs()}} }
 	if nodes > 1 {
@@ -116,39 +118,41 @@ func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg confi
 		members = func(n server) []member { return n.(*fleet).members() }
 	}
 	greeted := new(atomic.Bool)
-	quietly := func(cfg config.Config, log *slog.Logger) (server, error) { return open(cfg, hushed(log, cfg, greeted)) }
+	quietly := func(cfg config.Config, log *slog.Logger) (server, error) {
+		return open(cfg, withStartupFilter(log, cfg, greeted))
+	}
 	writeStarting(p.Stdout, nodes)
-	return newService(p, s, cfg, quietly).run(cmd.Context(), onceItWorks(func(n server) {
+	return newService(p, s, cfg, quietly).run(cmd.Context(), whenReady(func(n server) {
 		writeBanner(p.Stdout, members(n))
 		greeted.Store(true)
 	}))
 }
 
-// worker is a server that says whether it works, beyond that it runs.
-type worker interface {
-	// Waits reports why no client gets anything yet, or nil.
+// readinessReporter is a server that can report whether it is ready to serve clients.
+type readinessReporter interface {
+	// Waits returns the reason why clients cannot be served yet, or nil.
 	Waits() error
-	// Delivers reports why a part does not work yet, or nil.
+	// Delivers returns the reason why some component is not working yet, or nil.
 	Delivers() error
 }
 
 var (
-	_ worker = (*node.Node)(nil)
-	_ worker = (*fleet)(nil)
+	_ readinessReporter = (*node.Node)(nil)
+	_ readinessReporter = (*fleet)(nil)
 )
 
-// streamsWithin is how long the greeting waits for the streams of channels with
-// history, once clients are served: an external NATS may have none.
+// streamsWithin is how long the banner waits for history streams once clients can be
+// served. An external NATS cluster may not support JetStream at all.
 const streamsWithin = 20 * time.Second
 
-// onceItWorks has greet called when all that the greeting names does work: people
-// try it at once.
-func onceItWorks(greet func(server)) func(server) bool {
+// whenReady returns a poll function that calls greet once the server is fully working.
+// Users try the banner's examples immediately, so they must work by then.
+func whenReady(greet func(server)) func(server) bool {
 	var ready time.Time
 	return func(n server) bool {
-		if w, ok := n.(worker); ok {
+		if w, ok := n.(readinessReporter); ok {
 			if w.Waits() != nil {
-				return false // the log says why, when it takes long
+				return false // the node logs the reason if startup is slow
 			}
 			if ready.IsZero() {
 				ready = time.Now()

@@ -1,20 +1,21 @@
-// Package serve runs nodes: one as a service, or several in one process for development. It
-// gives them their configuration and signals, and tells systemd and health checks how they
-// are.
+// Package serve implements the serve, dev and ready commands. It runs one node as a
+// service, or several nodes in one process for development. It loads their configuration,
+// handles signals, and reports their state to systemd and to health checks.
 //
-// # Vocabulary
-//
-//   - Service: one run of a node, or of the nodes of dev, under the signals of its process.
-//   - Plan: how the nodes of dev differ. Fleet: those nodes as one server.
+// A service is one run of a server under the signals of its process. The server is either a
+// node or, for dev, a fleet of nodes. A plan assigns each node in a fleet its own name,
+// addresses and directory.
 //
 // # Goroutines
 //
-//   - The caller's owns the service: the signals, the configuration in force and the log
-//     level. service.run starts one for Node.Run or fleet.Run, and waits for it.
-//   - Under dev, fleet.Run has one for each node and one that waits until all have started; it
-//     joins both. One of context.AfterFunc only ends a context.
+//   - The calling goroutine owns the service, including its signals, current configuration
+//     and log level. service.run starts one goroutine for Node.Run or fleet.Run and waits
+//     for it.
+//   - fleet.Run starts one goroutine per node and one that waits for all nodes to start. It
+//     waits for all of them to exit. Its context.AfterFunc callback only cancels a context.
 //
-// # Queues and their overflows
+// # Queues
 //
-//	signals   8   os/signal drops the newest; the ones before it ask for the same
+// The signal channel has a capacity of 8. If it is full, os/signal drops new signals. This
+// is harmless because the queued signals have the same effect.
 package serve

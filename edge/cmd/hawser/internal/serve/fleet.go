@@ -12,19 +12,19 @@ import (
 	"hawser/edge/node/config"
 )
 
-// fleet is the nodes of dev as one server: they start together, and when one
-// of them fails, or when they are told to, they stop together.
+// fleet runs the nodes of dev as a single server. The nodes start together, and all of them
+// stop if one fails or the context is canceled.
 type fleet struct {
 	// Immutable after openFleet.
 	plan    *plan
 	configs []config.Config
 	nodes   []server
-	started chan struct{} // closed by Run when all nodes serve
+	started chan struct{} // closed by Run once all nodes have started
 }
 
 var _ server = (*fleet)(nil)
 
-// openFleet makes the nodes of a plan.
+// openFleet creates the nodes of a plan.
 func openFleet(p *plan, cfg config.Config, log *slog.Logger, open opener) (*fleet, error) {
 	f := &fleet{plan: p, configs: p.configs(cfg), started: make(chan struct{})}
 	for _, c := range f.configs {
@@ -43,9 +43,9 @@ func openFleet(p *plan, cfg config.Config, log *slog.Logger, open opener) (*flee
 	return f, nil
 }
 
-// Run implements server. The goroutines that it starts end before it returns.
+// Run implements server. It waits for all of its goroutines before returning.
 func (f *fleet) Run(ctx context.Context) error {
-	// Nodes stop for a reason of their own: not each for itself, but all.
+	// Cancel with ErrAllStop, so that each node knows that the whole cluster is stopping.
 	inner, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	defer context.AfterFunc(ctx, func() { stop(node.ErrAllStop) })()
@@ -98,17 +98,17 @@ func (f *fleet) Reload(cfg config.Config) error {
 // Started implements server.
 func (f *fleet) Started() <-chan struct{} { return f.started }
 
-// Waits implements worker.
-func (f *fleet) Waits() error { return f.ask(worker.Waits) }
+// Waits implements readinessReporter.
+func (f *fleet) Waits() error { return f.firstError(readinessReporter.Waits) }
 
-// Delivers implements worker.
-func (f *fleet) Delivers() error { return f.ask(worker.Delivers) }
+// Delivers implements readinessReporter.
+func (f *fleet) Delivers() error { return f.firstError(readinessReporter.Delivers) }
 
-// ask returns the first error of a node.
-func (f *fleet) ask(question func(worker) error) error {
+// firstError calls check on each node and returns the first error.
+func (f *fleet) firstError(check func(readinessReporter) error) error {
 	for i, n := range f.nodes {
-		if w, ok := n.(worker); ok {
-			if err := question(w); err != nil {
+		if w, ok := n.(readinessReporter); ok {
+			if err := check(w); err != nil {
 				return fmt.Errorf("%s: %w", f.plan.names[i], err)
 			}
 		}
@@ -116,16 +116,16 @@ func (f *fleet) ask(question func(worker) error) error {
 	return nil
 }
 
-// Addrs implements server: those of the first node.
+// Addrs implements server. It returns the addresses of the first node.
 func (f *fleet) Addrs() node.Addrs { return f.nodes[0].Addrs() }
 
-// member is a node of dev, for the banner.
+// member describes one node for the banner.
 type member struct {
-	cfg config.Config // resolved
+	cfg config.Config // after Resolve
 	at  node.Addrs
 }
 
-// members may be asked for once Started is closed.
+// members describes all nodes. Call it only after Started is closed.
 func (f *fleet) members() []member {
 	all := make([]member, len(f.nodes))
 	for i, n := range f.nodes {
@@ -134,8 +134,8 @@ func (f *fleet) members() []member {
 	return all
 }
 
-// namedNode adds the node to each line that does not name it: several write
-// to one log.
+// namedNode is a log handler that adds a node attribute to records that lack one, because
+// all nodes share one log.
 type namedNode struct {
 	slog.Handler
 	node string
@@ -164,5 +164,6 @@ func (h namedNode) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return namedNode{next, h.node}
 }
 
-// WithGroup implements slog.Handler. In a group the name would be the group's.
+// WithGroup implements slog.Handler. It stops adding the attribute, which would otherwise
+// appear inside the group.
 func (h namedNode) WithGroup(name string) slog.Handler { return h.Handler.WithGroup(name) }

@@ -12,50 +12,50 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// supervisor is the service manager that started this process, when it is systemd with
-// Type=notify: sd_notify(3) is one datagram of lines to the socket that NOTIFY_SOCKET
-// names. A nil *supervisor sends nothing.
+// supervisor sends notifications to systemd for a service with Type=notify. As described in
+// sd_notify(3), each notification is one datagram to the socket in NOTIFY_SOCKET. A nil
+// *supervisor sends nothing.
 //
-// It has no goroutine: service.run owns it.
+// It starts no goroutines and is used only by service.run.
 type supervisor struct {
 	// Immutable after findSupervisor.
-	conn *net.UnixConn
-	log  *slog.Logger
-	pets *time.Ticker // nil without WatchdogSec
+	conn     *net.UnixConn
+	log      *slog.Logger
+	watchdog *time.Ticker // watchdog ticker; nil without WatchdogSec
 
 	// Owned by service.run.
-	stopped bool // STOPPING was said
-	failed  bool // a message was lost, and the log has said so
+	stopped bool // whether STOPPING has been sent
+	failed  bool // whether a failed send has been logged
 }
 
-// alive is what a server may have to say of itself beyond that it runs.
-type alive interface {
-	// Alive reports why the process should be restarted, or nil.
+// livenessReporter is a server that can detect that it is stuck.
+type livenessReporter interface {
+	// Alive returns the reason why the process should be restarted, or nil.
 	Alive() error
 }
 
-// findSupervisor returns nil without NOTIFY_SOCKET. A socket that cannot be reached is
-// logged and is no error: the node can serve without, and systemd reports by itself
-// that it waited in vain.
+// findSupervisor connects to NOTIFY_SOCKET. It returns nil if the variable is not set. An
+// unreachable socket is logged but is not fatal, because the node can serve without it and
+// systemd reports the missing notification.
 func findSupervisor(environ []string, log *slog.Logger) *supervisor {
 	path := command.Getenv(environ, "NOTIFY_SOCKET")
 	if path == "" {
 		return nil
 	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}) // a leading @ is an abstract name
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}) // a leading @ denotes an abstract socket
 	if err != nil {
-		log.Error("the supervisor cannot be told", "err", err)
+		log.Error("cannot connect to the systemd notification socket", "err", err)
 		return nil
 	}
 	s := &supervisor{conn: conn, log: log}
 	if every := watchdogEvery(environ, os.Getpid()); every > 0 {
-		s.pets = time.NewTicker(every)
+		s.watchdog = time.NewTicker(every)
 	}
 	return s
 }
 
-// watchdogEvery is half of what systemd waits, as sd_watchdog_enabled(3)
-// advises; 0 when it does not wait, or waits for another process.
+// watchdogEvery returns half of the systemd watchdog timeout, as sd_watchdog_enabled(3)
+// recommends. It returns 0 if the watchdog is disabled or applies to another process.
 func watchdogEvery(environ []string, pid int) time.Duration {
 	if owner := command.Getenv(environ, "WATCHDOG_PID"); owner != "" && owner != strconv.Itoa(pid) {
 		return 0
@@ -67,9 +67,9 @@ func watchdogEvery(environ []string, pid int) time.Duration {
 	return max(time.Duration(micros)*time.Microsecond/2, time.Millisecond)
 }
 
-// underSystemd reports whether systemd started this very process as a service. Its
-// children, such as a shell, have the same environment. Before version 248 there is
-// no SYSTEMD_EXEC_PID, systemd.exec(5), and the socket has to do.
+// underSystemd reports whether this process is the main process of a systemd service. Child
+// processes inherit the environment, so it checks SYSTEMD_EXEC_PID (see systemd.exec(5)).
+// Versions before 248 lack that variable, so it falls back to NOTIFY_SOCKET.
 func underSystemd(environ []string, pid int) bool {
 	if main := command.Getenv(environ, "SYSTEMD_EXEC_PID"); main != "" {
 		return main == strconv.Itoa(pid)
@@ -77,69 +77,69 @@ func underSystemd(environ []string, pid int) bool {
 	return command.Getenv(environ, "INVOCATION_ID") != "" && command.Getenv(environ, "NOTIFY_SOCKET") != ""
 }
 
-// due is when the next sign of life is; nil, which never comes, without a
-// watchdog.
-func (s *supervisor) due() <-chan time.Time {
-	if s == nil || s.pets == nil {
+// watchdogTicks returns a channel that fires when a watchdog notification is due. It
+// returns nil if there is no watchdog.
+func (s *supervisor) watchdogTicks() <-chan time.Time {
+	if s == nil || s.watchdog == nil {
 		return nil
 	}
-	return s.pets.C
+	return s.watchdog.C
 }
 
-// live gives the sign of life, unless the server says that it hangs: then
-// systemd kills the process with ABRT, whose stacks the journal keeps, and
-// starts it again.
-func (s *supervisor) live(n server) {
-	if a, ok := n.(alive); ok {
+// notifyWatchdog sends a watchdog notification unless the server is stuck. Without the
+// notification, systemd sends SIGABRT, records the stack traces in its journal, and
+// restarts the process.
+func (s *supervisor) notifyWatchdog(n server) {
+	if a, ok := n.(livenessReporter); ok {
 		if err := a.Alive(); err != nil {
-			s.say("STATUS=Hangs: " + err.Error())
+			s.send("STATUS=Unresponsive: " + err.Error())
 			return
 		}
 	}
-	s.say("WATCHDOG=1")
+	s.send("WATCHDOG=1")
 }
 
-// ready says that the node listens; whether it delivers is on /readyz. A drain
-// takes it back for good.
+// ready notifies systemd that the node is listening, unless the node is already stopping.
+// Full readiness is reported on /readyz.
 func (s *supervisor) ready(n server) {
 	if s != nil && !s.stopped {
 		a := n.Addrs()
-		s.say("READY=1", fmt.Sprintf("STATUS=Serving clients on %s, admin on %s", a.Edge, a.Admin))
+		s.send("READY=1", fmt.Sprintf("STATUS=Serving clients on %s, admin on %s", a.Edge, a.Admin))
 	}
 }
 
 func (s *supervisor) reloading() {
 	if s != nil && !s.stopped {
-		s.say("RELOADING=1", "STATUS=Reading the configuration again")
+		s.send("RELOADING=1", "STATUS=Reloading the configuration")
 	}
 }
 
 func (s *supervisor) stopping() {
 	if s != nil {
 		s.stopped = true
-		s.say("STOPPING=1", "STATUS=Draining: clients move to other nodes or are told to come back")
+		s.send("STOPPING=1", "STATUS=Draining: moving clients to other nodes")
 	}
 }
 
-// say sends one datagram. One that does not fit into the socket's buffer is
-// lost rather than waited for: the drain must not hang on systemd.
-func (s *supervisor) say(lines ...string) {
-	_ = s.conn.SetWriteDeadline(time.Now().Add(sayTimeout)) // fails with the write
+// send sends one datagram. It gives up if the socket's buffer stays full, because a drain
+// must not block on systemd.
+func (s *supervisor) send(lines ...string) {
+	_ = s.conn.SetWriteDeadline(time.Now().Add(sendTimeout)) // the write reports any error
 	if _, err := s.conn.Write([]byte(strings.Join(lines, "\n"))); err != nil && !s.failed {
 		s.failed = true
-		s.log.Error("the supervisor was not told", "message", lines[0], "err", err)
+		s.log.Error("cannot send notification to systemd", "message", lines[0], "err", err)
 	}
 }
 
-// sayTimeout bounds one datagram to systemd.
-const sayTimeout = 100 * time.Millisecond
+// sendTimeout is the write timeout for one notification.
+const sendTimeout = 100 * time.Millisecond
 
 func (s *supervisor) close() {
 	if s == nil {
 		return
 	}
-	if s.pets != nil {
-		s.pets.Stop()
+	if s.watchdog != nil {
+		s.watchdog.Stop()
 	}
 	_ = s.conn.Close() // nothing is buffered
 }

@@ -70,7 +70,7 @@ func TestSupervisorIsTold(t *testing.T) {
 	}
 	after := findSupervisor([]string{environ}, slog.New(slog.DiscardHandler))
 	defer after.close()
-	after.say("END")
+	after.send("END")
 	if before := s.want(t, "END"); len(before) > 0 {
 		t.Errorf("a reload while draining said %q: READY=1 would take STOPPING=1 back", before)
 	}
@@ -103,11 +103,11 @@ func TestWatchdogOfHungNode(t *testing.T) {
 	s, environ := listenNotify(t)
 	boss := findSupervisor([]string{environ}, slog.New(slog.DiscardHandler))
 	defer boss.close()
-	boss.live(hung{newFakeNode()})
+	boss.notifyWatchdog(hung{newFakeNode()})
 	if before := s.want(t, "STATUS=Hangs: stuck"); len(before) > 0 {
 		t.Errorf("got %q, want no sign of life", before)
 	}
-	boss.live(newFakeNode())
+	boss.notifyWatchdog(newFakeNode())
 	s.want(t, "WATCHDOG=1")
 }
 
@@ -144,7 +144,7 @@ func TestSupervisorIsGone(t *testing.T) {
 	defer boss.close()
 	s.conn.Close()
 	boss.stopping()
-	boss.live(newFakeNode())
+	boss.notifyWatchdog(newFakeNode())
 	if n := strings.Count(logged.String(), "the supervisor was not told"); n != 1 {
 		t.Errorf("said %d times, want once: %s", n, logged.String())
 	}

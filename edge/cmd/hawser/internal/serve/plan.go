@@ -16,27 +16,25 @@ import (
 	"hawser/proto/support/freeport"
 )
 
-// plan is how the nodes of dev differ from the configuration that was given
-// for all of them.
+// plan holds the per-node settings of a dev cluster. All other settings are shared.
 type plan struct {
 	// Immutable after newPlan.
 	names    []string
-	voters   int      // the most that agree on the ring
-	edge     []string // addresses, one for each node, as those below
-	balancer []string // "" without a port for balancers
-	apps     []string // as balancer
+	voters   int      // maximum number of voters
+	edge     []string // this slice and the following ones hold one address per node
+	balancer []string // entries are "" if the listener is disabled
+	apps     []string // entries are "" if the listener is disabled
 	admin    []string
 	peers    []string
 	nats     []string
 	routes   []string
-	resume   config.Secret // one for all, or sessions could not move
+	resume   config.Secret // shared by all nodes, so that sessions can move
 }
 
-// routesListen is where the first node's NATS takes its cluster's routes, unless
-// another cluster on this machine does.
+// routesListen is the preferred NATS cluster address of the first node.
 const routesListen = "127.0.0.1:6222"
 
-// devCluster is the name of the cluster of the embedded NATS servers.
+// devCluster is the cluster name of the embedded NATS servers.
 const devCluster = "hawser-dev"
 
 func newPlan(cfg config.Config, nodes int) (*plan, error) {
@@ -45,7 +43,7 @@ func newPlan(cfg config.Config, nodes int) (*plan, error) {
 		p.names = append(p.names, fmt.Sprintf("%s-%d", cmp.Or(cfg.Node.ID, "node"), i+1))
 	}
 	if p.founders() < nodes && cfg.Admin.Guarded() {
-		return nil, command.Usagef("--nodes %d with admin.tokens or admin.certificates: want %d, as the others would need a join token", nodes, p.founders())
+		return nil, command.Usagef("--nodes %d: must be %d when admin.tokens or admin.certificates is set, because additional nodes would need a join token", nodes, p.founders())
 	}
 	if err := errors.Join(checkShared(cfg), p.checkData(cfg.Node.DataDir)); err != nil {
 		return nil, command.Usage(err)
@@ -61,22 +59,22 @@ func newPlan(cfg config.Config, nodes int) (*plan, error) {
 		{"admin.listen", cfg.Admin.Listen, &p.admin},
 		{"cluster.listen", cfg.Cluster.Listen, &p.peers},
 		{"nats.listen", cfg.NATS.Listen, &p.nats},
-		{"nats.cluster_listen", cmp.Or(cfg.NATS.ClusterListen, spreadRoutes(&reserved, cfg.NATS.Listen, nodes)), &p.routes},
+		{"nats.cluster_listen", cmp.Or(cfg.NATS.ClusterListen, chooseRoutesListen(&reserved, cfg.NATS.Listen, nodes)), &p.routes},
 	} {
-		addresses, err := spread(&reserved, part.first, nodes)
+		addresses, err := allocateAddresses(&reserved, part.first, nodes)
 		if err != nil {
 			return nil, command.Usagef("%s %s for %d nodes: %w", part.key, part.first, nodes, err)
 		}
 		*part.all = addresses
 	}
 	var err error
-	if p.apps, err = spreadApps(&reserved, cfg.Applications.Listen, nodes); err != nil {
+	if p.apps, err = allocateAPIAddresses(&reserved, cfg.Applications.Listen, nodes); err != nil {
 		return nil, command.Usagef("applications.listen %s: %w", cfg.Applications.Listen, err)
 	}
 	return p, p.checkPorts()
 }
 
-// addresses are where the nodes listen for those that balancers lead to them.
+// addresses returns the client and API addresses of each node, for load balancers.
 func (p *plan) addresses() map[string]node.Addrs {
 	all := make(map[string]node.Addrs, len(p.names))
 	for i, id := range p.names {
@@ -85,17 +83,17 @@ func (p *plan) addresses() map[string]node.Addrs {
 	return all
 }
 
-// checkPorts refuses a port that two nodes would have. Validate sees one node
-// at a time.
+// checkPorts returns an error if two nodes would use the same address. Config.Validate
+// cannot detect this, because it checks one node at a time.
 func (p *plan) checkPorts() error {
-	keys := map[string]string{} // by address
+	keys := map[string]string{} // configuration key by address
 	for _, part := range []struct {
 		key string
 		all []string
 	}{{"edge.listen", p.edge}, {"admin.listen", p.admin}, {"cluster.listen", p.peers}, {"nats.listen", p.nats}, {"nats.cluster_listen", p.routes}, {"edge.balancer_listen", p.balancer}} {
 		for _, address := range part.all {
 			if other, taken := keys[address]; taken && address != "" {
-				return command.Usagef("%s %s: want a port further away from %s, as %d nodes use %d ports from there",
+				return command.Usagef("%s %s: port range overlaps that of %s; %d nodes need %d consecutive ports for each listener",
 					part.key, part.all[0], other, len(p.names), len(p.names))
 			}
 			keys[address] = part.key
@@ -104,7 +102,7 @@ func (p *plan) checkPorts() error {
 	return nil
 }
 
-// checkShared refuses what can be true of one node only.
+// checkShared rejects keys that can apply to only one node.
 func checkShared(cfg config.Config) error {
 	var all []error
 	for _, own := range []struct{ key, value string }{
@@ -114,31 +112,31 @@ func checkShared(cfg config.Config) error {
 		{"cluster.admin_url", cfg.Cluster.AdminURL},
 	} {
 		if own.value != "" {
-			all = append(all, fmt.Errorf("%s %s: want --nodes 1 beside it, as it is about one node", own.key, own.value))
+			all = append(all, fmt.Errorf("%s %s: requires --nodes 1, because the key applies to a single node", own.key, own.value))
 		}
 	}
 	return errors.Join(all...)
 }
 
-// checkData refuses the directory of a larger cluster: half of its voters and
-// streams may be those of nodes that would not start.
+// checkData rejects a data directory that belongs to a larger cluster. The nodes that would
+// not start might be needed for the Raft or JetStream quorum.
 func (p *plan) checkData(dir string) error {
 	found, err := filepath.Glob(filepath.Join(dir, strings.TrimSuffix(p.names[0], "1")+"[1-9]"))
 	if err != nil || len(found) <= len(p.names) {
 		return err
 	}
-	return fmt.Errorf("%s has a cluster of %d nodes: start it with --nodes %d, or another one with another --node.data_dir", dir, len(found), len(found))
+	return fmt.Errorf("%s contains a cluster of %d nodes; use --nodes %d, or choose a different --node.data_dir for a new cluster", dir, len(found), len(found))
 }
 
-// founders is how many of the nodes found the cluster together, an odd number,
-// as consensus wants. The others join it.
+// founders returns the number of nodes that bootstrap the cluster, which is always odd. The
+// remaining nodes join afterward.
 func (p *plan) founders() int {
 	n := min(len(p.names), p.voters)
 	return n - (n+1)%2
 }
 
-// configs are those of the nodes, for cfg as it is now: each has its own
-// addresses and directory, and knows the others.
+// configs derives each node's configuration from cfg. Every node gets its own addresses and
+// directory, and the addresses of the other nodes.
 func (p *plan) configs(cfg config.Config) []config.Config {
 	all := make([]config.Config, len(p.names))
 	for i := range all {
@@ -181,9 +179,9 @@ func (p *plan) scheme(c config.Config) string {
 	return "http://"
 }
 
-// spread is first and the addresses after it, port by port; for port 0, ports
-// that are free. Where first is "", all are.
-func spread(r *freeport.Reservation, first string, nodes int) ([]string, error) {
+// allocateAddresses returns one address per node, on consecutive ports starting at first.
+// If first has port 0, it picks free ports. If first is empty, all addresses are empty.
+func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	if first == "" {
 		return make([]string, nodes), nil
 	}
@@ -196,7 +194,7 @@ func spread(r *freeport.Reservation, first string, nodes int) ([]string, error) 
 		return nil, err
 	}
 	if base != 0 && base+uint64(nodes) > 1<<16 {
-		return nil, errors.New("want a lower port: the ports after it are for the other nodes")
+		return nil, errors.New("port is too high to leave consecutive ports for the other nodes")
 	}
 	var all []string
 	for i := range nodes {
@@ -213,10 +211,11 @@ func spread(r *freeport.Reservation, first string, nodes int) ([]string, error) 
 	return all, nil
 }
 
-// spreadApps returns where the nodes answer applications: the first as configured, and the
-// others on free ports, which only balancers need to know.
-func spreadApps(r *freeport.Reservation, first string, nodes int) ([]string, error) {
-	all, err := spread(r, first, 1)
+// allocateAPIAddresses returns the backend API address of each node. The first node uses
+// the configured address. The others use free ports, which only load balancers need to
+// know.
+func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
+	all, err := allocateAddresses(r, first, 1)
 	if err != nil || first == "" {
 		return make([]string, nodes), err
 	}
@@ -229,14 +228,14 @@ func spreadApps(r *freeport.Reservation, first string, nodes int) ([]string, err
 	return all, err
 }
 
-// spreadRoutes returns where NATS takes routes without a setting: on free ports if clients
-// are, or if the usual ones are taken. Only the nodes themselves need to know, and no
-// disk remembers them, as it does those of cluster.listen.
-func spreadRoutes(r *freeport.Reservation, clients string, nodes int) string {
+// chooseRoutesListen returns the default for nats.cluster_listen. It uses port 0 if
+// nats.listen does, or if the preferred ports are in use. Any port works, because only the
+// nodes use it and, unlike cluster.listen, it is not stored on disk.
+func chooseRoutesListen(r *freeport.Reservation, clients string, nodes int) string {
 	if host, number, err := net.SplitHostPort(clients); err == nil && number == "0" {
 		return net.JoinHostPort(host, "0")
 	}
-	usual, _ := spread(r, routesListen, nodes)
+	usual, _ := allocateAddresses(r, routesListen, nodes)
 	for _, address := range usual {
 		if err := r.Take(address); err != nil {
 			return "127.0.0.1:0"

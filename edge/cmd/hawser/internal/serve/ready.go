@@ -20,8 +20,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// readyTimeout is how long a node may take to answer. Docker gives a health
-// check 30 s.
+// readyTimeout is the timeout of the health request. It is well below Docker's default
+// health check timeout of 30 s.
 const readyTimeout = 5 * time.Second
 
 func newReady(p command.Process) *cobra.Command {
@@ -30,11 +30,12 @@ func newReady(p command.Process) *cobra.Command {
 	live := false
 	cmd := &cobra.Command{
 		Use:   "ready",
-		Short: "Ask the node of this machine whether it is ready, for health checks",
-		Long: "ready asks /readyz of the node that runs with the same configuration, and exits 0 when it delivers.\n" +
-			"Else it exits 1 and says why. It is the health check of a container, which has no shell and no curl.\n\n" +
-			"A node is not ready while NATS is away, and keeps its clients all the same. What replaces unhealthy\n" +
-			"containers, as Docker Swarm does, should ask --live.",
+		Short: "Check whether the local node is ready",
+		Long: "Request /readyz from the local node that uses the same configuration. The exit code is 0 if the\n" +
+			"node is ready. Otherwise the command prints the reason and exits with 1. Use it as the health\n" +
+			"check in the container image, which has no shell or curl.\n\n" +
+			"While NATS is unavailable, a node is not ready but keeps its clients. If your orchestrator\n" +
+			"replaces unhealthy containers, as Docker Swarm does, use --live.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if listen != "" {
@@ -48,25 +49,25 @@ func newReady(p command.Process) *cobra.Command {
 					return command.Usagef("configuration file: %w", err)
 				}
 			}
-			cfg, _ := config.Load(s.Settings()) // what is wrong in the file is for serve to tell
+			cfg, _ := config.Load(s.Settings()) // only serve reports configuration errors
 			url, err := ownAdmin(cfg.Admin)
 			if err != nil {
 				return command.Usage(err)
 			}
-			return askHealth(cmd.Context(), url+path)
+			return checkHealth(cmd.Context(), url+path)
 		},
 	}
 	s.AddFileFlag(cmd)
-	cmd.Flags().StringVar(&listen, "admin.listen", "", "the `address` of serve's flag of this name, where it has one")
-	cmd.Flags().BoolVar(&live, "live", false, "ask whether the process answers at all")
+	cmd.Flags().StringVar(&listen, "admin.listen", "", "admin `address` of the node, if it was passed to serve as a flag")
+	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds (/livez)")
 	return cmd
 }
 
-// ownAdmin is the URL of a node's admin endpoint on its own machine.
+// ownAdmin returns the local URL of the node's admin endpoint.
 func ownAdmin(c config.Admin) (string, error) {
 	host, port, err := net.SplitHostPort(c.Listen)
 	if err != nil || port == "0" {
-		return "", fmt.Errorf("admin.listen %q: want host:port, with the port on which the node listens", c.Listen)
+		return "", fmt.Errorf("admin.listen %q: must be host:port with the node's actual port", c.Listen)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
@@ -78,20 +79,21 @@ func ownAdmin(c config.Admin) (string, error) {
 	return scheme + "://" + net.JoinHostPort(host, port), nil
 }
 
-// askHealth returns nil when url answers 200, and else the reason it gives.
-func askHealth(ctx context.Context, url string) error {
+// checkHealth returns nil if url responds with status 200. Otherwise it returns an error
+// with the reported reason.
+func checkHealth(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
-	// The certificate names the node as others reach it, and nothing secret is
-	// sent. No proxy either: the node is on this machine.
+	// Skip certificate verification, because the certificate contains the node's external
+	// name and the request carries no secrets. No proxy is used, because the node is local.
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 	answer, err := client.Do(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("not ready: no node answers at %s: name its configuration by --config, or its address by --admin.listen", url)
+		return fmt.Errorf("not ready: cannot connect to %s; specify the node's configuration with --config, or its address with --admin.listen", url)
 	}
 	if err != nil {
 		return fmt.Errorf("not ready: %w", err)
@@ -101,6 +103,6 @@ func askHealth(ctx context.Context, url string) error {
 		return nil
 	}
 	var said struct{ Reason string }
-	_ = json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&said) // without a reason the status must do
+	_ = json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&said) // fall back to the HTTP status if there is no reason
 	return errors.New("not ready: " + cmp.Or(said.Reason, answer.Status))
 }

@@ -16,42 +16,45 @@ import (
 	"hawser/edge/node/config"
 )
 
-// server is what the commands need of a node.Node.
+// server is the part of node.Node that the commands use.
 type server interface {
-	// Run serves until ctx ends, then drains and returns nil.
+	// Run serves until ctx is done, then drains and returns nil.
 	Run(ctx context.Context) error
-	// Kill ends a drain at once.
+	// Kill aborts a drain immediately.
 	Kill()
-	// Reload applies the live keys of a configuration and logs which others
-	// need a restart. It waits for Started.
+	// Reload applies the live keys of a configuration and logs the changed keys that
+	// require a restart. It waits for Started.
 	Reload(config.Config) error
-	// Started is closed once every address is being listened on.
+	// Started returns a channel that is closed once all listeners are open.
 	Started() <-chan struct{}
-	// Addrs are the addresses in use, after Started.
+	// Addrs returns the listen addresses. It is valid after Started is closed.
 	Addrs() node.Addrs
 }
 
 var _ server = (*node.Node)(nil)
 
-// New returns the commands.
+// New returns the dev, serve and ready commands.
 func New(p command.Process) []*cobra.Command {
 	return []*cobra.Command{newDev(p, openNode), newServe(p, openNode), newReady(p)}
 }
 
-// openNode is node.New.
+// openNode adapts node.New to the opener type.
 func openNode(cfg config.Config, log *slog.Logger) (server, error) { return node.New(cfg, log) }
 
 func newServe(p command.Process, open opener) *cobra.Command {
 	s := &command.Sources{Base: config.Default(), Environ: p.Environ}
 	cmd := &cobra.Command{
 		Use:   command.ServeName,
-		Short: "Run a node with a configuration",
-		Long: "serve runs a node until TERM or INT, then drains: connections are told to come back elsewhere\n" +
-			"and closed within node.drain_timeout. A second signal ends it at once. HUP reads the configuration\n" +
-			"again and applies the keys that need no restart; the log says which do.\n\n" +
-			"Every key of the file is a flag as well; flag > environment > file > default.\n\n" +
-			"It exits with 78 when the configuration cannot work, flags included: then it is of no use to start it\n" +
-			"again. 1 is a node that could not start or go on, 2 a crash, 75 one that hawser cluster restart ended.",
+		Short: "Run a node",
+		Long: "Run a node until it receives SIGTERM or SIGINT. The node then drains: it asks its clients to\n" +
+			"reconnect to other nodes and closes their connections within node.drain_timeout. A second signal\n" +
+			"stops it immediately. SIGHUP reloads the configuration and logs any changed keys that require a\n" +
+			"restart.\n\n" +
+			"Every configuration key is also a flag. Flags override environment variables, which override the\n" +
+			"configuration file. See deploy/manual/reference/configuration.md.\n\n" +
+			"The exit code is 78 if the configuration or a flag is invalid, in which case a restart will not\n" +
+			"help. It is 1 if the node failed, 2 after a crash, and 75 if hawser cluster restart stopped the\n" +
+			"node.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := s.Load()
@@ -63,7 +66,7 @@ func newServe(p command.Process, open opener) *cobra.Command {
 				return command.ExitCode(command.ExitRestart)
 			}
 			if errors.Is(err, node.ErrRemoved) {
-				return command.Usage(err) // only another join token helps
+				return command.Usage(err) // restarting will not help without a new join token
 			}
 			return err
 		},
@@ -73,22 +76,21 @@ func newServe(p command.Process, open opener) *cobra.Command {
 	return cmd
 }
 
-// opener makes what a service runs. Nothing serves yet.
+// opener creates a server without starting it.
 type opener func(config.Config, *slog.Logger) (server, error)
 
-// service is one run of a node, or of several, under the signals of its
-// process.
+// service runs a server and handles the signals of the process.
 type service struct {
 	// Immutable after newService.
 	process command.Process
 	sources *command.Sources
 	open    opener
-	cfg     config.Config // as at the start
+	cfg     config.Config // configuration at startup
 	log     *slog.Logger
-	level   *slog.LevelVar // of log; set by reload
+	level   *slog.LevelVar // level of log; updated by reload
 
 	// Owned by run.
-	supervisor *supervisor // nil without one that asked for notices
+	supervisor *supervisor // nil unless systemd expects notifications
 }
 
 func newService(p command.Process, s *command.Sources, cfg config.Config, open opener) *service {
@@ -106,22 +108,22 @@ func newLogger(w io.Writer, cfg config.Config, level slog.Leveler) *slog.Logger 
 	return slog.New(handler)
 }
 
-// interruptEcho is how long after the signal to stop an interrupt is taken for
-// the same Ctrl-C: the terminal sends it to "go tool" and to us, and "go tool"
-// passes it on. A person's second one comes later.
+// interruptEcho is the period after the first stop signal in which another SIGINT is
+// ignored. Under "go tool", one Ctrl-C arrives twice: once from the terminal and once
+// forwarded by the go command.
 const interruptEcho = 250 * time.Millisecond
 
-var errKilled = errors.New("stopped before the drain was over, by a second signal")
+var errKilled = errors.New("drain aborted by a second signal")
 
-// Times of run.
+// Intervals used by run.
 const (
-	greetLook = 100 * time.Millisecond // between two calls of started
-	killWait  = time.Second            // for an orderly end after a second signal
+	startPollInterval = 100 * time.Millisecond // between calls to started
+	killWait          = time.Second            // time allowed for cleanup after a second signal
 )
 
-// run serves until a signal ends it. started is called once the node listens, and
-// now and then until it returns true. A first TERM or INT drains, a second ends
-// the process at once; HUP reloads.
+// run serves until a signal stops the server. Once the server is listening, run calls
+// started periodically until it returns true. The first SIGTERM or SIGINT starts a drain,
+// and a second one stops the server immediately. SIGHUP reloads the configuration.
 func (s *service) run(ctx context.Context, started func(server) bool) error {
 	for _, warning := range s.sources.Warnings(s.cfg) {
 		s.log.Warn("configuration", "warning", warning)
@@ -133,8 +135,8 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	if restarting, ok := n.(interface{ Supervised() }); ok && underSystemd(s.process.Environ, os.Getpid()) {
 		restarting.Supervised()
 	}
-	// Room for a few: the loop below never blocks for long, and a signal that
-	// finds no room is one of many alike.
+	// A small buffer is enough. The loop below never blocks for long, and a dropped signal
+	// would only repeat a queued one.
 	signals := make(chan os.Signal, 8)
 	s.process.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	s.supervisor = findSupervisor(s.process.Environ, s.log)
@@ -142,12 +144,12 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 
 	ctx, drain := context.WithCancel(ctx)
 	defer drain()
-	done := make(chan error, 1) // joined by the receive below, but for a second signal
+	done := make(chan error, 1) // received below, unless a second signal ends the wait
 	go func() { done <- n.Run(ctx) }()
 
 	var killed error
-	var told time.Time // to stop
-	var look, late <-chan time.Time
+	var stopSignalAt time.Time // time of the first stop signal
+	var poll, late <-chan time.Time
 	up := n.Started()
 	for {
 		select {
@@ -157,28 +159,28 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 			s.supervisor.ready(n)
 			up = nil
 			if !started(n) {
-				ticker := time.NewTicker(greetLook)
+				ticker := time.NewTicker(startPollInterval)
 				defer ticker.Stop()
-				look = ticker.C
+				poll = ticker.C
 			}
-		case <-look:
+		case <-poll:
 			if ctx.Err() != nil || started(n) {
-				look = nil
+				poll = nil
 			}
 		case <-late:
 			return killed
-		case <-s.supervisor.due():
-			s.supervisor.live(n)
+		case <-s.supervisor.watchdogTicks():
+			s.supervisor.notifyWatchdog(n)
 		case sig := <-signals:
 			switch {
 			case sig == syscall.SIGHUP:
 				s.reload(n)
 			case ctx.Err() == nil:
-				s.log.Info("told to stop; a second signal stops at once", "signal", sig.String())
+				s.log.Info("shutting down; send a second signal to stop immediately", "signal", sig.String())
 				s.supervisor.stopping()
 				drain()
-				told = time.Now()
-			case sig == os.Interrupt && time.Since(told) < interruptEcho:
+				stopSignalAt = time.Now()
+			case sig == os.Interrupt && time.Since(stopSignalAt) < interruptEcho:
 			default:
 				if killed != nil {
 					return killed
@@ -190,9 +192,8 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	}
 }
 
-// reload reads the configuration again and gives it to the node, which logs
-// what it took and what needs a restart. A configuration with errors changes
-// nothing.
+// reload reloads the configuration and passes it to the node, which logs the applied keys
+// and the keys that require a restart. An invalid configuration changes nothing.
 func (s *service) reload(n server) {
 	select {
 	case <-n.Started():

@@ -15,7 +15,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// chaosFlags are those of sim chaos.
+// chaosFlags holds the flags of sim chaos.
 type chaosFlags struct {
 	engine   engine
 	config   *command.Sources
@@ -30,24 +30,25 @@ func newChaos(e engine) *cobra.Command {
 	f := &chaosFlags{engine: e, config: sourcesOf(e)}
 	cmd := &cobra.Command{
 		Use:   "chaos SCENARIO",
-		Short: "Play a scenario with real processes on this machine",
-		Long: "chaos plays a scenario as sim run --tier S3 does: nodes are processes on loopback, with a NATS cluster\n" +
-			"of three, and faults are kill -9, SIGSTOP and a network between them that breaks. It takes as long\n" +
-			"as the scenario says. Give it two binaries to see what a deployment of the second does to clients.\n\n" +
-			"Exit codes are those of sim run.",
+		Short: "Run a scenario with real processes on this machine",
+		Long: "Run a scenario in real time, like hawser sim run --tier S3. The nodes are separate processes on\n" +
+			"loopback, with a three-server NATS cluster. Faults are injected with SIGKILL, SIGSTOP and\n" +
+			"network failures between the processes. Specify two binaries to see how deploying the second one\n" +
+			"affects clients.\n\n" +
+			"The exit codes are the same as for hawser sim run.",
 		Example: "  hawser sim chaos rolling-deploy --bin ./hawser --bin-new ./next --for 60s",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&f.programs.Hawser, "bin", "", "hawser binary of the nodes; default: this one")
-	flags.StringVar(&f.programs.Next, "bin-new", "", "hawser binary that nodes restart and join with; default: that of --bin")
-	flags.DurationVar(&f.length, "for", 0, "how long it takes: the scenario's times are fitted to that")
-	flags.Uint64Var(&f.seed, "seed", 1, "decides who is hit and when")
+	flags.StringVar(&f.programs.Hawser, "bin", "", "hawser binary for the nodes (default: this binary)")
+	flags.StringVar(&f.programs.Next, "bin-new", "", "hawser binary for restarted and new nodes (default: the value of --bin)")
+	flags.DurationVar(&f.length, "for", 0, "scale the scenario to this duration")
+	flags.Uint64Var(&f.seed, "seed", 1, "random seed that selects the targets and times of faults")
 	f.config.AddFileFlag(cmd)
-	flags.StringVar(&f.trace, "trace", "", "file for all events of the run")
-	flags.StringVarP(&f.format, "output", "o", "text", "how to print: text, json, html")
+	flags.StringVar(&f.trace, "trace", "", "write all events of the run to this file")
+	flags.StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 	return cmd
 }
 
@@ -82,8 +83,8 @@ func (f *chaosFlags) run(cmd *cobra.Command, name string) error {
 	return nil
 }
 
-// prepare reads what is to run, and the command that runs it again. Its errors
-// are the user's to repair.
+// prepare loads the scenario and returns it with the command line that reproduces the run.
+// All of its errors are usage errors.
 func (f *chaosFlags) prepare(name string) (s *scenario.Scenario, replay string, err error) {
 	if s, err = readScenario(name); err != nil {
 		return nil, "", err
@@ -116,11 +117,11 @@ func (f *chaosFlags) prepare(name string) (s *scenario.Scenario, replay string, 
 	return s, f.config.Replay(words), nil
 }
 
-// newNATS is a server of the NATS cluster of sim chaos.
+// newNATS returns the hidden command that runs one NATS server for sim chaos.
 func newNATS() *cobra.Command {
 	return &cobra.Command{
 		Use:    "nats-server SPEC",
-		Short:  "Run a NATS server until standard input ends, for sim chaos",
+		Short:  "Run a NATS server for sim chaos until standard input is closed",
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE:   func(cmd *cobra.Command, args []string) error { return chaos.ServeNATS(args[0], cmd.InOrStdin()) },

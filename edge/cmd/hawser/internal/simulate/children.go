@@ -19,12 +19,13 @@ import (
 	"hawser/sim/scenario"
 )
 
-// errHung is why a child is ended that has said nothing for too long.
-var errHung = errors.New("no answer in time")
+// errHung is the cause for stopping a child that has produced no result for too long.
+var errHung = errors.New("timed out waiting for a result")
 
-// spawn runs program, "" for this one, with args. It writes input to the child's
-// standard input and ends that when done is closed, or with ctx. A child that
-// hung is made to print its goroutines. It blocks until the child has ended.
+// spawn runs program with args and waits for it to exit. An empty program means the current
+// executable. It writes input to the child's standard input, and closes that pipe when done
+// is closed or ctx is canceled. A hung child gets SIGQUIT, so that it prints its goroutine
+// stacks.
 func spawn(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error {
 	if program == "" {
 		own, err := os.Executable()
@@ -45,7 +46,7 @@ func spawn(ctx context.Context, program string, environ, args []string, input []
 		}
 		return pipe.Close()
 	}
-	cmd.WaitDelay = 20 * time.Second // to end the processes of S3
+	cmd.WaitDelay = 20 * time.Second // gives the child time to stop its S3 processes
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -54,7 +55,7 @@ func spawn(ctx context.Context, program string, environ, args []string, input []
 	feeding.Go(func() {
 		defer pipe.Close()
 		if _, err := pipe.Write(input); err != nil {
-			return // the child has ended, and Wait says why
+			return // the child has exited; Wait reports the reason
 		}
 		select {
 		case <-done:
@@ -67,15 +68,15 @@ func spawn(ctx context.Context, program string, environ, args []string, input []
 	return err
 }
 
-// answers are the lines of a child. It is the child's standard output.
-type answers struct {
-	rest  []byte
-	take  func(*played)
-	wrong error // of a line that is no answer
+// resultWriter receives a child's standard output and decodes one result per line.
+type resultWriter struct {
+	rest     []byte
+	onResult func(*seedResult)
+	err      error // set if a line is not a valid result
 }
 
 // Write implements io.Writer.
-func (a *answers) Write(b []byte) (int, error) {
+func (a *resultWriter) Write(b []byte) (int, error) {
 	a.rest = append(a.rest, b...)
 	for {
 		line, rest, whole := bytes.Cut(a.rest, []byte("\n"))
@@ -83,35 +84,35 @@ func (a *answers) Write(b []byte) (int, error) {
 			return len(b), nil
 		}
 		a.rest = rest
-		var one played
+		var one seedResult
 		if err := json.Unmarshal(line, &one); err != nil {
-			a.wrong = fmt.Errorf("a child said %.100q: %w", line, err)
+			a.err = fmt.Errorf("invalid output from child process %.100q: %w", line, err)
 			continue
 		}
-		a.take(&one)
+		a.onResult(&one)
 	}
 }
 
-// lastWords keeps the end of what a child wrote to standard error, from the
-// first line of a panic on where there is one.
-type lastWords struct{ text []byte }
+// stderrTail keeps the end of a child's standard error. If the output contains a panic, it
+// keeps the beginning of the panic.
+type stderrTail struct{ text []byte }
 
-const maxLastWords = 1 << 20 // bytes: a panic has the stacks of all goroutines
+const maxStderrTail = 1 << 20 // large, because a panic includes the stacks of all goroutines
 
 // Write implements io.Writer.
-func (l *lastWords) Write(b []byte) (int, error) {
+func (l *stderrTail) Write(b []byte) (int, error) {
 	l.text = append(l.text, b...)
-	if over := len(l.text) - maxLastWords; over > 0 && !panicked(l.text) {
+	if over := len(l.text) - maxStderrTail; over > 0 && !panicked(l.text) {
 		l.text = append(l.text[:0], l.text[over:]...)
 	}
-	l.text = l.text[:min(len(l.text), 2*maxLastWords)]
+	l.text = l.text[:min(len(l.text), 2*maxStderrTail)]
 	return len(b), nil
 }
 
 func panicked(text []byte) bool { return bytes.Contains(text, []byte("\ngoroutine ")) }
 
-// cause is the line that says why a process died, and what follows it.
-func (l *lastWords) cause() (first, rest string) {
+// cause returns the line that explains why the process died, and the text after it.
+func (l *stderrTail) cause() (first, rest string) {
 	text := string(l.text)
 	for _, mark := range []string{"panic: ", "fatal error: ", "SIGQUIT"} {
 		if i := strings.Index(text, mark); i >= 0 {
@@ -123,9 +124,9 @@ func (l *lastWords) cause() (first, rest string) {
 	return first, rest
 }
 
-// ownFault reports whether it was the simulator that panicked: the innermost
-// function of ours is one of its own.
-func (l *lastWords) ownFault() bool {
+// isSimulatorPanic reports whether the panic came from the simulator, judging by the
+// innermost hawser function on the stack.
+func (l *stderrTail) isSimulatorPanic() bool {
 	_, rest := l.cause()
 	for line := range strings.Lines(rest) {
 		if strings.HasPrefix(line, "hawser/") {
@@ -135,25 +136,25 @@ func (l *lastWords) ownFault() bool {
 	return false
 }
 
-// death is the answer for a child that gave none. A node that panics takes the
-// process along, and has broken an invariant; all other ends are no verdict.
-func death(s *scenario.Scenario, b batch, seed uint64, why error, last *lastWords) *played {
+// crashResult returns the result for a seed whose child exited without reporting one. A
+// panic in a node counts as a broken invariant. Any other exit makes the run inconclusive.
+func crashResult(s *scenario.Scenario, b batch, seed uint64, why error, last *stderrTail) *seedResult {
 	collector := report.NewCollector(s, b.Tier, seed)
 	first, _ := last.cause()
 	var checks []report.Check
-	if why != errHung && panicked(last.text) && !last.ownFault() {
+	if why != errHung && panicked(last.text) && !last.isSimulatorPanic() {
 		checks = append(checks, report.Check{ID: noPanic, Title: titleOf(noPanic), Judged: 1, Count: 1,
-			Broken: []report.Broken{{Text: "the whole run died of " + first}}})
+			Broken: []report.Broken{{Text: "the run crashed with " + first}}})
 	}
 	result := collector.Result(checks, 0, 0)
 	result.Replay = fmt.Sprintf("%s --seed %d", b.Replay, seed)
 	if checks == nil {
 		result.Void = strings.TrimSpace(fmt.Sprintf("%v %s", why, first))
 	}
-	return &played{seed, result, s.String()}
+	return &seedResult{seed, result, s.String()}
 }
 
-// noPanic is the invariant that a panic breaks.
+// noPanic is the ID of the invariant that forbids panics.
 const noPanic = "I12"
 
 func titleOf(id string) string {

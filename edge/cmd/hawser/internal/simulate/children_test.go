@@ -48,8 +48,8 @@ func TestChildren(t *testing.T) {
 	}
 	answers := map[uint64]*report.Result{}
 	var said strings.Builder
-	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: 3 * time.Second, complain: &said,
-		take: func(one *played) { answers[one.Seed] = one.Result }}
+	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: 3 * time.Second, crashLog: &said,
+		onResult: func(one *seedResult) { answers[one.Seed] = one.Result }}
 	b := batch{Name: "x.sim", Text: s.String(), Tier: scenario.S1, Seeds: []uint64{1, 2, 3, 4, 5}, Replay: "hawser sim run x.sim"}
 	if err := p.play(t.Context(), s, b); err != nil {
 		t.Fatal(err)
@@ -79,8 +79,8 @@ func TestChildren(t *testing.T) {
 // run.
 func TestChildrenRefuse(t *testing.T) {
 	s := &scenario.Scenario{Name: "x", Tiers: []scenario.Tier{scenario.S1}}
-	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: time.Minute, complain: t.Output(),
-		take: func(one *played) { t.Errorf("seed %d has an answer: %+v", one.Seed, one.Result) }}
+	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: time.Minute, crashLog: t.Output(),
+		onResult: func(one *seedResult) { t.Errorf("seed %d has an answer: %+v", one.Seed, one.Result) }}
 	err := p.play(t.Context(), s, batch{Name: "x.sim", Text: "scenario X", Seeds: []uint64{1}})
 	if err == nil || !strings.Contains(err.Error(), `"X": want lower-case letters`) {
 		t.Errorf("got %v, want what is wrong with the file", err)
@@ -93,8 +93,8 @@ func TestOwnFault(t *testing.T) {
 		"runtime.mapassign(…)\nhawser/edge/node.(*Node).Run(0x1)\n\t…\nhawser/sim/stack.Run(…)": false,
 		"runtime.gopanic(…)": false,
 	} {
-		last := &lastWords{text: []byte("panic: nil\n\ngoroutine 1 [running]:\n" + frames)}
-		if got := last.ownFault(); got != want {
+		last := &stderrTail{text: []byte("panic: nil\n\ngoroutine 1 [running]:\n" + frames)}
+		if got := last.isSimulatorPanic(); got != want {
 			t.Errorf("%q: got %v, want %v", frames, got, want)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 	"hawser/sim/stack/det"
 )
 
-// exactProgram is the path of a hawser that repeats a seed event by event. It
-// is compiled when it is not there yet, or old, which w is told of.
+// exactProgram returns the path of a deterministic hawser binary, which reproduces a seed
+// event by event. It builds the binary if it is missing or outdated, and prints a notice to
+// w.
 func exactProgram(ctx context.Context, w io.Writer) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -23,7 +24,7 @@ func exactProgram(ctx context.Context, w io.Writer) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	fmt.Fprintln(w, "compiling a hawser that repeats itself; the first time takes minutes")
+	fmt.Fprintln(w, "building a deterministic hawser binary; the first build takes several minutes")
 	program := filepath.Join(dir, "hawser-exact")
 	err = det.Build(ctx, "", "hawser/edge/cmd/hawser", program)
 	if errors.Is(err, det.ErrUnavailable) {

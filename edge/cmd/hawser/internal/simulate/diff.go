@@ -14,10 +14,11 @@ import (
 func newDiff() *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff BEFORE AFTER",
-		Short: "Compare the results of two versions, or two configurations",
-		Long: "diff reads what sim run or sim soak printed with -o json, and compares each figure, with the chance in\n" +
-			"it. Use the same seeds for both. Runs that are no verdict are left out, and more of them are worse.\n" +
-			"Exit code 1: something is worse; 2: there was nothing to compare.",
+		Short: "Compare the results of two versions or configurations",
+		Long: "Compare two files written by hawser sim run or hawser sim soak with -o json. Each metric is\n" +
+			"compared with allowance for random variation. Use the same seeds for both files. Inconclusive\n" +
+			"runs are excluded, but an increase in their number counts as a regression.\n\n" +
+			"The exit code is 1 if there is a regression, and 2 if there is nothing to compare.",
 		Example: "  hawser sim run rolling-deploy --seeds 50 -o json > before.json",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,7 +37,7 @@ func newDiff() *cobra.Command {
 				return err
 			}
 			if difference.RunsA == 0 || difference.RunsB == 0 {
-				return command.Usage(errors.New("nothing to compare: want runs with a verdict on both sides"))
+				return command.Usage(errors.New("nothing to compare: both files must contain conclusive runs"))
 			}
 			if difference.Worse() {
 				return command.ExitCode(command.ExitFailed)

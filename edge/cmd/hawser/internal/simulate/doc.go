@@ -1,14 +1,15 @@
-// Package simulate is hawser sim: it plays disasters and says whether the promises held.
-// Package sim and those below it play and judge. Here are the flags, the processes in which
-// seeds are played, and what is printed of many runs.
+// Package simulate implements hawser sim, which runs failure scenarios and reports whether
+// hawser's guarantees held. Package sim and its subpackages run and check the scenarios.
+// This package provides the flags, the child processes that run the seeds, and the
+// summaries.
 //
-// # Vocabulary
-//
-//   - Engine: what plays scenarios, by tier, and what starts children.
-//   - Child: this program again, with some seeds of a scenario. Pool: a command's children.
+// An engine holds the runner for each tier and the function that starts child processes. A
+// child is another instance of this program that runs a batch of seeds for one scenario. A
+// pool manages the children of one command.
 //
 // # Goroutines
 //
-// pool.play has one for each child, and each child one that writes its standard input; both
-// are joined. A child has one that reads that input, and ends with it.
+// pool.play starts one goroutine per concurrent child, and spawn starts another that writes
+// the child's standard input. Both wait for their goroutines to exit. Each child has a
+// goroutine that reads standard input until it is closed.
 package simulate

@@ -15,8 +15,8 @@ import (
 	"hawser/sim/fleet"
 )
 
-// fleetFlags are the flags of sim fleet. Those that were not given leave what
-// the defaults or the configuration file say.
+// fleetFlags holds the flags of sim fleet. Flags that are not set keep the values from the
+// defaults or the configuration file.
 type fleetFlags struct {
 	sources command.Sources
 
@@ -44,15 +44,12 @@ func newFleet(p command.Process) *cobra.Command {
 	f := &fleetFlags{sources: command.Sources{Base: config.Default(), Environ: p.Environ}}
 	cmd := &cobra.Command{
 		Use:   "fleet",
-		Short: "Model millions of connections for days: disconnects by cause, reconnects, storms, load",
-		Long: "fleet runs the production rules of the ring, placement, health, admission and drains over a fleet\n" +
-			"whose connections are counts. What it prints is modelled, and the same for the same seed. Give it your\n" +
-			"hawser.yml and change one thing at a time: a week of 1.27 million connections takes about a minute, one of\n" +
-			"1000 nodes about an hour.\n\n" +
-			"  hawser sim fleet --conns 1.27M --nodes 32 --days 7\n" +
-			"  hawser sim fleet --clients lab --seeds 20\n" +
-			"  hawser sim fleet --config hawser.yml --moves off\n" +
-			"  hawser sim fleet --clients lab --storm 1 --accept-rate 500 --days 1 -o html > storm.html",
+		Short: "Model a large cluster with millions of connections over several days",
+		Long: "Estimate disconnects by cause, reconnect storms and load for a large cluster. The model runs the\n" +
+			"production logic for placement, health, admission and drains, but represents connections only as\n" +
+			"counts. The results are estimates, and are the same for the same seed.\n\n" +
+			"Pass your hawser.yml and change one parameter at a time. Modeling a week with 1.27 million\n" +
+			"connections takes about a minute. A week with 1000 nodes takes about an hour.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -66,29 +63,29 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	f.moves, f.detector, f.rebalance = true, true, true
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.Uint64Var(&f.seed, "seed", d.Seed, "what decides every draw")
-	flags.IntVar(&f.seeds, "seeds", 1, "run this many seeds, starting at --seed, and report the mean with an interval")
-	flags.Var(&f.conns, "conns", "connections at the busiest hour: 50000, 1.27M")
-	flags.IntVar(&f.nodes, "nodes", d.Nodes, "nodes")
+	flags.Uint64Var(&f.seed, "seed", d.Seed, "random seed")
+	flags.IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run; reports the mean with an interval")
+	flags.Var(&f.conns, "conns", "connections at the peak hour, such as 50000 or 1.27M")
+	flags.IntVar(&f.nodes, "nodes", d.Nodes, "number of nodes")
 	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "days of virtual time")
-	flags.Float64Var(&f.cores, "cores", d.Cores, "CPUs of a node")
-	flags.StringVar(&f.clients, "clients", d.Clients.Name, "who connects: lab, mixed, web, mobile, service, or a JSON file")
-	flags.StringVar(&f.weights, "weights", "", "file with the nodes' weights, one a line; missing ones are 100")
+	flags.Float64Var(&f.cores, "cores", d.Cores, "CPU cores per node")
+	flags.StringVar(&f.clients, "clients", d.Clients.Name, "client population: lab, mixed, web, mobile, service, or a JSON file")
+	flags.StringVar(&f.weights, "weights", "", "file with one node weight per line; remaining nodes have weight 100")
 	f.sources.AddFileFlag(cmd)
-	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "new connections per second and node; 0 is no limit")
-	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "rolling restarts of all nodes")
-	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch, "nodes that restart at a time; 0 is 1 % of them")
-	flags.Var(&f.moves, "moves", "planned work moves sessions (on) or closes them (off)")
-	flags.Var(&f.detector, "detector", "voters judge nodes (on), or dead nodes stay in the ring (off)")
-	flags.Var(&f.rebalance, "rebalance", "even the nodes out after deploys and crashes")
-	flags.Var(&f.crashMTBF, "crash-mtbf", "mean time between two crashes of a node: 12h, 30d, 32w; 0 is never")
-	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare, "how many crashes take the machine along, 0 to 1")
-	flags.Float64Var(&f.storm, "storm", 0, "share of all connections that drop at once in the middle, 0 to 1")
-	flags.StringVarP(&f.format, "output", "o", "text", "how to print: text, json, html")
+	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "new connections per second on each node (0 means no limit)")
+	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "rolling restarts of the whole cluster per day")
+	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch, "nodes to restart at a time (0 means 1% of the nodes)")
+	flags.Var(&f.moves, "moves", "whether planned maintenance moves sessions (on) or closes them (off)")
+	flags.Var(&f.detector, "detector", "whether the failure detector evicts dead nodes")
+	flags.Var(&f.rebalance, "rebalance", "whether to rebalance after deployments and crashes")
+	flags.Var(&f.crashMTBF, "crash-mtbf", "mean time between crashes of a node, such as 12h, 30d or 32w (0 means never)")
+	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare, "fraction of crashes in which the whole machine fails, from 0 to 1")
+	flags.Float64Var(&f.storm, "storm", 0, "fraction of connections that drop at once halfway through the run, from 0 to 1")
+	flags.StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 }
 
-// patient is how long a command may take without a word about its duration.
-const patient = 2 * time.Minute
+// longRunThreshold is the expected duration above which the command prints a warning.
+const longRunThreshold = 2 * time.Minute
 
 func (f *fleetFlags) run(cmd *cobra.Command) error {
 	formats := map[string]func(*fleet.Report) error{
@@ -108,12 +105,12 @@ func (f *fleetFlags) run(cmd *cobra.Command) error {
 	}
 	switch {
 	case f.seeds < 1 || f.seeds > fleet.MaxSeeds:
-		return command.Usage(fmt.Errorf("--seeds %d: want 1 to %d", f.seeds, fleet.MaxSeeds))
+		return command.Usage(fmt.Errorf("--seeds %d: must be between 1 and %d", f.seeds, fleet.MaxSeeds))
 	case f.seeds > 1 && f.format == "html":
-		return command.Usage(errors.New("-o html shows a single run: use -o text or -o json with --seeds"))
+		return command.Usage(errors.New("-o html supports only a single run; use -o text or -o json with --seeds"))
 	}
-	if expect := cfg.Expect() * time.Duration(f.seeds); expect > patient {
-		fmt.Fprintf(cmd.ErrOrStderr(), "this takes about %v of CPU time: a fleet with a tenth of --nodes and --conns is as full, and takes a small part of it\n", expect.Round(time.Minute))
+	if expect := cfg.Expect() * time.Duration(f.seeds); expect > longRunThreshold {
+		fmt.Fprintf(cmd.ErrOrStderr(), "this will take about %v of CPU time; a tenth of --nodes and --conns gives the same load per node and is much faster\n", expect.Round(time.Minute))
 	}
 	if f.seeds > 1 {
 		return f.runSeeds(cmd, cfg)
@@ -136,7 +133,8 @@ func (f *fleetFlags) runSeeds(cmd *cobra.Command, cfg fleet.Config) error {
 	return study.WriteText(cmd.OutOrStdout())
 }
 
-// config merges: defaults, then the configuration file, then flags.
+// config merges the defaults, the configuration file and the flags, in increasing order of
+// precedence.
 func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 	cfg := fleet.DefaultConfig()
 	if f.sources.Path() != "" {
@@ -163,7 +161,7 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 	return cfg, err
 }
 
-// edgeOf takes what matters to a fleet from a node's configuration.
+// edgeOf extracts the settings that the fleet model uses from a node configuration.
 func edgeOf(c config.Config) fleet.Edge {
 	return fleet.Edge{
 		AcceptRate: c.Edge.AcceptRate, AcceptBurst: c.Edge.AcceptBurst, MaxConnections: c.Edge.MaxConnections,
@@ -173,7 +171,7 @@ func edgeOf(c config.Config) fleet.Edge {
 	}
 }
 
-// clientsOf is a population by its name, or of a file.
+// clientsOf returns the built-in population with the given name, or loads one from a file.
 func clientsOf(name string) (fleet.Population, error) {
 	if p, found := fleet.PopulationOf(name); found {
 		return p, nil
@@ -184,11 +182,11 @@ func clientsOf(name string) (fleet.Population, error) {
 		for _, p := range fleet.Populations {
 			names = append(names, p.Name)
 		}
-		return fleet.Population{}, fmt.Errorf("--clients %q is no file%s", name, spell.OneOf(name, names))
+		return fleet.Population{}, fmt.Errorf("--clients %q is neither a file nor a built-in population%s", name, spell.OneOf(name, names))
 	}
 	var p fleet.Population
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
-		return p, fmt.Errorf("--clients %s: %w: want {\"name\": …, \"kinds\": […]} as in the config of -o json", name, err)
+		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": […]}, as in the config field of -o json", name, err)
 	}
 	return p, nil
 }

@@ -12,8 +12,8 @@ import (
 	"hawser/sim"
 )
 
-// listed is a scenario that comes with the program.
-type listed struct {
+// scenarioInfo describes a built-in scenario.
+type scenarioInfo struct {
 	Name    string   `json:"name"`
 	Promise string   `json:"promise"`
 	Proves  []string `json:"proves"`
@@ -24,18 +24,21 @@ func newList() *cobra.Command {
 	var out command.Output
 	cmd := &cobra.Command{
 		Use:   "ls [NAME]",
-		Short: "List the scenarios that come with hawser, or print one",
-		Args:  cobra.MaximumNArgs(1),
+		Short: "List the built-in scenarios, or print one",
+		Long: "List the built-in scenarios with the tiers that they run on and the guarantee that each one\n" +
+			"tests. With NAME, print the scenario's source. The guarantee IDs P1 to P9 are defined in\n" +
+			"deploy/manual/reference/guarantees.md.",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				text, ok := sim.Builtin(args[0])
 				if !ok {
-					return command.Usagef("no scenario %q%s", args[0], spell.OneOf(args[0], sim.Builtins()))
+					return command.Usagef("unknown scenario %q%s", args[0], spell.OneOf(args[0], sim.Builtins()))
 				}
 				_, err := cmd.OutOrStdout().Write(text)
 				return err
 			}
-			var all []listed
+			var all []scenarioInfo
 			for _, name := range sim.Builtins() {
 				s, err := readBuiltin(name)
 				if err != nil {
@@ -44,7 +47,7 @@ func newList() *cobra.Command {
 				all = append(all, s)
 			}
 			return out.Write(cmd.OutOrStdout(), all, func(w io.Writer) {
-				fmt.Fprintln(w, "SCENARIO\tTIERS\tPROMISE")
+				fmt.Fprintln(w, "SCENARIO\tTIERS\tGUARANTEE")
 				for _, s := range all {
 					fmt.Fprintf(w, "%s\t%s\t%s\n", s.Name, strings.Join(s.Tiers, ","), s.Promise)
 				}
@@ -55,13 +58,13 @@ func newList() *cobra.Command {
 	return cmd
 }
 
-func readBuiltin(name string) (listed, error) {
+func readBuiltin(name string) (scenarioInfo, error) {
 	text, _ := sim.Builtin(name)
 	s, err := parseScenario(name, text)
 	if err != nil {
-		return listed{}, err
+		return scenarioInfo{}, err
 	}
-	one := listed{Name: s.Name, Promise: s.Promise, Proves: s.Proves}
+	one := scenarioInfo{Name: s.Name, Promise: s.Promise, Proves: s.Proves}
 	for _, t := range s.Tiers {
 		one.Tiers = append(one.Tiers, string(t))
 	}

@@ -19,36 +19,36 @@ import (
 	"hawser/sim/stack/det"
 )
 
-// batch is what a child process is told to run, as JSON on its standard input.
-// The input stays open until the parent wants no more: its end ends the child.
+// batch is the work for one child process, sent as JSON on its standard input. The child
+// exits when the parent closes that input.
 type batch struct {
-	Name   string        `json:"name"` // of the scenario's file, for errors
+	Name   string        `json:"name"` // scenario file name, for error messages
 	Text   string        `json:"text"`
 	Tier   scenario.Tier `json:"tier"`
 	Seeds  []uint64      `json:"seeds"`
-	Replay string        `json:"replay"` // the command that runs one again, without its seed
+	Replay string        `json:"replay"` // command line that reproduces a run, without --seed
 	Trace  string        `json:"trace,omitempty"`
 	Hasty  bool          `json:"hasty,omitempty"`
-	Exact  bool          `json:"exact,omitempty"` // have the one seed repeat itself event by event; see package det
+	Exact  bool          `json:"exact,omitempty"` // run the single seed deterministically; see package det
 }
 
-// played is what a child answers for one seed: a line of JSON.
-type played struct {
+// seedResult is a child's result for one seed, sent as one line of JSON.
+type seedResult struct {
 	Seed   uint64         `json:"seed"`
 	Result *report.Result `json:"result"`
-	Frozen string         `json:"frozen"` // the scenario with nothing left open
+	Frozen string         `json:"frozen"` // the scenario with all random choices resolved
 }
 
 func newOne(e engine) *cobra.Command {
 	config := sourcesOf(e)
 	cmd := &cobra.Command{
 		Use:    "one",
-		Short:  "Run a batch of seeds in this process, for the other commands",
+		Short:  "Run a batch of seeds in this process (internal)",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if e.Notify != nil {
-				e.Notify(make(chan os.Signal, 1), os.Interrupt) // the parent's to handle
+				e.Notify(make(chan os.Signal, 1), os.Interrupt) // the parent handles interrupts
 			}
 			return playBatch(cmd.Context(), e, config, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
@@ -61,7 +61,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 	decoder := json.NewDecoder(in)
 	var b batch
 	if err := decoder.Decode(&b); err != nil {
-		return command.Usagef("want a batch on standard input: %w", err)
+		return command.Usagef("cannot read a batch from standard input: %w", err)
 	}
 	s, err := parseScenario(b.Name, []byte(b.Text))
 	if err != nil {
@@ -75,7 +75,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 	defer cancel()
 	var input sync.WaitGroup
 	input.Go(func() {
-		_, _ = io.Copy(io.Discard, in) // an end by an error is an end as well
+		_, _ = io.Copy(io.Discard, in) // a read error also ends the input
 		cancel()
 	})
 	answers := json.NewEncoder(out)
@@ -83,7 +83,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 		r := sim.Rehearsal{Run: e.tiers[b.Tier], Scenario: s, Seed: seed, Config: cfg, Hasty: b.Hasty}
 		answer, err := playSeed(ctx, r, b)
 		if err != nil {
-			return err // the input ends with the process
+			return err // the reader goroutine exits with the process
 		}
 		if ctx.Err() != nil {
 			break
@@ -92,11 +92,11 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 			return err
 		}
 	}
-	input.Wait() // the parent ends it when it has all answers
+	input.Wait() // the parent closes the input once it has all results
 	return nil
 }
 
-func playSeed(ctx context.Context, r sim.Rehearsal, b batch) (*played, error) {
+func playSeed(ctx context.Context, r sim.Rehearsal, b batch) (*seedResult, error) {
 	if b.Trace != "" {
 		f, err := os.Create(b.Trace)
 		if err != nil {
@@ -106,7 +106,7 @@ func playSeed(ctx context.Context, r sim.Rehearsal, b batch) (*played, error) {
 		r.Trace = report.NewTrace(f, fmt.Sprintf("%s --seed %d", b.Replay, r.Seed))
 	}
 	if b.Exact && !det.Seed(r.Seed) {
-		return nil, errors.New("this program cannot repeat itself")
+		return nil, errors.New("this binary was not built for deterministic runs")
 	}
 	began := time.Now()
 	outcome := r.Do(ctx)
@@ -117,5 +117,5 @@ func playSeed(ctx context.Context, r sim.Rehearsal, b batch) (*played, error) {
 			return nil, err
 		}
 	}
-	return &played{r.Seed, outcome.Result, outcome.Frozen.String()}, nil
+	return &seedResult{r.Seed, outcome.Result, outcome.Frozen.String()}, nil
 }

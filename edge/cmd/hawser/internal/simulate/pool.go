@@ -12,36 +12,35 @@ import (
 	"hawser/sim/scenario"
 )
 
-// spawner is the function spawn, or what stands in for it in tests.
+// spawner is the type of spawn, which tests replace.
 type spawner func(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error
 
-// pool plays seeds in child processes, as a crash or a hang of one run must not
-// end the others.
+// pool runs seeds in child processes, so that a crash or hang in one run does not affect
+// the others.
 type pool struct {
 	// Immutable.
 	spawn    spawner
-	program  string        // "": this one
-	environ  []string      // of the children
-	args     []string      // of the children, beyond "sim one"
-	jobs     int           // children at a time
-	patience time.Duration // without an answer
-	take     func(*played) // gets the answers, one at a time
-	complain io.Writer     // gets what dying children say
+	program  string            // "" means the current executable
+	environ  []string          // environment of the children
+	args     []string          // arguments after "sim one"
+	jobs     int               // number of concurrent children
+	patience time.Duration     // timeout for each result
+	onResult func(*seedResult) // receives the results, one at a time
+	crashLog io.Writer         // receives the output of crashed children
 
-	mu sync.Mutex // held by take and complain
+	mu sync.Mutex // serializes onResult and writes to crashLog
 }
 
-// perChild is how many seeds a child plays before the next one: starting one
-// costs as much as a small run, and what a run leaves behind should not add up.
+// perChild is the maximum number of seeds that one child runs. Starting a child costs about
+// as much as a small run, but state left over from runs should not accumulate.
 const perChild = 16
 
-// play runs the seeds of b, which may be many, and returns when all have
-// answered, or ctx has ended.
+// play runs all seeds of b. It returns when every seed has a result or ctx is done.
 func (p *pool) play(ctx context.Context, s *scenario.Scenario, b batch) error {
 	seeds := b.Seeds
 	size := max(1, min(perChild, len(seeds)/p.jobs))
 	if b.Exact || b.Tier == scenario.S1 {
-		size = 1 // NATS' client keeps timers for the next run, which belong to the bubble of the one before
+		size = 1 // the NATS client reuses timers, which would belong to the previous run's synctest bubble
 	}
 	batches := make(chan batch) // closed below
 	var children sync.WaitGroup
@@ -69,11 +68,11 @@ func (p *pool) play(ctx context.Context, s *scenario.Scenario, b batch) error {
 	return nil
 }
 
-// playBatch runs one child after the other until all seeds have an answer: one
-// that dies takes the seed along at which it was.
+// playBatch starts children until every seed has a result. If a child crashes, its current
+// seed is recorded as crashed and a new child runs the rest.
 func (p *pool) playBatch(ctx context.Context, s *scenario.Scenario, b batch) error {
 	for len(b.Seeds) > 0 && ctx.Err() == nil {
-		left, err := p.child(ctx, s, b)
+		left, err := p.runChild(ctx, s, b)
 		if err != nil {
 			return err
 		}
@@ -82,8 +81,8 @@ func (p *pool) playBatch(ctx context.Context, s *scenario.Scenario, b batch) err
 	return nil
 }
 
-// child plays as many of a batch's seeds as it can, and returns the others.
-func (p *pool) child(ctx context.Context, s *scenario.Scenario, b batch) (left []uint64, err error) {
+// runChild runs a batch in one child process and returns the seeds that remain.
+func (p *pool) runChild(ctx context.Context, s *scenario.Scenario, b batch) (left []uint64, err error) {
 	input, err := json.Marshal(b)
 	if err != nil {
 		return nil, err
@@ -93,48 +92,48 @@ func (p *pool) child(ctx context.Context, s *scenario.Scenario, b batch) (left [
 	hung := time.AfterFunc(p.patience, func() { cancel(errHung) })
 	defer hung.Stop()
 	left = b.Seeds
-	done := make(chan struct{}) // closed with the last answer
-	out := &answers{take: func(one *played) {
+	done := make(chan struct{}) // closed after the last result
+	out := &resultWriter{onResult: func(one *seedResult) {
 		hung.Reset(p.patience)
-		p.give(one)
+		p.deliverResult(one)
 		if left = left[1:]; len(left) == 0 {
 			close(done)
 		}
 	}}
-	last := &lastWords{}
+	last := &stderrTail{}
 	err = p.spawn(ctx, p.program, p.environ, append([]string{"sim", "one"}, p.args...), append(input, '\n'), done, out, last)
 	switch {
 	case len(left) == 0:
 		return nil, nil
 	case context.Cause(ctx) != nil && context.Cause(ctx) != errHung:
 		return left, nil
-	case out.wrong != nil:
-		return nil, out.wrong
+	case out.err != nil:
+		return nil, out.err
 	case len(left) == len(b.Seeds) && !panicked(last.text) && err != nil && context.Cause(ctx) == nil:
 		first, rest := last.cause()
-		return nil, fmt.Errorf("%w: %s", err, strings.TrimSpace(first+"\n"+rest)) // it could not begin
+		return nil, fmt.Errorf("%w: %s", err, strings.TrimSpace(first+"\n"+rest)) // the child failed to start
 	}
 	if context.Cause(ctx) == errHung {
 		err = errHung
 	}
-	p.mourn(left[0], last)
-	p.give(death(s, b, left[0], err, last))
+	p.logCrash(left[0], last)
+	p.deliverResult(crashResult(s, b, left[0], err, last))
 	return left[1:], nil
 }
 
-func (p *pool) give(one *played) {
+func (p *pool) deliverResult(one *seedResult) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.take(one)
+	p.onResult(one)
 }
 
-// shownWords is how many lines of a dead child's last words are printed.
-const shownWords = 60
+// maxCrashLines is the number of lines printed from a crashed child's standard error.
+const maxCrashLines = 60
 
-func (p *pool) mourn(seed uint64, last *lastWords) {
+func (p *pool) logCrash(seed uint64, last *stderrTail) {
 	first, rest := last.cause()
 	lines := strings.SplitAfter(first+"\n"+rest, "\n")
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fmt.Fprintf(p.complain, "seed %d died:\n%s\n", seed, strings.Join(lines[:min(len(lines), shownWords)], ""))
+	fmt.Fprintf(p.crashLog, "seed %d crashed:\n%s\n", seed, strings.Join(lines[:min(len(lines), maxCrashLines)], ""))
 }

@@ -17,8 +17,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// player is what the commands that play scenarios have in common: how, and in
-// how many processes.
+// player holds the flags and logic shared by the commands that run scenarios.
 type player struct {
 	engine   engine
 	config   *command.Sources
@@ -27,28 +26,28 @@ type player struct {
 	det      bool
 	patience time.Duration
 	cmd      *cobra.Command
-	program  string // of the children; "": this one
+	program  string // binary for the children; "" means the current executable
 }
 
 func (pl *player) addFlags(cmd *cobra.Command) {
 	pl.cmd = cmd
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&pl.tier, "tier", "", "what runs it: S0 rules only, S1 the whole wiring in virtual time, S3 real processes; default: the scenario's first")
-	f.IntVarP(&pl.jobs, "jobs", "j", 2, "runs at a time, each in a process with one CPU")
-	f.BoolVar(&pl.det, "det", false, "have S1 repeat a seed event by event; needs the Go toolchain, once")
-	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "real time after which a run without an answer is given up")
+	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes) (default: the scenario's first tier)")
+	f.IntVarP(&pl.jobs, "jobs", "j", 2, "number of parallel runs, each in a process with one CPU")
+	f.BoolVar(&pl.det, "det", false, "make S1 runs deterministic; requires the Go toolchain to build a special binary")
+	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "abort a run that produces no result within this much real time")
 	pl.config.AddFileFlag(cmd)
 }
 
-// rehearsal is a scenario that is ready to be played.
-type rehearsal struct {
+// preparedRun is a scenario that is ready to run.
+type preparedRun struct {
 	scenario *scenario.Scenario
 	batch    batch // without seeds
 }
 
-// prepare reads a scenario, and refuses what could not run, before anything does.
-func (pl *player) prepare(name string) (*rehearsal, error) {
+// prepare loads a scenario and checks that it can run.
+func (pl *player) prepare(name string) (*preparedRun, error) {
 	s, err := readScenario(name)
 	if err != nil {
 		return nil, err
@@ -56,12 +55,12 @@ func (pl *player) prepare(name string) (*rehearsal, error) {
 	return pl.ready(name, s)
 }
 
-// tierError is a scenario that the tier cannot play.
+// tierError reports that a scenario cannot run on the selected tier.
 type tierError struct{ error }
 
 func (e *tierError) Unwrap() error { return e.error }
 
-func (pl *player) ready(name string, s *scenario.Scenario) (*rehearsal, error) {
+func (pl *player) ready(name string, s *scenario.Scenario) (*preparedRun, error) {
 	replay := []string{"hawser", "sim", "run", name}
 	if pl.tier != "" {
 		only, err := s.On(scenario.Tier(pl.tier))
@@ -73,10 +72,10 @@ func (pl *player) ready(name string, s *scenario.Scenario) (*rehearsal, error) {
 	}
 	tier := s.Tiers[0]
 	if pl.engine.tiers[tier] == nil {
-		return nil, command.Usagef("%s: nothing runs tier %s in this version", name, tier)
+		return nil, command.Usagef("%s: tier %s is not supported by this version", name, tier)
 	}
 	if pl.jobs < 1 {
-		return nil, command.Usagef("-j %d: want at least 1", pl.jobs)
+		return nil, command.Usagef("-j %d: must be at least 1", pl.jobs)
 	}
 	if _, err := pl.config.Load(); err != nil {
 		return nil, err
@@ -84,11 +83,11 @@ func (pl *player) ready(name string, s *scenario.Scenario) (*rehearsal, error) {
 	if pl.det {
 		replay = append(replay, "--det")
 	}
-	return &rehearsal{s, batch{Name: name, Text: s.String(), Tier: tier, Replay: pl.config.Replay(replay)}}, nil
+	return &preparedRun{s, batch{Name: name, Text: s.String(), Tier: tier, Replay: pl.config.Replay(replay)}}, nil
 }
 
-// play plays seeds and gives each answer to take, one at a time.
-func (pl *player) play(ctx context.Context, r *rehearsal, seeds []uint64, take func(*played)) error {
+// play runs seeds and passes each result to onResult, one at a time.
+func (pl *player) play(ctx context.Context, r *preparedRun, seeds []uint64, onResult func(*seedResult)) error {
 	b := r.batch
 	b.Seeds = seeds
 	if b.Exact = pl.det && b.Tier == scenario.S1; b.Exact {
@@ -98,12 +97,13 @@ func (pl *player) play(ctx context.Context, r *rehearsal, seeds []uint64, take f
 	}
 	children := &pool{
 		spawn: pl.engine.spawn, program: pl.program, environ: pl.engine.Environ, jobs: pl.jobs, patience: pl.patience,
-		take: take, complain: pl.cmd.ErrOrStderr(),
+		onResult: onResult, crashLog: pl.cmd.ErrOrStderr(),
 	}
 	if r.batch.Tier == scenario.S3 {
 		children.patience += r.scenario.Length + r.scenario.Settle
 	} else {
-		// Measured on S0: a sixth less CPU than 400, for 240 MB instead of 115.
+		// A high GOGC trades memory for noticeably less CPU time in these short-lived
+		// processes.
 		children.environ = append(slices.Clone(children.environ), "GOMAXPROCS=1", "GOGC=1000")
 	}
 	if path := pl.config.Path(); path != "" {
@@ -112,7 +112,7 @@ func (pl *player) play(ctx context.Context, r *rehearsal, seeds []uint64, take f
 	return children.play(ctx, r.scenario, b)
 }
 
-// compile has the children be of a program that repeats itself.
+// compile selects the deterministic binary for the children, and builds it if necessary.
 func (pl *player) compile(ctx context.Context) (err error) {
 	if pl.program == "" {
 		pl.program, err = exactProgram(ctx, pl.cmd.ErrOrStderr())
@@ -120,7 +120,7 @@ func (pl *player) compile(ctx context.Context) (err error) {
 	return err
 }
 
-// runFlags are those of sim run.
+// runFlags holds the flags of sim run.
 type runFlags struct {
 	player
 	seed   uint64
@@ -134,23 +134,27 @@ func newRun(e engine) *cobra.Command {
 	f := &runFlags{player: player{engine: e, config: sourcesOf(e)}}
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO…",
-		Short: "Play scenarios, and judge whether the promises held",
-		Long: "run plays a scenario, a file or one that comes with hawser (see hawser sim ls), once for each seed.\n" +
-			"A seed decides all that the scenario leaves open. What fails is printed with the command that plays\n" +
-			"it again.\n\n" +
-			"Exit codes: 0 all held, 1 an invariant was broken, 2 nothing ran, a run is no verdict, or you interrupted\n" +
-			"it, 3 a budget was missed, 4 a seed did not repeat itself where it must.",
+		Short: "Run scenarios and check that the guarantees hold",
+		Long: "Run each scenario once for every seed. SCENARIO is a file or the name of a built-in scenario\n" +
+			"from hawser sim ls. The seed determines all random choices. Each failure is printed with a\n" +
+			"command that reproduces it. See deploy/manual/operate/simulator.md.\n\n" +
+			"Exit codes:\n\n" +
+			"  0  all checks passed\n" +
+			"  1  an invariant was broken\n" +
+			"  2  nothing ran, a run was inconclusive, or the command was interrupted\n" +
+			"  3  a budget was missed\n" +
+			"  4  a run that should be deterministic was not reproducible",
 		Example: "  hawser sim run rolling-deploy --seeds 100\n" +
 			"  hawser sim run my.sim --config hawser.yml --seed 7 --trace trace.txt",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return f.run(args) },
 	}
-	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "the first seed")
-	cmd.Flags().IntVar(&f.seeds, "seeds", 1, "how many, one after the other")
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "first seed")
+	cmd.Flags().IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run")
 	f.addFlags(cmd)
-	cmd.Flags().StringVar(&f.trace, "trace", "", "file for all events of the run")
-	cmd.Flags().StringVar(&f.freeze, "freeze", "", "file for the scenario with all decided that the seed decided")
-	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "how to print: text, json, html")
+	cmd.Flags().StringVar(&f.trace, "trace", "", "write all events of the run to this file")
+	cmd.Flags().StringVar(&f.freeze, "freeze", "", "write the scenario to this file with all random choices resolved")
+	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 	return cmd
 }
 
@@ -161,11 +165,11 @@ func (f *runFlags) run(names []string) error {
 	single := f.seeds == 1 && len(names) == 1
 	switch {
 	case f.seeds < 1:
-		return command.Usagef("--seeds %d: want at least 1", f.seeds)
+		return command.Usagef("--seeds %d: must be at least 1", f.seeds)
 	case !single && (f.trace != "" || f.freeze != "" || f.format == "html"):
-		return command.Usage(errors.New("--trace, --freeze and -o html are of a single run: want one scenario and one seed"))
+		return command.Usage(errors.New("--trace, --freeze and -o html require a single scenario and a single seed"))
 	}
-	var rehearsals []*rehearsal
+	var rehearsals []*preparedRun
 	for _, name := range names {
 		r, err := f.prepare(name)
 		if err != nil {
@@ -178,20 +182,20 @@ func (f *runFlags) run(names []string) error {
 	defer cancel()
 	verdict := report.ExitOK
 	for _, r := range rehearsals {
-		exit, err := f.rehearse(ctx, r, single)
+		exit, err := f.runScenario(ctx, r, single)
 		if err != nil {
 			return err
 		}
 		verdict = worse(verdict, exit)
 	}
-	return f.end(ctx, verdict)
+	return f.exitError(ctx, verdict)
 }
 
-// end returns what the command ends with. An interrupted one has no verdict, unless
-// something was found before.
-func (pl *player) end(ctx context.Context, verdict report.Exit) error {
+// exitError converts the verdict to the command's result. An interrupted command is
+// inconclusive, unless it had already found a more severe failure.
+func (pl *player) exitError(ctx context.Context, verdict report.Exit) error {
 	if ctx.Err() != nil {
-		fmt.Fprintln(pl.cmd.ErrOrStderr(), "interrupted: what was not played to its end is no verdict")
+		fmt.Fprintln(pl.cmd.ErrOrStderr(), "interrupted: unfinished runs are inconclusive")
 		verdict = worse(verdict, report.ExitUsage)
 	}
 	if verdict != report.ExitOK {
@@ -200,8 +204,8 @@ func (pl *player) end(ctx context.Context, verdict report.Exit) error {
 	return nil
 }
 
-// rehearse plays all seeds of one scenario.
-func (f *runFlags) rehearse(ctx context.Context, r *rehearsal, single bool) (report.Exit, error) {
+// runScenario runs all seeds of one scenario.
+func (f *runFlags) runScenario(ctx context.Context, r *preparedRun, single bool) (report.Exit, error) {
 	seeds := make([]uint64, f.seeds)
 	for i := range seeds {
 		seeds[i] = f.seed + uint64(i)
@@ -210,13 +214,13 @@ func (f *runFlags) rehearse(ctx context.Context, r *rehearsal, single bool) (rep
 	sum := &summary{name: r.scenario.Name, tier: r.batch.Tier}
 	var frozen string
 	var failed error
-	err := f.play(ctx, r, seeds, func(one *played) {
+	err := f.play(ctx, r, seeds, func(one *seedResult) {
 		sum.add(one)
 		frozen = one.Frozen
 		if single || f.format == "json" {
 			failed = errors.Join(failed, writeResult(out, f.format, one.Result))
 		} else {
-			failed = errors.Join(failed, sum.tell(out, one))
+			failed = errors.Join(failed, sum.printFailure(out, one))
 		}
 	})
 	if err = errors.Join(err, failed); err != nil {
@@ -242,21 +246,21 @@ func (f *runFlags) rehearse(ctx context.Context, r *rehearsal, single bool) (rep
 	return sum.verdict(), nil
 }
 
-// repeat plays the first seed again, and some that failed: what does not repeat
-// itself could not be looked into.
-func (pl *player) repeat(ctx context.Context, r *rehearsal, sum *summary) error {
+// repeat reruns the first seed and some failed seeds to check that they are reproducible. A
+// failure that cannot be reproduced cannot be debugged.
+func (pl *player) repeat(ctx context.Context, r *preparedRun, sum *summary) error {
 	again := *r
 	again.batch.Trace = ""
-	return pl.play(ctx, &again, sum.doubtful, func(one *played) {
+	return pl.play(ctx, &again, sum.reruns, func(one *seedResult) {
 		if before := sum.digests[one.Seed]; before != one.Result.Digest {
 			sum.exit = worse(sum.exit, report.ExitIrreplicable)
-			sum.differ = fmt.Sprintf("seed %d does not repeat itself: digest %s, then %s", one.Seed, before, one.Result.Digest)
+			sum.differ = fmt.Sprintf("seed %d is not reproducible: digest %s, then %s", one.Seed, before, one.Result.Digest)
 		}
 	})
 }
 
 func writeFrozen(path, replay string, seed uint64, frozen string) error {
-	text := fmt.Sprintf("# %s --seed %d\n# with nothing left open. Play it with the same seed.\n%s", strings.TrimSpace(replay), seed, frozen)
+	text := fmt.Sprintf("# %s --seed %d\n# All random choices are resolved. Run this file with the same seed.\n%s", strings.TrimSpace(replay), seed, frozen)
 	return os.WriteFile(path, []byte(text), 0o644)
 }
 

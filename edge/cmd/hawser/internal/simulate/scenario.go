@@ -17,14 +17,14 @@ import (
 	"hawser/sim/scenario"
 )
 
-// readScenario reads a file, or else a scenario that comes with the program.
-// Its errors are the user's to repair.
+// readScenario loads a scenario file, or the built-in scenario with that name if the file
+// does not exist. All of its errors are usage errors.
 func readScenario(name string) (*scenario.Scenario, error) {
 	text, err := textfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		builtin, ok := sim.Builtin(name)
 		if !ok {
-			return nil, command.Usagef("no file %s, and no scenario of that name%s", name, spell.OneOf(name, sim.Builtins()))
+			return nil, command.Usagef("%s is neither a file nor a built-in scenario%s", name, spell.OneOf(name, sim.Builtins()))
 		}
 		text, err = string(builtin), nil
 	}
@@ -45,22 +45,23 @@ func parseScenario(name string, text []byte) (*scenario.Scenario, error) {
 	return s, nil
 }
 
-// baseConfig is what nodes of a simulation have when no hawser.yml is given.
+// baseConfig returns the configuration of simulated nodes if no hawser.yml is given.
 func baseConfig() config.Config {
 	c := config.Default()
 	c.Auth.AllowAnonymous = true
 	return c
 }
 
-// checkSetting judges one line of set beside the others: one value can need
-// another. What keys that are not set think of it is judged later.
+// checkSetting validates one set line of a scenario together with the others, because one
+// value can depend on another. Errors that concern other keys are reported later, by
+// parseScenario.
 func checkSetting(key string, all map[string]string) error {
 	var paths []string
 	for _, k := range config.Keys(baseConfig()) {
 		paths = append(paths, k.Path)
 	}
 	if !slices.Contains(paths, key) {
-		return fmt.Errorf("hawser.yml has no %s%s", key, cmp.Or(spell.DidYouMean(key, paths), ": hawser config prints what there is"))
+		return fmt.Errorf("unknown configuration key %s%s", key, cmp.Or(spell.DidYouMean(key, paths), "; run hawser config doc to list all keys"))
 	}
 	known := maps.Clone(all)
 	maps.DeleteFunc(known, func(key, _ string) bool { return !slices.Contains(paths, key) })
@@ -69,7 +70,7 @@ func checkSetting(key string, all map[string]string) error {
 		return nil
 	}
 	for line := range strings.Lines(err.Error()) {
-		// What follows the key is its value, a part of it, or what is wrong.
+		// The key is followed by its value, a list index or the error message.
 		if own, ok := strings.CutPrefix(line, "--"+key); ok && strings.IndexAny(own, " [:") == 0 {
 			return errors.New(key + strings.TrimSuffix(own, "\n"))
 		}

@@ -11,7 +11,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// shrinkFlags are those of sim shrink.
+// shrinkFlags holds the flags of sim shrink.
 type shrinkFlags struct {
 	player
 	seed   uint64
@@ -23,18 +23,18 @@ func newShrink(e engine) *cobra.Command {
 	f := &shrinkFlags{player: player{engine: e, config: sourcesOf(e)}}
 	cmd := &cobra.Command{
 		Use:   "shrink SCENARIO",
-		Short: "Find what little of a failing run it takes to break the same invariant",
-		Long: "shrink plays a scenario with a seed that fails, and plays it again with fewer faults, clients and less\n" +
-			"time for as long as the same invariant breaks. It writes a scenario that leaves nothing open: play it\n" +
-			"with the same seed.",
+		Short: "Reduce a failing run to a minimal scenario",
+		Long: "Rerun a failing seed with fewer faults, fewer clients and a shorter duration, for as long as it\n" +
+			"still breaks the same invariant. The result is a scenario with all random choices resolved. Run\n" +
+			"it with the same seed.",
 		Example: "  hawser sim shrink my.sim --seed 7 -o small.sim",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args[0]) },
 	}
-	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "the seed that fails")
-	cmd.Flags().IntVar(&f.trials, "trials", 200, "how many runs it may take")
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "seed of the failing run")
+	cmd.Flags().IntVar(&f.trials, "trials", 200, "maximum number of runs to try")
 	f.addFlags(cmd)
-	cmd.Flags().StringVarP(&f.out, "output", "o", "", "file for the small scenario; default: standard output")
+	cmd.Flags().StringVarP(&f.out, "output", "o", "", "write the reduced scenario to this file (default: standard output)")
 	return cmd
 }
 
@@ -45,16 +45,16 @@ func (f *shrinkFlags) run(name string) error {
 	}
 	ctx, cancel := f.engine.Interruptible(f.cmd.Context())
 	defer cancel()
-	first, err := f.once(ctx, whole)
+	first, err := f.runOnce(ctx, whole)
 	if err != nil {
 		return err
 	}
 	id, _, broken := first.Result.First()
 	if !broken {
-		return fmt.Errorf("%s --seed %d breaks no invariant: there is nothing to shrink", name, f.seed)
+		return fmt.Errorf("%s --seed %d does not break an invariant, so there is nothing to shrink", name, f.seed)
 	}
-	say := func(format string, args ...any) { fmt.Fprintf(f.cmd.ErrOrStderr(), format+"\n", args...) }
-	say("%s is broken; looking for less that breaks it", id)
+	progress := func(format string, args ...any) { fmt.Fprintf(f.cmd.ErrOrStderr(), format+"\n", args...) }
+	progress("%s is broken; searching for a smaller scenario that breaks it", id)
 	frozen, err := parseScenario(name, []byte(first.Frozen))
 	if err != nil {
 		return err
@@ -65,18 +65,18 @@ func (f *shrinkFlags) run(name string) error {
 			return false, err
 		}
 		r.batch.Hasty = true
-		one, err := f.once(ctx, r)
+		one, err := f.runOnce(ctx, r)
 		if err != nil {
 			return false, err
 		}
 		fails := breaks(one.Result, id)
 		if fails {
-			say("%d faults, %d clients, %v", len(s.Steps), clientsIn(s), s.Length)
+			progress("%d faults, %d clients, %v", len(s.Steps), clientsIn(s), s.Length)
 		}
 		return fails, nil
 	}
 	if fails, err := trial(frozen); err != nil || !fails {
-		return errors.Join(err, fmt.Errorf("%s does not break again with all decided beforehand: try --det, or another seed", id))
+		return errors.Join(err, fmt.Errorf("%s does not break again once the random choices are resolved; try --det or another seed", id))
 	}
 	small, err := scenario.Shrink(frozen, f.trials, trial)
 	if err != nil && ctx.Err() == nil {
@@ -89,9 +89,9 @@ func (f *shrinkFlags) run(name string) error {
 	return err
 }
 
-// once plays the seed.
-func (f *shrinkFlags) once(ctx context.Context, r *rehearsal) (one *played, err error) {
-	err = f.play(ctx, r, []uint64{f.seed}, func(answer *played) { one = answer })
+// runOnce runs the scenario with the selected seed.
+func (f *shrinkFlags) runOnce(ctx context.Context, r *preparedRun) (one *seedResult, err error) {
+	err = f.play(ctx, r, []uint64{f.seed}, func(answer *seedResult) { one = answer })
 	if err == nil && one == nil {
 		err = context.Canceled
 	}

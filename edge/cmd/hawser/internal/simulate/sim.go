@@ -11,30 +11,30 @@ import (
 	"hawser/sim/stack"
 )
 
-// New returns the command.
+// New returns the sim command.
 func New(p command.Process) *cobra.Command { return newGroup(engine{p, tiers, spawn}) }
 
 func newGroup(e engine) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "sim",
-		Short: "Rehearse what may happen, in virtual time and from a seed",
+		Short: "Simulate failures and load to test a configuration",
 	}, newList(), newWords(), newRun(e), newSoak(e), newShrink(e), newChaos(e), newDiff(), newFleet(e.Process), newOne(e), newNATS())
 }
 
-// engine is what the commands play scenarios with.
+// engine holds the dependencies of the commands that run scenarios.
 type engine struct {
 	command.Process
 	tiers map[scenario.Tier]sim.Runner
-	spawn spawner // starts children
+	spawn spawner // starts child processes
 }
 
-// tiers play scenarios.
+// tiers maps each tier to its runner.
 var tiers = map[scenario.Tier]sim.Runner{scenario.S0: model.Run, scenario.S1: stack.Run, scenario.S3: chaos.Run}
 
 func sourcesOf(e engine) *command.Sources {
 	return &command.Sources{Base: baseConfig(), Environ: e.Environ}
 }
 
-// repeats reports whether equal seeds make equal events there, so that a run
-// which does not is an error of the simulator.
+// repeats reports whether runs on tier t are deterministic. If they are, different results
+// for the same seed indicate a bug in the simulator.
 func repeats(t scenario.Tier, det bool) bool { return t == scenario.S0 || t == scenario.S1 && det }

@@ -14,7 +14,7 @@ import (
 	"hawser/sim/report"
 )
 
-// soakFlags are those of sim soak.
+// soakFlags holds the flags of sim soak.
 type soakFlags struct {
 	player
 	seed   uint64
@@ -27,34 +27,34 @@ func newSoak(e engine) *cobra.Command {
 	f := &soakFlags{player: player{engine: e, config: sourcesOf(e)}}
 	cmd := &cobra.Command{
 		Use:   "soak [DIR]",
-		Short: "Play many scenarios with many seeds, for hours",
-		Long: "soak plays all scenarios of a directory, or those that come with hawser, in turn, a few seeds of each\n" +
-			"at a time. A scenario that breaks an invariant is played no further: its seed is printed with the\n" +
-			"command that plays it again, and the others go on. Exit codes are those of sim run.",
+		Short: "Run many scenarios with many seeds for a long time",
+		Long: "Run all scenarios in DIR, or all built-in scenarios, in rotation with a few seeds at a time. If\n" +
+			"a scenario breaks an invariant, the command prints how to reproduce the failure and continues\n" +
+			"with the other scenarios. The exit codes are the same as for hawser sim run.",
 		Example: "  hawser sim soak --for 8h\n  hawser sim soak scenarios --seeds 10000 -o json > results.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args) },
 	}
-	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "the first seed")
-	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "how many of each scenario; 0 is as many as there is time for")
-	cmd.Flags().DurationVar(&f.length, "for", 0, "when to stop; 0 is after --seeds")
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "first seed")
+	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "number of seeds per scenario (0 means run until --for expires)")
+	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (0 means stop after --seeds)")
 	f.addFlags(cmd)
-	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "how to print: text, json")
+	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "output format: text, json")
 	return cmd
 }
 
-// soaked is one scenario of a soak.
-type soaked struct {
-	*rehearsal
+// soakScenario holds one scenario of a soak test and its results.
+type soakScenario struct {
+	*preparedRun
 	summary
 }
 
-// ended is whether it is played no further.
-func (s *soaked) ended() bool {
+// ended reports whether the scenario has failed and gets no more seeds.
+func (s *soakScenario) ended() bool {
 	return s.exit == report.ExitBroken || s.exit == report.ExitIrreplicable
 }
 
-// perTurn is how many seeds a scenario gets before the next one has its turn.
+// perTurn is the number of seeds that a scenario runs in each rotation.
 const perTurn = 2 * perChild
 
 func (f *soakFlags) run(dirs []string) error {
@@ -62,7 +62,7 @@ func (f *soakFlags) run(dirs []string) error {
 		return err
 	}
 	if f.seeds <= 0 && f.length <= 0 {
-		return command.Usage(errors.New("want --seeds or --for, or it would never end"))
+		return command.Usage(errors.New("either --seeds or --for is required"))
 	}
 	all, err := f.scenarios(dirs)
 	if err != nil {
@@ -82,14 +82,14 @@ func (f *soakFlags) run(dirs []string) error {
 				continue
 			}
 			going++
-			if err := f.turn(ctx, one, from); err != nil {
+			if err := f.runTurn(ctx, one, from); err != nil {
 				return err
 			}
 		}
 		if going == 0 {
 			break
 		}
-		fmt.Fprintf(f.cmd.ErrOrStderr(), "%s: %d scenarios are through with seed %d\n", time.Now().Format(time.TimeOnly), going, f.last(from))
+		fmt.Fprintf(f.cmd.ErrOrStderr(), "%s: %d scenarios have finished seed %d\n", time.Now().Format(time.TimeOnly), going, f.lastSeed(from))
 	}
 	verdict := report.ExitOK
 	for _, one := range all {
@@ -101,40 +101,40 @@ func (f *soakFlags) run(dirs []string) error {
 			fmt.Fprintln(f.cmd.OutOrStdout(), &one.summary)
 		}
 	}
-	return f.end(user, verdict)
+	return f.exitError(user, verdict)
 }
 
-// scenarios reads them all, so that a mistake in the last is known before the
-// first runs. Those that the tier cannot play are left out.
-func (f *soakFlags) scenarios(dirs []string) ([]*soaked, error) {
+// scenarios loads all scenarios up front, so that errors are reported before any run
+// starts. It skips scenarios that the selected tier does not support.
+func (f *soakFlags) scenarios(dirs []string) ([]*soakScenario, error) {
 	names := sim.Builtins()
 	if len(dirs) > 0 {
 		found, err := filepath.Glob(filepath.Join(dirs[0], "*.sim"))
 		if err != nil || len(found) == 0 {
-			return nil, command.Usagef("%s has no files *.sim", dirs[0])
+			return nil, command.Usagef("%s contains no *.sim files", dirs[0])
 		}
 		names = found
 	}
-	var all []*soaked
+	var all []*soakScenario
 	var errs []error
 	for _, name := range names {
 		r, err := f.prepare(name)
 		if cannot := (*tierError)(nil); errors.As(err, &cannot) {
-			fmt.Fprintf(f.cmd.ErrOrStderr(), "left out: %s: %v\n", name, cannot)
+			fmt.Fprintf(f.cmd.ErrOrStderr(), "skipping %s: %v\n", name, cannot)
 			continue
 		}
 		if errs = append(errs, err); err == nil {
-			all = append(all, &soaked{r, summary{name: r.scenario.Name, tier: r.batch.Tier}})
+			all = append(all, &soakScenario{r, summary{name: r.scenario.Name, tier: r.batch.Tier}})
 		}
 	}
 	if err := errors.Join(errs...); err != nil || len(all) > 0 {
 		return all, err
 	}
-	return nil, command.Usagef("--tier %s plays none of these scenarios", f.tier)
+	return nil, command.Usagef("none of these scenarios supports --tier %s", f.tier)
 }
 
-// last is the last seed of a turn that begins with the from-th.
-func (f *soakFlags) last(from int) uint64 {
+// lastSeed returns the last seed of the rotation that starts at offset from.
+func (f *soakFlags) lastSeed(from int) uint64 {
 	n := perTurn
 	if f.seeds > 0 {
 		n = min(n, f.seeds-from)
@@ -142,29 +142,29 @@ func (f *soakFlags) last(from int) uint64 {
 	return f.seed + uint64(from+n) - 1
 }
 
-// turn plays the next seeds of one scenario.
-func (f *soakFlags) turn(ctx context.Context, one *soaked, from int) error {
+// runTurn runs the next seeds of one scenario.
+func (f *soakFlags) runTurn(ctx context.Context, one *soakScenario, from int) error {
 	var seeds []uint64
-	for seed := f.seed + uint64(from); seed <= f.last(from); seed++ {
+	for seed := f.seed + uint64(from); seed <= f.lastSeed(from); seed++ {
 		seeds = append(seeds, seed)
 	}
 	out := f.cmd.OutOrStdout()
-	one.doubtful = nil
+	one.reruns = nil
 	var failed error
 	turn, enough := context.WithCancel(ctx)
 	defer enough()
-	err := f.play(turn, one.rehearsal, seeds, func(p *played) {
+	err := f.play(turn, one.preparedRun, seeds, func(p *seedResult) {
 		if one.add(p); one.exit == report.ExitBroken {
 			enough()
 		}
 		if f.format == "json" {
 			failed = errors.Join(failed, writeResult(out, f.format, p.Result))
 		} else {
-			failed = errors.Join(failed, one.tell(out, p))
+			failed = errors.Join(failed, one.printFailure(out, p))
 		}
 	})
 	if err = errors.Join(err, failed); err != nil || !repeats(one.batch.Tier, f.det) || ctx.Err() != nil {
 		return err
 	}
-	return f.repeat(ctx, one.rehearsal, &one.summary)
+	return f.repeat(ctx, one.preparedRun, &one.summary)
 }

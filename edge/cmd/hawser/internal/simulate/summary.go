@@ -10,26 +10,26 @@ import (
 	"hawser/sim/scenario"
 )
 
-// summary is what came of many seeds of one scenario.
+// summary aggregates the results of one scenario over many seeds.
 type summary struct {
 	name string
 	tier scenario.Tier
 
 	runs          int
 	failed        map[report.Exit]int
-	virtual, real time.Duration // sums
-	exit          report.Exit   // the worst
+	virtual, real time.Duration // total durations
+	exit          report.Exit   // most severe result so far
 	digests       map[uint64]string
-	doubtful      []uint64 // to be played again: the first, and some that failed
-	differ        string   // what did not repeat itself
-	skipped       uint64   // steps that hit no client
-	unplayed      int      // seeds that were to be played when the user had enough
+	reruns        []uint64 // seeds to rerun: the first seed and some failed seeds
+	differ        string   // description of a run that was not reproducible
+	skipped       uint64   // number of steps that affected no client
+	unplayed      int      // number of seeds not run because of an interrupt
 }
 
-// maxDoubtful is how many seeds are played again.
-const maxDoubtful = 4
+// maxReruns is the maximum number of seeds that are rerun.
+const maxReruns = 4
 
-func (s *summary) add(one *played) {
+func (s *summary) add(one *seedResult) {
 	if s.failed == nil {
 		s.failed, s.digests = map[report.Exit]int{}, map[uint64]string{}
 	}
@@ -45,27 +45,27 @@ func (s *summary) add(one *played) {
 		s.failed[exit]++
 	}
 	void := one.Result.Void != "" || one.Result.Events == 0
-	if !void && len(s.doubtful) < maxDoubtful && (len(s.doubtful) == 0 || exit == report.ExitBroken) {
-		s.doubtful = append(s.doubtful, one.Seed)
+	if !void && len(s.reruns) < maxReruns && (len(s.reruns) == 0 || exit == report.ExitBroken) {
+		s.reruns = append(s.reruns, one.Seed)
 		s.digests[one.Seed] = one.Result.Digest
 	}
 }
 
-// maxTold is how many runs are printed that failed in the same way; all are
+// maxPrintedFailures limits how many failures of each kind are printed. All failures are
 // counted.
-const maxTold = 3
+const maxPrintedFailures = 3
 
-// tell prints a run that failed and was just added, unless enough like it were
-// printed.
-func (s *summary) tell(w io.Writer, one *played) error {
-	if exit := one.Result.Exit(); exit == report.ExitOK || s.failed[exit] > maxTold {
+// printFailure prints the result that was just added if it is a failure, up to
+// maxPrintedFailures.
+func (s *summary) printFailure(w io.Writer, one *seedResult) error {
+	if exit := one.Result.Exit(); exit == report.ExitOK || s.failed[exit] > maxPrintedFailures {
 		return nil
 	}
 	return writeFailure(w, one)
 }
 
-// verdict returns the exit for all scenarios. One that was not played to the end has
-// not shown that anything holds.
+// verdict returns the exit code for the scenario. A scenario that did not run all of its
+// seeds is inconclusive.
 func (s *summary) verdict() report.Exit {
 	if s.runs == 0 || s.unplayed > 0 {
 		return worse(s.exit, report.ExitUsage)
@@ -73,7 +73,7 @@ func (s *summary) verdict() report.Exit {
 	return s.exit
 }
 
-// String is one line: "ok rolling-deploy, tier S1: 100 seeds, …".
+// String returns a summary such as "ok: rolling-deploy, tier S1, 100 seeds".
 func (s *summary) String() string {
 	word := map[report.Exit]string{report.ExitOK: "ok", report.ExitBroken: "BROKEN", report.ExitUsage: "VOID",
 		report.ExitMissed: "BUDGET MISSED", report.ExitIrreplicable: "NOT REPEATABLE"}[s.verdict()]
@@ -81,19 +81,19 @@ func (s *summary) String() string {
 	for _, kind := range []struct {
 		exit report.Exit
 		name string
-	}{{report.ExitBroken, "broke an invariant"}, {report.ExitMissed, "missed a budget"}, {report.ExitUsage, "are no verdict"}} {
+	}{{report.ExitBroken, "broke an invariant"}, {report.ExitMissed, "missed a budget"}, {report.ExitUsage, "inconclusive"}} {
 		if n := s.failed[kind.exit]; n > 0 {
 			text += fmt.Sprintf(", %d %s", n, kind.name)
 		}
 	}
 	if s.unplayed > 0 {
-		text += fmt.Sprintf(", %d not played", s.unplayed)
+		text += fmt.Sprintf(", %d not run", s.unplayed)
 	}
 	if s.skipped > 0 {
-		text += fmt.Sprintf(", %d steps hit no client", s.skipped)
+		text += fmt.Sprintf(", %d steps affected no client", s.skipped)
 	}
 	if s.real > 0 {
-		text += fmt.Sprintf("; %v of virtual time, %.0f times real", s.virtual.Round(time.Second), s.virtual.Seconds()/s.real.Seconds())
+		text += fmt.Sprintf("; %v of virtual time at %.0f times real time", s.virtual.Round(time.Second), s.virtual.Seconds()/s.real.Seconds())
 	}
 	if s.differ != "" {
 		text += "\n  " + s.differ
@@ -101,31 +101,32 @@ func (s *summary) String() string {
 	return text
 }
 
-// gravity is the exits from the gravest to none: a broken invariant is news even
-// where another run was no verdict.
-var gravity = []report.Exit{report.ExitBroken, report.ExitIrreplicable, report.ExitUsage, report.ExitMissed, report.ExitOK}
+// exitsBySeverity lists the exit codes from most to least severe. A broken invariant takes
+// precedence over an inconclusive run.
+var exitsBySeverity = []report.Exit{report.ExitBroken, report.ExitIrreplicable, report.ExitUsage, report.ExitMissed, report.ExitOK}
 
 func worse(a, b report.Exit) report.Exit {
-	if slices.Index(gravity, a) < slices.Index(gravity, b) {
+	if slices.Index(exitsBySeverity, a) < slices.Index(exitsBySeverity, b) {
 		return a
 	}
 	return b
 }
 
-// writeFailure is what a run among many has to say: what, and how to see it again.
-func writeFailure(w io.Writer, one *played) error {
+// writeFailure prints a short description of a failed run and the command that reproduces
+// it.
+func writeFailure(w io.Writer, one *seedResult) error {
 	r := one.Result
 	what := ""
 	id, first, broken := r.First()
 	switch {
 	case r.Void != "":
-		what = "no verdict: " + r.Void
+		what = "inconclusive: " + r.Void
 	case broken:
 		what = fmt.Sprintf("%s broken at %v: %s", id, first.At.Round(time.Millisecond), first.Text)
 	default:
 		for _, b := range r.Budgets {
 			if !b.Kept {
-				what = fmt.Sprintf("missed: %s, got %.4g", b.Text, b.Value)
+				what = fmt.Sprintf("budget missed: %s, got %.4g", b.Text, b.Value)
 				break
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"hawser/proto/textfile"
 )
 
-// amount is a number with a suffix: 1.27M.
+// amount is a number with an optional k, M or G suffix, such as 1.27M.
 type amount int
 
 // Set implements pflag.Value.
@@ -24,7 +24,7 @@ func (a *amount) Set(text string) error {
 	}
 	n, err := strconv.ParseFloat(number, 64)
 	if n *= factor; err != nil || n < 1 || n > 1e12 {
-		return fmt.Errorf("%q: want a number above 0, such as 50000, 50k or 1.27M", text)
+		return fmt.Errorf("%q: must be a positive number, such as 50000, 50k or 1.27M", text)
 	}
 	*a = amount(math.Round(n))
 	return nil
@@ -33,10 +33,10 @@ func (a *amount) Set(text string) error {
 // String implements pflag.Value.
 func (a *amount) String() string { return strconv.Itoa(int(*a)) }
 
-// Type is the word after the flag's name in --help.
+// Type returns the placeholder that follows the flag's name in the help.
 func (a *amount) Type() string { return "number" }
 
-// onOff is a switch that says which way it is.
+// onOff is a boolean flag that takes the value on or off.
 type onOff bool
 
 // Set implements pflag.Value.
@@ -47,7 +47,7 @@ func (s *onOff) Set(text string) error {
 	case "off", "false":
 		*s = false
 	default:
-		return fmt.Errorf("%q: want on or off", text)
+		return fmt.Errorf("%q: must be on or off", text)
 	}
 	return nil
 }
@@ -60,10 +60,10 @@ func (s *onOff) String() string {
 	return "off"
 }
 
-// Type is the word after the flag's name in --help.
+// Type returns the placeholder that follows the flag's name in the help.
 func (s *onOff) Type() string { return "on|off" }
 
-// longDuration is a duration that may have days and weeks.
+// longDuration is a duration flag that also accepts days and weeks.
 type longDuration time.Duration
 
 // Set implements pflag.Value.
@@ -72,7 +72,7 @@ func (d *longDuration) Set(text string) error {
 		if number, found := strings.CutSuffix(text, suffix); found {
 			n, err := strconv.ParseFloat(number, 64)
 			if err != nil || n < 0 || n > 1e5 {
-				return fmt.Errorf("%q: want a duration such as 12h, 30d or 32w", text)
+				return fmt.Errorf("%q: must be a duration such as 12h, 30d or 32w", text)
 			}
 			*d = longDuration(n * float64(unit))
 			return nil
@@ -80,7 +80,7 @@ func (d *longDuration) Set(text string) error {
 	}
 	n, err := time.ParseDuration(text)
 	if err != nil || n < 0 || n > 0 && n < time.Minute {
-		return fmt.Errorf("%q: want 0, or a duration of at least a minute such as 12h, 30d or 32w", text)
+		return fmt.Errorf("%q: must be 0 or a duration of at least one minute, such as 12h, 30d or 32w", text)
 	}
 	*d = longDuration(n)
 	return nil
@@ -95,11 +95,10 @@ func (d *longDuration) String() string {
 	return time.Duration(*d).String()
 }
 
-// Type is the word after the flag's name in --help.
+// Type returns the placeholder that follows the flag's name in the help.
 func (d *longDuration) Type() string { return "duration" }
 
-// readWeights reads a weight a line; empty lines and those that begin with #
-// do not count.
+// readWeights reads one weight per line. It skips empty lines and lines that start with #.
 func readWeights(name string) (weights []uint32, err error) {
 	if name == "" {
 		return nil, nil
@@ -115,7 +114,7 @@ func readWeights(name string) (weights []uint32, err error) {
 		}
 		weight, err := strconv.ParseUint(line, 10, 32)
 		if err != nil || weight > ring.MaxWeight {
-			return nil, fmt.Errorf("%s:%d: %q: want a weight of 0 to %d", name, i+1, line, ring.MaxWeight)
+			return nil, fmt.Errorf("%s:%d: %q: the weight must be between 0 and %d", name, i+1, line, ring.MaxWeight)
 		}
 		weights = append(weights, uint32(weight))
 	}

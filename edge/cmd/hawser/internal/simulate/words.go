@@ -11,7 +11,7 @@ import (
 func newWords() *cobra.Command {
 	return &cobra.Command{
 		Use:   "words",
-		Short: "Print the language of scenario files: lines, verbs and kinds of clients, in Markdown",
+		Short: "Print the reference for the scenario language in Markdown",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprint(cmd.OutOrStdout(), scenario.Reference())

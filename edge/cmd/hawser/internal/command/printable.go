@@ -8,15 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// This file makes what commands print safe and uniform: nothing that a client, an
-// application or a server has sent acts on the terminal, and tables call the same value by
-// the same words.
-
-// Printable returns text as one line that a terminal shows and does not obey:
-// what clients, applications and servers send may hold escape sequences, line
-// ends and marks that turn the direction of writing. Those become \u001b and so
-// on, as JSON has them, so that a JSON value keeps its meaning; bytes that are
-// no UTF-8 become \x9b.
+// Printable escapes text so that a terminal displays it literally, on one line. Text from
+// clients, backends and servers may contain escape sequences, line breaks and bidirectional
+// control characters. Printable replaces them with JSON escapes such as \u001b, so a JSON
+// value keeps its meaning. Invalid UTF-8 bytes become escapes such as \x9b.
 func Printable(text string) string {
 	if utf8.ValidString(text) && !strings.ContainsFunc(text, Unprintable) {
 		return text
@@ -43,14 +38,13 @@ func Printable(text string) string {
 	return b.String()
 }
 
-// Unprintable reports whether a terminal may do something else with r than show
-// it in its place.
+// Unprintable reports whether a terminal might interpret r instead of displaying it.
 func Unprintable(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) ||
-		r == '\ufeff' || r == '\ufffe' || r == '\uffff' // no YAML reader takes these
+		r == '\ufeff' || r == '\ufffe' || r == '\uffff' // YAML parsers reject these
 }
 
-// PrintableLines is printable for each line of text.
+// PrintableLines applies Printable to each line of text.
 func PrintableLines(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
@@ -60,8 +54,9 @@ func PrintableLines(text string) string {
 	return b.String()
 }
 
-// Lines returns a writer that passes on the lines of a table, one or a few a Write, with
-// their cells printable. Line ends within one came with a value.
+// Lines returns a writer that applies Printable to the tab-separated cells of each Write.
+// It preserves leading and trailing newlines. Any other newline is assumed to be part of a
+// value and is escaped.
 func Lines(w io.Writer) io.Writer { return lineWriter{w} }
 
 type lineWriter struct{ w io.Writer }
@@ -77,7 +72,8 @@ func (l lineWriter) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// Error makes an error with text of others in it printable; nil stays nil.
+// Error wraps err so that its message is passed through Printable. It returns nil if err is
+// nil.
 func Error(err error) error {
 	if err == nil {
 		return nil

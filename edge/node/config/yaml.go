@@ -11,47 +11,48 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// parseYAML returns the one document of text, nil when there is none. line is
-// that of the mistake, where it is one of those that the parser has no words for.
+// parseYAML returns the single YAML document in text, or nil if text is empty. If the error
+// is a common mistake that the YAML parser explains poorly, line is its line number.
 func parseYAML(text string) (root *yaml.Node, line int, err error) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	var document yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil, 0, nil
 	} else if err != nil {
-		if line, why := misspelt(text); line > 0 {
+		if line, why := findTextMistake(text); line > 0 {
 			return nil, line, errors.New(why)
 		}
 		return nil, 0, err
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, 0, errors.New("want one parseYAML document, found a second after ---")
+		return nil, 0, errors.New("expected one YAML document, found a second after ---")
 	}
 	return document.Content[0], 0, nil
 }
 
-// misspelt finds the first line that is no parseYAML though it looks like it, as
-// editors, keyboards and web pages make them; 0 without one.
-func misspelt(text string) (line int, why string) {
+// findTextMistake returns the first line with a typical copy-and-paste or encoding mistake,
+// and a description of the mistake. It returns 0 if there is none.
+func findTextMistake(text string) (line int, why string) {
 	for l := range strings.Lines(text) {
 		line++
 		bare := strings.TrimLeft(l, " \t")
 		switch {
 		case !utf8.ValidString(l):
-			return line, "a character is not in UTF-8: save the file in that encoding"
+			return line, "contains invalid UTF-8; save the file as UTF-8"
 		case strings.Contains(l[:len(l)-len(bare)], "\t"):
-			return line, "begins with a tab: indent with spaces"
+			return line, "is indented with a tab; use spaces"
 		case findInvisible(l) != "":
 			return line, findInvisible(l)
 		case strings.HasPrefix(bare, "```"):
-			return line, "is the fence of a code block: leave it out"
+			return line, "is a Markdown code fence; remove it"
 		}
 	}
 	return 0, ""
 }
 
-// findInvisible describes the first character of a line, outside of its comment, that looks like
-// a space or like nothing but is ordinary text to parseYAML. It returns "" if there is none.
+// findInvisible describes the first invisible or space-like character in a line that YAML
+// treats as ordinary text. It ignores comments, and returns "" if there is no such
+// character.
 func findInvisible(line string) string {
 	code, _, _ := strings.Cut(" "+line, " #")
 	for _, r := range code {

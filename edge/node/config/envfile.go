@@ -2,19 +2,15 @@ package config
 
 import "strings"
 
-// This file reads the two formats of text that a configuration comes in: parseYAML, and
-// the environment files of systemd. What the settings mean is for package config.
-
-// assignment is one variable of an environment file.
+// assignment is one variable in an environment file.
 type assignment struct {
 	Name, Value string
 	Line        int
 }
 
-// parseEnvFile returns the assignments of an environment file as systemd reads them
-// (systemd.exec(5), EnvironmentFile=): # and ; begin a comment line, a backslash
-// takes the next character as it is and joins lines, and quotes around a value
-// are no part of it.
+// parseEnvFile parses an environment file the way systemd does (see EnvironmentFile= in
+// systemd.exec(5)). A line that starts with # or ; is a comment. A backslash escapes the
+// next character or continues the line. Quotes around a value are removed.
 func parseEnvFile(text string) []assignment {
 	var all []assignment
 	for p := (&envParser{rest: text, line: 1}); ; {
@@ -23,9 +19,9 @@ func parseEnvFile(text string) []assignment {
 			return all
 		}
 		line := p.line
-		name := p.take("=\r\n")
+		name := p.readUntil("=\r\n")
 		if name[0] == '#' || name[0] == ';' || !strings.HasPrefix(p.rest, "=") {
-			p.take("\r\n")
+			p.readUntil("\r\n")
 			continue
 		}
 		p.next()
@@ -33,13 +29,13 @@ func parseEnvFile(text string) []assignment {
 	}
 }
 
-// envParser is what is left of an environment file.
+// envParser holds the unparsed remainder of an environment file.
 type envParser struct {
 	rest string
-	line int // of rest
+	line int // line number at the start of rest
 }
 
-// next takes one byte; 0 at the end.
+// next consumes one byte. It returns 0 at the end of the input.
 func (p *envParser) next() byte {
 	if p.rest == "" {
 		return 0
@@ -58,8 +54,8 @@ func (p *envParser) skip(chars string) {
 	}
 }
 
-// take takes all up to one of ends.
-func (p *envParser) take(ends string) string {
+// readUntil consumes and returns the input up to the first byte that is in ends.
+func (p *envParser) readUntil(ends string) string {
 	whole := p.rest
 	for p.rest != "" && strings.IndexByte(ends, p.rest[0]) < 0 {
 		p.next()
@@ -67,8 +63,8 @@ func (p *envParser) take(ends string) string {
 	return whole[:len(whole)-len(p.rest)]
 }
 
-// value takes the quoted parts of a value, and then the rest of the line, in
-// which quotes are characters like others.
+// value consumes a value. It reads any quoted parts first, and then the rest of the line,
+// in which quotes have no special meaning.
 func (p *envParser) value() string {
 	var b strings.Builder
 	for {
@@ -76,21 +72,21 @@ func (p *envParser) value() string {
 		switch {
 		case strings.HasPrefix(p.rest, "'"):
 			p.next()
-			b.WriteString(p.take("'"))
+			b.WriteString(p.readUntil("'"))
 			p.next()
 		case strings.HasPrefix(p.rest, `"`):
 			p.next()
-			p.quoted(&b)
+			p.readQuoted(&b)
 		default:
-			b.WriteString(p.bare())
+			b.WriteString(p.readUnquoted())
 			return b.String()
 		}
 	}
 }
 
-// quoted takes a part in double quotes, where a backslash stays in front of what
-// needs none.
-func (p *envParser) quoted(b *strings.Builder) {
+// readQuoted consumes a double-quoted string. A backslash is kept if the next character
+// needs no escaping.
+func (p *envParser) readQuoted(b *strings.Builder) {
 	for p.rest != "" {
 		c := p.next()
 		if c == '"' {
@@ -108,10 +104,10 @@ func (p *envParser) quoted(b *strings.Builder) {
 	}
 }
 
-// bare takes the rest of the line without the spaces at its end.
-func (p *envParser) bare() string {
+// readUnquoted consumes the rest of the line and trims trailing white space.
+func (p *envParser) readUnquoted() string {
 	var b []byte
-	keep := 0 // up to the last character that is no space, or was escaped
+	keep := 0 // length without trailing unescaped white space
 	for p.rest != "" && p.rest[0] != '\n' && p.rest[0] != '\r' {
 		c, escaped := p.next(), false
 		if c == '\\' {

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Row is one line of a two-column table; none without a value.
+// Row writes one row of a two-column table. It omits the row if value is empty.
 func Row(w io.Writer, name, value string) {
 	if value != "" {
 		fmt.Fprintf(w, "%s\t%s\n", name, Printable(value))
 	}
 }
 
-// Dash stands where a table has nothing to say.
+// Dash returns text, or "-" if text is empty.
 func Dash(text string) string {
 	if text == "" {
 		return "-"
@@ -21,7 +21,7 @@ func Dash(text string) string {
 	return text
 }
 
-// YesNo is a fact in a table.
+// YesNo formats a boolean as "yes" or "no".
 func YesNo(is bool) string {
 	if is {
 		return "yes"
@@ -29,7 +29,7 @@ func YesNo(is bool) string {
 	return "no"
 }
 
-// Instant is a time for people; "" for none.
+// Instant formats t in RFC 3339 and UTC. It returns "" for the zero time.
 func Instant(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -37,7 +37,7 @@ func Instant(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// Limit is a number of which 0 means none.
+// Limit formats a limit, where 0 means no limit.
 func Limit(n uint64) string {
 	if n == 0 {
 		return "no limit"
@@ -45,11 +45,11 @@ func Limit(n uint64) string {
 	return fmt.Sprint(n)
 }
 
-// Percent is a share of 100, with two digits.
+// Percent formats a percentage with two decimal places.
 func Percent(p float64) string { return fmt.Sprintf("%.2f %%", p) }
 
-// Permille is a share of 1000, as percent.
+// Permille formats a value in thousandths as a whole percentage.
 func Permille(p uint32) string { return fmt.Sprintf("%d %%", p/10) }
 
-// Seconds is a count of seconds for people.
+// Seconds formats a number of seconds as a duration.
 func Seconds(n uint64) string { return (time.Duration(n) * time.Second).String() }

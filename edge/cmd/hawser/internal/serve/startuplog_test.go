@@ -22,7 +22,7 @@ func TestHush(t *testing.T) {
 		cfg := config.Dev()
 		cfg.Node.LogFormat = format
 		over := new(atomic.Bool)
-		log := hushed(newLogger(&out, cfg, slog.LevelInfo), cfg, over).With("node", "node-1")
+		log := withStartupFilter(newLogger(&out, cfg, slog.LevelInfo), cfg, over).With("node", "node-1")
 		log.Info("serving")
 		log.Info(node.StillStarting)
 		log.Warn("disk is full")

@@ -10,15 +10,14 @@ import (
 	"sync"
 )
 
-// sectionSources are the files that declare the sections: their field comments
-// are the documentation of the keys, so that the text an operator reads cannot
-// drift from the one a programmer reads.
+// sectionSources holds the source files that declare the sections. The user documentation
+// is extracted from their field comments, so it always matches the Go documentation.
 //
 //go:embed config.go applications.go auth.go channel.go edge.go hooks.go nats.go route.go webhook.go
 var sectionSources embed.FS
 
-// fieldDocs maps type name and field name to the field's comment as one
-// paragraph that speaks of the key, not of the Go field.
+// fieldDocs returns the documentation of each key as one paragraph, indexed by type name
+// and field name.
 var fieldDocs = sync.OnceValue(func() map[string]map[string]string {
 	docs := map[string]map[string]string{}
 	files, err := fs.Glob(sectionSources, "*.go")
@@ -35,11 +34,11 @@ var fieldDocs = sync.OnceValue(func() map[string]map[string]string {
 func addFieldDocs(docs map[string]map[string]string, name string) {
 	text, err := sectionSources.ReadFile(name)
 	if err != nil {
-		panic(err) // it is embedded
+		panic(err) // the file is embedded
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments)
 	if err != nil {
-		panic("config: the embedded " + name + " does not parse: " + err.Error()) // it was compiled
+		panic("config: the embedded " + name + " cannot be parsed: " + err.Error()) // the file has been compiled, so it is valid
 	}
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.TypeSpec); ok {
@@ -61,8 +60,8 @@ func docsOf(fields *ast.StructType) map[string]string {
 	return docs
 }
 
-// keyDoc turns "PongTimeout is how long …" into "How long …": the reader of a
-// configuration file knows the key's name already.
+// keyDoc removes the field name from the start of a comment. For example, "PongTimeout is
+// how long …" becomes "How long …".
 func keyDoc(name, comment string) string {
 	text := strings.Join(strings.Fields(comment), " ")
 	text = strings.TrimPrefix(text, name+" ")

@@ -1,0 +1,200 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"hawser/edge/client"
+	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/proto/names"
+)
+
+const (
+	defaultSocket = "ws://127.0.0.1:8080"
+	clientTimeout = 10 * time.Second // timeout for connecting and for closing
+)
+
+// cliClient is the WebSocket client of the pub and sub commands. It has the same
+// permissions as any other client with the same token.
+type cliClient struct {
+	url, tokenFile string
+	stderr         io.Writer
+	connected      bool   // whether it has ever connected; used only by the client's handlers
+	lastReason     string // last reported disconnect reason; used only by the client's handlers
+}
+
+func newCLIClient(p command.Process, cmd *cobra.Command) *cliClient {
+	v := &cliClient{stderr: p.Stderr}
+	cmd.Flags().StringVar(&v.url, "url", defaultSocket, "WebSocket URL of a node, without a path")
+	cmd.Flags().StringVar(&v.tokenFile, "token-file", "", "`file` with a client token from hawser token gen (not needed for hawser dev)")
+	return v
+}
+
+// printStatus writes a status line to standard error.
+func (v *cliClient) printStatus(format string, args ...any) {
+	fmt.Fprintln(v.stderr, "hawser:", command.Printable(fmt.Sprintf(format, args...)))
+}
+
+// connect returns a connected client, which the caller must close. It calls end if retrying
+// is pointless, either because the node rejected the client permanently or because the
+// first dial failed.
+func (v *cliClient) connect(ctx context.Context, tenant string, end context.CancelCauseFunc) (*client.Client, error) {
+	if err := names.CheckTenant(tenant); err != nil {
+		return nil, command.Usage(err)
+	}
+	path := "/ws/" + tenant
+	cfg := client.Config{URL: strings.TrimSuffix(strings.TrimSuffix(v.url, "/"), path) + path, Name: "hawser",
+		Logger:  slog.New(slog.DiscardHandler), // the handlers below report all events
+		OnState: func(_ context.Context, change client.StateChange) { v.handleStateChange(change, end) },
+		OnGap: func(context.Context, client.Gap) error {
+			v.printStatus("gap in history: some publications were missed")
+			return nil
+		}}
+	if v.tokenFile != "" {
+		token, err := command.ReadSecret("--token-file", v.tokenFile)
+		if err != nil {
+			return nil, command.Usage(err)
+		}
+		cfg.Token = func(context.Context, client.TokenReason) (string, error) { return token, nil }
+	}
+	c, err := client.New(cfg)
+	if err != nil {
+		return nil, command.Usage(err)
+	}
+	limited, cancel := context.WithTimeoutCause(ctx, clientTimeout, fmt.Errorf("could not connect within %v", clientTimeout))
+	defer cancel()
+	if err := c.Connect(limited); err != nil {
+		closeClient(c)
+		return nil, command.Error(fmt.Errorf("%s: %w", cfg.URL, cmp.Or(context.Cause(ctx), err)))
+	}
+	return c, nil
+}
+
+// handleStateChange reports disconnects and reconnects. It prints nothing before the first
+// successful connection, because connect returns those errors.
+func (v *cliClient) handleStateChange(change client.StateChange, end context.CancelCauseFunc) {
+	var dial *net.OpError
+	switch {
+	case change.To == client.Connected:
+		if v.lastReason != "" {
+			v.printStatus("reconnected")
+		}
+		v.connected, v.lastReason = true, ""
+	case change.To == client.Failed:
+		end(change.Err)
+	case change.To == client.Suspended && !v.connected && errors.As(change.Err, &dial) && dial.Op == "dial":
+		end(fmt.Errorf("%w; check that the node is running and that --url is its client address", dial))
+	case change.To == client.Suspended && v.connected && change.Err.Error() != v.lastReason: // report each reason once, because an outage may be long
+		v.lastReason = change.Err.Error()
+		v.printStatus("connection lost, reconnecting: %v", change.Err)
+	}
+}
+
+// errCounted stops sub after --count publications.
+var errCounted = errors.New("publication count reached")
+
+// closeClient closes c. If that times out, the socket is closed when the process exits.
+func closeClient(c *client.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
+	defer cancel()
+	_ = c.Close(ctx)
+}
+
+func newPub(p command.Process) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "pub TENANT CHANNEL DATA",
+		Short: "Publish a message to a channel as a client",
+		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow clients to\n" +
+			"publish, as they do in hawser dev. Backends normally publish through NATS or the HTTP API\n" +
+			"instead; hawser explain channel shows a channel's NATS subject.",
+		Example: `  hawser pub demo chat '{"text":"hello"}'`,
+		Args:    cobra.ExactArgs(3),
+	}
+	v := newCLIClient(p, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx, end := context.WithCancelCause(cmd.Context())
+		defer end(nil)
+		c, err := v.connect(ctx, args[0], end)
+		if err != nil {
+			return err
+		}
+		defer closeClient(c)
+		return command.Error(c.Publish(ctx, args[1], []byte(args[2])))
+	}
+	return cmd
+}
+
+func newSub(p command.Process) *cobra.Command {
+	count, history := 0, 0
+	cmd := &cobra.Command{
+		Use:   "sub TENANT CHANNEL",
+		Short: "Subscribe to a channel as a client and print its publications",
+		Long: "Print the publications of a channel, one per line, until you press Ctrl-C. The command receives\n" +
+			"the same publications and errors as any client with the same token, and reconnects\n" +
+			"automatically. Control characters are printed as JSON escapes such as \\u001b.",
+		Example: "  hawser sub demo chat\n  hawser sub demo chat --history 20",
+		Args:    cobra.ExactArgs(2),
+	}
+	cmd.Flags().IntVar(&count, "count", 0, "exit after this many publications (0 means no limit)")
+	cmd.Flags().IntVar(&history, "history", 0, "first print this many recent publications from the channel's history")
+	v := newCLIClient(p, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx, end := context.WithCancelCause(cmd.Context())
+		defer end(nil)
+		c, err := v.connect(ctx, args[0], end)
+		if err != nil {
+			return err
+		}
+		defer closeClient(c)
+		got := 0 // the client calls one handler at a time
+		print := func(_ context.Context, pub client.Publication) {
+			if got++; count == 0 || got <= count {
+				fmt.Fprintln(cmd.OutOrStdout(), formatPublication(pub.Data))
+			}
+			if got == count {
+				end(errCounted)
+			}
+		}
+		s, err := c.SubscribeWith(ctx, client.SubscriptionConfig{Channel: args[1], Handler: print, History: history})
+		if err != nil {
+			return subExitError(cmp.Or(context.Cause(ctx), err))
+		}
+		v.printStatus("subscribed to channel %s in tenant %s", args[1], args[0])
+		select {
+		case <-s.Done():
+			return command.Error(s.Err())
+		case <-ctx.Done():
+			return subExitError(context.Cause(ctx))
+		}
+	}
+	return cmd
+}
+
+// subExitError returns the error that sub exits with. Reaching --count is not an error.
+func subExitError(err error) error {
+	if errors.Is(err, errCounted) {
+		return nil
+	}
+	return command.Error(err)
+}
+
+// formatPublication returns a publication as one printable line. Multi-line JSON is
+// compacted, and control characters are escaped.
+func formatPublication(data []byte) string {
+	var compact bytes.Buffer
+	if bytes.ContainsAny(data, "\r\n\t") && json.Compact(&compact, data) == nil {
+		data = compact.Bytes()
+	}
+	return command.Printable(string(data))
+}
