@@ -11,7 +11,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-var update = flag.Bool("update", false, "rewrite hawser.yml")
+var rewrite = flag.Bool("rewrite", false, "rewrite hawser.yml")
 
 const file = "hawser.yml"
 
@@ -22,7 +22,7 @@ func TestFileIsConfigDefault(t *testing.T) {
 	if err := config.WriteDefaults(&want); err != nil {
 		t.Fatal(err)
 	}
-	if *update {
+	if *rewrite {
 		if err := os.WriteFile(file, want.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func TestFileIsConfigDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want.Bytes()) {
-		t.Errorf("%s is not what hawser config default prints: run go test ./deploy -update and read the diff", file)
+		t.Errorf("%s is not what hawser config default prints: run go test ./deploy -rewrite and read the diff", file)
 	}
 }
 

@@ -1,5 +1,6 @@
-# hawser-cluster.yml: three nodes or more on VMs, NATS inside. The file is the same on
-# every node; what differs is in node.env beside it, whose variables win over this file:
+# hawser-cluster.yml: a cluster of three or more VMs with embedded NATS. Use the same file
+# on every node. Put the settings that differ in node.env in the same directory. Its
+# variables override this file:
 #
 #   HAWSER_NODE_ID=node-1
 #   HAWSER_CLUSTER_ADVERTISE=10.0.0.1:8070
@@ -7,44 +8,46 @@
 #   HAWSER_CLUSTER_PUBLIC_URL=wss://node-1.example.org
 #   HAWSER_CLUSTER_ZONE=a
 #
-# "hawser config check FILE" says what is wrong with both. A reload reads both again, so
-# that admin tokens and origins change without a restart wherever they stand. hawser.yml
-# has every other key, with its default and its reasons; a test loads all of them.
+# "hawser config check FILE" validates both files. A reload also reads both, so you can
+# change admin tokens and origins in either file without a restart. See hawser.yml for all
+# other keys and their defaults.
 
 node:
   data_dir: /var/lib/hawser
-  # Three nodes of 100,000 clients each: 60s moves them at 1,700 per second and node.
-  # TimeoutStopSec in hawser.service is above it.
+  # With 100,000 clients per node, a 60s drain moves about 1,700 clients per second.
+  # TimeoutStopSec in hawser.service must be longer than this timeout.
   drain_timeout: 60s
 
 edge:
-  # Behind a balancer that ends TLS. With tls_cert_file and tls_key_file it ends here.
+  # A load balancer terminates TLS. To terminate it here, set tls_cert_file and
+  # tls_key_file.
   listen: :8080
-  # The pages that may connect.
+  # The origins of the web pages that may connect.
   origins: [https://app.example.org]
-  # Each connection is a file descriptor: LimitNOFILE in hawser.service is above it.
+  # Each connection uses a file descriptor, so LimitNOFILE in hawser.service must be
+  # higher.
   max_connections: 100000
-  # What the balancers in deploy/front cut a silent connection after, and where they ask
-  # how this node is: let a firewall pass 8091 from them. "hawser front haproxy" writes
-  # their configuration for this cluster.
+  # The idle timeout of the load balancers in deploy/front, and the port for their health
+  # checks. Allow the load balancers to reach port 8091 through the firewall. Run "hawser
+  # front haproxy" to generate a configuration for this cluster.
   balancer_timeout: 75s
   balancer_listen: :8091
-  # For balancers that send PROXY protocol v2: their addresses, or anybody could claim
-  # any client address.
+  # If the load balancers use the PROXY protocol, list only their addresses. Any host in
+  # this list can set an arbitrary client address.
   # proxy_protocol_from: [10.0.0.0/24]
 
 auth:
-  # hawser token keygen --out hmac.secret; each is the same on every node.
+  # Generate each secret with "hawser token keygen --out NAME", and copy it to every node.
   hmac_secret_file: /etc/hawser/secrets/hmac.secret
   resume_secret_file: /etc/hawser/secrets/resume.secret
 
 channels:
-  # What soon changes is passed on and forgotten.
+  # Short-lived values are delivered without history.
   - pattern: "live.>"
     subscribe: token
     publish: refuse
     class: fire
-  # Everything else is kept, so that clients that come back get what they missed.
+  # All other channels have history, so reconnecting clients recover missed publications.
   - pattern: ">"
     subscribe: token
     publish: refuse
@@ -52,17 +55,17 @@ channels:
     history_age: 10m
 
 nats:
-  # Applications connect here from other machines, with this user. It may publish to and
-  # read every tenant, and there is no TLS: whoever can listen on the network has the
-  # password. Let a firewall pass 4222 only from applications, on a private
-  # network; 127.0.0.1:4222 closes it where applications run beside the nodes. For TLS and
-  # a user per application see deploy/nats/nats.conf, a NATS cluster of its own, and set
-  # url instead of the keys below.
+  # Backends on other machines connect here with this user, which can publish and
+  # subscribe in every tenant. The port has no TLS, so anyone who can capture traffic can
+  # read the password. Keep it on a private network, and allow only backends to reach port
+  # 4222. If the backends run on the nodes, use 127.0.0.1:4222. For TLS and a separate
+  # user for each backend, run an external NATS cluster (see deploy/nats/nats.conf) and
+  # set url instead of the keys below.
   listen: :4222
   user: hawser
   password_file: /etc/hawser/secrets/nats.secret
-  # The servers inside the nodes find each other here, with the same user and without TLS
-  # too: let a firewall pass 6222 only from nodes.
+  # The embedded NATS servers connect to each other here, with the same user and also
+  # without TLS. Allow only the nodes to reach port 6222.
   cluster_name: hawser
   cluster_listen: :6222
   routes: [nats://10.0.0.1:6222, nats://10.0.0.2:6222, nats://10.0.0.3:6222]
@@ -70,22 +73,25 @@ nats:
 cluster:
   name: hawser
   listen: :8070
-  # The nodes that found the cluster wait for each other: three of them, named in join,
-  # this one included. Both are ignored once there is a cluster, so they may stay. A node
-  # that is added later has bootstrap_expect 0 and a join_token.
+  # The three nodes listed in join, including this one, wait for each other and then
+  # bootstrap the cluster. Both keys are ignored once the cluster exists, so you can leave
+  # them in place. A node that is added later needs bootstrap_expect 0 and a join_token.
   bootstrap_expect: 3
   join: [https://10.0.0.1:8090, https://10.0.0.2:8090, https://10.0.0.3:8090]
-  # hawser cert ca and hawser cert node make them; replaced files are read again.
+  # Create these files with "hawser cert ca" and "hawser cert node". The node reloads them
+  # when they are replaced.
   tls_ca_file: /etc/hawser/tls/ca.crt
   tls_cert_file: /etc/hawser/tls/node.crt
   tls_key_file: /etc/hawser/tls/node.key
 
 admin:
   listen: :8090
-  # The same certificate serves: "hawser cert node --host" puts the node's address in it.
+  # You can reuse the node certificate if you add the address with "hawser cert node
+  # --host".
   tls_cert_file: /etc/hawser/tls/node.crt
   tls_key_file: /etc/hawser/tls/node.key
-  # Two entries from "hawser token admin ops --role admin" and "… prometheus --role
-  # viewer". Only hashes are here; the tokens themselves stay with people.
+  # Add the entries printed by "hawser token admin ops --role admin" and "hawser token
+  # admin prometheus --role viewer". This file holds only hashes; the operators keep the
+  # tokens.
   tokens:
     - ops:admin:0000000000000000000000000000000000000000000000000000000000000000

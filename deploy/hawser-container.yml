@@ -1,19 +1,21 @@
-# hawser-container.yml: what the container image runs with, as /etc/hawser/hawser.yml.
-# Variables win over it: HAWSER_EDGE_ORIGINS for edge.origins. Or mount a file of your
-# own in its place. It still needs a key for tokens, and one for applications:
+# hawser-container.yml: the configuration of the container image, installed as
+# /etc/hawser/hawser.yml. Override keys with environment variables, such as
+# HAWSER_EDGE_ORIGINS for edge.origins, or mount your own file at that path. You must
+# provide a key for client tokens and credentials for NATS:
 #
-#   HAWSER_AUTH_HMAC_SECRET   of "hawser token keygen", or another key of auth
-#   HAWSER_NATS_TOKEN         which applications send with nats://TOKEN@HOST:4222, or
-#                             HAWSER_NATS_URL of a NATS cluster
+#   HAWSER_AUTH_HMAC_SECRET   a secret from "hawser token keygen" (or set another auth key)
+#   HAWSER_NATS_TOKEN         the token that backends use in nats://TOKEN@HOST:4222 (or set
+#                             HAWSER_NATS_URL to use an external NATS cluster)
 #
-# Its data is in the volume /data, which belongs to user 65532. A node keeps its name with
-# it when the container is made anew.
+# Data is stored in the volume /data, which is owned by user 65532. The node's name is
+# stored there too, so it survives when the container is recreated.
 
 node:
-  # "docker stop" kills after 10s. Raise both for many clients, with --stop-timeout.
+  # "docker stop" kills the process after 10s. If you have many clients, raise both this
+  # timeout and Docker's --stop-timeout.
   drain_timeout: 8s
 
-# All interfaces, which are the container's own. Publish ports as you need them.
+# Listen on all interfaces of the container. Publish only the ports that you need.
 edge:
   listen: :8080
 nats:

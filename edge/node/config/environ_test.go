@@ -42,7 +42,7 @@ func TestForeignVariables(t *testing.T) {
 	if len(got) != 1 {
 		t.Fatalf("got %q, want one warning", got)
 	}
-	_, list, _ := strings.Cut(got[0], ": ")
+	_, list, _ := strings.Cut(got[0], ": ignoring ")
 	list, _, _ = strings.Cut(list, ": ")
 	var want []string
 	for _, entry := range foreign {
@@ -108,7 +108,7 @@ func TestEnvFile(t *testing.T) {
 	}
 	file = installation(t, "", "\nHAWSER_EDGE_SHARDS=many\nHAWSER_EGDE_LISTEN=x\n")
 	_, err = Load(Sources{Base: good(), EnvFile: EnvFile(file)})
-	for _, want := range []string{`node.env:2: edge.shards: "many": want a whole number`, `node.env:3: unknown environment variable (did you mean "HAWSER_EDGE_LISTEN"?)`} {
+	for _, want := range []string{`node.env:2: edge.shards: "many": must be a whole number`, `node.env:3: unknown environment variable (did you mean "HAWSER_EDGE_LISTEN"?)`} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}

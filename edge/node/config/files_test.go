@@ -76,7 +76,7 @@ func TestRelativeFiles(t *testing.T) {
 	file := filepath.Join(etc, "hawser.yml")
 	write(file, "auth: {hmac_secret_file: secret}\nedge: {tls_cert_file: c.pem, tls_key_file: k.pem}\n")
 	_, err := Load(Sources{Base: Default(), File: file})
-	for _, want := range []string{"hawser.yml:1: auth.hmac_secret_file: secret: no such file in " + here + ", the working directory, nor in " + etc,
+	for _, want := range []string{"hawser.yml:1: auth.hmac_secret_file: secret: no such file in the working directory (" + here + ") or the configuration directory (" + etc + ")",
 		"hawser.yml:2: edge.tls_cert_file: c.pem: no such file in "} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
@@ -104,7 +104,7 @@ func TestOpenSecret(t *testing.T) {
 		}
 		var notes []string
 		_, err := Load(Sources{Base: Default(), Flags: map[string]string{"auth.hmac_secret_file": file}, Warn: func(note string) { notes = append(notes, note) }})
-		if err != nil || len(notes) != want || want > 0 && !strings.Contains(notes[0], "auth.hmac_secret_file: every user of this machine can read "+file+": chmod 600") {
+		if err != nil || len(notes) != want || want > 0 && !strings.Contains(notes[0], "auth.hmac_secret_file: "+file+" is readable by all users; restrict it with chmod 600") {
 			t.Errorf("%v: got %q, %v, want %d notes", mode, notes, err, want)
 		}
 	}

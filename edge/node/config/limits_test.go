@@ -15,12 +15,12 @@ func TestLimitWarnings(t *testing.T) {
 		"defaults":            {func(*Config) {}, ""},
 		"many channels":       {func(c *Config) { c.Edge.MaxChannels = 1000 }, ""},
 		"no byte rate":        {func(c *Config) { c.Edge.RateBytes, c.Edge.MaxChannels = 0, 10_000 }, ""},
-		"low byte rate":       {func(c *Config) { c.Edge.RateBytes, c.Edge.MaxChannels, c.Edge.MaxMessageBytes = 64*KiB, 1000, KiB }, "edge.rate_bytes 64KiB: a client with edge.max_channels 1000"},
-		"message over rate":   {func(c *Config) { c.Edge.RateBytes = 16 * KiB }, "edge.max_message_bytes 64KiB passes only after a pause"},
-		"message over NATS":   {func(c *Config) { c.Edge.MaxMessageBytes, c.Edge.RateBytes = 4*MiB, 4*MiB }, "takes messages up to 1MiB"},
+		"low byte rate":       {func(c *Config) { c.Edge.RateBytes, c.Edge.MaxChannels, c.Edge.MaxMessageBytes = 64*KiB, 1000, KiB }, "edge.rate_bytes 64KiB: a reconnecting client with edge.max_channels (1000)"},
+		"message over rate":   {func(c *Config) { c.Edge.RateBytes = 16 * KiB }, "edge.max_message_bytes (64KiB) exceeds the two-second burst allowance"},
+		"message over NATS":   {func(c *Config) { c.Edge.MaxMessageBytes, c.Edge.RateBytes = 4*MiB, 4*MiB }, "accepts messages up to 1MiB"},
 		"mixed rules, inside": {func(c *Config) { c.Channels = mixedRules() }, ""},
 		"mixed rules": {func(c *Config) { c.Channels, c.NATS.URL = mixedRules(), "nats://n:4222" },
-			"channels >: a rule above has channels of this pattern in the other class, so applications must publish to hw.pub"},
+			"channels >: an earlier rule gives some of these channels a different class, so backends must publish to hw.pub"},
 		"plain rules": {func(c *Config) { c.Channels, c.NATS.URL = mixedRules()[:1], "nats://n:4222" }, ""},
 	} {
 		cfg := Default()

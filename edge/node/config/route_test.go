@@ -15,18 +15,18 @@ func TestRoutes(t *testing.T) {
 	}
 	for want, routes := range map[string][]Route{
 		"": {shop, {RPC: "billing.pay", NATS: "billing.pay"}, {RPC: "costs.*", NATS: "costs.*"}, {RPC: ">", GRPC: "grpcs://app.example.org:443/all.v1.All/Any"}},
-		"routes[0].rpc shop: want a method such as shop.order":        with(func(r *Route) { r.RPC = "shop" }),
-		"routes[1].rpc shop.order: want it before route 1 (shop.*)":   {shop, {RPC: "shop.order", GRPC: shop.GRPC}},
-		`routes[0].grpc "": want an address`:                          with(func(r *Route) { r.GRPC = "" }),
-		"want grpc, or grpcs for TLS":                                 with(func(r *Route) { r.GRPC = "http://127.0.0.1:9000/shop.v1.Shop" }),
-		"want a host and its port":                                    with(func(r *Route) { r.GRPC = "grpc://127.0.0.1/shop.v1.Shop" }),
-		"want the full name of a service":                             with(func(r *Route) { r.GRPC = "grpc://127.0.0.1:9000" }),
-		"routes[0].nats billing.pay: want nothing beside grpc":        with(func(r *Route) { r.NATS = "billing.pay" }),
-		"routes[0].nats hw.fire.demo.*: want a subject of your own":   {{RPC: "a.*", NATS: "hw.fire.demo.*"}},
-		"routes[0].nats $JS.API.*: want a subject of your own":        {{RPC: "a.*", NATS: "$JS.API.*"}},
-		"routes[0].nats *.pay: want a subject of your own":            {{RPC: "a.*", NATS: "*.pay"}},
-		"routes[0].timeout 1h: want 10ms to 5m":                       with(func(r *Route) { r.Timeout = time.Hour }),
-		"hooks.headers Hw-Claim-role: want none that begins with Hw-": nil,
+		"routes[0].rpc shop: must be a method such as shop.order":                   with(func(r *Route) { r.RPC = "shop" }),
+		"routes[1].rpc shop.order: must come before route 1 (shop.*)":               {shop, {RPC: "shop.order", GRPC: shop.GRPC}},
+		`routes[0].grpc "": must be a URL`:                                          with(func(r *Route) { r.GRPC = "" }),
+		"want grpc, or grpcs for TLS":                                               with(func(r *Route) { r.GRPC = "http://127.0.0.1:9000/shop.v1.Shop" }),
+		"want a host and its port":                                                  with(func(r *Route) { r.GRPC = "grpc://127.0.0.1/shop.v1.Shop" }),
+		"want the full name of a service":                                           with(func(r *Route) { r.GRPC = "grpc://127.0.0.1:9000" }),
+		"routes[0].nats billing.pay: cannot be combined with grpc":                  with(func(r *Route) { r.NATS = "billing.pay" }),
+		"routes[0].nats hw.fire.demo.*: must be an application subject":             {{RPC: "a.*", NATS: "hw.fire.demo.*"}},
+		"routes[0].nats $JS.API.*: must be an application subject":                  {{RPC: "a.*", NATS: "$JS.API.*"}},
+		"routes[0].nats *.pay: must be an application subject":                      {{RPC: "a.*", NATS: "*.pay"}},
+		"routes[0].timeout 1h: must be between 10ms and 5m":                         with(func(r *Route) { r.Timeout = time.Hour }),
+		"hooks.headers Hw-Claim-role: must not include headers that start with Hw-": nil,
 	} {
 		c := good()
 		if c.Routes = routes; routes == nil {

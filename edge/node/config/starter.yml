@@ -6,8 +6,8 @@ edge:
   # Reject old SDKs that put the secret of an HTTP event stream into URLs, where proxies log it.
   stream_secret: required
 auth:
-  # Your application signs client tokens with this secret. To create it: hawser token keygen --out secret
-  # To try it: hawser token gen --config hawser.yml --tenant demo --user ann --sub private.ann
+  # Your backend signs client tokens with this secret. To create it: hawser token keygen --out secret
+  # To sign a test token: hawser token gen --config hawser.yml --tenant demo --user ann --sub private.ann
   hmac_secret_file: secret
 applications:
   # The HTTP and gRPC API. Only the SHA-256 of each key is stored here; "hawser token app" creates more keys.

@@ -10,36 +10,36 @@ import (
 func TestWarnings(t *testing.T) {
 	history := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History}
 	for want, change := range map[string]func(*Config){
-		"channels: no rule":                           func(c *Config) { c.Channels = nil },
-		"auth.allow_anonymous: whoever reaches :8080": func(c *Config) { c.Auth.AllowAnonymous, c.Edge.Listen, c.Edge.TLSCertFile = true, ":8080", "c" },
-		"edge.listen :8080 without TLS":               func(c *Config) { c.Edge.Listen = ":8080" },
-		"nats.listen :4222 without TLS":               func(c *Config) { c.NATS.Listen = ":4222" },
-		"nats.cluster_listen 10.0.0.1:6222 without":   func(c *Config) { c.NATS.ClusterListen = "10.0.0.1:6222" },
-		"admin.tokens: none":                          func(c *Config) { c.Admin.Listen = ":8090" },
-		"admin.listen :8090 without TLS: the operat":  func(c *Config) { c.Admin.Listen, c.Admin.Tokens = ":8090", []string{"a"} },
-		"admin.pprof: whoever reaches :8090": func(c *Config) {
+		"channels: no rule": func(c *Config) { c.Channels = nil },
+		"auth.allow_anonymous: anyone who can reach :8080":   func(c *Config) { c.Auth.AllowAnonymous, c.Edge.Listen, c.Edge.TLSCertFile = true, ":8080", "c" },
+		"edge.listen :8080 does not use TLS":                 func(c *Config) { c.Edge.Listen = ":8080" },
+		"nats.listen :4222 does not use TLS":                 func(c *Config) { c.NATS.Listen = ":4222" },
+		"nats.cluster_listen 10.0.0.1:6222 does not use TLS": func(c *Config) { c.NATS.ClusterListen = "10.0.0.1:6222" },
+		"admin.tokens: no tokens":                            func(c *Config) { c.Admin.Listen = ":8090" },
+		"admin.listen :8090 does not use TLS: admin tokens":  func(c *Config) { c.Admin.Listen, c.Admin.Tokens = ":8090", []string{"a"} },
+		"admin.pprof: anyone who can reach :8090": func(c *Config) {
 			c.Admin.Listen, c.Admin.Tokens, c.Admin.TLSCertFile, c.Admin.Pprof = ":8090", []string{"a"}, "c", true
 		},
-		"edge.forwarded_from 0.0.0.0/0: has every": func(c *Config) { c.Edge.ForwardedFrom = []string{"10.0.0.1", "0.0.0.0/0"} },
-		"edge.proxy_protocol_from ::/0: has every": func(c *Config) { c.Edge.ProxyProtocolFrom = []string{"::/0"} },
-		"auth.audience and auth.issuer: neither":   func(c *Config) { c.Auth.JWKSURL = "https://id.example/keys" },
-		"auth.hmac_secret: has a line end":         func(c *Config) { c.Auth.HMACSecret += "\nx" },
-		"auth.max_token_bytes 16KiB: edge.max_message_bytes 16KiB": func(c *Config) {
+		"edge.forwarded_from 0.0.0.0/0: trusts every":  func(c *Config) { c.Edge.ForwardedFrom = []string{"10.0.0.1", "0.0.0.0/0"} },
+		"edge.proxy_protocol_from ::/0: trusts every":  func(c *Config) { c.Edge.ProxyProtocolFrom = []string{"::/0"} },
+		"auth.audience and auth.issuer are both empty": func(c *Config) { c.Auth.JWKSURL = "https://id.example/keys" },
+		"auth.hmac_secret: contains a line break":      func(c *Config) { c.Auth.HMACSecret += "\nx" },
+		"auth.max_token_bytes 16KiB: a token of this size exceeds edge.max_message_bytes (16KiB)": func(c *Config) {
 			c.Auth.JWKSURL, c.Auth.Issuer, c.Edge.MaxMessageBytes = "https://id.example/keys", []string{"i"}, 16*KiB
 		},
-		"channels[0].history_age 5m: below auth.resume_window 1h": func(c *Config) {
+		"channels[0].history_age 5m: shorter than auth.resume_window (1h)": func(c *Config) {
 			c.Channels, c.Auth.ResumeWindow = []ChannelRule{history}, time.Hour
 			c.Channels[0].HistoryAge = 5 * time.Minute
 		},
-		"cluster.public_url ws://10.0.0.1:8080: edge.origins has pages of https": func(c *Config) {
+		"cluster.public_url ws://10.0.0.1:8080: edge.origins includes https://": func(c *Config) {
 			c.Cluster.PublicURL, c.Edge.Origins = "ws://10.0.0.1:8080", []string{"http://localhost", "https://*.example.org"}
 		},
-		"edge.origins null: any site":                 func(c *Config) { c.Edge.Origins, c.Hooks.Headers = []string{"null"}, []string{"Cookie"} },
-		"hooks.url http://10.0.0.1/hooks without TLS": func(c *Config) { c.Hooks.URL = "http://10.0.0.1/hooks" },
-		"hooks.rpc shop.cart: route 1 (shop.*) has the same": func(c *Config) {
+		"edge.origins null: any site":                      func(c *Config) { c.Edge.Origins, c.Hooks.Headers = []string{"null"}, []string{"Cookie"} },
+		"hooks.url http://10.0.0.1/hooks does not use TLS": func(c *Config) { c.Hooks.URL = "http://10.0.0.1/hooks" },
+		"hooks.rpc shop.cart: route 1 (shop.*) matches the same": func(c *Config) {
 			c.Hooks.RPC, c.Routes = []string{"shop.cart", "cart.*"}, []Route{{RPC: "shop.*", NATS: "shop.*"}}
 		},
-		"edge.origins *: hooks.headers has Cookie":                                     func(c *Config) { c.Edge.Origins, c.Hooks.Headers = []string{"*"}, []string{"cookie"} },
+		"edge.origins *: hooks.headers includes Cookie":                                func(c *Config) { c.Edge.Origins, c.Hooks.Headers = []string{"*"}, []string{"cookie"} },
 		"nats.max_store 1MiB: journal.bytes, channels[0].history_bytes reserve 512MiB": func(c *Config) { c.NATS.MaxStore, c.NATS.ClusterName, c.Channels = MiB, "c", []ChannelRule{history} },
 	} {
 		c := good()
@@ -65,9 +65,9 @@ func TestBalancerWarnings(t *testing.T) {
 		{":8070", "n1.example.org:8070", "10.0.0.1:8080", "", ""},
 		{":8070", "[fd00::1]:8070", "[fd00:0::1]:8080", "", ""},
 		{"127.0.0.1:8070", "", "127.0.0.2:8080", "", ""},
-		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: xDS and hawser front lead balancers to 10.0.0.1:8080,"},
-		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: xDS and hawser front lead balancers to n1.example.org:8080,"},
-		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: xDS and hawser front lead balancers to [fd00::1]:8060,"},
+		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: xDS and hawser front direct load balancers to 10.0.0.1:8080,"},
+		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: xDS and hawser front direct load balancers to n1.example.org:8080,"},
+		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: xDS and hawser front direct load balancers to [fd00::1]:8060,"},
 	} {
 		c := good()
 		c.Cluster.Listen, c.Cluster.Advertise, c.Edge.Listen, c.Applications.Listen = tt.peer, tt.advertise, tt.edge, tt.applications
@@ -91,8 +91,8 @@ func TestReservations(t *testing.T) {
 	c.Channels = rules
 	err := c.Validate()
 	for _, want := range []string{
-		"nats.max_memory 256MiB: want at least 512MiB, which channels[0].history_bytes, channels[1].history_bytes reserve together",
-		"nats.max_store 10GiB: want at least 10496MiB, which journal.bytes, channels[2].history_bytes reserve",
+		"nats.max_memory 256MiB: must be at least 512MiB, the total reserved by channels[0].history_bytes, channels[1].history_bytes;",
+		"nats.max_store 10GiB: must be at least 10496MiB, the total reserved by journal.bytes, channels[2].history_bytes;",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got  %v\nwant %s", err, want)

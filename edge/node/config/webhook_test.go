@@ -12,16 +12,16 @@ import (
 func TestWebhookErrors(t *testing.T) {
 	secret := webhook.NewSecret()
 	for line, want := range map[string]string{
-		"{name: a, url: 'https://app.example'}":                                                       "webhooks[0].secrets \"\": want a secret, or secrets_file: hawser token webhook makes one",
-		"{name: a, url: 'https://app.example', secrets: [hunter2]}":                                   "webhooks[0].secrets [hidden]: want whsec_",
-		"{name: a, url: app.example, secrets: [" + secret + "]}":                                      "webhooks[0].url app.example: want https:// or http:// with a host",
-		"{name: a b, url: 'https://app.example', secrets: [" + secret + "]}":                          "webhooks[0].name a b: want 1 to 64 letters",
+		"{name: a, url: 'https://app.example'}":                                                       "webhooks[0].secrets \"\": required unless secrets_file is set; generate a secret with hawser token webhook",
+		"{name: a, url: 'https://app.example', secrets: [hunter2]}":                                   "webhooks[0].secrets [hidden]: must be whsec_",
+		"{name: a, url: app.example, secrets: [" + secret + "]}":                                      "webhooks[0].url app.example: must be an https:// or http:// URL with a host",
+		"{name: a b, url: 'https://app.example', secrets: [" + secret + "]}":                          "webhooks[0].name a b: must consist of 1 to 64 letters",
 		"{name: a, url: 'https://app.example', secrets: [" + secret + "], event: [x]}":                `unknown key "event" (did you mean "events"?)`,
-		"{name: a, url: 'https://app.example', secrets: [" + secret + "], events: [closed]}":          "webhooks[0].events closed: want session.opened",
-		"{name: a, url: 'https://app.example', secrets: [" + secret + "], batch: 101}":                "webhooks[0].batch 101: want 1 to 100",
+		"{name: a, url: 'https://app.example', secrets: [" + secret + "], events: [closed]}":          "webhooks[0].events closed: must be session.opened",
+		"{name: a, url: 'https://app.example', secrets: [" + secret + "], batch: 101}":                "webhooks[0].batch 101: must be between 1 and 100",
 		"{name: a, url: 'https://app.example', secrets_file: nowhere}":                                "nowhere: no such file",
-		"{name: a, url: 'https://app.example', secrets: [" + secret + "], tenants: ['a b']}":          "webhooks[0].tenants a b: want names",
-		"{name: a, url: 'https://app.example', secrets: [" + secret + "], events: [channel.vacated]}": "webhooks[0].channels \"\": want patterns",
+		"{name: a, url: 'https://app.example', secrets: [" + secret + "], tenants: ['a b']}":          "webhooks[0].tenants a b: must consist of letters",
+		"{name: a, url: 'https://app.example', secrets: [" + secret + "], events: [channel.vacated]}": "webhooks[0].channels \"\": must list at least one pattern",
 	} {
 		file := writeFile(t, "hawser.yml", "auth: {hmac_secret: "+goodSecret+"}\nwebhooks:\n  - "+line+"\n")
 		_, err := Load(Sources{Base: Default(), File: file})
@@ -46,11 +46,11 @@ func TestWebhook(t *testing.T) {
 	if err != nil || len(all) != 1 || len(all[0].Secrets) != 2 || all[0].Batch != 1 || all[0].GiveUp != 200*time.Hour {
 		t.Errorf("got %+v, %v", all, err)
 	}
-	if text := strings.Join(c.Warnings(), "\n"); !strings.Contains(text, "webhook a without TLS") || !strings.Contains(text, "journal.age") {
+	if text := strings.Join(c.Warnings(), "\n"); !strings.Contains(text, "webhook a does not use TLS") || !strings.Contains(text, "journal.age") {
 		t.Errorf("warnings: %s", text)
 	}
 	c.Journal.Mode = JournalOff
-	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "journal.mode prefer or require") {
+	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "journal.mode to prefer or require") {
 		t.Errorf("without a journal: %v", err)
 	}
 }

@@ -32,7 +32,7 @@ func TestCertificates(t *testing.T) {
 		{"cert ca DIR", command.ExitFailed, "exists"},
 		{"cert node DIR node-1 --host 127.0.0.1 --host localhost", command.ExitOK, "node-1.key\n"},
 		{"cert node DIR node-1", command.ExitFailed, "exists"},
-		{"cert node DIR ca", command.ExitFailed, "want another one"},
+		{"cert node DIR ca", command.ExitFailed, "choose another name"},
 		{"cert node DIR a/b", command.ExitFailed, "letters, digits"},
 	} {
 		r := run(strings.Fields(strings.ReplaceAll(step.args, "DIR", dir))...)
@@ -71,7 +71,7 @@ func TestClientCertificate(t *testing.T) {
 		{"token join --cert ann.crt --key ann.key", command.ExitFailed, "forbidden: ann (CN:ann) has the role operator"},
 		{"cluster freeze --cert mallory.crt --key mallory.key", command.ExitFailed, "unauthorized"},
 		{"cluster freeze", command.ExitFailed, "--cert and --key"},
-		{"cluster freeze --cert ann.crt", command.ExitUsage, "want both"},
+		{"cluster freeze --cert ann.crt", command.ExitUsage, "must be used together"},
 		{"cluster freeze --cert ann.crt --key mallory.key", command.ExitUsage, "private key does not match"},
 	} {
 		words := strings.Fields(step.args)
@@ -122,7 +122,7 @@ func TestNobodyThere(t *testing.T) {
 	url := server.URL
 	server.Close()
 	r := run("HAWSER_ADMIN= "+url+",", "node", "ls")
-	if r.Code != command.ExitFailed || r.Stderr != "hawser: no node answers at "+url+": start one (hawser dev), or name another with --admin or HAWSER_ADMIN\n" {
+	if r.Code != command.ExitFailed || r.Stderr != "hawser: cannot connect to a node at "+url+"; start one with hawser dev, or select another with --admin or HAWSER_ADMIN\n" {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -26,7 +26,8 @@ func newConfigCheck(p command.Process) *cobra.Command {
 			"The check includes the node.env file in the same directory, the HAWSER_ environment variables,\n" +
 			"and all files that the configuration refers to.\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
-		Args: cobra.MaximumNArgs(1),
+		Example: "  hawser config check /etc/hawser/hawser.yml",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				s.File = args[0]
@@ -51,9 +52,10 @@ func newConfigCheck(p command.Process) *cobra.Command {
 
 func newConfigDefault() *cobra.Command {
 	return &cobra.Command{
-		Use:   "default",
-		Short: "Print a commented configuration file with all defaults",
-		Args:  cobra.NoArgs,
+		Use:     "default",
+		Short:   "Print a commented configuration file with all defaults",
+		Example: "  hawser config default > hawser.yml",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return config.WriteDefaults(cmd.OutOrStdout())
 		},

@@ -80,7 +80,7 @@ func TestStarterAPIKey(t *testing.T) {
 	if err := os.WriteFile(config.StarterAPIKey, []byte(config.DevAppKey), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if r := run("config", "starter", "--out", "third.yml"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "is not an API key") {
+	if r := run("config", "starter", "--out", "third.yml"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "does not contain an API key") {
 		t.Errorf("got %+v, want a weak key to be rejected", r)
 	}
 }

@@ -50,11 +50,11 @@ func TestFrontRefuses(t *testing.T) {
 		want string
 	}{
 		{[]string{"haproxy", "--node", "n1=10.0.0.1"}, "edge.balancer_listen is not set"},
-		{[]string{"apache", "--node", "n1=10.0.0.1"}, "want one of haproxy, nginx, envoy"},
-		{[]string{"haproxy", "--config", config, "--node", "n1"}, "want ID=ADDRESS"},
-		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1", "--node", "n1=10.0.0.2"}, "each id once"},
-		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1;x"}, "want an IP address or a host name"},
-		{[]string{"nginx", "--follow"}, "want --out"},
+		{[]string{"apache", "--node", "n1=10.0.0.1"}, "must be one of haproxy, nginx, envoy"},
+		{[]string{"haproxy", "--config", config, "--node", "n1"}, "must have the form ID=ADDRESS"},
+		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1", "--node", "n1=10.0.0.2"}, "a unique ID"},
+		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1;x"}, "must be an IP address or a host name"},
+		{[]string{"nginx", "--follow"}, "require --out"},
 		{[]string{"nginx", "--check", "/nowhere/nginx.conf"}, "no such file"},
 	} {
 		if r := run(append([]string{"front"}, tt.args...)...); r.Code != command.ExitUsage || !strings.Contains(r.Stderr, tt.want) {
@@ -104,7 +104,7 @@ func TestFrontFollow(t *testing.T) {
 	testkit.Eventually(t, "the file has the new weight", has(out, "load_balancing_weight: 80"))
 	testkit.Eventually(t, "the command has run again", has(ran, "run\nrun\nrun\n"))
 	(<-notified) <- os.Interrupt
-	if code := <-done; code != command.ExitOK || strings.Count(errs.String(), "trying again") != 1 {
+	if code := <-done; code != command.ExitOK || strings.Count(errs.String(), "retrying") != 1 {
 		t.Errorf("got %d, %s%s", code, &printed, &errs)
 	}
 }

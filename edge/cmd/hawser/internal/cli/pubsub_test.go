@@ -28,7 +28,7 @@ func TestPubAndSub(t *testing.T) {
 		stderr.Close()
 		exit <- code
 	}()
-	if lines := bufio.NewScanner(log); !lines.Scan() || !strings.Contains(lines.Text(), "subscribed to chat of demo") {
+	if lines := bufio.NewScanner(log); !lines.Scan() || !strings.Contains(lines.Text(), "subscribed to channel chat in tenant demo") {
 		t.Errorf("got %q, want that it has subscribed", lines.Text())
 	}
 	lines := bufio.NewScanner(out)
@@ -67,8 +67,8 @@ func TestVisitInVain(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"sub", "demo", "chat", "--url=ws://" + refusing}, command.ExitFailed, "connection refused: is the node up"},
-		{[]string{"pub", "demo", "chat", "hi", "--url=ws://" + refusing}, command.ExitFailed, "connection refused: is the node up"},
+		{[]string{"sub", "demo", "chat", "--url=ws://" + refusing}, command.ExitFailed, "connection refused; check that the node is running"},
+		{[]string{"pub", "demo", "chat", "hi", "--url=ws://" + refusing}, command.ExitFailed, "connection refused; check that the node is running"},
 		{[]string{"pub", "de mo", "chat", "hi"}, command.ExitUsage, `tenant "de mo"`},
 		{[]string{"pub", "demo", "chat", "hi", "--url=http://" + refusing}, command.ExitUsage, "want ws://"},
 		{[]string{"pub", "demo", "chat", "hi", "--token-file=testdata/files/empty"}, command.ExitUsage, "empty is empty"},

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,8 +16,6 @@ import (
 	"hawser/edge/cmd/hawser/internal/remote"
 	"hawser/edge/node/config"
 )
-
-var rewrite = flag.Bool("rewrite", false, "regenerate the command reference")
 
 const referenceIntro = `# Command reference
 

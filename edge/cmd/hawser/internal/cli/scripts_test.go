@@ -17,11 +17,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-var update = flag.Bool("update", false, "rewrite the scripts in testdata with what the commands print")
+var rewrite = flag.Bool("rewrite", false, "regenerate the scripts in testdata and the command reference")
 
 // TestScripts runs testdata/*.txt: each line "$ hawser …" is a command, what
 // follows is what it must print, "! " in front of standard error, and a last
-// "[exit N]" when it is not 0. Rewrite with -update and read the diff.
+// "[exit N]" when it is not 0. Rewrite with -rewrite and read the diff.
 func TestScripts(t *testing.T) {
 	eachScript(t, "testdata/*.txt", func(*testing.T, string) replayer { return replayer{run: run} })
 }
@@ -49,7 +49,7 @@ func eachScript(t *testing.T, pattern string, player func(t *testing.T, name str
 			}
 			t.Chdir(filepath.Join(files, "files")) // scripts name their files without a directory
 			got := player(t, name).replay(string(want))
-			if *update {
+			if *rewrite {
 				if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}

@@ -1,6 +1,7 @@
 package front
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"testing"
 	"time"
 )
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the files in deploy/front")
 
 // three are the nodes of deploy/front.
 func three() Plan {
@@ -28,7 +31,7 @@ func TestShipped(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := filepath.Join("../../../../../deploy/front", file)
-		if os.Getenv("HAWSER_REWRITE") != "" {
+		if *rewrite {
 			if err := os.WriteFile(path, []byte(got.String()), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -38,7 +41,7 @@ func TestShipped(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got.String() != string(want) {
-			t.Errorf("%s is not what hawser front %s writes: run HAWSER_REWRITE=1 go test ./edge/cmd/hawser/internal/front", path, kind)
+			t.Errorf("%s is not what hawser front %s writes: run go test ./edge/cmd/hawser/internal/front -rewrite", path, kind)
 		}
 		if found, err := Check(kind, got.String(), times); err != nil || found != nil {
 			t.Errorf("%s: got %v, %v", kind, found, err)
@@ -88,10 +91,10 @@ func TestRefused(t *testing.T) {
 	for _, tt := range []struct {
 		id, host, want string
 	}{
-		{"node 1", "10.0.0.1", "want an id"},
-		{"node-1", "10.0.0.1; include /etc/passwd", "want an IP address or a host name"},
-		{"node-1", "a\nserver evil 10.0.0.9:1", "want an IP address or a host name"},
-		{"node-1", "", "want an IP address or a host name"},
+		{"node 1", "10.0.0.1", "the ID must consist of"},
+		{"node-1", "10.0.0.1; include /etc/passwd", "must be an IP address or a host name"},
+		{"node-1", "a\nserver evil 10.0.0.9:1", "must be an IP address or a host name"},
+		{"node-1", "", "must be an IP address or a host name"},
 	} {
 		for _, kind := range Kinds {
 			err := Write(new(strings.Builder), kind, Plan{Nodes: []Node{{ID: tt.id, Host: tt.host}}})
@@ -115,16 +118,16 @@ func TestCheck(t *testing.T) {
 		kind, text string
 		want       []string
 	}{
-		"haproxy cuts what is healthy": {"haproxy", "defaults\n  timeout tunnel 30s # not 75s\n", []string{"line 2: timeout tunnel 30s cuts healthy clients: want more than edge.ping_interval 25s"}},
+		"haproxy cuts what is healthy": {"haproxy", "defaults\n  timeout tunnel 30s # not 75s\n", []string{"line 2: timeout tunnel 30s disconnects healthy clients: it must be greater than edge.ping_interval (25s)"}},
 		"haproxy, in milliseconds":     {"haproxy", "timeout  tunnel 60000", []string{"line 1: timeout tunnel 1m0s is less than edge.balancer_timeout 1m15s"}},
-		"haproxy, of the handshake":    {"haproxy", "timeout client 30s\ntimeout server 2m", []string{"line 1: timeout client 30s cuts"}},
-		"haproxy, none":                {"haproxy", "listen all", []string{"no timeout at all"}},
+		"haproxy, of the handshake":    {"haproxy", "timeout client 30s\ntimeout server 2m", []string{"line 1: timeout client 30s disconnects"}},
+		"haproxy, none":                {"haproxy", "listen all", []string{"no idle timeout is set"}},
 		"haproxy, a good one":          {"haproxy", "timeout client 30s\ntimeout tunnel 1h", nil},
-		"haproxy, no time":             {"haproxy", "timeout tunnel soon", []string{"line 1: timeout tunnel soon: want a time such as 75s"}},
-		"nginx by its defaults":        {"nginx", site, []string{"proxy_read_timeout (which is not set) 1m0s is less", "proxy_send_timeout (which is not set) 1m0s is less"}},
+		"haproxy, no time":             {"haproxy", "timeout tunnel soon", []string{"line 1: timeout tunnel soon: must be a duration such as 75s"}},
+		"nginx by its defaults":        {"nginx", site, []string{"proxy_read_timeout (not set) 1m0s is less", "proxy_send_timeout (not set) 1m0s is less"}},
 		"nginx, a good one":            {"nginx", site + "proxy_read_timeout 1h30m; proxy_send_timeout 3600;", nil},
 		"nginx for web pages":          {"nginx", "proxy_read_timeout 1d; proxy_send_timeout 1d; location / { proxy_pass http://nodes; }", []string{"Upgrade", "Connection upgrade", "proxy_http_version", "Host $http_host"}},
-		"nginx, commented out":         {"nginx", site + "proxy_read_timeout 1d;\n#proxy_send_timeout 1d;", []string{"proxy_send_timeout (which is not set)"}},
+		"nginx, commented out":         {"nginx", site + "proxy_read_timeout 1d;\n#proxy_send_timeout 1d;", []string{"proxy_send_timeout (not set)"}},
 		"haproxy repeats a POST":       {"haproxy", "timeout tunnel 1h\nretry-on conn-failure 503", []string{"disable-l7-retry"}},
 		"nginx repeats a POST":         {"nginx", site + "proxy_read_timeout 1d; proxy_send_timeout 1d; proxy_next_upstream error non_idempotent;", []string{"remove non_idempotent"}},
 		"envoy with default limits":    {"envoy", upgrades + "static_resources: {clusters: [{name: a}]}", []string{"cluster a refuses clients beyond 1024"}},
@@ -133,7 +136,7 @@ func TestCheck(t *testing.T) {
 		"envoy with another application": {"envoy", upgrades + "routes: [{match: {prefix: /ws/}, route: {cluster: a}}, {match: {prefix: /}, route: {cluster: b}}]\nstatic_resources: {clusters: [{name: a}, {name: b}]}",
 			[]string{"cluster a "}},
 		"envoy by its defaults":         {"envoy", "upgrade_configs: [{upgrade_type: websocket}]", nil},
-		"envoy, too short, no upgrades": {"envoy", "a: {stream_idle_timeout: 20s}", []string{"no WebSocket passes", "line 1: stream_idle_timeout 20s cuts"}},
+		"envoy, too short, no upgrades": {"envoy", "a: {stream_idle_timeout: 20s}", []string{"WebSocket upgrades fail", "line 1: stream_idle_timeout 20s disconnects"}},
 	} {
 		found, err := Check(tt.kind, tt.text, times)
 		if err != nil {

@@ -34,7 +34,8 @@ func newCertCA() *cobra.Command {
 		Long: "Create the CA of a cluster as DIR/ca.crt and DIR/ca.key. Use this command if you have no PKI of\n" +
 			"your own. Every node needs ca.crt as cluster.tls_ca_file. The file ca.key signs new\n" +
 			"certificates, so do not copy it to the nodes. Existing files are never overwritten.",
-		Args: cobra.ExactArgs(1),
+		Example: "  hawser cert ca ./pki",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := offline.NewCA(args[0], name, time.Now(), valid)
 			return printFiles(cmd.OutOrStdout(), files, err)

@@ -189,7 +189,8 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			"If the configuration has keys (from --config or HAWSER_AUTH_ variables), the token is verified\n" +
 			"as a node would verify it. The exit code is 0 if the token is valid, and 1 otherwise. Without\n" +
 			"keys, the signature is not verified, and the exit code is 0 if the token is well-formed.",
-		Args: cobra.MaximumNArgs(1),
+		Example: "  hawser token check --config hawser.yml < ann.token",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			token, err := readToken(cmd.InOrStdin(), args)
 			if err != nil {

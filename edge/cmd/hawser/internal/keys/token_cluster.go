@@ -30,7 +30,8 @@ func newTokenJoin(p command.Process) *cobra.Command {
 		Long: "Create a join token and print it. The token is shown only once, because the cluster stores only\n" +
 			"its SHA-256 hash. Pass it to the new node in cluster.join_token_file or\n" +
 			"HAWSER_CLUSTER_JOIN_TOKEN.",
-		Args: cobra.NoArgs,
+		Example: "  hawser token join --uses 3 --ttl 30m",
+		Args:    cobra.NoArgs,
 	}
 	f := cmd.Flags()
 	f.Uint32Var(&uses, "uses", 1, "number of times that the token can be used (0 means no limit)")

@@ -15,7 +15,7 @@ func TestReadsAvoidNodeWithoutLeader(t *testing.T) {
 	if r := majority.Run("cluster", "status", both); !strings.Contains(r.Stdout, "n1, leader") || r.Stderr != "" {
 		t.Errorf("cluster status: got %+v, want the view of the leader", r)
 	}
-	if r := majority.Run("node", "ls", "--admin="+minority.URLs[1], "--timeout=1m"); r.Code != 0 || !strings.Contains(r.Stderr, "the view of n2") {
+	if r := majority.Run("node", "ls", "--admin="+minority.URLs[1], "--timeout=1m"); r.Code != 0 || !strings.Contains(r.Stderr, "the state of n2") {
 		t.Errorf("node ls: got %+v, want a warning that names n2", r)
 	}
 }

@@ -54,7 +54,7 @@ func TestDrainWaitRelayed(t *testing.T) {
 	look(moving, 2*relayedPolls)
 	look(left, relayedPolls-1)
 	line, last, err := d.recordProgress(&left)
-	if !last || err != nil || !strings.Contains(line, "7 moved. 2 clients still come through it") {
+	if !last || err != nil || !strings.Contains(line, "(7 moved), but it still relays 2 clients") {
 		t.Errorf("got %q, %v, %v", line, last, err)
 	}
 }
@@ -63,7 +63,7 @@ func TestDrainWaitRelayed(t *testing.T) {
 func TestDrainWaitCancelled(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	for _, end := range []struct{ verb, want string }{
-		{"undrain", "the drain of n3 was cancelled: it is active again"},
+		{"undrain", "the drain of n3 was canceled; the node is active again"},
 		{"down", "n3 went down before it was empty"},
 	} {
 		done := make(chan commandtest.Result, 1)

@@ -19,7 +19,7 @@ func TestSnapshotFiles(t *testing.T) {
 		want string
 	}{
 		{"raft snapshot save " + file, command.ExitOK, "bytes"},
-		{"raft snapshot save " + file, command.ExitUsage, "is there already"},
+		{"raft snapshot save " + file, command.ExitUsage, "already exists"},
 		{"node weight n2 7", command.ExitOK, "ok"},
 		{"raft restore " + file, command.ExitUsage, "--yes"},
 		{"raft restore --yes " + file, command.ExitOK, "ok"},

@@ -44,6 +44,7 @@ func newClusterRestart(p command.Process) *cobra.Command {
 			"increases the jitter of client round trips. You can also stop it with Ctrl-C. In both cases, it\n" +
 			"prints how to continue.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
+		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart node-2 node-3",
 	}
 	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the order without restarting any node")
 	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot tolerate a failure; may disconnect clients")

@@ -26,10 +26,10 @@ func TestClusterRestart(t *testing.T) {
 		t.Fatalf("got %+v", r)
 	}
 	rest := r.Stdout
-	for _, want := range []string{"in this order: n2, n1\n", "n2 is empty", "n2 is back after ", "test → newer\n", "n1 is empty", "n1 is back after ", "rebalancing: ", "every node has its share", "done"} {
+	for _, want := range []string{"restart order: n2, n1\n", "n2 is empty", "n2 restarted in ", "test → newer\n", "n1 is empty", "n1 restarted in ", "rebalancing: ", "sessions are balanced", "done"} {
 		_, after, found := strings.Cut(rest, want)
 		if !found {
-			t.Fatalf("no %q, or not in this order, in:\n%s", want, r.Stdout)
+			t.Fatalf("no %q, or not restart order, in:\n%s", want, r.Stdout)
 		}
 		rest = after
 	}
@@ -87,7 +87,7 @@ func TestRestartStopsForItsRelease(t *testing.T) {
 		}
 	}
 	err := (&restart{restarted: true}).withResumeAdvice(errJitters, []string{"n1", "n2", "n3"}).Error()
-	if !strings.Contains(err, "hawser cluster restart --force n2 n3") || !strings.Contains(err, "former program") || strings.Contains(err, "undrain") {
+	if !strings.Contains(err, "hawser cluster restart --force n2 n3") || !strings.Contains(err, "previous binary") || strings.Contains(err, "undrain") {
 		t.Errorf("after n1: got %q", err)
 	}
 	if err = (&restart{}).withResumeAdvice(errJitters, []string{"n2", "n3"}).Error(); !strings.Contains(err, "--force n2 n3") || !strings.Contains(err, "hawser node undrain n2") {
@@ -104,7 +104,7 @@ func TestRestartGoesOn(t *testing.T) {
 	}{
 		{false, []string{"n1", "n2"}, "hawser cluster restart n1 n2\n"},
 		{true, []string{"n1", "n2"}, "hawser cluster restart n2"},
-		{true, []string{"n2"}, "was the last one"},
+		{true, []string{"n2"}, "no other nodes remain"},
 	} {
 		x := &restart{restarted: test.again}
 		if got := x.withResumeAdvice(command.ErrInterrupted, test.left).Error(); !strings.Contains(got, "stopped at "+test.left[0]+": interrupted\n") || !strings.Contains(got, test.want) {

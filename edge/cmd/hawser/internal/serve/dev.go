@@ -40,6 +40,8 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			"4223, ... for NATS. Press Ctrl-C once to drain and stop all nodes, or twice to stop immediately.\n\n" +
 			"To run a second cluster on the same machine, give it a different --node.data_dir, --edge.listen,\n" +
 			"--admin.listen, --nats.listen and --cluster.listen.",
+		Example: "  hawser dev\n" +
+			"  hawser dev --nodes 1 --config hawser.yml",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if nodes < 1 || nodes > maxDevNodes {

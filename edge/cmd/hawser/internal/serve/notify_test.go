@@ -104,7 +104,7 @@ func TestWatchdogOfHungNode(t *testing.T) {
 	boss := findSupervisor([]string{environ}, slog.New(slog.DiscardHandler))
 	defer boss.close()
 	boss.notifyWatchdog(hung{newFakeNode()})
-	if before := s.want(t, "STATUS=Hangs: stuck"); len(before) > 0 {
+	if before := s.want(t, "STATUS=Unresponsive: stuck"); len(before) > 0 {
 		t.Errorf("got %q, want no sign of life", before)
 	}
 	boss.notifyWatchdog(newFakeNode())
@@ -130,7 +130,7 @@ func TestWatchdogEvery(t *testing.T) {
 // TestSupervisorIsGone: what cannot be said is logged once, and the node serves.
 func TestSupervisorIsGone(t *testing.T) {
 	r := start(t, []string{"NOTIFY_SOCKET=" + filepath.Join(t.TempDir(), "nobody")}, "serve", anonymous)
-	r.LogLine(t, "the supervisor cannot be told")
+	r.LogLine(t, "cannot connect to the systemd notification socket")
 	close(r.node.started)
 	r.Signals <- syscall.SIGTERM
 	r.node.drained <- nil
@@ -145,7 +145,7 @@ func TestSupervisorIsGone(t *testing.T) {
 	s.conn.Close()
 	boss.stopping()
 	boss.notifyWatchdog(newFakeNode())
-	if n := strings.Count(logged.String(), "the supervisor was not told"); n != 1 {
+	if n := strings.Count(logged.String(), "cannot send notification to systemd"); n != 1 {
 		t.Errorf("said %d times, want once: %s", n, logged.String())
 	}
 }

@@ -36,7 +36,8 @@ func newReady(p command.Process) *cobra.Command {
 			"check in the container image, which has no shell or curl.\n\n" +
 			"While NATS is unavailable, a node is not ready but keeps its clients. If your orchestrator\n" +
 			"replaces unhealthy containers, as Docker Swarm does, use --live.",
-		Args: cobra.NoArgs,
+		Example: "  hawser ready --config /etc/hawser/hawser.yml",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if listen != "" {
 				s.Flags["admin.listen"] = listen

@@ -55,6 +55,8 @@ func newServe(p command.Process, open opener) *cobra.Command {
 			"The exit code is 78 if the configuration or a flag is invalid, in which case a restart will not\n" +
 			"help. It is 1 if the node failed, 2 after a crash, and 75 if hawser cluster restart stopped the\n" +
 			"node.",
+		Example: "  hawser serve --config /etc/hawser/hawser.yml\n" +
+			"  hawser serve --config hawser.yml --edge.listen :8080 --node.log_level debug",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := s.Load()

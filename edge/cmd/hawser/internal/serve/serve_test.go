@@ -102,7 +102,7 @@ func TestTermDrainsAndExitsZero(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, os.Interrupt} {
 		r := start(t, nil, "serve", anonymous)
 		r.Signals <- sig
-		r.LogLine(t, "told to stop; a second signal stops at once")
+		r.LogLine(t, "shutting down; send a second signal to stop immediately")
 		<-r.node.draining
 		r.node.drained <- nil
 		if code := r.Wait(); code != command.ExitOK {
@@ -129,7 +129,7 @@ func TestInterruptTwice(t *testing.T) {
 func TestSecondSignalKills(t *testing.T) {
 	r := start(t, nil, "serve", anonymous)
 	r.Signals <- syscall.SIGTERM
-	r.LogLine(t, "told to stop")
+	r.LogLine(t, "shutting down; send")
 	<-r.node.draining
 	r.Signals <- syscall.SIGTERM
 	<-r.node.killed
@@ -229,7 +229,7 @@ func TestDevSaysWhereToGo(t *testing.T) {
 	text := strings.Join(banner, "\n")
 	for _, want := range []string{
 		"http://127.0.0.1:1/\n", "ws://127.0.0.1:1/ws/demo", "nats://127.0.0.1:3\n", "http://127.0.0.1:2/readyz",
-		"No token is needed", "pub zz.pub.demo.chat", "/dev/tcp/127.0.0.1/3",
+		"clients need no token", "pub zz.pub.demo.chat", "/dev/tcp/127.0.0.1/3",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the banner has no %q:\n%s", want, text)

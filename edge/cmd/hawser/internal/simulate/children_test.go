@@ -70,7 +70,7 @@ func TestChildren(t *testing.T) {
 	if id != "I12" || !strings.Contains(first.Text, "a nil map, say") || answers[2].Replay != "hawser sim run x.sim --seed 2" {
 		t.Errorf("the panic: %s %q, replay %q", id, first.Text, answers[2].Replay)
 	}
-	if !strings.Contains(answers[4].Void, "no answer in time") || !strings.Contains(said.String(), "playBadly") {
+	if !strings.Contains(answers[4].Void, "timed out waiting for a result") || !strings.Contains(said.String(), "playBadly") {
 		t.Errorf("the hang: %q, and what was printed has no stack of it:\n%s", answers[4].Void, said.String())
 	}
 }

@@ -50,6 +50,10 @@ func newFleet(p command.Process) *cobra.Command {
 			"counts. The results are estimates, and are the same for the same seed.\n\n" +
 			"Pass your hawser.yml and change one parameter at a time. Modeling a week with 1.27 million\n" +
 			"connections takes about a minute. A week with 1000 nodes takes about an hour.",
+		Example: "  hawser sim fleet --conns 1.27M --nodes 32 --days 7\n" +
+			"  hawser sim fleet --clients lab --seeds 20\n" +
+			"  hawser sim fleet --config hawser.yml --moves off\n" +
+			"  hawser sim fleet --clients lab --storm 1 --accept-rate 500 --days 1 -o html > storm.html",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}

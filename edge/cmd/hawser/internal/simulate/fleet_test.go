@@ -63,7 +63,7 @@ func TestSimFleet_Config(t *testing.T) {
 // TestSimFleet_Usage: what is wrong is said, and nothing is run.
 func TestSimFleet_Usage(t *testing.T) {
 	for want, args := range map[string][]string{
-		"want on or off":                  {"--moves", "maybe"},
+		"must be on or off":               {"--moves", "maybe"},
 		"did you mean \"mobile\"?":        {"--clients", "mobil"},
 		"want 1 to 2000":                  {"--nodes", "0"},
 		"want at most 396000":             {"--conns", "1M"},

@@ -28,6 +28,8 @@ func newList() *cobra.Command {
 		Long: "List the built-in scenarios with the tiers that they run on and the guarantee that each one\n" +
 			"tests. With NAME, print the scenario's source. The guarantee IDs P1 to P9 are defined in\n" +
 			"deploy/manual/reference/guarantees.md.",
+		Example: "  hawser sim ls\n" +
+			"  hawser sim ls rolling-deploy > my.sim",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {

@@ -132,15 +132,15 @@ func TestSimRun(t *testing.T) {
 		{"run stuck.sim", 2, []string{"no room for two"}},
 		{"run dear.sim", 3, []string{"recovered >= 2"}},
 		{"run calm.sim dear.sim grim.sim", 1, []string{"ok: calm", "BUDGET MISSED: dear", "BROKEN: grim"}},
-		{"run fickle.sim", 4, []string{"does not repeat itself"}},
+		{"run fickle.sim", 4, []string{"is not reproducible"}},
 		{"run calm.sim --tier S3", 2, []string{"nothing runs tier S3"}},
 		{"run calm.sim --tier S9", 2, []string{`no tier "S9"`}},
 		{"run clam.sim", 2, []string{"no file clam.sim"}},
 		{"run calm.sim -o htlm", 2, []string{`did you mean "html"?`}},
 		{"run calm.sim -o html", 0, []string{"<html"}},
-		{"run calm.sim --seeds 2 --trace t", 2, []string{"want one scenario and one seed"}},
+		{"run calm.sim --seeds 2 --trace t", 2, []string{"require a single scenario and a single seed"}},
 		{"soak . --seeds 40", 1, []string{"NOT REPEATABLE: fickle", "VOID: stuck, tier S1, 40 seeds", "BUDGET MISSED: dear, tier S1, 40 seeds", "ok: calm"}},
-		{"soak .", 2, []string{"want --seeds or --for"}},
+		{"soak .", 2, []string{"either --seeds or --for is required"}},
 		{"soak . --for 1ns", 2, []string{"VOID: calm, tier S1, 0 seeds"}},
 		{"shrink calm.sim", 1, []string{"nothing to shrink"}},
 	} {
@@ -172,7 +172,7 @@ func TestSimSoakStops(t *testing.T) {
 	}
 }
 
-// TestSimInterrupted wants nobody to take what was not played for a success.
+// TestSimInterrupted wants nobody to take what was not run for a success.
 func TestSimInterrupted(t *testing.T) {
 	for _, test := range []struct {
 		words string
@@ -180,9 +180,9 @@ func TestSimInterrupted(t *testing.T) {
 		want  string
 	}{
 		{"run calm.sim", 0, "interrupted: "},
-		{"run calm.sim --seeds 5 -j 1", 2, "VOID: calm, tier S1, 2 seeds, 3 not played"},
-		{"run calm.sim calm.sim -j 1", 1, "VOID: calm, tier S1, 0 seeds, 1 not played"},
-		{"soak . --seeds 5 -j 1", 2, "VOID: calm, tier S1, 2 seeds, 3 not played"},
+		{"run calm.sim --seeds 5 -j 1", 2, "VOID: calm, tier S1, 2 seeds, 3 not run"},
+		{"run calm.sim calm.sim -j 1", 1, "VOID: calm, tier S1, 0 seeds, 1 not run"},
+		{"soak . --seeds 5 -j 1", 2, "VOID: calm, tier S1, 2 seeds, 3 not run"},
 		{"soak . --for 1h -j 1", 2, "interrupted: "},
 	} {
 		t.Run(test.words, func(t *testing.T) {
@@ -231,8 +231,8 @@ func TestSimSettings(t *testing.T) {
 	for text, want := range map[string]string{
 		quick: "ok: quick",
 		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 1m\n":     "ok: slow",
-		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 40s\n":    "x.sim:2:5: edge.pong_timeout 50s: want below edge.ping_interval 40s",
-		"scenario quick\nset edge.ping_interval 5s\n":                               "edge.pong_timeout 10s: want below edge.ping_interval 5s",
+		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 40s\n":    "x.sim:2:5: edge.pong_timeout 50s: must be less than edge.ping_interval (40s)",
+		"scenario quick\nset edge.ping_interval 5s\n":                               "edge.pong_timeout 10s: must be less than edge.ping_interval (5s)",
 		"scenario odd\nset edge.ping_interval soon\nset edge.pingpong_timeout 3s\n": "x.sim:2:5: edge.ping_interval: ",
 	} {
 		got := sims(t, map[string]string{"x.sim": text}, "run", "x.sim")
