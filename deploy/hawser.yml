@@ -1,393 +1,418 @@
-# hawser.yml: every setting of a hawser node, with its default. Remove what you do not
-# change; a key that is not here does not exist, and a typo is refused with its line.
+# hawser.yml: all settings of a hawser node, with their defaults. You can remove the
+# keys that you do not change. Unknown keys are rejected.
 #
-# A flag (--edge.listen) wins over the environment (HAWSER_EDGE_LISTEN), which wins over
-# this file, which wins over the default. An empty environment variable counts as not
-# set. Durations are written 10s, 250ms or 2m; sizes 65536, 64KiB or 1MiB. ${VARIABLES}
-# are not expanded here: set the environment variable of the key instead, or for a
-# secret its _file key.
+# Flags (--edge.listen) override environment variables (HAWSER_EDGE_LISTEN), which
+# override this file. An empty environment variable is treated as unset. Write durations
+# as 10s, 250ms or 2m, and sizes as 65536, 64KiB or 1MiB. ${VARIABLES} are not expanded
+# in this file. Use the key's environment variable instead, or the _file key for a
+# secret.
 #
-# Keys marked (live) change when the process gets SIGHUP; the others need a restart.
+# Keys marked (live) are reloaded on SIGHUP. All other keys require a restart.
 #
-# One thing has to be filled in: who may connect, in section auth. "hawser config check
-# FILE" says what is wrong with a file.
+# Only the auth section is required. Run "hawser config check FILE" to validate a file.
+# The full reference is in deploy/manual/reference/configuration.md.
 
-# The process: its name, its directory, its log, how it stops.
+# Configures the process: its name, data directory, logging and shutdown.
 node:
-  # The node's name in NATS subjects, logs and metrics: letters, digits, _ and -, unique
-  # in the cluster. Empty means the name that data_dir has from an earlier start, or
-  # else the host name with every other character replaced by -. So do not copy a
-  # data_dir to another machine.
+  # The node's name in NATS subjects, logs and metrics. It must be unique in the cluster
+  # and may contain letters, digits, underscores and hyphens. If it is empty, the node
+  # reuses the name stored in data_dir, so do not copy that directory to another
+  # machine. On the first start, it uses the host name with unsupported characters
+  # replaced by hyphens.
   id: ""
-  # The directory of the embedded NATS server's streams. Default ./hawser-data. Relative
-  # paths, here and below, start at the working directory of the process; a file that is
-  # not there is read beside this configuration. One directory serves one node at a
-  # time.
+  # The directory for the node's cluster state and the embedded NATS server's streams.
+  # Default ./hawser-data. A relative path is resolved from the working directory. Only
+  # one node can use a directory at a time.
   data_dir: ./hawser-data
-  # What operators call the release that this node runs. Nodes of one release are
-  # compared with the others: one that makes clients answer late is named, and gets
-  # fewer of them. Empty means the version of the program. Set it where a release is
-  # more than hawser, such as v0.2.0-kernel-6.18.
+  # A label for the software release that this node runs. Empty means the hawser
+  # version. The cluster compares releases with each other; if clients respond slowly on
+  # one release, the cluster reports it and sends it fewer clients. Set the label if a
+  # release includes more than hawser, as in v0.2.0-kernel-6.18.
   release: ""
-  # The lowest level that is logged. Default info. At info a line is something to act on
-  # or to date an incident by; debug logs each connection, and each handshake and
-  # command that is refused. Accepts debug, info, warn or error. (live)
+  # The minimum level of log messages. Default info. At info, the node logs only events
+  # that need action or that help to reconstruct an incident. At debug, it also logs
+  # every connection and every rejected handshake or command. Accepts debug, info, warn
+  # or error. (live)
   log_level: info
-  # How log lines look. Default json. text is for people at a terminal. Accepts json or
-  # text.
+  # The format of log messages. Default json. Use text for reading in a terminal.
+  # Accepts json or text.
   log_format: json
-  # How long a stop may take: connections are told to come back elsewhere and closed
-  # within it. Default 30s. Longer spreads the reconnects; it must stay below the
-  # supervisor's own kill timeout. Accepts 0s to 1h. (live)
+  # The time limit for a graceful shutdown. Default 30s. Within this time, the node asks
+  # its clients to reconnect to other nodes and closes their connections. A longer
+  # timeout spreads out the reconnects. Keep it below the supervisor's kill timeout.
+  # Accepts 0s to 1h. (live)
   drain_timeout: 30s
-  # How many connections a draining node closes per second. 0 means 200, so that a node
-  # with few clients stops soon. A rate that cannot finish in drain_timeout is raised
-  # until it can. Accepts 0 to 1000000. (live)
+  # The number of connections that a draining node closes per second. 0 means 200, which
+  # lets a node with few clients stop quickly. The node raises the rate if necessary to
+  # finish within drain_timeout. Accepts 0 to 1000000. (live)
   drain_rate: 0
-  # Says that the process is started again whenever it ends, as by the restart policy of
-  # its container: hawser cluster restart needs that. Default false. Under systemd a
-  # node knows it by itself.
+  # Declares that a supervisor restarts the process whenever it exits. Default false.
+  # Set it if you use a container restart policy, because hawser cluster restart depends
+  # on it. The node detects systemd automatically.
   supervised: false
 
-# The WebSocket side: where clients connect and what each may use.
+# Configures the client listener and the limits that apply to clients.
 edge:
-  # The address that clients connect to. Default 127.0.0.1:8080. Use :8080 for all
-  # interfaces; port 0 picks a free one.
+  # The address that clients connect to. Default 127.0.0.1:8080. Use :8080 to listen on
+  # all interfaces. Port 0 selects a free port.
   listen: 127.0.0.1:8080
-  # How sockets are read. Default auto. poll serves plain TCP on Linux with one epoll
-  # loop per CPU, at a tenth of the memory; goroutine reads each connection on a
-  # goroutine of its own, and is for TLS in this process and other systems. auto takes
-  # poll where it can. Accepts auto, poll or goroutine.
+  # Selects how the node reads client sockets. Default auto. The poll engine uses one
+  # epoll loop per CPU and needs far less memory, but supports only plain TCP on Linux.
+  # The goroutine engine uses one goroutine per connection and also supports TLS and
+  # other operating systems. With auto, the node uses poll whenever it can. Accepts
+  # auto, poll or goroutine.
   engine: auto
-  # The web pages that may connect, such as https://app.example.org;
-  # https://*.example.org allows its subdomains. Empty allows only pages of the same
-  # host. loopback allows pages of the visitor's own machine, on any port, and file://
-  # allows Electron and Cordova apps. "*" allows every site, and so does null, because
-  # any site can embed a sandboxed frame; both are unsafe if a cookie identifies the
-  # user. Clients that send no Origin header, as programs do, always pass. (live)
+  # The origins of the web pages that may connect, such as https://app.example.org. The
+  # pattern https://*.example.org allows subdomains. If the list is empty, only pages
+  # from the same host may connect. The entry loopback allows pages served from the
+  # visitor's own machine on any port, and file:// allows Electron and Cordova apps. The
+  # entry "*" allows every site. So does null, because any site can embed a sandboxed
+  # frame. Both are unsafe if a cookie identifies the user. Clients that send no Origin
+  # header, such as non-browser programs, are always allowed. (live)
   origins: []
-  # Whether commands for an event stream, the SDKs' fallback without WebSocket, must
-  # carry the stream's secret. Default optional, which also accepts SDKs of release 0.1.
-  # They identify a stream only by its URL, so a reader of a proxy's access log can act
-  # as their user. Set required when hawser_edge_stream_commands_total{kind="name"} no
-  # longer increases. Accepts optional or required.
+  # Selects whether commands for an event stream (SSE) must carry the stream's secret.
+  # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
+  # The value optional also accepts SDKs from release 0.1, which identify a stream only
+  # by its URL, so anyone who can read a proxy's access log can act as their user.
+  # Switch to required once hawser_edge_stream_commands_total{kind="name"} stops
+  # increasing. Accepts optional or required.
   stream_secret: optional
-  # How long a client may take to send its HTTP request. Default 5s. It ends slowloris
-  # connections (RFC 9110 §15.5.9, 408). Accepts 100ms to 1m.
+  # The time limit for a client to send its HTTP request. Default 5s. It protects
+  # against slowloris attacks; a slower client gets status 408. Accepts 100ms to 1m.
   header_timeout: 5s
-  # The largest HTTP request, line and headers together. Default 24KiB. Larger gets 431.
-  # A token in a header counts, and cookies of the same site. Accepts 1KiB to 1MiB.
+  # The maximum size of an HTTP request line and its headers. Default 24KiB. A larger
+  # request gets status 431. Tokens in headers and the site's cookies count toward the
+  # limit. Accepts 1KiB to 1MiB.
   max_header_bytes: 24KiB
-  # How long a client may take from the upgrade to a finished connect command. Default
-  # 10s. Then it is closed with 4440. Accepts 1s to 5m.
+  # The time limit for a client to complete the connect command after the upgrade.
+  # Default 10s. A slower client is closed with code 4440. Accepts 1s to 5m.
   connect_timeout: 10s
-  # How long a connection may be silent before the server pings it. Default 25s. Shorter
-  # costs phones battery; longer lets idle connections be cut by balancers and NATs,
-  # many of which do so at 60s. Accepts 100ms to 10m.
+  # How long a connection can be idle before the server sends a ping. Default 25s. A
+  # shorter interval drains phone batteries. A longer interval risks the idle timeouts
+  # of load balancers and NAT gateways, which are often 60s. Accepts 100ms to 10m.
   ping_interval: 25s
-  # How long after a ping a client may stay silent before it is closed with 4408.
-  # Default 10s. Shorter finds dead peers sooner; longer forgives phones in tunnels.
-  # Must be below ping_interval. Accepts 50ms to 5m.
+  # How long the server waits for a response to a ping. Default 10s. After that, it
+  # closes the connection with code 4408. A shorter timeout detects dead connections
+  # sooner, and a longer one tolerates brief losses of mobile signal. It must be less
+  # than ping_interval. Accepts 50ms to 5m.
   pong_timeout: 10s
-  # How long the server waits for the client's close frame, and for the last bytes to
-  # leave, before it cuts the TCP connection. Default 5s. Accepts 100ms to 1m.
+  # How long the server waits for the close handshake before it closes the TCP
+  # connection. Default 5s. This includes the time to send any remaining data. Accepts
+  # 100ms to 1m.
   close_timeout: 5s
-  # The largest message that a client may send, all its fragments together. Default
-  # 64KiB. Larger is closed with 1009. Accepts 128B to 64MiB.
+  # The maximum size of a client message, including all of its fragments. Default 64KiB.
+  # A larger message closes the connection with code 1009. Accepts 128B to 64MiB.
   max_message_bytes: 64KiB
-  # The largest single frame that a client may send. 0 means max_message_bytes, and it
-  # cannot be above it. Accepts 0B to 64MiB.
+  # The maximum size of a single WebSocket frame from a client. It cannot exceed
+  # max_message_bytes. 0 means max_message_bytes. Accepts 0B to 64MiB.
   max_frame_bytes: 0B
-  # Offers permessage-deflate (RFC 7692) to clients. Default off. on saves most of the
-  # bytes of long JSON messages; each publication is compressed once for all its readers
-  # of a protocol, at a few µs per KiB. Accepts off or on.
+  # Enables permessage-deflate (RFC 7692) for clients that support it. Default off. It
+  # greatly reduces the size of long JSON messages. Each publication is compressed once
+  # for all subscribers that use the same protocol. Accepts off or on.
   compression: "off"
-  # How long a message must be to be compressed. Default 512B. Shorter ones gain too
-  # little. Accepts 0B to 64MiB.
+  # The minimum size of a message that is compressed. Default 512B. Compressing shorter
+  # messages saves little. Accepts 0B to 64MiB.
   compression_min_bytes: 512B
-  # How many connections this node accepts; more get 503. Default 100000. 0 means as
-  # many as the limit of open files (ulimit -n) has room for, which is the most in any
-  # case. Each takes one file; a quarter of a small limit, and 1000 of a large one, are
-  # kept for NATS, operators and the disk. Accepts 0 to 10000000. (live)
+  # The maximum number of client connections on this node. Default 100000. Further
+  # clients get status 503. The open file limit (ulimit -n) always caps this number, and
+  # 0 means that it is the only limit. Each connection uses one file descriptor. The
+  # node reserves a quarter of the descriptors, up to 1000, for NATS, the admin API and
+  # files. Accepts 0 to 10000000. (live)
   max_connections: 100000
-  # How many connections one client address may hold; more get 429. 0 is no limit.
-  # Offices and mobile carriers put thousands of users behind one address, and a
-  # balancer in front puts all of them, unless proxy_protocol_from or forwarded_from has
-  # it. Accepts 0 to 10000000. (live)
+  # The maximum number of connections from one IP address. Further connections get
+  # status 429. 0 means no limit. Offices and mobile carriers can put thousands of users
+  # behind one address. Behind a load balancer, all clients share its address unless you
+  # list it in proxy_protocol_from or forwarded_from. Accepts 0 to 10000000. (live)
   max_connections_per_ip: 0
-  # How many new connections per second this node takes; more get 503 with Retry-After.
-  # Default 2000. 0 is no limit. It keeps a reconnect storm from starving the
-  # connections that are up. Accepts 0 to 1000000. (live)
+  # The maximum number of new connections per second on this node. Default 2000. Excess
+  # connections get status 503 with a Retry-After header. 0 means no limit. The limit
+  # keeps a reconnect storm from starving established connections. Accepts 0 to 1000000.
+  # (live)
   accept_rate: 2000
-  # How many new connections may come at once before accept_rate bites. Default 2000.
-  # Accepts 1 to 1000000. (live)
+  # The number of new connections allowed in a burst before accept_rate applies. Default
+  # 2000. Accepts 1 to 1000000. (live)
   accept_burst: 2000
-  # The addresses or networks of balancers that send a PROXY protocol header of version
-  # 1 or 2, such as 10.0.0.0/8. They must send it, and limits per address then count the
-  # client it names. Empty means none.
+  # The addresses or networks of load balancers that send a PROXY protocol header, such
+  # as 10.0.0.0/8. Versions 1 and 2 are supported. Connections from these addresses must
+  # start with the header, and per-address limits apply to the client address in it.
   proxy_protocol_from: []
-  # The addresses or networks of HTTP proxies in front, such as 127.0.0.1 for nginx,
-  # Caddy or Apache on this machine. Their X-Forwarded-For header names the client, for
-  # limits per address, logs and hooks. Empty means none: then that header counts for
-  # nothing, as any client could write it.
+  # The addresses or networks of trusted HTTP proxies. For example, use 127.0.0.1 for
+  # nginx, Caddy or Apache on the same machine. The node uses their X-Forwarded-For
+  # header as the client address in limits, logs and hooks. It ignores the header from
+  # any other address, because clients can forge it.
   forwarded_from: []
-  # After how long the balancer in front cuts a silent connection. Default 0s, for none.
-  # It must be above ping_interval and pong_timeout together, or it cuts before a ping
-  # can find dead clients. Accepts 0s to 24h.
+  # The idle timeout of the load balancer in front of the node. Default 0s, which means
+  # none. It must be greater than ping_interval plus pong_timeout, or the load balancer
+  # closes idle connections before the node can check them. Accepts 0s to 24h.
   balancer_timeout: 0s
-  # Where balancers ask how this node is and how much it takes, such as :8091: HAProxy
-  # by an agent check, others by HTTP or gRPC health checks. Envoy and gRPC clients
-  # follow the ring there by xDS. Empty means nowhere. It needs no token and tells
-  # nothing secret; let a firewall pass it from the balancers. hawser front writes their
-  # configuration.
+  # The address at which load balancers query the node's health and weight, such as
+  # :8091. Empty disables it. It serves HAProxy agent checks, HTTP and gRPC health
+  # checks, and xDS for Envoy and gRPC clients. It requires no token and exposes no
+  # secrets. Allow the load balancers to reach it through your firewall, and generate
+  # their configuration with hawser front.
   balancer_listen: ""
-  # How many commands per second one connection may send. Default 100. 0 is no limit.
-  # Above it commands get error 429, and a client that goes on is closed with 4429.
-  # Accepts 0 to 1000000.
+  # The maximum number of commands per second on one connection. Default 100. 0 means no
+  # limit. Excess commands get error 429, and a client that keeps exceeding the limit is
+  # closed with code 4429. Accepts 0 to 1000000.
   rate_messages: 100
-  # How many commands may come at once before rate_messages bites. Default 200.
-  # Reconnecting clients subscribe to all their channels at once. Accepts 1 to 1000000.
+  # The number of commands allowed in a burst before rate_messages applies. Default 200.
+  # Allow for reconnecting clients, which subscribe to all of their channels at once.
+  # Accepts 1 to 1000000.
   rate_burst: 200
-  # How many bytes per second one connection may send. Default 1MiB. 0 is no limit. Two
-  # seconds' worth may come at once; above it commands get error 429, as with
-  # rate_messages. Accepts 0B to 1GiB.
+  # The maximum number of bytes per second that one connection may send. Default 1MiB. 0
+  # means no limit. A burst may use two seconds of the allowance. Excess commands get
+  # error 429, as with rate_messages. Accepts 0B to 1GiB.
   rate_bytes: 1MiB
-  # How much may wait for one client that reads slowly before the slow rule of the
-  # channel applies: by default it is closed with 4413. Default 256KiB. More forgives
-  # slow phones and costs memory only while they lag. At least max_message_bytes.
-  # Accepts 4KiB to 1GiB.
+  # The maximum size of the send queue of one connection. Default 256KiB. At the limit,
+  # the channel rule's slow policy applies, which by default closes the connection with
+  # code 4413. A larger queue tolerates slower clients and uses memory only while they
+  # lag. It must be at least max_message_bytes. Accepts 4KiB to 1GiB.
   outbox_bytes: 256KiB
-  # How much may wait for all slow clients together before those with the most waiting
-  # give way: what their channels' slow rule lets go is dropped, others are closed with
-  # 4413. Default 256MiB. A message counts once for each client that it waits for, so
-  # memory stays below it. Accepts 4KiB to 1TiB.
+  # The maximum total size of all send queues on this node. Default 256MiB. At the
+  # limit, the slow policy is applied to the clients with the longest queues, which
+  # either drops publications or closes the connection with code 4413. A message counts
+  # once for each queue that holds it, so actual memory use is lower. Accepts 4KiB to
+  # 1TiB.
   outbox_total_bytes: 256MiB
-  # How much may wait for one client beside outbox_bytes while it gets what it missed of
-  # channels with history. Default 1MiB. A subscription that would need more is answered
-  # with recovered false. Accepts 0B to 1GiB.
+  # The extra send queue space for a client that is recovering missed publications.
+  # Default 1MiB. It is in addition to outbox_bytes. If a subscription needs more, the
+  # subscribe reply has recovered set to false. Accepts 0B to 1GiB.
   recovery_bytes: 1MiB
-  # How many publications a client may have missed of one channel and still get them.
-  # Default 1000. A client that missed more is answered with recovered false. Accepts 1
-  # to 1000000.
+  # The maximum number of missed publications that a client can recover in one channel.
+  # Default 1000. If the client missed more, the subscribe reply has recovered set to
+  # false. Accepts 1 to 1000000.
   recovery_messages: 1000
-  # How much of the last minute of one channel with history stays in memory, for clients
-  # that come back. Default 1MiB. What is older, or does not fit, is asked of NATS.
-  # Accepts 0B to 1GiB.
+  # The size of the in-memory history cache of one channel. Default 1MiB. The cache
+  # holds up to the last minute of publications for reconnecting clients. Anything else
+  # is read from NATS. Accepts 0B to 1GiB.
   hot_bytes: 1MiB
-  # The same for all channels together; beyond it the channel that has been quiet
-  # longest gives way. Default 64MiB. At least hot_bytes. Accepts 0B to 1TiB.
+  # The total size of the history caches of all channels. Default 64MiB. At the limit,
+  # the channel that has been idle longest is evicted. It must be at least hot_bytes.
+  # Accepts 0B to 1TiB.
   hot_total_bytes: 64MiB
-  # How many channels one connection may subscribe to; more get error 429. Default 128.
-  # Accepts 1 to 10000.
+  # The maximum number of subscriptions on one connection. Default 128. Further
+  # subscribe commands get error 429. Accepts 1 to 10000.
   max_channels: 128
-  # How many rpc calls and history requests of one connection may wait for their
-  # answers, together; more get error 429. Default 16. Accepts 1 to 10000.
+  # The maximum combined number of pending RPCs and history requests on one connection.
+  # Default 16. Further requests get error 429. Accepts 1 to 10000.
   max_rpc_in_flight: 16
-  # How many parts the connections are split into, each fanned out by its own actor. 0
-  # means one per CPU (GOMAXPROCS). Accepts 0 to 1024.
+  # The number of groups that connections are divided into for parallel fan-out. 0 means
+  # one per CPU (GOMAXPROCS). Accepts 0 to 1024.
   shards: 0
-  # How long a client whose connection was lost stays in the presence of its channels;
-  # one that comes back in time never left. Default 5s. Accepts 0s to 1h.
+  # How long a client remains in presence lists after its connection is lost. Default
+  # 5s. If the client reconnects within this time, no leave event is sent. Accepts 0s to
+  # 1h.
   presence_grace: 5s
-  # Serves the demo page at /. Default false; hawser dev turns it on. The JavaScript
-  # client is at /hawser.js in any case, and for npm at /hawser.tgz.
+  # Enables the demo page at /. Default false. It is enabled in hawser dev. The
+  # JavaScript SDK is always served at /hawser.js, and as an npm package at /hawser.tgz.
   demo: false
-  # The PEM certificate chain for wss:// in this process. Empty means plain ws://, for
-  # use behind a balancer that ends TLS.
+  # The PEM certificate chain for serving wss:// directly. Empty means plain ws://, for
+  # use behind a load balancer that terminates TLS.
   tls_cert_file: ""
-  # The PEM private key of tls_cert_file.
+  # The PEM private key for tls_cert_file.
   tls_key_file: ""
-  # Lets clients choose HTTP/2, for WebSockets too (RFC 8441), where TLS ends in this
-  # process. Default off. With on, all WebSockets and requests of a browser share one
-  # TCP connection and TLS handshake; each WebSocket counts as a connection. Accepts off
-  # or on.
+  # Enables HTTP/2, including WebSockets over HTTP/2 (RFC 8441). Default off. It
+  # requires tls_cert_file. A browser then uses one TCP connection and one TLS handshake
+  # for all of its WebSockets and requests. Each WebSocket still counts as a connection.
+  # Accepts off or on.
   http2: "off"
-  # Serves programs that open their WebSockets over HTTP/3 (RFC 9220), where TLS ends in
-  # this process. Default off. With on, the node also listens on the UDP port with the
-  # number of edge.listen. Accepts off or on.
+  # Enables WebSockets over HTTP/3 (RFC 9220) for non-browser clients. Default off. It
+  # requires tls_cert_file. The node then also listens on UDP, on the same port number
+  # as edge.listen. Accepts off or on.
   http3: "off"
-  # Where clients resume a TLS session, which saves the server the signature of a full
-  # handshake. Default node, for the node that they left. cluster is for every node, by
-  # keys that the leader renews; set it on all nodes, with the same auth.resume_secret.
-  # It begins when each node is of a release that knows it, and then no node can go back
-  # to an older one. Accepts node or cluster.
+  # Selects where clients can resume a TLS session, which avoids the cost of a full
+  # handshake. Default node. With node, a ticket is valid only on the node that issued
+  # it. With cluster, it is valid on every node, and the leader rotates the keys. Set
+  # cluster on all nodes, with the same auth.resume_secret. It takes effect once every
+  # node runs a release that supports it. After that, nodes cannot be downgraded to an
+  # older release. Accepts node or cluster.
   tls_tickets: node
-  # Whether the node has the kernel say what broke clients' TCP connections, also after
-  # the node has closed them: hawser session autopsy has it. Default auto. auto asks it
-  # where the process has CAP_BPF and CAP_PERFMON, on Linux 5.14 or later. Accepts auto
-  # or off.
+  # Selects whether the node uses eBPF to find out why client TCP connections failed.
+  # Default auto. The results appear in hawser session autopsy, and include failures
+  # after the node has closed the socket. With auto, eBPF is used on Linux 5.14 or later
+  # if the process has CAP_BPF and CAP_PERFMON. Accepts auto or off.
   ebpf: auto
 
-# Says which tokens are good. The one section that must be filled in: a node to which no
-# client could connect refuses to start.
+# Configures how client tokens are verified. This is the only required section: a node
+# refuses to start if no client could connect.
 auth:
-  # The shared secret of HS256 tokens, at least 32 bytes (RFC 7518 §3.2); with 48 it
-  # also takes HS384, with 64 HS512. hawser token keygen makes one. (live)
+  # The shared secret that verifies HS256 tokens. It must be at least 32 bytes long (RFC
+  # 7518 §3.2). A secret of 48 bytes also verifies HS384, and a secret of 64 bytes also
+  # verifies HS512. Generate a secret with hawser token keygen. (live)
   hmac_secret: ""
-  # The file that holds hmac_secret, instead of the secret itself. Spaces and line ends
-  # around it are cut off. (live)
+  # A file to read hmac_secret from. Leading and trailing white space is ignored. (live)
   hmac_secret_file: ""
-  # The secret before the last rotation; its tokens stay good until it is removed here.
-  # (live)
+  # The previous value of hmac_secret during a rotation. Tokens signed with it remain
+  # valid until you remove this key. (live)
   hmac_previous: ""
-  # The file that holds hmac_previous, instead of the secret itself. Spaces and line
-  # ends around it are cut off. (live)
+  # A file to read hmac_previous from. Leading and trailing white space is ignored.
+  # (live)
   hmac_previous_file: ""
-  # PEM files with the public keys of tokens: RSA for RS256 to PS512, EC for ES256 to
-  # ES512, Ed25519 for EdDSA. Each is FILE, or KID=FILE for tokens that name their key,
-  # as all must beside jwks_url. (live)
+  # PEM files with public keys that verify tokens. Use RSA keys for RS256 to PS512, EC
+  # keys for ES256 to ES512, and Ed25519 keys for EdDSA. Each entry is FILE, or KID=FILE
+  # for tokens that have a key ID. If jwks_url is also set, every entry needs a key ID.
+  # (live)
   public_keys: []
-  # Where an identity provider publishes its keys (RFC 7517): https, or http on
-  # loopback. Its description, .../.well-known/openid-configuration, has the address as
-  # jwks_uri.
+  # The URL at which an identity provider publishes its signing keys (RFC 7517). It must
+  # use https, except on loopback. You can find it as jwks_uri in the provider's
+  # /.well-known/openid-configuration document.
   jwks_url: ""
-  # How often jwks_url is fetched again. Default 15m. A token with a new key id fetches
-  # it sooner, at most once per 30s for the node. Accepts 30s to 24h.
+  # The interval between fetches of jwks_url. Default 15m. A token with an unknown key
+  # ID triggers an early fetch, at most once every 30s on each node. Accepts 30s to 24h.
   jwks_refresh: 15m
-  # How long one fetch of jwks_url may take. Default 5s. Clients with an unknown key
-  # wait for it, at most edge.connect_timeout. Accepts 100ms to 1m.
+  # The timeout for one fetch of jwks_url. Default 5s. A client whose token has an
+  # unknown key ID waits for the fetch, but no longer than edge.connect_timeout. Accepts
+  # 100ms to 1m.
   jwks_timeout: 5s
-  # What the aud of tokens must hold one of: the name of the API, or the id of the
-  # application at the identity provider. In a token without aud its client_id or azp
-  # counts, as in access tokens of Cognito. Empty means that aud must name the tenant,
-  # as NAME or hawser:NAME; otherwise the claim tenant may. (live)
+  # The list of accepted values for a token's aud claim. Use the name of your API or the
+  # application's ID at the identity provider. If a token has no aud claim, its
+  # client_id or azp claim is checked instead, which Cognito access tokens require. If
+  # the list is empty, aud must name the tenant as NAME or hawser:NAME. If it is set,
+  # the tenant claim may name the tenant instead. (live)
   audience: []
-  # The iss that tokens must carry one of. Empty accepts any. (live)
+  # The list of accepted values for a token's iss claim. Empty accepts any issuer.
+  # (live)
   issuer: []
-  # The one tenant of all tokens, where the identity provider knows of none. Empty means
-  # that each token names its tenant. (live)
+  # A fixed tenant for all tokens. Use it if the identity provider has no concept of
+  # tenants. If it is empty, each token must name its tenant. (live)
   tenant: ""
-  # The claim that names the tenant, or a list of them: tid for Entra,
-  # https://example.org/tenant for Auth0, app_metadata.tenant for a claim within
-  # another. It must be one that users cannot set themselves. Empty means tenant, beside
-  # aud. (live)
+  # The claim that contains the token's tenant or list of tenants. Examples are tid for
+  # Entra, https://example.org/tenant for Auth0, and app_metadata.tenant for a nested
+  # claim. Choose a claim that users cannot set themselves. If it is empty, the tenant
+  # comes from the tenant claim or from aud. (live)
   tenant_claim: ""
-  # The claim that grants channels, written like tenant_claim: {"sub": ["room.*"],
-  # "pub": ["room.*"]}. Default hw. (live)
+  # The claim that grants access to channels. Default hw. The name uses the same syntax
+  # as tenant_claim. The claim's value looks like {"sub": ["room.*"], "pub":
+  # ["room.*"]}. (live)
   permissions_claim: hw
-  # Narrows what tokens may be signed with, such as ES256. Empty means whatever the keys
-  # are for. Unsigned tokens are refused in any case. (live)
+  # The accepted signature algorithms, such as ES256. Empty accepts every algorithm that
+  # the configured keys support. Unsigned tokens are always rejected. (live)
   algorithms: []
-  # The longest token that is read. Default 16KiB. Users in many groups have 11KiB. A
-  # client sends it in its first message or in a header, so edge.max_message_bytes and
-  # edge.max_header_bytes bound it as well. Accepts 256B to 1MiB. (live)
+  # The maximum size of a token. Default 16KiB. The token of a user in many groups can
+  # reach 11KiB. Clients send the token in their first message or in a header, so
+  # edge.max_message_bytes and edge.max_header_bytes also limit its size. Accepts 256B
+  # to 1MiB. (live)
   max_token_bytes: 16KiB
-  # How far exp, nbf and iat may be off, for clocks that differ. Default 30s. Accepts 0s
-  # to 5m. (live)
+  # The clock skew that is tolerated when checking the exp, nbf and iat claims. Default
+  # 30s. Accepts 0s to 5m. (live)
   leeway: 30s
-  # Claims of the token that other clients may see, such as name and picture: beside
-  # what the user publishes where a channel's rule says sender, and among the members of
-  # channels with presence. At most 1KiB of a token; what does not fit is left out, and
-  # counted. Empty means none. (live)
+  # The token claims that other clients may see, such as name and picture. They appear
+  # in presence lists, and with the user's publications if the channel rule sets sender.
+  # The limit is 1KiB per token; claims that do not fit are omitted and counted in a
+  # metric. (live)
   public_claims: []
-  # Claims of the token that applications hear of with what a client does, and no other
-  # client: role is the header Hw-Claim-role on NATS, metadata of gRPC, and in
-  # app_claims of hooks, webhooks and events. At most 1KiB of a token, as for
-  # public_claims. Empty means none. (live)
+  # The token claims that are passed to the backend but never to other clients. For
+  # example, the claim role becomes the NATS header Hw-Claim-role, gRPC metadata, and an
+  # entry in the app_claims field of hooks, webhooks and events. The limit is 1KiB per
+  # token, as for public_claims. (live)
   app_claims: []
-  # Lets clients connect without a token. Default false; hawser dev turns it on. A token
-  # that is sent must still be good. (live)
+  # Allows clients to connect without a token. Default false. It is enabled in hawser
+  # dev. If a client does send a token, the token must be valid. (live)
   allow_anonymous: false
-  # Signs resume tokens, at least 32 bytes, the same on every node. Empty means a random
-  # one, so that sessions resume only at this process.
+  # The secret that signs resume tokens. It must be at least 32 bytes long and identical
+  # on all nodes. If it is empty, the node generates a random secret, and sessions can
+  # resume only on the same process.
   resume_secret: ""
-  # The file that holds resume_secret, instead of the secret itself. Spaces and line
-  # ends around it are cut off.
+  # A file to read resume_secret from. Leading and trailing white space is ignored.
   resume_secret_file: ""
-  # How long after a disconnect a session can be resumed. Default 2m. 0s turns resume
-  # off. Accepts 0s to 24h.
+  # How long a session can be resumed after a disconnect. Default 2m. 0s disables
+  # resuming. Accepts 0s to 24h.
   resume_window: 2m
-  # How many sessions a user may have at a time, on all nodes together; with one more
-  # the oldest is closed with 4430. Default 0: no limit. The same on every node. Accepts
-  # 0 to 1000000.
+  # The maximum number of concurrent sessions per user across the cluster. Default 0,
+  # which means no limit. When a user exceeds the limit, the oldest session is closed
+  # with code 4430. Use the same value on all nodes. Accepts 0 to 1000000.
   max_sessions_per_user: 0
 
-# Says which clients may subscribe and publish where. The first rule whose pattern
-# matches decides; a channel that none matches does not exist (error 404). As
-# HAWSER_CHANNELS or --channels, write the list in one line: [{pattern: "chat.*",
-# subscribe: allow, publish: allow, publish_to: channel}].
+# Defines the channel rules, which control where clients may subscribe and publish. The
+# first rule with a matching pattern applies. If no rule matches, the channel does not
+# exist (error 404). In HAWSER_CHANNELS or --channels, write the list on one line:
+# [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to: channel}].
 channels:
-  # pattern: Selects channels: dot-separated tokens, in which * matches exactly one
-  # token and a final > matches one or more, as in NATS. Required. Accepts pattern.
-  # (live)
-  # subscribe: Who may subscribe: allow for every connected client, token for clients
-  # whose token grants the channel, app for clients that the subscribe hook approves
-  # (see hooks), or refuse for none. Required. Accepts allow, token, app or refuse.
-  # (live)
-  # publish: Which clients may publish, with the same values as subscribe. Default
-  # refuse. With app, the publish hook approves each publication, and publish_to still
-  # decides where it goes. Applications may always publish. Accepts allow, token, app or
-  # refuse. (live)
-  # publish_to: Where the publication of a client goes. With channel, it goes to all
-  # subscribers, as in a chat. With app, it goes to the NATS subject
-  # hw.in.TENANT.CHANNEL, and fails if nothing is subscribed to that. With hook, which
-  # needs publish: app, only the publish hook receives it. Default app. Accepts app,
+  # pattern: The pattern of channel names that the rule applies to. As in NATS, it
+  # consists of dot-separated tokens, where * matches exactly one token and a final >
+  # matches one or more. Required. Accepts pattern. (live)
+  # subscribe: Controls which clients may subscribe. The value allow permits every
+  # connected client, token requires a token that grants the channel, app requires
+  # approval by the subscribe hook, and refuse permits no client. Required. Accepts
+  # allow, token, app or refuse. (live)
+  # publish: Controls which clients may publish, with the same values as subscribe.
+  # Default refuse. With app, the publish hook approves each publication, and publish_to
+  # still determines its destination. Backends can always publish. Accepts allow, token,
+  # app or refuse. (live)
+  # publish_to: The destination of client publications. Default app. With channel, a
+  # publication goes to all subscribers, as in a chat. With app, it goes to the NATS
+  # subject hw.in.TENANT.CHANNEL, and fails if that subject has no subscriber. With
+  # hook, which requires publish: app, only the publish hook receives it. Accepts app,
   # channel or hook. (live)
-  # slow: The policy for a client that reads so slowly that edge.outbox_bytes is
-  # reached: disconnect closes the connection with 4413, drop_oldest drops the oldest
-  # queued publications, and conflate keeps only the newest publication of each channel.
-  # Default disconnect. The other two leave gaps, so use them only for values that are
-  # soon replaced. Accepts disconnect, drop_oldest or conflate. (live)
-  # when_degraded: The behaviour while the node cannot deliver, for example because NATS
-  # is unavailable: serve tries each command and responds from memory if it can; refuse
-  # rejects subscribe, publish and history immediately with error 503. Default serve.
-  # Existing subscriptions stay in both cases. Accepts serve or refuse. (live)
-  # class: Selects whether publications are retained: fire delivers them at most once
-  # and retains nothing; history stores them in a stream, so that a client that
-  # reconnects receives the publications that it missed, or is told about the gap.
-  # Default fire. Applications publish to hw.fire.TENANT.CHANNEL or
-  # hw.pub.TENANT.CHANNEL. The patterns of two history rules must not overlap, unless
-  # the later pattern matches every channel of the earlier one, as > does. In that case
-  # both rules use one stream, and only the later rule may set its retention
-  # (history_messages and the five keys after it). Changing the pattern of a history
-  # rule needs a restart and starts an empty history. Accepts fire or history.
-  # presence: Tracks the members of each channel. Clients that may subscribe can list
-  # the members and receive joins and leaves, and applications can query
-  # hw.presence.TENANT.CHANNEL. Default false. (live)
-  # sender: Tells subscribers which client published: the verified user, and the claims
-  # listed in auth.public_claims. Default false. It applies to publish_to channel; an
-  # application that publishes on behalf of a client can name the sender in the headers
-  # Hw-User and Hw-Claims. (live)
-  # tags: Allows clients to tag their publications, for the filters of subscribers.
-  # Default false. Applications can always set tags, in the header Hw-Tags or in an API
-  # request. (live)
-  # data: Selects how payloads reach clients that use JSON, such as the JavaScript SDK:
-  # auto sends JSON as JSON, text as text and anything else as bytes; bytes always sends
-  # bytes, for binary payloads that may look like text or a number. Default auto.
-  # Accepts auto or bytes. (live)
+  # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
+  # Default disconnect. The policy disconnect closes the connection with code 4413,
+  # drop_oldest drops the oldest queued publications, and conflate keeps only the newest
+  # publication of each channel. The last two lose publications, so use them only for
+  # values that are soon replaced. Accepts disconnect, drop_oldest or conflate. (live)
+  # when_degraded: The behavior while the node cannot deliver publications, for example
+  # because NATS is unavailable. Default serve. With serve, the node attempts each
+  # command and responds from memory if it can. With refuse, it immediately rejects
+  # subscribe, publish and history commands with error 503. Existing subscriptions are
+  # kept in both cases. Accepts serve or refuse. (live)
+  # class: Selects whether publications are retained. Default fire. The class fire
+  # delivers publications at most once and retains nothing. The class history stores
+  # them in a JetStream stream, so a reconnecting client either receives the
+  # publications that it missed or is notified of the gap. Backends publish to
+  # hw.fire.TENANT.CHANNEL or hw.pub.TENANT.CHANNEL, respectively. The patterns of two
+  # history rules must not overlap, unless the later pattern includes the earlier one,
+  # as > does. In that case both rules share one stream, and only the later rule may set
+  # its retention (history_messages and the five keys after it). Changing the pattern of
+  # a history rule requires a restart and starts an empty history. Accepts fire or
+  # history.
+  # presence: Enables tracking of each channel's members. Default false. Clients that
+  # may subscribe can list the members and receive join and leave events. Backends can
+  # query hw.presence.TENANT.CHANNEL. (live)
+  # sender: Adds the publisher's verified user ID and the claims in auth.public_claims
+  # to each client publication. Default false. It applies to rules with publish_to:
+  # channel. A backend that publishes on behalf of a client can set the sender in the
+  # Hw-User and Hw-Claims headers. (live)
+  # tags: Allows clients to attach tags to their publications, which subscribers can
+  # filter on. Default false. Backends can always set tags, in the Hw-Tags header or in
+  # an API request. (live)
+  # data: Selects how payloads are encoded for clients that use the JSON protocol, such
+  # as the JavaScript SDK. Default auto. With auto, JSON is sent as JSON, text as text,
+  # and anything else as bytes. Choose bytes for binary payloads that could be mistaken
+  # for text or a number. Accepts auto or bytes. (live)
   # history_messages: The number of publications retained for each channel. Default 256.
   # This key and the next five apply only to class history. If a later history rule
-  # includes this rule's pattern, as > does, both rules use one stream: set these six
-  # keys on the later rule, or remove that rule. Accepts 1 to 100000.
+  # includes this rule's pattern, as > does, both rules share one stream. In that case,
+  # set these six keys on the later rule, or remove that rule. Accepts 1 to 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
   # auth.resume_window, or missed publications may expire before a client reconnects.
   # Accepts 2m to 720h.
   # history_bytes: Limits the total size of the history of all channels of this rule.
   # Default 256MiB. At the limit, the oldest publications are removed. Accepts 64KiB to
   # 1PiB.
-  # history_channels: Limits the number of channels of this rule that have history.
+  # history_channels: The maximum number of channels with history under this rule.
   # Default 1000000. At the limit, clients can publish only to channels that already
-  # have history; applications can still publish to any channel. The limit takes effect
-  # within about 100 ms, so a burst can exceed it. Each channel takes about 0.7 KB of
+  # have history, but backends can still publish to any channel. The limit takes effect
+  # within about 100 ms, so a burst can exceed it. Each channel uses about 0.7 KB of
   # memory on every NATS server that holds the stream. Accepts 1 to 100000000.
-  # replicas: The number of NATS servers that hold the stream. 0 means 3 in a NATS
-  # cluster, or fewer while the cluster has fewer servers. Accepts 0 to 5.
-  # storage: Selects where the stream is stored: file survives a restart of NATS; memory
-  # is faster, but does not. Default file. Accepts file or memory.
+  # replicas: The number of NATS servers that store the history stream. 0 means 3 in a
+  # NATS cluster, or fewer while the cluster has fewer than three servers. Accepts 0 to
+  # 5.
+  # storage: Selects where the history stream is stored. Default file. File storage
+  # survives a NATS restart. Memory storage is faster, but is lost on restart. Accepts
+  # file or memory.
   - pattern: '>'
     subscribe: allow
     publish: refuse
 
-# Has clients connect to more than /ws/TENANT: each entry allows what may follow, and
-# says what these clients may do. The first that matches decides; a path that none
-# matches gets 404. Applications learn the path. As HAWSER_PATHS or --paths, write the
-# list in one line.
+# Defines additional URL paths below /ws/TENANT, each with its own restrictions for
+# clients. The first matching entry applies, and a path without a match gets status 404.
+# The path is passed to the backend. In HAWSER_PATHS or --paths, write the list on one
+# line.
 paths:
-  # path: Matches the part of the URL after the tenant, such as kiosk/*: slash-separated
-  # segments, in which * matches exactly one and a final > one or more. Required.
-  # Accepts pattern.
-  # channels: The patterns of the only channels that these clients can use. The rules in
-  # channels still decide about access. Empty means all channels.
+  # path: A pattern for the part of the URL after the tenant, such as kiosk/*. It
+  # consists of slash-separated segments, where * matches exactly one segment and a
+  # final > matches one or more. Required. Accepts pattern.
+  # channels: Restricts these clients to the channels that match one of the listed
+  # patterns. The channel rules still control access. Empty means no restriction.
   # max_channels: Overrides edge.max_channels for these clients. 0 means no override.
   # Accepts 0 to 10000.
   # rate_messages: Overrides edge.rate_messages for these clients. 0 means no override.
@@ -398,345 +423,378 @@ paths:
   # Accepts 0B to 1GiB.
   []
 
-# The fabric behind the edge: embedded here, or an external cluster.
+# Configures the message broker, which is either embedded in the node or an external
+# NATS cluster.
 nats:
-  # The external NATS cluster, such as nats://a:4222,nats://b:4222, the same for all
-  # nodes of a cluster. Empty runs a server inside this process, which needs nothing
-  # else; more nodes than one need cluster_name and routes.
+  # The address of an external NATS cluster, such as nats://a:4222,nats://b:4222. All
+  # nodes must use the same NATS cluster. If it is empty, the node runs an embedded NATS
+  # server. Embedded servers on several nodes also need cluster_name, cluster_listen and
+  # routes.
   url: ""
-  # Where the embedded server takes applications' NATS clients. Default 127.0.0.1:4222.
-  # Whoever gets in may publish to every tenant, so other than loopback needs user and
-  # password, or token. They cross the network unencrypted: keep the port on a private
-  # network, behind a firewall.
+  # The address at which the embedded server accepts NATS connections from backends.
+  # Default 127.0.0.1:4222. Any connected program can publish to every tenant, so an
+  # address other than loopback requires user and password, or token. These credentials
+  # are sent unencrypted, so keep the port on a private network behind a firewall.
   listen: 127.0.0.1:4222
-  # The .creds file (JWT and seed) for url.
+  # The .creds file (JWT and seed) for the external NATS cluster.
   credentials_file: ""
-  # The user name for url, or the one that the embedded server asks of its clients.
+  # The user name for the external NATS cluster, or the user name that the embedded
+  # server requires from its clients.
   user: ""
-  # The password of user.
+  # The password for nats.user.
   password: ""
-  # The file that holds password, instead of the secret itself. Spaces and line ends
-  # around it are cut off.
+  # A file to read password from. Leading and trailing white space is ignored.
   password_file: ""
-  # The token for url or of the embedded server, instead of a user.
+  # An authentication token for the external cluster or the embedded server, used
+  # instead of a user name.
   token: ""
-  # The file that holds token, instead of the secret itself. Spaces and line ends around
-  # it are cut off.
+  # A file to read token from. Leading and trailing white space is ignored.
   token_file: ""
-  # The PEM file of the authorities that sign the certificates of url. Empty means the
-  # system's.
+  # A PEM file with the CAs that sign the external cluster's certificates. Empty means
+  # the system's CAs.
   tls_ca_file: ""
-  # This node's PEM certificate, where url asks for one.
+  # This node's PEM client certificate, if the external cluster requires one.
   tls_cert_file: ""
-  # The PEM private key of tls_cert_file.
+  # The PEM private key for tls_cert_file.
   tls_key_file: ""
-  # The domain of JetStream behind url, where that is not the servers' own: leafnodes
-  # have one. The user needs $JS.DOMAIN.API.> then. Empty means none.
+  # The JetStream domain to use on the external cluster. Set it if JetStream runs in a
+  # different domain than the servers in url, as is common with leaf nodes. The NATS
+  # user then needs permission for $JS.DOMAIN.API.>.
   jetstream_domain: ""
-  # The first token of every subject. Default hw. Two fabrics on one NATS cluster need
-  # two prefixes.
+  # The first token of every NATS subject that hawser uses. Default hw. Two hawser
+  # clusters that share a NATS cluster need different prefixes.
   prefix: hw
-  # How long a client's rpc waits for the service before it gets error 504. Default 5s.
-  # Accepts 100ms to 5m.
+  # How long a client's RPC waits for a response from a NATS service. Default 5s. After
+  # that, the client gets error 504. Accepts 100ms to 5m.
   rpc_timeout: 5s
-  # How long a node stays subscribed to a channel after its last subscriber left.
-  # Default 10s. It spares NATS the churn of page reloads, and keeps the last
-  # publications of a channel with history in memory for clients that come back; 0s
-  # gives up at once. Accepts 0s to 10m.
+  # How long a node stays subscribed to a channel in NATS after its last subscriber
+  # leaves. Default 10s. This avoids resubscribing on every page reload, and keeps
+  # recent history cached for reconnecting clients. With 0s, the node unsubscribes
+  # immediately. Accepts 0s to 10m.
   interest_linger: 10s
-  # How many connections carry publications from NATS; a channel always uses the same
-  # one. Default 2. More use more cores. Accepts 1 to 64.
+  # The number of NATS connections that receive publications. Default 2. Each channel
+  # always uses the same connection. More connections can use more CPU cores. Accepts 1
+  # to 64.
   data_connections: 2
-  # How many rpc calls of all clients of this node may wait for their answers. Default
-  # 4096. More get error 503. Accepts 1 to 1048576.
+  # The maximum number of pending RPCs from all clients of this node. Default 4096.
+  # Further RPCs get error 503. Accepts 1 to 1048576.
   max_requests: 4096
-  # How many publications of clients may wait for NATS, and publish_queue_bytes how long
-  # they may be together. Default 8192. More get error 503. Accepts 1 to 16777216.
+  # The maximum number of client publications queued for NATS. Default 8192. Further
+  # publications get error 503. Accepts 1 to 16777216.
   publish_queue: 8192
-  # The same in bytes. Default 16MiB. Accepts 64KiB to 1GiB.
+  # The maximum total size of the client publications queued for NATS. Default 16MiB.
+  # Accepts 64KiB to 1GiB.
   publish_queue_bytes: 16MiB
-  # How many channels all clients of this node may be subscribed to. Default 1048576.
-  # Each takes a KiB of memory; more get error 503. Accepts 1 to 268435456.
+  # The maximum number of distinct channels that the clients of this node can subscribe
+  # to. Default 1048576. Each channel uses about 1KiB of memory. Further subscriptions
+  # get error 503. Accepts 1 to 268435456.
   max_subscriptions: 1048576
-  # How many reads of history this node begins in a second. Default 2000. It keeps a
-  # crowd that comes back from drowning NATS; more are done later, in order. Accepts 1
-  # to 1048576.
+  # The maximum number of history reads that this node starts per second. Default 2000.
+  # It protects NATS when many clients reconnect at once. Excess reads are queued in
+  # order. Accepts 1 to 1048576.
   history_rate: 2000
-  # How many reads of history may wait. Default 16384. More get error 503. Accepts 1 to
-  # 16777216.
+  # The maximum number of queued history reads. Default 16384. Further reads get error
+  # 503. Accepts 1 to 16777216.
   history_queue: 16384
-  # Turns on streams in the embedded server. Default true.
+  # Enables JetStream in the embedded server. Default true. History and the session
+  # journal require it.
   jetstream: true
-  # The most memory for streams of the embedded server. Default 256MiB. 0 leaves it to
-  # NATS: three quarters of the machine's. Accepts 0B to 1TiB.
+  # The memory limit for the embedded server's streams. Default 256MiB. 0 selects the
+  # NATS default, which is three quarters of the machine's memory. Accepts 0B to 1TiB.
   max_memory: 256MiB
-  # The most disk for streams of the embedded server. Default 10GiB. 0 leaves it to
-  # NATS: three quarters of what is free. Accepts 0B to 1PiB.
+  # The disk limit for the embedded server's streams. Default 10GiB. 0 selects the NATS
+  # default, which is three quarters of the free disk space. Accepts 0B to 1PiB.
   max_store: 10GiB
-  # How long a publication that the embedded server has acknowledged may be on no disk
-  # yet: it is lost when all nodes that have it lose their power in that time. Default
-  # 2m. 0 has each on disk first, which costs rate. Accepts 0s to 10m.
+  # The interval at which the embedded server flushes streams to disk. Default 2m. An
+  # acknowledged publication can be lost if all of its replicas lose power within this
+  # time. With 0s, each publication is flushed before it is acknowledged, which reduces
+  # throughput. Accepts 0s to 10m.
   sync_interval: 2m
-  # Makes the embedded server part of a NATS cluster of this name, the same on every
-  # node. Empty means it stands alone.
+  # The name of the NATS cluster that the embedded server joins. Use the same name on
+  # all nodes. Empty means a standalone server.
   cluster_name: ""
-  # Where the embedded server takes its cluster's routes, such as 10.0.0.1:6222.
+  # The address at which the embedded server accepts routes from other NATS servers,
+  # such as 10.0.0.1:6222.
   cluster_listen: ""
   # The cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. A node
-  # that is in the cluster knows those of the members, so the machines named here may be
-  # replaced.
+  # that has joined the cluster also connects to all current members, so the machines
+  # listed here can be replaced later.
   routes: []
-  # Lets a node that changed between standalone and cluster start with an empty store
-  # beside the old one. Default false, which refuses: the streams would seem to be gone.
+  # Allows a node to start with an empty JetStream store after switching between
+  # standalone and clustered NATS. Default false. The old store is kept on disk. By
+  # default the node refuses to start, because its streams would appear to be lost.
   accept_fresh_store: false
 
-# The node's place among others. As it stands, a node is a cluster of one, which others
-# can join.
+# Configures how this node joins and communicates with other nodes. With the defaults,
+# the node forms a single-node cluster that other nodes can join.
 cluster:
-  # In the certificates of all nodes. Default hawser. Nodes of another name are turned
-  # away.
+  # The name of the cluster, which must appear in every node certificate. Default
+  # hawser. Nodes with a different cluster name are rejected.
   name: hawser
-  # The port for other nodes: consensus, probes and relayed clients. Default
-  # 127.0.0.1:8070; port 0 picks a free one. Other than loopback needs tls_cert_file.
+  # The address for traffic from other nodes: consensus, health probes and relayed
+  # clients. Default 127.0.0.1:8070. Port 0 selects a free port. An address other than
+  # loopback requires tls_cert_file.
   listen: 127.0.0.1:8070
-  # Where other nodes reach listen, host:port. Empty means listen itself, which then
-  # must name a host.
+  # The host:port at which other nodes can reach cluster.listen. If it is empty,
+  # cluster.listen is used and must include a host.
   advertise: ""
-  # Where clients reach this very node, such as wss://node-1.example.org. Empty means
-  # edge.listen. In that case a client is moved through the URL that it already knows if
-  # it came through a proxy, or if edge.listen names no host.
+  # The URL at which clients can reach this node directly, such as
+  # wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. In
+  # that case, a client that is moved reuses its original URL if it connected through a
+  # proxy or if edge.listen has no host.
   public_url: ""
-  # Where other nodes and the command reach admin.listen, such as https://10.0.0.1:8090.
-  # Empty means admin.listen.
+  # The URL at which other nodes and the hawser command can reach admin.listen, such as
+  # https://10.0.0.1:8090. If it is empty, the URL is derived from admin.listen.
   admin_url: ""
-  # How many new nodes found the cluster together: each has the same number, and join
-  # names them all. Default 1, with join 0: a node that joins never founds one. Ignored
-  # once the node has a cluster. Accepts 0 to 5.
+  # The number of new nodes that bootstrap the cluster together. Default 1. Set the same
+  # number on each of these nodes, and list all of them in join. If join is set, 1 is
+  # treated as 0, which means that the node only joins an existing cluster. The key is
+  # ignored once the node belongs to a cluster. Accepts 0 to 5.
   bootstrap_expect: 1
-  # How many nodes agree on the ring, the same on all nodes: 3 survive the loss of one,
-  # 5 that of two, with slower changes. Default 3. With fewer nodes it is the odd number
-  # of them. Accepts 1 to 5.
+  # The number of nodes that vote in Raft, which replicates the placement ring. Default
+  # 3. Three voters tolerate one failure. Five tolerate two, but commit changes more
+  # slowly. A smaller cluster uses the largest odd number of voters that it can. Use the
+  # same value on all nodes. Accepts 1 to 5.
   voters: 3
-  # How long voters hear nothing of their leader before they elect another one. Default
-  # 500ms, for nodes of one region: a lost leader is replaced within 1.8s. Between
-  # regions use 1s or more. The same on all nodes. Accepts 100ms to 10s.
+  # How long voters wait without contact from the leader before they start an election.
+  # Default 500ms. The default suits nodes in one region and replaces a failed leader
+  # within 1.8s. Use 1s or more across regions. Use the same value on all nodes. Accepts
+  # 100ms to 10s.
   leader_timeout: 500ms
-  # Admin URLs of nodes of the cluster, such as http://10.0.0.1:8090. Empty founds a
-  # cluster of one.
+  # A list of admin URLs of cluster members, such as http://10.0.0.1:8090. If it is
+  # empty, the node bootstraps a single-node cluster.
   join: []
-  # Lets this node in; hawser token join makes one. A cluster that founds itself by
-  # bootstrap_expect needs none.
+  # The token that authorizes this node to join the cluster. Generate it with hawser
+  # token join. Nodes that bootstrap a cluster through bootstrap_expect do not need a
+  # token.
   join_token: ""
-  # The file that holds join_token, instead of the secret itself. Spaces and line ends
-  # around it are cut off.
+  # A file to read join_token from. Leading and trailing white space is ignored.
   join_token_file: ""
-  # Says that this node may become one of the voters. Default true. Turn it off on
-  # machines that come and go.
+  # Allows this node to become a voter. Default true. Disable it on short-lived
+  # machines.
   voter: true
-  # The failure domain, such as the availability zone: voters and, with NATS inside the
-  # nodes, stream replicas are spread over zones. Free text.
+  # The node's failure domain, such as its availability zone. Any text is accepted.
+  # Voters are spread across zones, and so are stream replicas if NATS is embedded.
   zone: ""
-  # The node's part of the sessions, 100 being nominal, when it joins for the first
-  # time. Default 100. Later hawser node weight changes it. Accepts 0 to 10000.
+  # The node's initial relative share of sessions, where 100 is a normal share. Default
+  # 100. It applies only when the node first joins. Change it later with hawser node
+  # weight. Accepts 0 to 10000.
   weight: 100
-  # What happens to a client that reaches a node which drains, has weight 0 or more than
-  # its share of the sessions. Default relay, which passes its bytes on to a node that
-  # has room; redirect sends it there (307 or close 4307), for clients that can reach
-  # each node; accept serves it all the same. Accepts relay, redirect or accept.
+  # Selects how a node handles a new client when it is draining, has weight 0 or has
+  # more than its share of sessions. Default relay. With relay, the node forwards the
+  # client's traffic to a node with spare capacity. With redirect, it sends the client
+  # to that node (status 307 or close code 4307), which requires that clients can reach
+  # every node. With accept, it serves the client anyway. Accepts relay, redirect or
+  # accept.
   placement: relay
-  # How long a client may take to move when its node drains or the cluster is
-  # rebalanced; then it is closed with 4307. Default 10s. Accepts 1s to 5m. (live)
+  # How long a client has to move to another node during a drain or rebalance. Default
+  # 10s. After that, its connection is closed with code 4307. Accepts 1s to 5m. (live)
   move_within: 10s
-  # The PEM file of the authority that signs the certificates of all nodes; hawser cert
-  # makes one.
+  # The PEM certificate of the CA that signs all node certificates. Create it with
+  # hawser cert ca.
   tls_ca_file: ""
-  # This node's PEM certificate, with the URI hawser://NAME/NODE among its names.
+  # This node's PEM certificate. Its subject alternative names must include the URI
+  # hawser://NAME/NODE.
   tls_cert_file: ""
-  # The PEM private key of tls_cert_file.
+  # The PEM private key for tls_cert_file.
   tls_key_file: ""
 
-# The account of connections: when each came, and what became of it, also when its node
-# died.
+# Configures the session journal, which records when each connection opened and how it
+# ended, even if its node crashed.
 journal:
-  # What happens to a client whose connection cannot be written down: require refuses it
-  # with 503; prefer lets it connect after wait, or at once while NATS takes no records,
-  # which follow when it can; off keeps no account. Default prefer. Without
-  # nats.jetstream it is off. Accepts require, prefer or off.
+  # Selects how the node handles a new connection that cannot be recorded in the
+  # journal. Default prefer. With require, the connection is rejected with status 503.
+  # With prefer, it is accepted after journal.wait, or immediately while NATS is
+  # unavailable, and the record is written later. The value off disables the journal, as
+  # does disabling nats.jetstream. Accepts require, prefer or off.
   mode: prefer
-  # How long a client waits for its connection to be written down, which takes some
-  # milliseconds. Default 1s. Longer loses fewer accounts when NATS is slow and the node
-  # dies. Accepts 10ms to 30s.
+  # The maximum time that a new connection waits for its journal record to be written.
+  # Default 1s. A write normally takes a few milliseconds. A longer wait loses fewer
+  # records if the node crashes while NATS is slow. Accepts 10ms to 30s.
   wait: 1s
-  # How long records are kept. Default 168h, a week. At least the life of your longest
-  # connections: one whose opening is gone cannot be closed for a node that died.
-  # Accepts 2m to 8760h.
+  # The retention period of journal records. Default 168h. Set it to at least the
+  # lifetime of your longest connections. If a node crashes, the cluster cannot record
+  # the end of a connection whose opening record has expired. Accepts 2m to 8760h.
   age: 168h
-  # How much all records may take; then the oldest go. Default 256MiB, some two million
-  # connections. A dead node's records are read as a whole: more bytes make it take
-  # longer than 10s. Accepts 1MiB to 1TiB.
+  # The maximum size of the journal. Default 256MiB. The default holds about two million
+  # connections. At the limit, the oldest records are removed. After a node crashes, all
+  # of its records are read, which can take more than 10s with a larger journal. Accepts
+  # 1MiB to 1TiB.
   bytes: 256MiB
-  # How many NATS servers hold the records. 0, the default, is 3 where NATS is a cluster
-  # of three or more, and else 1. Accepts 0 to 5.
+  # The number of NATS servers that store the journal. 0 means 3 in a NATS cluster of
+  # three or more servers, and 1 otherwise. Accepts 0 to 5.
   replicas: 0
-  # How many new connections may wait to be written down. Default 65536. Beyond it they
-  # get 503, or with prefer have no account. Accepts 1 to 16777216.
+  # The maximum number of new connections that wait for a journal write. Default 65536.
+  # Further connections get status 503, or are accepted without a record if mode is
+  # prefer. Accepts 1 to 16777216.
   queue: 65536
-  # Tells applications of each connection on hw.event.TENANT.session.opened, moved and
-  # closed. Default true.
+  # Enables session events for backends. Default true. They are published on the NATS
+  # subjects hw.event.TENANT.session.opened, .moved and .closed.
   events: true
-  # How many events per second this node sends. Default 5000. More are dropped and
-  # counted; the records have them all. Accepts 1 to 1000000.
+  # The maximum number of session events that this node publishes per second. Default
+  # 5000. Excess events are dropped and counted in a metric, but are still recorded in
+  # the journal. Accepts 1 to 1000000.
   event_rate: 5000
 
-# The operators' HTTP endpoint: health, metrics, profiles, and the cluster's management.
+# Configures the HTTP endpoint for health checks, metrics, profiles and cluster
+# management.
 admin:
-  # The address of health, metrics, the console and the cluster's management. Default
-  # 127.0.0.1:8090. Other than loopback needs tokens or certificates: without them it
-  # manages nothing and only tells health and metrics.
+  # The address for health checks, metrics, the console and the admin API. Default
+  # 127.0.0.1:8090. On an address other than loopback, the node serves only health
+  # checks and metrics unless tokens or certificates are configured.
   listen: 127.0.0.1:8090
-  # Let operators manage the cluster: each is NAME:ROLE:HASH, with the role viewer,
-  # operator or admin and the SHA-256 of the token in hex. hawser token admin makes one.
-  # Without any, and without certificates, every program that reaches a loopback listen
-  # is admin. The first one for another listen needs a restart. (live)
+  # The bearer tokens that operators use for the admin API. Each entry has the form
+  # NAME:ROLE:HASH, where ROLE is viewer, operator or admin, and HASH is the SHA-256 of
+  # the token in hex. Generate a token with hawser token admin. If there are no tokens
+  # and no certificates, any program that can reach a loopback listener has the admin
+  # role. On any other address, adding the first token requires a restart. (live)
   tokens: []
-  # Let operators in without a token: each is KIND:VALUE:ROLE, with the kind CN, OU,
-  # DNS, EMAIL or URI, as CN:ann:operator. The first that fits a client's certificate
-  # counts. hawser cert client makes one. (live)
+  # Maps client certificates to roles, so that operators need no token. Each entry has
+  # the form KIND:VALUE:ROLE, where KIND is CN, OU, DNS, EMAIL or URI, as in
+  # CN:ann:operator. The first entry that matches the certificate applies. Create a
+  # certificate with hawser cert client. (live)
   certificates: []
-  # Gets a line of JSON for each change. Empty means audit.jsonl in node.data_dir.
+  # The audit log, which gets one line of JSON for each change. Empty means audit.jsonl
+  # in node.data_dir.
   audit_file: ""
-  # How long audit_file grows before it is renamed; four old ones stay. Default 64MiB,
-  # some 100,000 changes. Accepts 64KiB to 1TiB.
+  # The size at which the audit log is rotated. Default 64MiB. The default holds about
+  # 100,000 changes. Four old files are kept. Accepts 64KiB to 1TiB.
   audit_bytes: 64MiB
-  # The PEM certificate chain for https:// on listen. Empty means http://.
+  # The PEM certificate chain for serving HTTPS on admin.listen. Empty means plain HTTP.
   tls_cert_file: ""
-  # The PEM private key of tls_cert_file.
+  # The PEM private key for tls_cert_file.
   tls_key_file: ""
-  # Has the PEM certificates of the authorities that sign the clients'. Replaced, it is
-  # read again. Empty means that no client is asked for a certificate. Nodes are known
-  # by cluster.tls_ca_file.
+  # A PEM file with the CAs that sign operators' client certificates. The node reloads
+  # the file when it is replaced. If it is empty, clients are not asked for a
+  # certificate. Other nodes are verified with cluster.tls_ca_file instead.
   tls_client_ca_file: ""
-  # Serves Go profiles at /debug/pprof. Default false. Profiles show memory contents to
-  # every program that can reach admin.listen.
+  # Enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
+  # contents to any program that can reach admin.listen.
   pprof: false
 
-# The API for those that hold no NATS connection: HTTP and gRPC.
+# Configures the HTTP and gRPC API for backends that do not connect to NATS.
 applications:
-  # The address of the API for applications, HTTP and gRPC, such as 127.0.0.1:8060.
-  # Empty means that there is none; hawser dev has one.
+  # The address of the backend API, which serves both HTTP and gRPC. An example is
+  # 127.0.0.1:8060. Empty disables the API; hawser dev enables it.
   listen: ""
-  # What applications may call with: each NAME:TENANT:SCOPES:HASH, with * for all
-  # tenants, the scopes publish, read and users with + between, and the SHA-256 of the
-  # key in hex. hawser token app makes one. (live)
+  # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH.
+  # TENANT may be * for all tenants. SCOPES is one or more of publish, read and users,
+  # joined by +. HASH is the SHA-256 of the key in hex. Generate a key with hawser token
+  # app. (live)
   keys: []
-  # Has more of them, one a line. It is read again with SIGHUP. (live)
+  # A file with additional API keys, one per line. The node rereads it on SIGHUP. (live)
   keys_file: ""
   # The maximum number of API calls in progress on this node. Default 512. Further calls
-  # get 503. One key can use three quarters of them for one tenant. The node keeps up to
-  # four times as many connections with a key open, and as many without. A request can
-  # take 2MiB of memory. Accepts 1 to 65536.
+  # get status 503. One API key can use up to three quarters of the limit for a single
+  # tenant. The node keeps at most four times this number of authenticated connections
+  # open, and the same number of unauthenticated connections. Each request can use up to
+  # 2MiB of memory. Accepts 1 to 65536.
   max_calls: 512
-  # The PEM certificate chain for https:// on listen. Empty means http://, and gRPC
+  # The PEM certificate chain for the API. If it is empty, the API serves HTTP and gRPC
   # without TLS.
   tls_cert_file: ""
-  # The PEM private key of tls_cert_file.
+  # The PEM private key for tls_cert_file.
   tls_key_file: ""
 
 # Lists the HTTP receivers of session and channel events; see
 # deploy/manual/apps/webhooks.md. They require the journal. In HAWSER_WEBHOOKS or
 # --webhooks, write the list on one line.
 webhooks:
-  # name: Identifies the webhook in logs and in hawser webhook: letters, digits, _ and
-  # -. Delivery progress is stored under this name, so renaming the webhook resets it.
-  # Required. (live)
+  # name: Identifies the webhook in logs and in the hawser webhook command. It may
+  # contain letters, digits, underscores and hyphens. Delivery progress is stored under
+  # this name, so renaming the webhook resets it. Required. (live)
   # url: The address that events are posted to. Use https unless the network is private.
   # Redirects are not followed. Required. (live)
-  # secrets: Sign the requests as specified by Standard Webhooks. Each is whsec_
-  # followed by 24 to 64 bytes in base64; hawser token webhook generates one. A request
-  # has one signature for each secret, which allows rotation. (live)
-  # secrets_file: Names a file with additional secrets, one on each line. It is read
-  # again on SIGHUP. (live)
-  # events: Lists the event types to send, such as session.closed. Empty means all.
+  # secrets: The secrets that sign each request, as specified by Standard Webhooks. Each
+  # secret is whsec_ followed by 24 to 64 bytes in base64. Generate a secret with hawser
+  # token webhook. A request carries one signature per secret, which allows rotation.
   # (live)
-  # tenants: Lists the tenants whose events are sent. Empty means all. (live)
-  # channels: Lists patterns of the channels for which channel.occupied and
-  # channel.vacated are sent. Empty means none. A new pattern applies only to later
-  # subscriptions. (live)
-  # batch: The maximum number of events in a request. Default 1: the body is the event.
-  # With a higher value the body is always a JSON array. Accepts 1 to 100. (live)
-  # concurrency: The maximum number of concurrent requests. Default 8. Some are kept
-  # free for other users and tenants. The events of one session are always sent in
-  # order. Accepts 1 to 64. (live)
-  # timeout: How long a request may take. Default 15s. Accepts 1s to 1m. (live)
-  # give_up: The age at which a failing event becomes a dead letter. Default 72h. hawser
-  # webhook replay can send it again until the journal discards it (journal.age).
-  # Accepts 1m to 8760h. (live)
+  # secrets_file: A file with additional secrets, one per line. The node rereads it on
+  # SIGHUP. (live)
+  # events: The event types to send, such as session.closed. Empty means all types.
+  # (live)
+  # tenants: The tenants whose events are sent. Empty means all tenants. (live)
+  # channels: The patterns of the channels for which channel.occupied and
+  # channel.vacated events are sent. Empty means none. A new pattern applies only to
+  # later subscriptions. (live)
+  # batch: The maximum number of events in one request. Default 1. With 1, the request
+  # body is the event itself. With a higher value, the body is always a JSON array.
+  # Accepts 1 to 100. (live)
+  # concurrency: The maximum number of concurrent requests. Default 8. One user or
+  # tenant cannot use all of them. The events of one session are always sent in order.
+  # Accepts 1 to 64. (live)
+  # timeout: The time limit for one request. Default 15s. Accepts 1s to 1m. (live)
+  # give_up: The age at which an undeliverable event becomes a dead letter. Default 72h.
+  # You can resend a dead letter with hawser webhook replay until the journal discards
+  # it (journal.age). Accepts 1m to 8760h. (live)
   []
 
-# Has the application decide about clients: whether they may connect, and about their
-# commands in channels whose rule says app.
+# Configures synchronous requests to the backend, which can approve connections, and
+# commands in channels whose rule is set to app. See deploy/manual/apps/hooks.md.
 hooks:
-  # The address of the application, such as https://app.example.org/hawser. The node
-  # posts JSON to URL/connect, URL/subscribe and so on. If the path contains {hook}, the
-  # name of the hook replaces it instead. Use grpc:// or grpcs:// for gRPC, and
-  # nats://shop.hooks for NATS requests to shop.hooks.connect and so on. Empty disables
-  # hooks.
+  # The backend's hook endpoint, such as https://app.example.org/hawser. Empty disables
+  # hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the path
+  # contains {hook}, the hook's name is inserted there instead. Use grpc:// or grpcs://
+  # for gRPC. Use a URL such as nats://shop.hooks to send NATS requests to
+  # shop.hooks.connect and so on.
   url: ""
-  # Sent to the application as Authorization: Bearer, so that the application can
-  # authenticate the node.
+  # A bearer token that the node sends in the Authorization header, so that the backend
+  # can authenticate the node.
   token: ""
-  # The file that holds token, instead of the secret itself. Spaces and line ends around
-  # it are cut off.
+  # A file to read token from. Leading and trailing white space is ignored.
   token_file: ""
-  # Makes the application approve each connection and each new token. Default false. The
-  # application can identify a client without a token by a cookie: see headers.
+  # Enables the connect hook, which approves each connection and each refreshed token.
+  # Default false. The backend can use a cookie to identify a client that has no token;
+  # see hooks.headers.
   connect: false
-  # The headers of a client's handshake that the connect hook receives, such as Cookie.
-  # Empty means none.
+  # The names of the handshake headers that are forwarded to the connect hook, such as
+  # Cookie.
   headers: []
-  # Patterns, such as shop.*, of the rpc methods that are sent to the rpc hook. Services
-  # on NATS receive all other methods.
+  # A list of patterns for the RPC methods that are sent to the rpc hook, such as
+  # shop.*. All other methods go to services on NATS.
   rpc: []
-  # How long the application may take to respond. Default 3s. It must be below
+  # The time limit for the backend's response. Default 3s. It must be less than
   # edge.connect_timeout. Accepts 10ms to 1m.
   timeout: 3s
-  # How many hook requests this node sends concurrently. Default 1000. Each session,
-  # user and tenant gets only a share of it, and further requests wait in the node.
-  # Accepts 1 to 100000.
+  # The maximum number of concurrent hook requests from this node. Default 1000. Each
+  # session, user and tenant can use only part of the limit. Further requests wait in a
+  # queue. Accepts 1 to 100000.
   max_in_flight: 1000
-  # What happens while the application is unreachable or unavailable: refuse tells
-  # clients to retry; allow lets clients with a valid token connect, and lets connected
-  # clients subscribe and publish. Default refuse. An invalid response is never an
-  # outage. Accepts refuse or allow.
+  # The policy that applies while the hook endpoint is unavailable. Default refuse. With
+  # refuse, clients get an error and should retry. With allow, clients with a valid
+  # token can connect, and connected clients can subscribe and publish. An invalid
+  # response does not count as an outage. Accepts refuse or allow.
   outage: refuse
 
-# Sends the rpc calls of clients to gRPC services; see manual/apps/grpc-services.md. The
-# first matching route applies; other methods go to hw.rpc.TENANT.METHOD on NATS. In
-# HAWSER_ROUTES or --routes, write the list on one line.
+# Forwards client RPCs to gRPC services; see deploy/manual/apps/grpc-services.md. The
+# first matching route applies. Other methods go to the NATS subject
+# hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or --routes, write the list on one line.
 routes:
   # rpc: The method that clients call, such as shop.order, or a pattern such as shop.*.
   # Required. (live)
-  # grpc: The service: grpc://127.0.0.1:9000/shop.v1.Shop, or grpcs:// for TLS. The last
-  # part of the client's method names the gRPC method, as GetOrder, getOrder or
-  # get_order. If the address ends in /GetOrder, all calls go to that method. A host
-  # name may have several addresses. (live)
-  # nats: A subject to use instead of grpc, such as billing.quote. A final * stands for
-  # the last part of the client's method. The node needs permission to publish to the
-  # subject. descriptor_file, token and timeout do not apply. (live)
-  # descriptor_file: Contains the schema of the service, as written by protoc
-  # --include_imports --descriptor_set_out. It is read again on SIGHUP. If it is empty,
-  # the schema is loaded by gRPC reflection. (live)
-  # token: Sent to the service as authorization: Bearer, so that the service can
-  # authenticate the node. (live)
-  # timeout: How long a unary call may take. Default 5s. Streams have no timeout.
-  # Accepts 10ms to 5m. (live)
-  # max_in_flight: How many calls of this node may be in progress, including streams.
-  # Default 1000. One user may have half of them, and one tenant 90%. Further calls get
-  # error 503. If a route to NATS does not set it, only nats.max_requests applies.
-  # Accepts 1 to 1000000. (live)
-  # authenticates: Makes every client without a user call this route before any other
-  # command, within edge.connect_timeout. If the call fails, the connection is closed
-  # with 4001, or with 1013 if a retry may succeed. A gRPC service can name the user in
-  # the response metadata hw-user. Clients without a token also need
-  # auth.allow_anonymous. Default false. (live)
+  # grpc: The URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
+  # grpcs:// for TLS. The last part of the client's method selects the gRPC method, and
+  # may be written GetOrder, getOrder or get_order. If the URL ends in a method name
+  # such as /GetOrder, all calls go to that method. The host name may resolve to several
+  # addresses. (live)
+  # nats: A NATS subject to use instead of a gRPC service, such as billing.quote. A
+  # final * is replaced by the last part of the client's method. The node needs
+  # permission to publish to the subject. The keys descriptor_file, token and timeout do
+  # not apply. (live)
+  # descriptor_file: A file with the service's schema, as written by protoc
+  # --include_imports --descriptor_set_out. The node rereads it on SIGHUP. If the key is
+  # empty, the node loads the schema through gRPC reflection. (live)
+  # token: A bearer token that the node sends in the authorization metadata, so that the
+  # service can authenticate the node. (live)
+  # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
+  # timeout. Accepts 10ms to 5m. (live)
+  # max_in_flight: The maximum number of concurrent calls from this node, including
+  # streaming RPCs. Default 1000. One user can use half of the limit, and one tenant
+  # 90%. Further calls get error 503. If a route to NATS does not set this key, only
+  # nats.max_requests applies. Accepts 1 to 1000000. (live)
+  # authenticates: Requires every client without a user ID to call this route before any
+  # other command, within edge.connect_timeout. Default false. If the call fails, the
+  # connection is closed with code 4001, or with 1013 if a retry may succeed. A gRPC
+  # service can set the user ID in the response metadata hw-user. Clients without a
+  # token also need auth.allow_anonymous. (live)
   []

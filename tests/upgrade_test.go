@@ -292,7 +292,8 @@ func (s *site) decide(binary, node, weight string, a *harness.SDKApp) []fact {
 	token, _, _ = strings.Cut(token, "_")
 	session := a.Sessions[0]
 	story := s.ask(binary, "session", "autopsy", "demo", session)
-	opened := strings.Fields(story[strings.Index(story, "WHAT"):])[1] // its time
+	_, entries, _ := strings.Cut(story[strings.Index(story, "\nTIME ")+1:], "\n")
+	opened := strings.Fields(entries)[0] // the time of the first entry
 	return []fact{
 		{"node ls", []string{node, " " + weight + " "}},
 		{"ring show", []string{"demo/pinned-to-" + node}},

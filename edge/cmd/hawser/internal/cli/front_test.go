@@ -66,7 +66,7 @@ func TestFrontRefuses(t *testing.T) {
 func TestFrontCheck(t *testing.T) {
 	config := writeFile(t, "hawser.yml", frontConfig)
 	own := writeFile(t, "haproxy.cfg", "defaults\n    timeout tunnel 30s\n")
-	if r := run("front", "haproxy", "--config", config, "--check", own); r.Code != command.ExitFailed || !strings.Contains(r.Stdout, own+": line 2: timeout tunnel 30s cuts healthy clients") {
+	if r := run("front", "haproxy", "--config", config, "--check", own); r.Code != command.ExitFailed || !strings.Contains(r.Stdout, own+": line 2: timeout tunnel 30s disconnects healthy clients") {
 		t.Errorf("got %+v", r)
 	}
 	if r := run("front", "haproxy", "--config", config, "--check", "../../../../../deploy/front/haproxy.cfg"); r.Code != command.ExitOK || !strings.HasSuffix(r.Stdout, ": ok\n") {

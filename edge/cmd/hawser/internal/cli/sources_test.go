@@ -14,7 +14,7 @@ import (
 // and ignored, where serve would log it.
 func TestForeignEnvironment(t *testing.T) {
 	r := run("HAWSER_AUTH_HMAC_SECRET="+strings.Repeat("s", 32), "HAWSER_VERSION=1.0", "HAWSER_URL=ws://h/ws/demo", "config", "check")
-	if r.Code != command.ExitOK || strings.Count(r.Stderr, "\n") != 1 || !strings.Contains(r.Stderr, "environment: HAWSER_URL, HAWSER_VERSION: ") {
+	if r.Code != command.ExitOK || strings.Count(r.Stderr, "\n") != 1 || !strings.Contains(r.Stderr, "environment: ignoring HAWSER_URL, HAWSER_VERSION: ") {
 		t.Errorf("got exit code %d and %q, want 0 and one line that names both", r.Code, r.Stderr)
 	}
 }

@@ -119,7 +119,7 @@ func TestCheck(t *testing.T) {
 		want       []string
 	}{
 		"haproxy cuts what is healthy": {"haproxy", "defaults\n  timeout tunnel 30s # not 75s\n", []string{"line 2: timeout tunnel 30s disconnects healthy clients: it must be greater than edge.ping_interval (25s)"}},
-		"haproxy, in milliseconds":     {"haproxy", "timeout  tunnel 60000", []string{"line 1: timeout tunnel 1m0s is less than edge.balancer_timeout 1m15s"}},
+		"haproxy, in milliseconds":     {"haproxy", "timeout  tunnel 60000", []string{"line 1: timeout tunnel 1m0s is less than edge.balancer_timeout (1m15s)"}},
 		"haproxy, of the handshake":    {"haproxy", "timeout client 30s\ntimeout server 2m", []string{"line 1: timeout client 30s disconnects"}},
 		"haproxy, none":                {"haproxy", "listen all", []string{"no idle timeout is set"}},
 		"haproxy, a good one":          {"haproxy", "timeout client 30s\ntimeout tunnel 1h", nil},
@@ -130,7 +130,7 @@ func TestCheck(t *testing.T) {
 		"nginx, commented out":         {"nginx", site + "proxy_read_timeout 1d;\n#proxy_send_timeout 1d;", []string{"proxy_send_timeout (not set)"}},
 		"haproxy repeats a POST":       {"haproxy", "timeout tunnel 1h\nretry-on conn-failure 503", []string{"disable-l7-retry"}},
 		"nginx repeats a POST":         {"nginx", site + "proxy_read_timeout 1d; proxy_send_timeout 1d; proxy_next_upstream error non_idempotent;", []string{"remove non_idempotent"}},
-		"envoy with default limits":    {"envoy", upgrades + "static_resources: {clusters: [{name: a}]}", []string{"cluster a refuses clients beyond 1024"}},
+		"envoy with default limits":    {"envoy", upgrades + "static_resources: {clusters: [{name: a}]}", []string{"cluster a accepts at most 1024"}},
 		"envoy with one limit raised": {"envoy", upgrades + "static_resources: {clusters: [{name: a, circuit_breakers: {thresholds: [{priority: HIGH, max_requests: 9999}, {max_connections: 9999}]}}]}",
 			[]string{"raise max_pending_requests, max_requests in"}},
 		"envoy with another application": {"envoy", upgrades + "routes: [{match: {prefix: /ws/}, route: {cluster: a}}, {match: {prefix: /}, route: {cluster: b}}]\nstatic_resources: {clusters: [{name: a}, {name: b}]}",

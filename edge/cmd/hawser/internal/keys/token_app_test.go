@@ -19,7 +19,7 @@ func TestTokenApp(t *testing.T) {
 		t.Errorf("got %+v, %v", made, err)
 	}
 	for want, args := range map[string][]string{
-		"--tenant: want":  {"shop"},
+		"--tenant is required":  {"shop"},
 		`--scope "write"`: {"shop", "--tenant", "demo", "--scope", "write"},
 		"want a name":     {"a:b", "--tenant", "demo"},
 	} {

@@ -15,12 +15,12 @@ func TestTrace(t *testing.T) {
 		code  int
 		want  string
 	}{
-		{"trace channel acme news --count 2", command.ExitOK, "delivered          news #7, to 2 connections, 1 missed it"},
+		{"trace channel acme news --count 2", command.ExitOK, "delivered          news #7, to 2 connections, missed by 1"},
 		{"trace user ann --tenant acme --count 1", command.ExitOK, "following          on n1, n2, n3"},
 		{"trace session acme s1 --count 2 -o json", command.ExitOK, `"seq":7`},
 		{"trace message acme news 7", command.ExitOK, "  delivered  "},
 		{"trace message acme news order-9", command.ExitOK, "order-9"},
-		{"trace message acme news 0", command.ExitUsage, "from 1"},
+		{"trace message acme news 0", command.ExitUsage, "start at 1"},
 		{"trace channel other news", command.ExitFailed, "there is no tenant other"},
 	} {
 		if r := f.Run(strings.Fields(tt.words)...); r.Code != tt.code || !strings.Contains(r.Stdout+r.Stderr, tt.want) {
