@@ -50,8 +50,11 @@ func (s *site) addBackend(binary string) *siteBackend {
 
 // awaitWebhook waits until new events will be sent to the receiver.
 func (b *siteBackend) awaitWebhook() {
+	const releasedMessage = "webhook begins: it gets what happens from now on" // as logged by the previous release
 	testkit.Eventually(b.site.t, "the webhook begins", func() bool {
-		return slices.ContainsFunc(b.site.nodes, func(n *machine) bool { return n.Log.Find(webhookBegins) != nil })
+		return slices.ContainsFunc(b.site.nodes, func(n *machine) bool {
+			return n.Log.Find(webhookBegins) != nil || n.Log.Find(releasedMessage) != nil
+		})
 	})
 }
 

@@ -210,7 +210,7 @@ func TestWebhookReceiver(t *testing.T) {
 }
 
 // webhookBegins is the line of the node that sends first.
-const webhookBegins = "webhook begins: it gets what happens from now on"
+const webhookBegins = "new webhook started; it receives only events that occur from now on"
 
 // TestWebhooksAreExact: kill -9 of the node that sends, again and again, while sessions
 // come and go. The application has each event of the journal, those of each session in

@@ -191,7 +191,7 @@ func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) 
 		return newError(401, "missing API key; send the header Authorization: Bearer KEY (create a key with hawser token app)")
 	}
 	if x.key = findKey(s.access.Load().Keys, strings.TrimSpace(bearer)); x.key == nil {
-		return newError(401, "unknown API key; check that the key is correct and is listed in applications.keys on this node")
+		return newError(401, "no such key; check that the API key is correct and is listed in applications.keys on this node")
 	}
 	s.conns.authenticate(connectionOf(r.Context()))
 	if err := checkRequest(x, r, typeErr); err != nil {
