@@ -8,38 +8,38 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// maxClockTrip is the longest round trip of a heartbeat that is used to compare clocks:
-// the leader read its own at some moment in between.
+// maxClockTrip is the longest heartbeat round trip that is used to compare clocks. The
+// round-trip time is the uncertainty of the comparison.
 const maxClockTrip = time.Second
 
-// clock is what a node knows of its own clock. Each node compares it with the leader's
-// by the round trip of a heartbeat. The leader learns from the heartbeats how the
-// clocks lie around its own, and sends all nodes the middle: its own may be the wrong
-// one.
-type clock struct {
-	ahead time.Duration // of the clock of of
-	of    string        // a leader; empty before the first answer
+// clockOffset is the offset of this node's clock from the leader's clock, measured with a
+// heartbeat. The leader's own clock may be wrong, so the leader collects the offsets of all
+// nodes and sends them the median as the reference.
+type clockOffset struct {
+	ahead time.Duration // how far this node's clock is ahead of the leader's
+	of    string        // ID of that leader; empty before the first acknowledgment
 }
 
-// compare takes the leader's clock from an ack that came after trip. middle is
-// what this node's clock showed half-way.
-func (c *Control) compare(ack *clusterv1.HeartbeatAck, middle time.Time, trip time.Duration) {
+// compareClock updates the clock offset from an acknowledgment. trip is the round-trip
+// time, and middle is the local time halfway through the round trip.
+func (c *Control) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, trip time.Duration) {
 	if ack.GetTimeUs() == 0 || trip > maxClockTrip {
 		return
 	}
 	ahead := middle.Sub(time.UnixMicro(ack.GetTimeUs()))
 	c.mu.Lock()
-	c.clock = clock{ahead, ack.GetLeader()}
+	c.clock = clockOffset{ahead, ack.GetLeader()}
 	c.mu.Unlock()
 	if ack.MiddleAheadUs != nil && c.deps.OnClock != nil {
 		c.deps.OnClock(ahead - time.Duration(ack.GetMiddleAheadUs())*time.Microsecond)
 	}
 }
 
-// middleClock is how far the middle of the clocks is ahead of this leader's, by
-// the last heartbeats; nil: not known. With an even number of nodes it is between
-// the two in the middle, so of two nodes neither is right.
-func (c *Control) middleClock(fleet []health.Status) *int64 {
+// medianClockOffset returns how far the median of all clocks is ahead of the leader's
+// clock, in microseconds, or nil if it is unknown. For an even number of nodes, it averages
+// the two middle values. In a two-node cluster, neither clock is therefore assumed to be
+// correct.
+func (c *Control) medianClockOffset(fleet []health.Status) *int64 {
 	var all []int64
 	for _, s := range fleet {
 		if s.Heartbeat.GetClockOf() == c.cfg.NodeID && s.Silence < leaderLife {
@@ -53,8 +53,8 @@ func (c *Control) middleClock(fleet []health.Status) *int64 {
 	return new((all[(len(all)-1)/2] + all[len(all)/2]) / 2)
 }
 
-func (c *Control) setMiddle(ahead *int64) {
+func (c *Control) setMedianOffset(ahead *int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.middle = ahead
+	c.medianOffset = ahead
 }

@@ -17,35 +17,36 @@ const (
 	DefaultSuccessors     = 3
 )
 
-// Config tunes one Control. Start from DefaultConfig. What all nodes must
-// agree on, such as the interval of heartbeats, is in the state of the ring.
+// Config configures a Monitor. Start from DefaultConfig. Settings that all nodes must
+// share, such as the heartbeat interval, are part of the cluster state instead.
 type Config struct {
-	// NodeID names this node. Required.
+	// NodeID identifies this node. It is required.
 	NodeID string
-	// EchoInterval is the time between two echoes while their round trips are
-	// odd; seven times as long while they are not (health.Echoes). Default 30ms,
-	// which gives 666 round trips in a window of 20s: the jitter detector wants
-	// 500, so above 40ms it is blind. 0 sends none, and a node alone in its ring
-	// sends none either.
+	// EchoInterval is the interval between echoes after a slow round trip. While latency is
+	// normal, the interval is seven times as long (see health.Echoes). The default of 30ms
+	// gives 666 samples per 20-second window. The jitter detector needs 500, so it does not
+	// work above 40ms.
+	//
+	// Zero disables echoes. A node that is alone in its cluster never sends echoes.
 	EchoInterval time.Duration
-	// ProbeInterval is the time between two probes of a successor. Default 1s.
-	// Above 2s probes are too old to count in between.
+	// ProbeInterval is the interval between probes of each successor. It must not exceed
+	// 2s, or results would expire before the next probe. The default is 1s.
 	ProbeInterval time.Duration
-	// ProbeTimeout is how long one waits for its answer. Default 500ms; at most
-	// ProbeInterval.
+	// ProbeTimeout is the timeout of a probe. It must not exceed ProbeInterval. The default
+	// is 500ms.
 	ProbeTimeout time.Duration
-	// ConfirmTimeout is how long the leader waits for the votes. Default 1.5s;
-	// a vote takes 0.9s when nothing answers, so below 1s there is none.
+	// ConfirmTimeout is how long the leader waits for votes. It must be at least 1s,
+	// because a vote on an unresponsive node takes 0.9s. The default is 1.5s.
 	ConfirmTimeout time.Duration
-	// LoadsInterval is how often the leader tells all nodes how many sessions each has.
-	// Default 2s.
+	// LoadsInterval is how often the leader broadcasts the session count of every node. The
+	// default is 2s.
 	LoadsInterval time.Duration
-	// Successors is how many nodes this one probes. Default 3: a node is then
-	// seen by three others, and one with a bad path is outvoted.
+	// Successors is the number of nodes that this node probes. With the default of 3, every
+	// node has three observers, so one observer with a bad network path is outvoted.
 	Successors int
 }
 
-// DefaultConfig needs a NodeID.
+// DefaultConfig returns the default configuration. The caller must set NodeID.
 func DefaultConfig() Config {
 	return Config{
 		EchoInterval:   DefaultEchoInterval,
@@ -57,10 +58,10 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that describes the first invalid field.
 func (c Config) Validate() error {
 	if !names.IsToken(c.NodeID) || len(c.NodeID) > 64 {
-		return fmt.Errorf("control: NodeID %q: want 1 to 64 letters, digits, _ and -", names.Clip(c.NodeID))
+		return fmt.Errorf("detector: invalid NodeID %q: must be 1 to 64 letters, digits, underscores or hyphens", names.Clip(c.NodeID))
 	}
 	for _, d := range []struct {
 		field             string
@@ -73,14 +74,14 @@ func (c Config) Validate() error {
 		{"LoadsInterval", c.LoadsInterval, 100 * time.Millisecond, time.Minute},
 	} {
 		if d.value < d.least || d.value > d.max {
-			return fmt.Errorf("control: %s %v: want %v to %v", d.field, d.value, d.least, d.max)
+			return fmt.Errorf("detector: invalid %s %v: must be between %v and %v", d.field, d.value, d.least, d.max)
 		}
 	}
 	if c.EchoInterval > 0 && c.EchoInterval < time.Millisecond {
-		return fmt.Errorf("control: EchoInterval %v: want 0 or at least 1ms", c.EchoInterval)
+		return fmt.Errorf("detector: invalid EchoInterval %v: must be 0 or at least 1ms", c.EchoInterval)
 	}
 	if c.Successors < 1 || c.Successors > 32 {
-		return fmt.Errorf("control: Successors %d: want 1 to 32", c.Successors)
+		return fmt.Errorf("detector: invalid Successors %d: must be between 1 and 32", c.Successors)
 	}
 	return nil
 }

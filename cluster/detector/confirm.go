@@ -12,24 +12,23 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A vote is three probes, so that one lost packet or one long pause of the
-// suspect does not decide.
+// A vote is based on three probes, so that a single lost packet or a brief pause of the
+// suspect does not cause an eviction.
 const (
 	voteProbes  = 3
-	voteSpacing = 300 * time.Millisecond // also the timeout of each
+	voteSpacing = 300 * time.Millisecond // also the timeout of each probe
 )
 
-// maxVotes is how many votes a voter works on at a time: as many as a leader
-// asks for, see health.
+// maxVotes limits the concurrent votes on a voter. It matches the leader's limit on
+// concurrent confirmations in cluster/health.
 const maxVotes = 16
 
-// errBusy is returned while a command of the same sort is under way.
-var errBusy = errors.New("control: another command is under way")
+// errBusy is reported if another health or freeze proposal is in progress.
+var errBusy = errors.New("detector: another command is in progress")
 
-// confirm asks all voters about a suspect, and evicts it when a majority
-// cannot reach it.
+// confirm asks all voters about a suspect and evicts it if a majority cannot reach it.
 func (c *Control) confirm(p Placement, e health.Confirm) {
-	outcome, down, voters := c.poll(p, e)
+	outcome, down, voters := c.collectVotes(p, e)
 	if outcome == health.Dead {
 		outcome = c.evict(p, e, down, voters)
 	}
@@ -40,32 +39,34 @@ func (c *Control) confirm(p Placement, e health.Confirm) {
 	}
 }
 
-// poll collects the votes until they decide, or ConfirmTimeout. One voter that
-// reaches the suspect saves it, unless a majority does not. down counts those.
-func (c *Control) poll(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
+// collectVotes collects votes until the outcome is clear or ConfirmTimeout elapses. The
+// suspect is dead if a majority of all voters cannot reach it. Otherwise it is alive if at
+// least one voter can. down is the number of voters that cannot reach it.
+func (c *Control) collectVotes(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
 	defer cancel()
 	ids := p.Voters()
 	votes := make(chan *clusterv1.Confirmed, len(ids))
-	question := &clusterv1.Confirm{
+	request := &clusterv1.Confirm{
 		ClusterId: c.deps.View().State.GetClusterId(), Suspect: e.Node, Incarnation: e.Incarnation, PeerAddr: e.Addr,
 	}
 	for _, id := range ids {
-		c.task(func() { votes <- c.ask(ctx, id, question) }) // has room for all
+		c.startTask(func() { votes <- c.requestVote(ctx, id, request) }) // buffered, so the send never blocks
 	}
 	majority, up := len(ids)/2+1, 0
 	for range ids {
 		select {
 		case v := <-votes:
 			switch {
-			case v == nil: // no answer
+			case v == nil: // no response
 			case v.GetReachable():
 				up++
 			default:
 				down++
 			}
 		case <-ctx.Done():
-			// Votes that are under way end with ctx, and into their channel.
+			// Pending requests are canceled with ctx and send their results to the buffered
+			// channel.
 		}
 		if down >= majority || up > len(ids)-majority {
 			break
@@ -80,12 +81,12 @@ func (c *Control) poll(p Placement, e health.Confirm) (outcome health.Outcome, d
 	return health.Unsure, down, len(ids)
 }
 
-// ask is one voter's vote, or nil.
-func (c *Control) ask(ctx context.Context, voter string, question *clusterv1.Confirm) *clusterv1.Confirmed {
+// requestVote returns one voter's vote, or nil if the voter does not respond.
+func (c *Control) requestVote(ctx context.Context, voter string, request *clusterv1.Confirm) *clusterv1.Confirmed {
 	if voter == c.cfg.NodeID {
-		return c.vote(ctx, question)
+		return c.vote(ctx, request)
 	}
-	data, err := proto.Marshal(question)
+	data, err := proto.Marshal(request)
 	if err != nil {
 		return nil
 	}
@@ -100,7 +101,7 @@ func (c *Control) ask(ctx context.Context, voter string, question *clusterv1.Con
 	return vote
 }
 
-// evict proposes that the node is down.
+// evict proposes marking the suspect as down.
 func (c *Control) evict(p Placement, e health.Confirm, down, voters int) health.Outcome {
 	c.mu.Lock()
 	may := c.detector != nil && c.detector.MayEvict(time.Now(), e.Node, e.Incarnation)
@@ -108,7 +109,7 @@ func (c *Control) evict(p Placement, e health.Confirm, down, voters int) health.
 	if !may || !p.IsLeader() {
 		return health.Unsure
 	}
-	reason := fmt.Sprintf("%d of %d voters cannot reach it; %s", down, voters, e.Why)
+	reason := fmt.Sprintf("%d of %d voters cannot reach the node; %s", down, voters, e.Why)
 	err := c.propose(p, &clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: e.Node, Incarnation: e.Incarnation, State: clusterv1.NodeState_NODE_STATE_DOWN, Reason: reason,
 	}}})
@@ -120,10 +121,10 @@ func (c *Control) evict(p Placement, e health.Confirm, down, voters int) health.
 	return health.Dead
 }
 
-// takeConfirm is the voters' handler of the leader's question.
-func (c *Control) takeConfirm(_ string, data []byte, reply func([]byte)) {
-	question := new(clusterv1.Confirm)
-	if proto.Unmarshal(data, question) != nil || question.GetClusterId() != c.deps.View().State.GetClusterId() {
+// handleConfirm handles a vote request from the leader.
+func (c *Control) handleConfirm(_ string, data []byte, reply func([]byte)) {
+	request := new(clusterv1.Confirm)
+	if proto.Unmarshal(data, request) != nil || request.GetClusterId() != c.deps.View().State.GetClusterId() {
 		return
 	}
 	select {
@@ -132,28 +133,28 @@ func (c *Control) takeConfirm(_ string, data []byte, reply func([]byte)) {
 		c.count.votesFull.Add(1)
 		return
 	}
-	c.task(func() {
+	c.startTask(func() {
 		defer func() { <-c.votes }()
 		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
 		defer cancel()
-		if vote := c.vote(ctx, question); vote != nil {
-			answer(vote, reply)
+		if vote := c.vote(ctx, request); vote != nil {
+			sendVote(vote, reply)
 		}
 	})
 }
 
-func answer(vote *clusterv1.Confirmed, reply func([]byte)) {
+func sendVote(vote *clusterv1.Confirmed, reply func([]byte)) {
 	if data, err := proto.Marshal(vote); err == nil {
 		reply(data)
 	}
 }
 
-// vote finds out whether this voter reaches a suspect: one of three probes is
-// answered, or at the end of them its heartbeats still come. Not at the
-// beginning: on the fast path the last one of a dead node is still fresh then.
-// It is nil when ctx ends first.
-func (c *Control) vote(ctx context.Context, question *clusterv1.Confirm) *clusterv1.Confirmed {
-	t := target{question.GetSuspect(), question.GetPeerAddr(), question.GetIncarnation()}
+// vote determines whether this voter can reach a suspect. The suspect is reachable if it
+// responds to one of three probes, or if its heartbeats are still arriving after the
+// probes. Heartbeats are checked last, because the last heartbeat of a node that has just
+// died can still look fresh at the start. vote returns nil if ctx is done first.
+func (c *Control) vote(ctx context.Context, request *clusterv1.Confirm) *clusterv1.Confirmed {
+	t := target{request.GetSuspect(), request.GetPeerAddr(), request.GetIncarnation()}
 	vote := &clusterv1.Confirmed{Voter: c.cfg.NodeID, Incarnation: t.incarnation}
 	c.count.votes.Add(1)
 	for range voteProbes {
@@ -163,16 +164,16 @@ func (c *Control) vote(ctx context.Context, question *clusterv1.Confirm) *cluste
 			vote.Reachable = true
 			return vote
 		}
-		if !sleep(ctx, next) {
+		if !sleepUntil(ctx, next) {
 			return nil
 		}
 	}
-	vote.Reachable = c.hears(t)
+	vote.Reachable = c.hasFreshHeartbeat(t)
 	return vote
 }
 
-// hears reports whether a heartbeat of t came just now.
-func (c *Control) hears(t target) bool {
+// hasFreshHeartbeat reports whether t has sent a heartbeat recently.
+func (c *Control) hasFreshHeartbeat(t target) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.detector != nil && c.detector.Hears(time.Now(), t.node, t.incarnation)

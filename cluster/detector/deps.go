@@ -12,9 +12,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Gossip carries messages between nodes; cluster/fabric is one. Its contract
-// is that of Fabric.Tell, Ask, Listen and Connected: Tell never blocks, and
-// handlers are called one after the other and must not block either.
+// Gossip sends and receives messages between nodes. It is implemented by fabric.Fabric,
+// whose methods document the contract. Publishing a message never blocks. Handlers are
+// called one at a time and must not block.
 type Gossip interface {
 	Tell(subject string, data []byte) error
 	Ask(ctx context.Context, subject string, data []byte) ([]byte, error)
@@ -22,73 +22,73 @@ type Gossip interface {
 	Connected() bool
 }
 
-// Prober asks a node directly whether it lives, until ctx ends; peer.Port is one. The
-// error of a port without a listener wraps ECONNREFUSED.
+// Prober checks directly whether a node is alive. It is implemented by peer.Port. If
+// nothing is listening at the address, the error wraps ECONNREFUSED.
 type Prober interface {
 	Probe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error)
 }
 
-// Placement is this node's part in the group that agrees on the ring. All but
-// Propose answer from memory.
+// Placement is this node's member of the Raft group. Only Propose may block.
 type Placement interface {
-	// IsLeader reports whether this node leads.
+	// IsLeader reports whether this node is the leader.
 	IsLeader() bool
-	// Term is the Raft term that this node is in.
+	// Term returns this node's current Raft term.
 	Term() uint64
-	// Voters are the ids of all voters, this node's included.
+	// Voters returns the IDs of all voters, including this node.
 	Voters() []string
-	// Propose has a command agreed on; it fails on a node that does not lead.
+	// Propose commits a command. It fails unless this node is the leader.
 	Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error)
 }
 
-// Deps are what a Control works with. Gossip, Prober, View and Self are
-// required; a nil function is not called. Callbacks must not block, and are
-// called on any goroutine.
+// Deps holds the dependencies of a Monitor. Gossip, Prober, View and Self are required. Nil
+// callbacks are skipped. Callbacks may be called from any goroutine and must not block.
 type Deps struct {
 	Gossip Gossip
 	Prober Prober
-	// View is the ring of this node. It is never nil.
+	// View returns this node's current ring. It never returns nil.
 	View func() *ring.View
-	// Placement is nil while this node is no voter, which may change at any
-	// time. A nil function: it never is one.
+	// Placement returns this node's Raft member, or nil if the node is not a voter. The
+	// result may change at any time. If the function is nil, the node is never a voter.
 	Placement func() Placement
-	// Self fills a new heartbeat with cluster id, node, incarnation and the node's
-	// figures. Control adds seq, version, ring hash, peers and round trips. A nil
-	// heartbeat: the node sends none yet.
+	// Self returns a new heartbeat with the cluster ID, node ID, incarnation and node
+	// statistics, or nil if the node should not send a heartbeat. The Monitor adds the
+	// sequence number, ring version, ring hash, probe results and round-trip times.
 	Self func() *clusterv1.Heartbeat
-	// Register registers this node anew after an eviction, with a higher
-	// incarnation, which Self must return from then on. Health 250 makes it
-	// begin slowly. It may block until ctx ends; an error is tried again. Nil:
-	// the node stays out until it is restarted.
+	// Register registers this node again after an eviction. It must use a higher
+	// incarnation, which Self must report from then on. It can register with health 250 to
+	// ramp up slowly. Register may block until ctx is done, and is retried if it fails. If
+	// it is nil, the node stays evicted until it is restarted.
 	Register func(ctx context.Context) error
-	// OnEvicted is called when the ring has this node DOWN while it runs: its sessions
-	// live elsewhere now. Once for each incarnation.
+	// OnEvicted is called if the ring marks this running node as DOWN, which means that its
+	// sessions are now placed elsewhere. It is called once per incarnation.
 	OnEvicted func(reason string)
-	// OnReplaced is called when the ring has a later incarnation of this node than it
-	// is: another process took the id. Once.
+	// OnReplaced is called if the ring has a later incarnation of this node, which means
+	// that another process has taken over the ID. It is called at most once.
 	OnReplaced func(incarnation uint64)
-	// OnBehind is called when the leader has another ring than this node.
+	// OnBehind is called if the leader has a newer or different ring.
 	OnBehind func(ack *clusterv1.HeartbeatAck)
-	// OnLoads is called with the leader's message of all nodes' sessions.
+	// OnLoads is called with each load report from the leader.
 	OnLoads func(l *clusterv1.Loads)
-	// OnClock is called, once a heartbeat was answered, with how far this node's clock
-	// is ahead of the middle of all nodes' clocks.
+	// OnClock is called after a heartbeat is acknowledged. ahead is the offset of this
+	// node's clock from the median of all nodes' clocks.
 	OnClock func(ahead time.Duration)
-	// Now is the machine's clock, for comparing it. Nil: time.Now.
+	// Now returns the wall-clock time that is compared with other nodes. The default is
+	// time.Now.
 	Now func() time.Time
-	// OnEvent is called with what happens, for operators.
+	// OnEvent is called with each event that is of interest to operators.
 	OnEvent func(e Event)
-	// Rand spreads heartbeats and retries. Nil: a random one. Control guards it.
+	// Rand provides the jitter for heartbeats and retries. The default is a randomly seeded
+	// generator. The Monitor serializes access to it.
 	Rand *rand.Rand
-	// Logger gets the events and what goes wrong. Nil discards them.
+	// Logger receives events and errors. If it is nil, they are discarded.
 	Logger *slog.Logger
-	// Conditions gets them instead, where several parts share one.
+	// Conditions, if set, is a shared log that is used instead of Logger.
 	Conditions *conditions.Log
 }
 
 func (d *Deps) validate() error {
 	if d.Gossip == nil || d.Prober == nil || d.View == nil || d.Self == nil {
-		return errors.New("control: Gossip, Prober, View and Self: want all of them")
+		return errors.New("detector: Gossip, Prober, View and Self are required")
 	}
 	if d.Placement == nil {
 		d.Placement = func() Placement { return nil }

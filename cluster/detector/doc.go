@@ -1,53 +1,61 @@
-// Package detector watches the nodes of a cluster. Every node sends heartbeats and
-// probes some others. The voters listen. The leader turns what cluster/health decides
-// into commands for the ring: less health for a node that is unwell, DOWN for one that
-// a majority of the voters cannot reach.
+// Package detector implements failure detection and health monitoring for a cluster. Every
+// node sends heartbeats and probes a few other nodes. The voters pass the results to
+// cluster/health, and the leader turns the resulting decisions into commands for the
+// placement ring. It lowers the health of an unhealthy node, and marks a node as DOWN if a
+// majority of the voters cannot reach it.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Heartbeat: what a node reports of itself each second, as a request to the
-//     voters. The leader answers with an ack, which has the version of its ring.
-//   - Echo: a message of a node to itself through NATS: 5 a second, and 33 for a
-//     while after an odd one. Heartbeats carry the round trips for the jitter
-//     detector.
-//   - Successors: the next nodes by id. A node probes them each second.
-//   - Vote: a voter's answer to a Confirm, after three probes, 300 ms apart.
-//   - Evicted: a running node that the ring calls DOWN. It registers again.
+//   - Heartbeat: a status report that a node sends to the voters every second as a NATS
+//     request. The leader responds with an acknowledgment that contains its ring version.
+//   - Echo: a message that a node sends to itself through NATS to measure the round-trip
+//     time. A node sends about 5 per second, or 33 per second for a while after a slow
+//     round trip. Heartbeats carry the results to the jitter detector.
+//   - Successors: the nodes that follow a node in ID order. Each node probes its successors
+//     every second.
+//   - Vote: a voter's response to a Confirm request, based on three probes sent 300 ms
+//     apart.
+//   - Evicted node: a running node that the ring marks as DOWN. It registers again
+//     automatically.
 //
-// # Subjects (see Gossip)
+// # NATS subjects
 //
-//	hb.<node>        heartbeats, from each node to all voters
-//	echo.<node>      from the node to itself
-//	confirm.<voter>  from the leader to a voter
-//	loads            from the leader to all nodes: sessions of each node
+//	hb.<node>        heartbeats from a node to all voters
+//	echo.<node>      echoes from a node to itself
+//	confirm.<voter>  vote requests from the leader to a voter
+//	loads            session counts from the leader to all nodes
 //
 // # Goroutines
 //
-// A Control has five, and Close joins them all with what they started.
+// A Monitor runs five loops. Close waits for them and for the tasks that they start.
 //
-//   - beatLoop sends heartbeats and reads the acks.
+//   - beatLoop sends heartbeats and handles the acknowledgments.
 //   - echoLoop sends echoes.
-//   - probeLoop probes the successors, each in a goroutine that it waits for.
-//   - watchLoop knows whether this node is a voter or the leader. It ticks the
-//     detector and starts what the effects need: one probe at a time for each node,
-//     up to 16 confirmations, one proposal of the ring's health.
+//   - probeLoop probes the successors concurrently and waits for the results.
+//   - watchLoop tracks whether this node is a voter or the leader, ticks the health
+//     detector and executes its effects. At any time it runs at most one probe per node, 16
+//     confirmations and one health or freeze proposal.
 //   - rejoinLoop registers the node again after an eviction.
 //
-// One mutex guards the detector and what the handlers of messages write. It is never
-// held during a call to another package.
+// One mutex guards the health detector and all state that message handlers write. It is
+// never held during a call to Gossip, Prober, Placement or a callback.
 //
-// # Queues and their overflows
+// # Limits
 //
-//	round trips of a heartbeat  maxRoundTrips  later ones are dropped; Stats.EchoesDropped
-//	votes under way             maxVotes       no vote, so the leader asks again; Stats.VotesRefused
-//	confirmations under way     16             later suspects wait for their turn (cluster/health)
-//	nodes                       no limit       about 1000 take 1 % of a core of the leader (BenchmarkTick),
-//	                                           and 12 KB each on every voter
+//	resource                   limit          behavior at the limit
+//	round trips per heartbeat  maxRoundTrips  later samples are dropped; counted in Stats.EchoesDropped
+//	concurrent votes           maxVotes       no response, so the leader retries; counted in Stats.VotesRefused
+//	concurrent confirmations   16             further suspects wait (see cluster/health)
 //
-// # What it refuses to do
+// The number of nodes is not limited. In BenchmarkTick, 1000 nodes use about 1% of a core
+// on the leader. Each node uses 12 KB of memory on every voter.
 //
-//   - Evict a node while this voter has no NATS or was paused, see health.Gate. When
-//     a third of the nodes falls silent at once it freezes the ring instead.
-//   - Place or move sessions, or store anything.
-//   - Register a node that another process has replaced.
+// # Safety rules
+//
+// A voter does not evict nodes while it is disconnected from NATS or shortly after it was
+// paused (see health.Gate). If more than a third of the nodes stop responding at once, the
+// leader freezes the ring instead of evicting them. A node does not register again if
+// another process has taken over its ID.
+//
+// This package does not place or move sessions, and it stores nothing on disk.
 package detector

@@ -8,9 +8,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// echoLoop sends messages to this node itself, until Close. It sends none when they
-// would not be used: the only node of a cluster is not compared with others, and
-// HealthPolicy may say that jitter does not count.
+// echoLoop sends echoes until Close. It skips them if this node is alone in the cluster or
+// the health policy disables jitter detection.
 func (c *Control) echoLoop() {
 	if c.cfg.EchoInterval == 0 {
 		return
@@ -22,16 +21,16 @@ func (c *Control) echoLoop() {
 		select {
 		case <-c.ctx.Done():
 			return
-		case <-c.odd:
+		case <-c.outlierSignal:
 			due = time.Now()
 		case <-timer.C:
 		}
 		now, pause := time.Now(), noEchoPause
-		if c.echoCounts() {
-			pause = c.notePause(now, now.Sub(due))
+		if c.echoesEnabled() {
+			pause = c.nextEchoDelay(now, now.Sub(due))
 			binary.BigEndian.PutUint64(data[:], c.nonce)
 			binary.BigEndian.PutUint64(data[8:], uint64(time.Since(c.start)))
-			_ = c.deps.Gossip.Tell("echo."+c.cfg.NodeID, data[:]) // Tell copies
+			_ = c.deps.Gossip.Tell("echo."+c.cfg.NodeID, data[:]) // data is copied, so it can be reused
 		}
 		pause = ticks.Within(pause)
 		due = now.Add(pause)
@@ -39,26 +38,27 @@ func (c *Control) echoLoop() {
 	}
 }
 
-// noEchoPause is how often a node looks whether its echoes are wanted again.
+// noEchoPause is how often a node checks whether it should resume sending echoes.
 const noEchoPause = time.Second
 
-func (c *Control) echoCounts() bool {
+func (c *Control) echoesEnabled() bool {
 	state := c.deps.View().State
 	return len(state.GetNodes()) > 1 && health.PolicyOf(state.GetHealth()).Jitter && c.deps.Gossip.Connected()
 }
 
-// notePause notes how late an echo is sent, and returns the time until the next.
-func (c *Control) notePause(now time.Time, late time.Duration) time.Duration {
+// nextEchoDelay records how late the echo timer fired, and returns the delay until the next
+// echo.
+func (c *Control) nextEchoDelay(now time.Time, late time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.echoes.Late(now, late)
 	return c.echoes.Pause(now)
 }
 
-// takeEcho notes the round trip of an echo that came back.
-func (c *Control) takeEcho(_ string, data []byte, _ func([]byte)) {
+// handleEcho records the round-trip time of a returned echo.
+func (c *Control) handleEcho(_ string, data []byte, _ func([]byte)) {
 	if len(data) != 16 || binary.BigEndian.Uint64(data) != c.nonce {
-		return // another process with our id: the canary of fabric reports it
+		return // sent by another process with this node's ID; the fabric's canary reports that
 	}
 	trip := time.Since(c.start) - time.Duration(binary.BigEndian.Uint64(data[8:]))
 	c.mu.Lock()
@@ -69,8 +69,8 @@ func (c *Control) takeEcho(_ string, data []byte, _ func([]byte)) {
 	}
 	if c.echoes.Add(time.Now(), trip) {
 		select {
-		case c.odd <- struct{}{}:
-		default: // it knows
+		case c.outlierSignal <- struct{}{}:
+		default: // echoLoop has already been signaled
 		}
 	}
 }

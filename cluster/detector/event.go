@@ -7,36 +7,37 @@ import (
 	"hawser/cluster/health"
 )
 
-// Kind is what an Event is about.
+// Kind identifies the type of an Event.
 type Kind string
 
-// The kinds. All but Evicted, Replaced and Rejoined come from the leader.
+// The kinds of events. Evicted, Replaced and Rejoined are reported by the affected node,
+// and all others by the leader.
 const (
 	Suspect   = Kind(health.Suspected) // a node's heartbeats are missing
-	Refuted   = Kind(health.Refuted)   // it lives
-	Duplicate = Kind(health.Duplicate) // two processes with its id
-	Jitters   = Kind(health.Jitters)   // a release makes round trips of clients jitter
-	Steady    = Kind(health.Steady)    // it does no longer
-	Down      = Kind("down")           // it was evicted
-	Health    = Kind("health")         // more or less of its weight counts
-	Frozen    = Kind("frozen")         // too many suspects: the ring stays as it is
-	Thawed    = Kind("thawed")         // they are back
-	Evicted   = Kind("evicted")        // this node was, while it runs
-	Replaced  = Kind("replaced")       // this node was, by a later start
-	Rejoined  = Kind("rejoined")       // this node is in the ring again
-	Losses    = Kind("losses")         // many clients were lost in the same way
+	Refuted   = Kind(health.Refuted)   // a suspect turned out to be alive
+	Duplicate = Kind(health.Duplicate) // two processes use the same node ID
+	Jitters   = Kind(health.Jitters)   // a release increases the round-trip times of clients
+	Steady    = Kind(health.Steady)    // a release is no longer slower than the others
+	Down      = Kind("down")           // a node was evicted
+	Health    = Kind("health")         // a node's health changed
+	Frozen    = Kind("frozen")         // the ring was frozen because too many nodes are suspect
+	Thawed    = Kind("thawed")         // the ring was unfrozen because the nodes recovered
+	Evicted   = Kind("evicted")        // this node was evicted while it was running
+	Replaced  = Kind("replaced")       // this node was replaced by a later incarnation
+	Rejoined  = Kind("rejoined")       // this node is back in the ring
+	Losses    = Kind("losses")         // many clients disconnected for the same cause
 )
 
-// Event is something that an operator may want to know.
+// Event is a cluster event that is reported to operators.
 type Event struct {
 	Time   time.Time `json:"time"`
 	Kind   Kind      `json:"kind"`
-	Node   string    `json:"node,omitempty"` // the event is about this node; empty: about all
+	Node   string    `json:"node,omitempty"` // the affected node; empty if the event concerns the whole cluster
 	Reason string    `json:"reason,omitempty"`
 }
 
-// levels has the log level of each event. Those that are missing are Info: of a suspect
-// nothing is known yet.
+// levels maps event kinds to log levels. Other kinds are logged at Info. That includes
+// Suspect, because the failure is not confirmed yet.
 var levels = map[Kind]slog.Level{
 	Duplicate: slog.LevelError,
 	Jitters:   slog.LevelWarn,
@@ -46,11 +47,11 @@ var levels = map[Kind]slog.Level{
 	Replaced:  slog.LevelError,
 }
 
-// emit logs an event and calls OnEvent. c.mu must not be held.
+// emit logs an event and calls OnEvent. The caller must not hold c.mu.
 func (c *Control) emit(k Kind, node, reason string) {
 	level := levels[k]
-	if level == slog.LevelInfo && k != Steady && c.log.Held() { // Steady ends a warning
-		level = slog.LevelDebug // nodes that start are slow, and soon well
+	if level == slog.LevelInfo && k != Steady && c.log.Held() { // Steady is always logged, because it ends a warning
+		level = slog.LevelDebug // nodes are briefly slow during startup
 	}
 	c.log.Log(level, "cluster event", "event", string(k), "node", node, "reason", reason)
 	if c.deps.OnEvent != nil {

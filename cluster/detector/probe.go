@@ -14,25 +14,25 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// target is a node to be probed.
+// target is a node to probe.
 type target struct {
 	node, addr  string
 	incarnation uint64
 }
 
-// probeLoop probes the successors each ProbeInterval, until Close.
+// probeLoop probes the successors every ProbeInterval until Close.
 func (c *Control) probeLoop() {
 	for {
-		next := time.Now().Add(c.spread(c.cfg.ProbeInterval))
+		next := time.Now().Add(c.withJitter(c.cfg.ProbeInterval))
 		c.probeSuccessors()
-		if !sleep(c.ctx, next) {
+		if !sleepUntil(c.ctx, next) {
 			return
 		}
 	}
 }
 
-// probeSuccessors keeps the results for the next heartbeat, and passes them to this
-// node's own detector.
+// probeSuccessors probes the successors and saves the results for the next heartbeat. It
+// also passes them to this node's own health detector.
 func (c *Control) probeSuccessors() {
 	targets := successors(c.deps.View(), c.cfg.NodeID, c.cfg.Successors)
 	seen := make([]*clusterv1.PeerSeen, len(targets))
@@ -41,7 +41,7 @@ func (c *Control) probeSuccessors() {
 		probes.Go(func() {
 			result, rtt := c.probe(c.ctx, t, c.cfg.ProbeTimeout)
 			seen[i] = &clusterv1.PeerSeen{Node: t.node, Reachable: result.Reachable, RttUs: uint32(rtt.Microseconds())}
-			c.probed(result)
+			c.recordProbe(result)
 		})
 	}
 	probes.Wait()
@@ -50,8 +50,8 @@ func (c *Control) probeSuccessors() {
 	c.peers = seen
 }
 
-// probed passes a result to this voter's detector.
-func (c *Control) probed(p health.Probe) {
+// recordProbe passes a probe result to the health detector, if this node has one.
+func (c *Control) recordProbe(p health.Probe) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector != nil && c.ctx.Err() == nil {
@@ -59,9 +59,11 @@ func (c *Control) probed(p health.Probe) {
 	}
 }
 
-// probe asks once. An answer of a later incarnation counts: the node lives. This node
-// itself is always reached, and not through its own port: a voter whose own heartbeats
-// are late, on a busy machine, would otherwise keep a connection to itself.
+// probe sends one probe. A response from a later incarnation counts as success, because the
+// node is alive.
+//
+// This node is always considered reachable and is not probed. Otherwise a busy voter whose
+// own heartbeats are late would keep a connection to itself open.
 func (c *Control) probe(ctx context.Context, t target, timeout time.Duration) (result health.Probe, rtt time.Duration) {
 	result = health.Probe{By: c.cfg.NodeID, Node: t.node, Incarnation: t.incarnation}
 	if t.node == c.cfg.NodeID {
@@ -79,13 +81,14 @@ func (c *Control) probe(ctx context.Context, t target, timeout time.Duration) (r
 	return result, rtt
 }
 
-// isRefused reports whether the machine answers and no process listens there.
+// isRefused reports whether err indicates that the machine is up but the process is not
+// running.
 func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// successors are the n nodes after self by id that are in the ring or on their
-// way, in a circle: so each node is probed by n others.
+// successors returns the n running nodes that follow self in ID order, wrapping around at
+// the end. Every node is therefore probed by n other nodes.
 func successors(v *ring.View, self string, n int) []target {
 	var others []*clusterv1.Node
 	for _, r := range v.State.GetNodes() {

@@ -7,31 +7,31 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// How long an evicted node waits before it registers anew. It doubles with
-// each eviction that follows another within rejoinWindow: a node that comes
-// and goes moves sessions each time.
+// Backoff before an evicted node registers again. The delay doubles with each eviction
+// within rejoinWindow of the previous one, because a flapping node moves sessions every
+// time.
 const (
-	rejoinLeast  = time.Second
-	rejoinMost   = 5 * time.Minute
-	rejoinWindow = 10 * time.Minute
-	rejoinRetry  = 5 * time.Second // after a registration that failed
+	minRejoinDelay = time.Second
+	maxRejoinDelay = 5 * time.Minute
+	rejoinWindow   = 10 * time.Minute
+	rejoinRetry    = 5 * time.Second // delay after a failed registration
 )
 
-// replacedFor is how long the ring must have a later start of this node until
-// that counts as another process with its id. Before that, it may be this
-// process, whose own registration is on the way.
-const replacedFor = 5 * time.Second
+// replacedAfter is how long the ring must show a later incarnation before this node
+// concludes that another process has its ID. For a short time, that incarnation may come
+// from this process's own registration.
+const replacedAfter = 5 * time.Second
 
-// selfWatch is what watchLoop remembers of this node's own record.
+// selfWatch holds watchLoop's state for this node's own record.
 type selfWatch struct {
 	evicted  uint64    // incarnation for which OnEvicted was called
-	later    time.Time // since when the ring has a later start; zero: it has not
-	replaced bool      // and OnReplaced was called
+	later    time.Time // when a later incarnation first appeared in the ring; zero if there is none
+	replaced bool      // OnReplaced has been called
 }
 
-// watchSelf looks at this node's own record in the ring.
+// watchSelf checks this node's own record for an eviction or a replacement.
 func (c *Control) watchSelf(w *selfWatch, now time.Time) {
-	own, record := c.own.Load(), c.deps.View().Node(c.cfg.NodeID)
+	own, record := c.ownIncarnation.Load(), c.deps.View().Node(c.cfg.NodeID)
 	if own == 0 || record == nil {
 		return
 	}
@@ -46,14 +46,14 @@ func (c *Control) watchSelf(w *selfWatch, now time.Time) {
 			c.deps.OnEvicted(record.GetReason())
 		}
 		select {
-		case c.out <- struct{}{}:
+		case c.evictedSignal <- struct{}{}:
 		default:
 		}
 	}
 	w.later = time.Time{}
 }
 
-// isEvicted reports whether the ring has this start of the node as DOWN.
+// isEvicted reports whether record marks the incarnation own as DOWN.
 func isEvicted(record *clusterv1.Node, own uint64) bool {
 	return record.GetIncarnation() == own && record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN
 }
@@ -62,61 +62,61 @@ func (c *Control) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time)
 	if w.later.IsZero() {
 		w.later = now
 	}
-	if w.replaced || now.Sub(w.later) < replacedFor {
+	if w.replaced || now.Sub(w.later) < replacedAfter {
 		return
 	}
 	w.replaced = true
-	c.emit(Replaced, c.cfg.NodeID, fmt.Sprintf("the ring has start %d of this node, and this is start %d: another process has its id or its data directory; stop one", theirs, own))
+	c.emit(Replaced, c.cfg.NodeID, fmt.Sprintf("the ring has incarnation %d of this node, but this process is incarnation %d: another process uses the same node ID or data directory; stop one of them", theirs, own))
 	if c.deps.OnReplaced != nil {
 		c.deps.OnReplaced(theirs)
 	}
 }
 
-// rejoinLoop registers this node anew each time it was evicted, until Close.
+// rejoinLoop registers this node again after each eviction, until Close.
 func (c *Control) rejoinLoop() {
 	var last time.Time
-	wait := rejoinLeast
+	wait := minRejoinDelay
 	for {
 		select {
 		case <-c.ctx.Done():
 			return
-		case <-c.out:
+		case <-c.evictedSignal:
 		}
 		if c.deps.Register == nil {
 			continue
 		}
-		wait = min(2*wait, rejoinMost)
+		wait = min(2*wait, maxRejoinDelay)
 		if last.IsZero() || time.Since(last) > rejoinWindow {
-			wait = rejoinLeast
+			wait = minRejoinDelay
 		}
 		last = time.Now()
-		if !sleep(c.ctx, last.Add(c.spread(wait))) {
+		if !sleepUntil(c.ctx, last.Add(c.withJitter(wait))) {
 			return
 		}
 		c.rejoin()
 	}
 }
 
-// rejoin tries until the node is in the ring again, or Close. Without NATS it waits, as
-// the node would be evicted again.
+// rejoin retries the registration until it succeeds or the Monitor is closed. It waits
+// while NATS is disconnected, because the node would only be evicted again.
 func (c *Control) rejoin() {
-	for c.isOut() {
+	for c.isStillEvicted() {
 		if c.deps.Gossip.Connected() {
 			if err := c.deps.Register(c.ctx); err != nil {
-				c.outside.Report(err)
+				c.rejoinFailure.Report(err)
 			} else {
-				c.outside.Report(nil)
-				c.emit(Rejoined, c.cfg.NodeID, "registered anew")
+				c.rejoinFailure.Report(nil)
+				c.emit(Rejoined, c.cfg.NodeID, "registered again")
 				return
 			}
 		}
-		if !sleep(c.ctx, time.Now().Add(c.spread(rejoinRetry))) {
+		if !sleepUntil(c.ctx, time.Now().Add(c.withJitter(rejoinRetry))) {
 			return
 		}
 	}
 }
 
-// isOut reports whether this process is still the one that was evicted.
-func (c *Control) isOut() bool {
-	return isEvicted(c.deps.View().Node(c.cfg.NodeID), c.own.Load())
+// isStillEvicted reports whether the ring still marks this process's incarnation as DOWN.
+func (c *Control) isStillEvicted() bool {
+	return isEvicted(c.deps.View().Node(c.cfg.NodeID), c.ownIncarnation.Load())
 }

@@ -2,33 +2,33 @@ package detector
 
 import "sync/atomic"
 
-// counters count since Open.
+// counters holds the values that Stats reports.
 type counters struct {
-	beats, acks, heard, ignored     atomic.Uint64
+	beats, acks, received, ignored  atomic.Uint64
 	echoesDropped, votes, votesFull atomic.Uint64
 	evictions, proposalsFailed      atomic.Uint64
 }
 
-// Stats is a snapshot of a Control. Counters count since Open.
+// Stats holds the counters of a Monitor, accumulated since Open.
 type Stats struct {
-	HeartbeatsSent    uint64 // by this node
-	HeartbeatsAcked   uint64 // of them by a leader
-	HeartbeatsHeard   uint64 // by this voter, of all nodes
-	HeartbeatsIgnored uint64 // by this voter: malformed, of another cluster, of a node that is not in, or of a double
-	EchoesDropped     uint64 // round trips over maxRoundTrips of one heartbeat
-	Votes             uint64 // answers to a Confirm
-	VotesRefused      uint64 // over maxVotes
-	Evictions         uint64 // nodes that this leader took down
-	ProposalsFailed   uint64 // commands of this leader that did not pass
+	HeartbeatsSent    uint64 // heartbeats sent by this node
+	HeartbeatsAcked   uint64 // heartbeats that a leader acknowledged
+	HeartbeatsHeard   uint64 // heartbeats that this voter accepted from any node
+	HeartbeatsIgnored uint64 // heartbeats that were malformed, or from another cluster, a non-member or a duplicate process
+	EchoesDropped     uint64 // round trips dropped because a heartbeat was full
+	Votes             uint64 // votes cast by this voter
+	VotesRefused      uint64 // vote requests dropped because of maxVotes
+	Evictions         uint64 // nodes that this node evicted as the leader
+	ProposalsFailed   uint64 // commands that failed while this node was the leader
 }
 
-// Stats may be called from any goroutine.
+// Stats returns the current counters. It may be called from any goroutine.
 func (c *Control) Stats() Stats {
 	n := &c.count
 	return Stats{
 		HeartbeatsSent:    n.beats.Load(),
 		HeartbeatsAcked:   n.acks.Load(),
-		HeartbeatsHeard:   n.heard.Load(),
+		HeartbeatsHeard:   n.received.Load(),
 		HeartbeatsIgnored: n.ignored.Load(),
 		EchoesDropped:     n.echoesDropped.Load(),
 		Votes:             n.votes.Load(),

@@ -11,26 +11,26 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// tick is how often the detector looks. It bounds by how much later than
-// possible something is found; a gap of several is a pause of this process.
+// tick is the interval at which the health detector runs, and so the maximum delay that
+// polling adds to detection. A gap of several ticks indicates that this process was paused.
 const tick = 200 * time.Millisecond
 
-// proposeTimeout bounds one command of the leader.
+// proposeTimeout is the timeout for one command.
 const proposeTimeout = 3 * time.Second
 
-// role is what watchLoop remembers between two ticks.
+// role holds watchLoop's state between ticks.
 type role struct {
 	voter   bool
-	stops   []func() // of the voter's listeners
+	stops   []func() // functions that stop the voter's subscriptions
 	leading time.Time
-	loads   time.Time // when they were last sent
+	loads   time.Time // when the last load report was sent
 	self    selfWatch
 }
 
-// watchLoop plays the roles of this node until Close.
+// watchLoop performs this node's duties as a member, voter or leader until Close.
 func (c *Control) watchLoop() {
 	var r role
-	defer func() { c.resign(&r) }()
+	defer func() { c.stopVoting(&r) }()
 	ticker := ticks.New(tick)
 	defer ticker.Stop()
 	for {
@@ -47,10 +47,10 @@ func (c *Control) watch(r *role, now time.Time) {
 	c.watchSelf(&r.self, now)
 	p := c.deps.Placement()
 	if p == nil {
-		c.resign(r)
+		c.stopVoting(r)
 		return
 	}
-	if !r.voter && !c.begin(r, now) {
+	if !r.voter && !c.becomeVoter(r, now) {
 		return
 	}
 	switch leads := p.IsLeader(); {
@@ -58,33 +58,34 @@ func (c *Control) watch(r *role, now time.Time) {
 		r.leading = time.Time{}
 	case r.leading.IsZero():
 		r.leading = now
-		c.setMiddle(nil) // of when it led before
+		c.setMedianOffset(nil) // discard the value from an earlier term as leader
 	}
-	for _, e := range c.tick(now, r.leading) {
-		c.carryOut(p, e)
+	for _, e := range c.tickDetector(now, r.leading) {
+		c.execute(p, e)
 	}
 	if !r.leading.IsZero() && now.Sub(r.loads) >= c.cfg.LoadsInterval {
 		r.loads = now
 		fleet := c.Fleet()
-		c.setMiddle(c.middleClock(fleet))
-		c.tellLoads(p, fleet)
+		c.setMedianOffset(c.medianClockOffset(fleet))
+		c.broadcastLoads(p, fleet)
 	}
 }
 
-// begin makes this node listen as a voter.
-func (c *Control) begin(r *role, now time.Time) bool {
+// becomeVoter creates the health detector and subscribes to heartbeats and vote requests.
+// It reports whether it succeeded.
+func (c *Control) becomeVoter(r *role, now time.Time) bool {
 	c.mu.Lock()
 	c.detector = health.NewDetector(now)
 	c.mu.Unlock()
 	r.voter = true
 	for subject, fn := range map[string]func(string, []byte, func([]byte)){
-		"hb.*":                    c.takeBeat,
-		"confirm." + c.cfg.NodeID: c.takeConfirm,
+		"hb.*":                    c.handleHeartbeat,
+		"confirm." + c.cfg.NodeID: c.handleConfirm,
 	} {
 		stop, err := c.deps.Gossip.Listen(subject, "", fn)
 		if err != nil {
-			c.log.Error("voter cannot listen: it will try again", "subject", subject, "err", err)
-			c.resign(r)
+			c.log.Error("failure detector cannot subscribe; retrying", "subject", subject, "err", err)
+			c.stopVoting(r)
 			return false
 		}
 		r.stops = append(r.stops, stop)
@@ -92,8 +93,8 @@ func (c *Control) begin(r *role, now time.Time) bool {
 	return true
 }
 
-// resign ends the role of a voter.
-func (c *Control) resign(r *role) {
+// stopVoting removes the voter's subscriptions and discards the health detector.
+func (c *Control) stopVoting(r *role) {
 	for _, stop := range r.stops {
 		stop()
 	}
@@ -103,8 +104,8 @@ func (c *Control) resign(r *role) {
 	c.detector = nil
 }
 
-// tick asks the detector what to do.
-func (c *Control) tick(now, leading time.Time) []health.Effect {
+// tickDetector advances the health detector and returns its effects.
+func (c *Control) tickDetector(now, leading time.Time) []health.Effect {
 	state := c.deps.View().State
 	s := health.Situation{
 		Standing: health.Standing{Connected: c.deps.Gossip.Connected(), Leading: !leading.IsZero(), LeadingSince: leading},
@@ -122,19 +123,19 @@ func (c *Control) tick(now, leading time.Time) []health.Effect {
 	return c.detector.Tick(now, s)
 }
 
-// carryOut starts what an effect wants.
-func (c *Control) carryOut(p Placement, e health.Effect) {
+// execute starts the action that an effect requests.
+func (c *Control) execute(p Placement, e health.Effect) {
 	switch e := e.(type) {
 	case health.Notice:
 		c.emit(Kind(e.Kind), e.Node, e.Why)
 	case health.Ask:
-		c.task(func() {
+		c.startTask(func() {
 			result, _ := c.probe(c.ctx, target{e.Node, e.Addr, e.Incarnation}, c.cfg.ProbeTimeout)
 			result.Asked = true
-			c.probed(result)
+			c.recordProbe(result)
 		})
 	case health.Confirm:
-		c.task(func() { c.confirm(p, e) })
+		c.startTask(func() { c.confirm(p, e) })
 	case health.SetHealth:
 		c.proposeHealth(p, e)
 	case health.SetFrozen:
@@ -150,12 +151,12 @@ func (c *Control) proposeHealth(p Placement, e health.SetHealth) {
 			return
 		}
 		for _, n := range e.Nodes {
-			c.emit(Health, n.GetId(), fmt.Sprintf("%d %% of its weight counts because of %s", n.GetHealthPermille()/10, n.GetReason()))
+			c.emit(Health, n.GetId(), fmt.Sprintf("effective weight is now %d%% because of %s", n.GetHealthPermille()/10, n.GetReason()))
 		}
 	})
 }
 
-// refund gives the detector back what a change that failed would have cost.
+// refund returns the budget of a failed health change to the health detector.
 func (c *Control) refund(e health.SetHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,8 +179,9 @@ func (c *Control) proposeFrozen(p Placement, e health.SetFrozen) {
 	})
 }
 
-// proposeOne proposes a command unless another one is under way: the detector asks
-// again. done is called with the result.
+// proposeOne proposes a command in the background and calls done with the result. If
+// another proposal is in progress, it fails with errBusy, and the health detector requests
+// the change again later.
 func (c *Control) proposeOne(p Placement, command *clusterv1.Command, done func(failed error)) {
 	c.mu.Lock()
 	busy := c.proposing
@@ -189,7 +191,7 @@ func (c *Control) proposeOne(p Placement, command *clusterv1.Command, done func(
 		done(errBusy)
 		return
 	}
-	c.task(func() {
+	c.startTask(func() {
 		err := c.propose(p, command)
 		c.mu.Lock()
 		c.proposing = false
@@ -198,7 +200,8 @@ func (c *Control) proposeOne(p Placement, command *clusterv1.Command, done func(
 	})
 }
 
-// propose proposes a command as the leader's own. Nil: it is done, or was.
+// propose proposes an automatic command. It returns nil if the command was applied or had
+// nothing to change.
 func (c *Control) propose(p Placement, command *clusterv1.Command) error {
 	ctx, cancel := context.WithTimeout(c.ctx, proposeTimeout)
 	defer cancel()
@@ -210,7 +213,7 @@ func (c *Control) propose(p Placement, command *clusterv1.Command) error {
 	}
 	if err != nil && c.ctx.Err() == nil {
 		c.count.proposalsFailed.Add(1)
-		c.refused.Report(err)
+		c.proposalFailure.Report(err)
 	}
 	return err
 }

@@ -332,7 +332,7 @@ func (m *member) Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.
 	m.w.mu.Lock()
 	slow := m.w.slow
 	m.w.mu.Unlock()
-	if !sleep(ctx, time.Now().Add(5*time.Millisecond+slow)) {
+	if !sleepUntil(ctx, time.Now().Add(5*time.Millisecond+slow)) {
 		return nil, context.Cause(ctx)
 	}
 	if !m.IsLeader() {
@@ -428,7 +428,7 @@ func (m *member) Probe(ctx context.Context, node, _ string) (*clusterv1.Probe, t
 	switch {
 	case passes && to.is(killed):
 		return nil, 0, fmt.Errorf("dial %s: %w", node, syscall.ECONNREFUSED)
-	case passes && to.is(up) && sleep(ctx, time.Now().Add(rtt)):
+	case passes && to.is(up) && sleepUntil(ctx, time.Now().Add(rtt)):
 		return &clusterv1.Probe{Node: node, Incarnation: to.incarnation.Load()}, rtt, nil
 	}
 	<-ctx.Done()

@@ -6,49 +6,52 @@ import (
 	"time"
 )
 
-// Limits of what soft health may take away. Judgement: placement then moves to
-// others no faster than they can be seen to cope.
+// Limits on how much weight health scoring may remove. They shift load gradually, so that
+// there is time to see whether the other nodes can handle it. The values are estimates and
+// not derived from measurements.
 const (
 	budgetWindow = time.Minute
-	budgetShare  = 0.20 // of the total effective weight, within budgetWindow
-	shedShare    = 3    // one node in so many may be lowered at a time, but always one
+	budgetShare  = 0.20 // fraction of the total effective weight per budgetWindow
+	shedShare    = 3    // at most one node in this many is reduced, but one is always allowed
 )
 
-// Candidate is a node of the ring with the health that it should have.
+// Candidate describes a node's current health in the ring and its target health.
 type Candidate struct {
 	Node        string
 	Incarnation uint64
 	Weight      uint32
-	Current     uint32 // health in the ring, permille
+	Current     uint32 // current health in the ring, in permille
 	Want        uint32
 	Score       float64
 	Reason      string
 }
 
-// effective is how much of the node counts.
+// effective returns the node's effective weight at the given health.
 func (c Candidate) effective(health uint32) uint64 { return uint64(c.Weight) * uint64(health) }
 
-// Change is a new health for a node.
+// Change assigns a new health value to a node.
 type Change struct {
 	Candidate
 	Health uint32
 }
 
-// Budget paces what soft health takes away. What it gives back is not paced.
+// Budget limits the rate at which health scoring removes weight from the ring. Restoring
+// weight is not rate limited.
 type Budget struct {
-	spent []spending // within budgetWindow
+	spent []reduction // reductions within the last budgetWindow
 }
 
-type spending struct {
+type reduction struct {
 	at     time.Time
 	amount uint64
 }
 
-// Plan picks the changes to make now, out of candidates in any order: all
-// rises, and as many falls as the budget, the share of lowered nodes and the
-// last node standing allow; the worst first, each as far as it may go.
+// Plan selects the health changes to apply now. It includes all increases. It then adds
+// reductions, worst score first, until the rate limit or the limit on reduced nodes is
+// reached. The last node with any weight is never reduced. The candidates may be in any
+// order.
 func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
-	b.spent = slices.DeleteFunc(b.spent, func(s spending) bool { return now.Sub(s.at) > budgetWindow })
+	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return now.Sub(s.at) > budgetWindow })
 	sorted := slices.SortedFunc(slices.Values(candidates), func(x, y Candidate) int {
 		return cmp.Or(cmp.Compare(x.Score, y.Score), cmp.Compare(x.Node, y.Node))
 	})
@@ -62,12 +65,12 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 			lowered++
 		}
 	}
-	p := b.purse(sorted)
+	p := b.newAllowance(sorted)
 	for _, c := range sorted {
-		if c.Want >= c.Current || c.Current == Full && lowered >= b.shed(len(sorted)) {
+		if c.Want >= c.Current || c.Current == Full && lowered >= b.maxReduced(len(sorted)) {
 			continue
 		}
-		health := p.lower(c)
+		health := p.reduce(c)
 		if health == c.Current {
 			continue
 		}
@@ -75,33 +78,34 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 			lowered++
 		}
 		changes = append(changes, Change{c, health})
-		b.spent = append(b.spent, spending{now, c.effective(c.Current) - c.effective(health)})
+		b.spent = append(b.spent, reduction{now, c.effective(c.Current) - c.effective(health)})
 	}
 	return changes
 }
 
-// Refund forgets what a Plan took away: it did not come to pass.
+// Refund returns the budget that was spent by the call to Plan at the given time. Call it
+// if the changes were not applied.
 func (b *Budget) Refund(at time.Time) {
-	b.spent = slices.DeleteFunc(b.spent, func(s spending) bool { return s.at.Equal(at) })
+	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return s.at.Equal(at) })
 }
 
-// shed is how many of n nodes may be below full health at a time. The only
-// one there is may not: it would change nothing.
-func (b *Budget) shed(n int) int {
+// maxReduced returns how many of n nodes may be below full health at the same time. It
+// returns 0 for a single node, because reducing that node's weight would have no effect.
+func (b *Budget) maxReduced(n int) int {
 	if n < 2 {
 		return 0
 	}
 	return max(n/shedShare, 1)
 }
 
-// purse is what one Plan may still spend.
-type purse struct {
-	limit, spent uint64 // of this minute
-	total        uint64 // effective weight of all, as it becomes
+// allowance tracks the budget during one call to Plan.
+type allowance struct {
+	limit, spent uint64 // within the current budgetWindow
+	total        uint64 // total effective weight after the reductions so far
 }
 
-func (b *Budget) purse(all []Candidate) purse {
-	var p purse
+func (b *Budget) newAllowance(all []Candidate) allowance {
+	var p allowance
 	for _, c := range all {
 		p.total += c.effective(c.Current)
 	}
@@ -112,17 +116,18 @@ func (b *Budget) purse(all []Candidate) purse {
 	return p
 }
 
-// lower is how far c may go down now; it pays for that.
-func (p *purse) lower(c Candidate) (health uint32) {
+// reduce returns the lowest health that the budget allows for c, and charges the reduction
+// to the budget.
+func (p *allowance) reduce(c Candidate) (health uint32) {
 	health = c.Current
 	if c.effective(c.Current) == p.total {
-		return health // no other node is there to take the sessions
+		return health // no other node could accept the sessions
 	}
 	for health > c.Want {
 		next := health - min(stepSize, health-c.Want)
 		step := c.effective(health) - c.effective(next)
-		// The first step of a minute is free: in a small cluster it alone is
-		// above the budget.
+		// The first step in a window is always allowed, because in a small cluster even a
+		// single step exceeds the budget.
 		if p.spent > 0 && p.spent+step > p.limit {
 			break
 		}

@@ -9,64 +9,66 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// AutoReason begins the reason of a freeze by a leader. A leader thaws only such
-// freezes, and none that an operator ordered.
+// AutoReason is the prefix of the reason for an automatic freeze. The leader only lifts
+// freezes that have this prefix, so it never undoes an operator's freeze. The prefix is
+// stored in the cluster state and must not change.
 const AutoReason = "automatic: "
 
 const (
-	healthEach = 2 * time.Second // least between two SetHealth
-	freezeEach = 2 * time.Second // least between two SetFrozen
-	maxAsking  = 16              // confirmations under way; others wait their turn
+	healthInterval   = 2 * time.Second // minimum interval between SetHealth effects
+	freezeInterval   = 2 * time.Second // minimum interval between SetFrozen effects
+	maxConfirmations = 16              // maximum number of concurrent confirmations
 )
 
-// Situation is the moment of a Tick.
+// Situation holds the inputs to Detector.Tick.
 type Situation struct {
 	Standing
-	Record []*clusterv1.Node // all members of the ring
+	Record []*clusterv1.Node // records of all cluster members
 	Policy Policy
-	Frozen string // why the ring is frozen; empty: it is not
+	Frozen string // reason for the freeze; empty if the ring is not frozen
 }
 
-// Detector is what one voter thinks of all nodes. Every voter has one, so that
-// a new leader knows at once what the old one knew; only the leader's Tick
-// returns effects. Its methods want a growing now.
+// Detector tracks the health of all nodes from one voter's point of view. Every voter runs
+// a Detector, so that a new leader can act immediately, but Tick returns effects only on
+// the leader. The time passed to its methods must never decrease.
 type Detector struct {
-	members  map[string]*member
-	releases *Releases
-	gate     Gate
-	budget   Budget
-	policy   Policy
-	verdict  Verdict
-	notices  []Effect // since the last Tick
-	healthAt time.Time
-	freezeAt time.Time
-	frozen   time.Time // the last Tick of a frozen ring
-	isFrozen bool      // at the last Tick
-	leading  bool      // at the last Tick
+	members    map[string]*member
+	releases   *Releases
+	gate       Gate
+	budget     Budget
+	policy     Policy
+	verdict    Verdict
+	notices    []Effect // notices collected since the last Tick
+	healthAt   time.Time
+	freezeAt   time.Time
+	lastFrozen time.Time // time of the last Tick at which the ring was frozen
+	isFrozen   bool      // whether the ring was frozen at the last Tick
+	leading    bool      // whether this voter was the leader at the last Tick
 }
 
-// NewDetector returns a Detector without nodes. It accuses none for SettleTime.
+// NewDetector returns a Detector with no nodes. It requests no evictions during the first
+// SettleTime.
 func NewDetector(now time.Time) *Detector {
 	return &Detector{members: make(map[string]*member), releases: NewReleases(now), gate: NewGate(now), policy: DefaultPolicy()}
 }
 
-// Beat takes a heartbeat, which must not change afterwards. It returns false for one
-// that does not count: of a node that is not watched, of an earlier incarnation, or of
-// another process with the same id.
+// Beat records a heartbeat, which the caller must not modify afterward. It returns false if
+// the heartbeat was ignored because it came from an unmonitored node, an earlier
+// incarnation, or a second process with the same node ID.
 func (d *Detector) Beat(now time.Time, b *clusterv1.Heartbeat) bool {
 	for _, p := range b.GetPeers() {
-		d.sight(now, b.GetNode(), p.GetNode(), p.GetReachable())
+		d.recordSighting(now, b.GetNode(), p.GetNode(), p.GetReachable())
 	}
 	m := d.members[b.GetNode()]
 	if m == nil {
 		return false
 	}
-	if b.GetIncarnation() < m.record.GetIncarnation() || m.repeats(b) {
-		d.noteDuplicate(now, m, b)
+	if b.GetIncarnation() < m.record.GetIncarnation() || m.isDuplicate(b) {
+		d.reportDuplicate(now, m, b)
 		return false
 	}
 	m.beat = b
-	m.holds = 0
+	m.refutations = 0
 	if b.GetReady() {
 		m.endStartup(now)
 	}
@@ -75,51 +77,52 @@ func (d *Detector) Beat(now time.Time, b *clusterv1.Heartbeat) bool {
 	d.releases.Add(now, m.record, b)
 	if m.suspect != "" {
 		m.suspect = ""
-		d.note(Refuted, m, "its heartbeats came back")
+		d.addNotice(Refuted, m, "heartbeats have resumed")
 	}
 	return true
 }
 
-// repeats: a process counts its heartbeats, so a number that does not grow is
-// of another one.
-func (m *member) repeats(b *clusterv1.Heartbeat) bool {
+// isDuplicate reports whether b comes from a second process with the same ID and
+// incarnation. Each process numbers its heartbeats, so a sequence number that does not
+// increase reveals a duplicate.
+func (m *member) isDuplicate(b *clusterv1.Heartbeat) bool {
 	return m.beat != nil && b.GetIncarnation() == m.beat.GetIncarnation() && b.GetSeq() <= m.beat.GetSeq()
 }
 
-func (d *Detector) noteDuplicate(now time.Time, m *member, b *clusterv1.Heartbeat) {
-	if !m.duplicate.IsZero() && now.Sub(m.duplicate) < duplicateEach {
+func (d *Detector) reportDuplicate(now time.Time, m *member, b *clusterv1.Heartbeat) {
+	if !m.duplicate.IsZero() && now.Sub(m.duplicate) < duplicateInterval {
 		return
 	}
 	m.duplicate = now
-	why := "two processes with the same start number: one machine is a copy of the other; give one another node id and an empty data directory"
+	why := "two processes use the same node ID and incarnation, so one machine is probably a copy of the other; give the copy a new node ID and an empty data directory"
 	if b.GetIncarnation() < m.record.GetIncarnation() {
-		why = "an earlier start of the node still runs beside the one in the ring: stop it"
+		why = "an earlier incarnation of this node is still running; stop the old process"
 	}
-	d.note(Duplicate, m, why)
+	d.addNotice(Duplicate, m, why)
 }
 
-// sight records a probe of node by another one.
-func (d *Detector) sight(now time.Time, by, node string, reachable bool) {
+// recordSighting records the result of one node's probe of another node.
+func (d *Detector) recordSighting(now time.Time, by, node string, reachable bool) {
 	if m := d.members[node]; m != nil && by != node {
 		m.seen[by] = sighting{now, reachable}
 	}
 }
 
-// Probe is the result of a probe by this voter.
+// Probe is the result of a probe sent by this voter.
 type Probe struct {
 	By, Node    string
-	Incarnation uint64 // that was probed
+	Incarnation uint64 // the incarnation that was probed
 	Reachable   bool
-	// Refused: the machine answered that nothing listens there, so the process
-	// is gone. With a late heartbeat that makes it suspect at once.
+	// Refused is true if the connection was refused, which indicates that the process has
+	// exited. If a heartbeat is also late, the node becomes suspect immediately.
 	Refused bool
-	// Asked: it answers an Ask.
+	// Asked is true if the probe was sent in response to a ProbeRequest.
 	Asked bool
 }
 
-// Probed takes a probe's result in.
+// Probed records the result of a probe.
 func (d *Detector) Probed(now time.Time, p Probe) {
-	d.sight(now, p.By, p.Node, p.Reachable)
+	d.recordSighting(now, p.By, p.Node, p.Reachable)
 	m := d.members[p.Node]
 	if m == nil || m.record.GetIncarnation() != p.Incarnation {
 		return
@@ -128,16 +131,21 @@ func (d *Detector) Probed(now time.Time, p Probe) {
 		m.probing = false
 	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
-		d.raise(now, m, "its peer port refuses connections and a heartbeat is late")
+		d.markSuspect(now, m, "the peer port refuses connections and a heartbeat is late")
 	}
 }
 
-// MayEvict checks a node again after a majority voted against it. It may have come back
-// meanwhile, or so many nodes may be suspect that the ring has to freeze. Two kinds of
-// nodes count as suspect here that do not freeze the ring:
-//   - Those whose heartbeats stopped just now: nodes that die together become suspect
-//     up to an interval apart, and the first must not be evicted alone.
-//   - Those that may have been evicted just before this voter listened.
+// MayEvict reports whether a node may still be evicted after a majority of voters has
+// confirmed its failure. The node may have recovered in the meantime, or so many nodes may
+// be suspect that the ring should be frozen instead.
+//
+// When it counts suspects, MayEvict includes two kinds of nodes that do not trigger a
+// freeze:
+//
+//   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
+//     suspect up to one interval apart, and the first of them must not be treated as an
+//     isolated failure.
+//   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
 	if m == nil || m.record.GetIncarnation() != incarnation || m.suspect == "" || !d.verdict.Evict {
@@ -147,45 +155,47 @@ func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool
 	for id, m := range d.members {
 		missed := m.suspicion.Missed(now, d.policy.Heartbeat)
 		late := missed > 0 && missed < 2*d.policy.SuspectAfter
-		if m.suspect == "" && (late || d.mayHaveBeenOut(now, m.record)) {
+		if m.suspect == "" && (late || d.mayHaveBeenEvicted(now, m.record)) {
 			maybe = append(maybe, id)
 		}
 	}
-	_, many := d.tooMany(maybe)
-	return d.isKnown(m) || !many
+	_, many := d.tooManySuspects(maybe)
+	return d.isAcknowledged(m) || !many
 }
 
-// mayHaveBeenOut: the node started within FreezeWindow, and before this voter had
-// settled. If it was evicted before that, its record no longer says so.
-func (d *Detector) mayHaveBeenOut(now time.Time, r *clusterv1.Node) bool {
+// mayHaveBeenEvicted reports whether a node registered again within the last FreezeWindow
+// and before this voter had settled. The node's record no longer shows whether an eviction
+// came before that registration.
+func (d *Detector) mayHaveBeenEvicted(now time.Time, r *clusterv1.Node) bool {
 	since := time.UnixMilli(r.GetStateSinceMs())
-	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.quiet.Add(SettleTime))
+	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.lastDisturbed.Add(SettleTime))
 }
 
-// Outcome ends a Confirm.
+// Outcome records the result of a Confirm effect.
 func (d *Detector) Outcome(now time.Time, node string, incarnation uint64, o Outcome) {
 	m := d.members[node]
 	if m == nil || m.record.GetIncarnation() != incarnation {
 		return
 	}
-	m.asking = false
-	m.askAt = now.Add(askAgain)
+	m.confirming = false
+	m.nextConfirm = now.Add(confirmRetryDelay)
 	if o == Alive && m.suspect != "" {
-		m.refute(now)
-		d.note(Refuted, m, "it answers the voters, but its heartbeats do not come: see its NATS link")
+		m.clearSuspicion(now)
+		d.addNotice(Refuted, m, "the node responds to the voters' probes, but its heartbeats are not arriving; check its NATS connection")
 	}
 }
 
-// Tick has to be called several times per second. It returns what to do, which
-// is nothing on a voter that does not lead.
+// Tick advances the detector and returns the effects that the caller must execute. It must
+// be called several times per second. It returns no effects unless this voter is the
+// leader.
 func (d *Detector) Tick(now time.Time, s Situation) []Effect {
 	d.policy = s.Policy
-	d.sync(now, s.Record)
+	d.syncMembers(now, s.Record)
 	s.Nodes = len(d.members)
 	d.verdict = d.gate.Step(now, s.Standing)
 	if d.verdict.Disturbed {
 		for _, m := range d.members {
-			m.excuse(now)
+			m.resetObservations(now)
 		}
 	}
 	if s.Leading && !d.leading {
@@ -194,26 +204,26 @@ func (d *Detector) Tick(now time.Time, s Situation) []Effect {
 		}
 	}
 	d.leading = s.Leading
-	d.judge(now)
+	d.evaluateMembers(now)
 	if d.isFrozen = s.Frozen != ""; d.isFrozen {
-		d.frozen = now
+		d.lastFrozen = now
 	}
 	notices := d.notices
 	d.notices = nil
 	if !s.Leading {
 		return nil
 	}
-	return append(notices, d.act(now, s)...)
+	return append(notices, d.leaderEffects(now, s)...)
 }
 
-// sync makes the members those of the ring. A new start of a node is a new
-// member: nothing of what was known counts.
-func (d *Detector) sync(now time.Time, records []*clusterv1.Node) {
+// syncMembers updates the set of monitored nodes to match the ring. All history of a node
+// is discarded when its incarnation changes.
+func (d *Detector) syncMembers(now time.Time, records []*clusterv1.Node) {
 	there := make(map[string]bool, len(records))
 	for _, r := range records {
 		if r.GetState() == clusterv1.NodeState_NODE_STATE_DOWN {
-			// By the ring's time: this voter may not have seen it, and between suspicion
-			// and eviction may be many seconds.
+			// Use the eviction time from the ring. This voter may never have suspected the
+			// node, or may have done so many seconds before the eviction.
 			d.gate.Raise(time.UnixMilli(r.GetStateSinceMs()), r.GetId())
 		}
 		if !isWatched(r) {
@@ -225,13 +235,13 @@ func (d *Detector) sync(now time.Time, records []*clusterv1.Node) {
 			d.members[r.GetId()] = newMember(now, r)
 			continue
 		}
-		m.follow(now, r)
+		m.updateRecord(now, r)
 	}
 	maps.DeleteFunc(d.members, func(id string, _ *member) bool { return !there[id] })
 }
 
-// isWatched reports whether a node is watched. One that is down or has left is not,
-// until it registers again.
+// isWatched reports whether a node should be monitored. A node that is down or has left is
+// not monitored until it registers again.
 func isWatched(r *clusterv1.Node) bool {
 	switch r.GetState() {
 	case clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING:
@@ -240,13 +250,13 @@ func isWatched(r *clusterv1.Node) bool {
 	return false
 }
 
-// judge brings every member's score, level and suspicion up to date.
-func (d *Detector) judge(now time.Time) {
-	for _, m := range d.sorted() {
+// evaluateMembers updates the score, level and suspicion of every member.
+func (d *Detector) evaluateMembers(now time.Time) {
+	for _, m := range d.sortedMembers() {
 		m.updateScore(now, d.policy)
 		m.jitter.Step(now)
 		if why, yes := m.suspicion.Suspect(now, d.policy); yes {
-			d.raise(now, m, why)
+			d.markSuspect(now, m, why)
 		}
 	}
 	for _, news := range d.releases.Step(now) {
@@ -254,35 +264,36 @@ func (d *Detector) judge(now time.Time) {
 	}
 }
 
-func (d *Detector) raise(now time.Time, m *member, why string) {
-	if m.raise(now, why) {
+func (d *Detector) markSuspect(now time.Time, m *member, why string) {
+	if m.markSuspect(now, why) {
 		d.gate.Raise(now, m.record.GetId())
-		d.note(Suspected, m, why)
+		d.addNotice(Suspected, m, why)
 	}
 }
 
-// act is the leader's part of a Tick.
-func (d *Detector) act(now time.Time, s Situation) []Effect {
+// leaderEffects returns the effects of a Tick on the leader.
+func (d *Detector) leaderEffects(now time.Time, s Situation) []Effect {
 	if s.Frozen != "" {
-		return d.thaw(now, s)
+		return d.unfreezeIfStable(now, s)
 	}
-	if why, yes := d.tooMany(nil); yes && d.verdict.Evict {
-		return d.freeze(now, SetFrozen{true, AutoReason + why + "; see whether they run, then thaw the ring or mark them down"})
+	if why, yes := d.tooManySuspects(nil); yes && d.verdict.Evict {
+		return d.requestFreeze(now, SetFrozen{true, AutoReason + why + "; check whether they are running, then unfreeze the ring or mark them as down"})
 	}
-	effects := d.asks(now)
+	effects := d.requestProbes(now)
 	if d.verdict.Evict {
-		effects = append(effects, d.confirms(now)...)
-		effects = append(effects, d.health(now)...)
+		effects = append(effects, d.requestConfirmations(now)...)
+		effects = append(effects, d.planHealthChanges(now)...)
 	}
 	return effects
 }
 
-// tooMany reports whether more nodes are suspect, or may be, than may be evicted.
-// Suspects that operators know of do not count, see isKnown.
-func (d *Detector) tooMany(maybe []string) (why string, yes bool) {
+// tooManySuspects reports whether the suspects, together with the nodes in maybe, exceed
+// the number of nodes that may be evicted. It does not count suspects that an operator has
+// acknowledged (see isAcknowledged).
+func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	suspects := maybe
 	for id, m := range d.members {
-		if m.suspect != "" && !d.isKnown(m) {
+		if m.suspect != "" && !d.isAcknowledged(m) {
 			suspects = append(suspects, id)
 		}
 	}
@@ -292,13 +303,17 @@ func (d *Detector) tooMany(maybe []string) (why string, yes bool) {
 	return d.gate.TooMany(d.policy.FreezeShare, suspects, len(d.members), func(node string) bool { return d.members[node] != nil })
 }
 
-// isKnown: the ring was still frozen when the suspect had been one for FreezeWindow.
-// A leader thaws only without suspects, so people did, and want the dead out.
-func (d *Detector) isKnown(m *member) bool { return d.frozen.Sub(m.suspectAt) > FreezeWindow }
+// isAcknowledged reports whether the ring was still frozen after m had been suspect for
+// FreezeWindow. The leader never unfreezes the ring while there are suspects. If the ring
+// is no longer frozen, an operator must have unfrozen it so that the failed nodes are
+// evicted.
+func (d *Detector) isAcknowledged(m *member) bool {
+	return d.lastFrozen.Sub(m.suspectAt) > FreezeWindow
+}
 
-// thaw ends a freeze by a leader, once no node is suspect and none became it for
-// FreezeWindow.
-func (d *Detector) thaw(now time.Time, s Situation) []Effect {
+// unfreezeIfStable lifts an automatic freeze once there are no suspects and no node has
+// become suspect for FreezeWindow.
+func (d *Detector) unfreezeIfStable(now time.Time, s Situation) []Effect {
 	if !strings.HasPrefix(s.Frozen, AutoReason) || !d.verdict.Evict || !d.verdict.Calm {
 		return nil
 	}
@@ -307,20 +322,20 @@ func (d *Detector) thaw(now time.Time, s Situation) []Effect {
 			return nil
 		}
 	}
-	return d.freeze(now, SetFrozen{On: false, Reason: AutoReason + "no node is suspect any more"})
+	return d.requestFreeze(now, SetFrozen{On: false, Reason: AutoReason + "all suspect nodes have recovered"})
 }
 
-func (d *Detector) freeze(now time.Time, f SetFrozen) []Effect {
-	if now.Sub(d.freezeAt) < freezeEach {
+func (d *Detector) requestFreeze(now time.Time, f SetFrozen) []Effect {
+	if now.Sub(d.freezeAt) < freezeInterval {
 		return nil
 	}
 	d.freezeAt = now
 	return []Effect{f}
 }
 
-// asks returns an Ask for each node whose heartbeat is late.
-func (d *Detector) asks(now time.Time) (effects []Effect) {
-	for _, m := range d.sorted() {
+// requestProbes returns a ProbeRequest for each node whose heartbeat is late.
+func (d *Detector) requestProbes(now time.Time) (effects []Effect) {
+	for _, m := range d.sortedMembers() {
 		if m.probing || m.suspect != "" || m.suspicion.Missed(now, d.policy.Heartbeat) < 1 {
 			continue
 		}
@@ -331,19 +346,19 @@ func (d *Detector) asks(now time.Time) (effects []Effect) {
 	return effects
 }
 
-// confirms returns a Confirm for each suspect whose turn it is.
-func (d *Detector) confirms(now time.Time) (effects []Effect) {
+// requestConfirmations returns a Confirm for each suspect that is due for a vote.
+func (d *Detector) requestConfirmations(now time.Time) (effects []Effect) {
 	asking := 0
 	for _, m := range d.members {
-		if m.asking {
+		if m.confirming {
 			asking++
 		}
 	}
-	for _, m := range d.sorted() {
-		if m.suspect == "" || m.asking || now.Before(m.askAt) || asking >= maxAsking {
+	for _, m := range d.sortedMembers() {
+		if m.suspect == "" || m.confirming || now.Before(m.nextConfirm) || asking >= maxConfirmations {
 			continue
 		}
-		m.asking = true
+		m.confirming = true
 		asking++
 		r := m.record
 		effects = append(effects, Confirm{Node: r.GetId(), Addr: r.GetPeerAddr(), Incarnation: r.GetIncarnation(), Why: m.suspect})
@@ -351,18 +366,19 @@ func (d *Detector) confirms(now time.Time) (effects []Effect) {
 	return effects
 }
 
-// health wants the ring to have the levels, as far as the budget goes.
-func (d *Detector) health(now time.Time) []Effect {
-	if now.Sub(d.healthAt) < healthEach {
+// planHealthChanges returns a SetHealth effect that moves nodes toward their target health,
+// as far as the budget allows.
+func (d *Detector) planHealthChanges(now time.Time) []Effect {
+	if now.Sub(d.healthAt) < healthInterval {
 		return nil
 	}
 	d.healthAt = now
 	var candidates []Candidate
-	for _, m := range d.sorted() {
+	for _, m := range d.sortedMembers() {
 		if m.record.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
 			continue
 		}
-		want, reason := d.want(m)
+		want, reason := d.targetHealth(m)
 		candidates = append(candidates, Candidate{
 			Node: m.record.GetId(), Incarnation: m.record.GetIncarnation(),
 			Weight: m.record.GetWeight(), Current: m.record.GetHealthPermille(),
@@ -382,28 +398,29 @@ func (d *Detector) health(now time.Time) []Effect {
 	return []Effect{set}
 }
 
-// Refund takes back that a SetHealth took weight away: it did not pass.
+// Refund returns the budget that was spent on a SetHealth effect that could not be applied.
 func (d *Detector) Refund(e SetHealth) { d.budget.Refund(e.At) }
 
-// Hears reports whether this start of a node, or a later one, was heard and
-// has not missed a heartbeat.
+// Hears reports whether the given incarnation of a node, or a later incarnation, has sent a
+// heartbeat and has not missed one since.
 func (d *Detector) Hears(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
 	return m != nil && m.beat != nil && m.beat.GetIncarnation() >= incarnation && m.suspicion.Missed(now, d.policy.Heartbeat) < 1
 }
 
-// Blocked returns why no node may be evicted now, or "" when one may.
+// Blocked returns the reason why evictions are currently blocked, or "" if they are
+// allowed.
 func (d *Detector) Blocked() string {
 	if !d.verdict.Evict && d.verdict.Why == "" {
-		return "this voter has not looked yet"
+		return "this voter has not evaluated the nodes yet"
 	}
 	return d.verdict.Why
 }
 
-// Fleet is what is known of each watched node, by id.
+// Fleet returns the status of every monitored node, sorted by node ID.
 func (d *Detector) Fleet(now time.Time) []Status {
 	all := make([]Status, 0, len(d.members))
-	for _, m := range d.sorted() {
+	for _, m := range d.sortedMembers() {
 		s := m.status(now)
 		s.Release, s.ReleaseJitter = d.releases.Of(s.Node)
 		s.Penalty = d.explainPenalty(m)
@@ -412,8 +429,9 @@ func (d *Detector) Fleet(now time.Time) []Status {
 	return all
 }
 
-// sorted are the members by id: the order of effects is seen.
-func (d *Detector) sorted() []*member {
+// sortedMembers returns the members sorted by ID, which keeps the order of effects
+// deterministic.
+func (d *Detector) sortedMembers() []*member {
 	all := make([]*member, 0, len(d.members))
 	for _, id := range slices.Sorted(maps.Keys(d.members)) {
 		all = append(all, d.members[id])
@@ -421,6 +439,6 @@ func (d *Detector) sorted() []*member {
 	return all
 }
 
-func (d *Detector) note(kind NoticeKind, m *member, why string) {
+func (d *Detector) addNotice(kind NoticeKind, m *member, why string) {
 	d.notices = append(d.notices, Notice{kind, m.record.GetId(), why})
 }

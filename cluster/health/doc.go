@@ -1,40 +1,46 @@
-// Package health judges nodes by what the voters see of them. It decides how much
-// of a node's weight counts, which changes slowly and reversibly, and whether a node
-// is dead, which is quick but needs a confirmation by others.
+// Package health evaluates nodes based on the heartbeats and probes that the Raft voters
+// observe. It makes two kinds of decisions. Health scoring gradually and reversibly reduces
+// the weight of an unhealthy node. Failure detection quickly marks a silent node as
+// suspect, so that the voters can confirm the failure and evict the node.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Beat: a heartbeat that arrived. A beat is fresh for two intervals.
-//   - Raw score: how well a node is at this moment, 0 to 1. Score: its average over
-//     time.
-//   - Level: the health in the ring: 0, 250, 500, 750 or 1000 permille.
-//   - Deadband: how far a score must pass the border between two levels to count.
-//   - Dwell: how long a level is kept before it may rise. Damping doubles it.
-//   - Suspect: a node that missed heartbeats. Raised: a node that just became one.
-//   - Undisturbed: how long this voter has listened with NATS and without a pause.
-//   - Window: 20 s of round trips, in four steps of 5 s. The jitter detector compares
-//     each with the baseline, which it learns from clean windows.
-//   - Cap: the highest health that the jitter detector allows a node.
-//   - Retry: a cap is raised without a verdict, so that the node gets clients and samples.
-//   - Release: what a node runs: its program's version, or what the operator calls it.
-//   - Odd: a round trip so long that a window of such ones would be abnormal.
+//   - Raw score: a node's health at one instant, from 0 to 1. The score is the moving
+//     average of the raw scores.
+//   - Level: the health value stored in the placement ring, which is 0, 250, 500, 750 or
+//     1000 permille.
+//   - Deadband: the margin by which a score must cross the boundary between two levels
+//     before the level changes.
+//   - Dwell time: the minimum time at a level before the level can rise. Flap damping
+//     doubles it.
+//   - Suspect: a node that has missed heartbeats and may have failed.
+//   - Disturbance: a period in which this voter was paused or disconnected from NATS, and
+//     so could not receive heartbeats.
+//   - Window: 20 seconds of round-trip times, in four steps of 5 seconds. The jitter
+//     detector compares each window with a baseline that it learns from normal windows.
+//   - Cap: the highest health that the jitter detector allows for a node.
+//   - Retry: raising a cap without new evidence, so that the node gets clients and can be
+//     measured again.
+//   - Release: the hawser version that a node runs, or a release name set by the operator.
+//   - Outlier: a round trip so slow that a window of similar round trips would be abnormal.
 //
-// # Parts
+// # Structure
 //
-// Score, Steps, Suspicion, Gate, Jitter, Releases and Budget are values with one rule each.
-// Detector joins them: it takes heartbeats, results of probes and votes, and each
-// Tick returns the effects that the caller carries out. Echoes runs on the node that
-// is judged, and decides how often it measures a round trip.
+// Score, Steps, Suspicion, Gate, Jitter, Releases and Budget each implement one rule.
+// Detector combines them. It receives heartbeats, probe results and vote results, and its
+// Tick method returns effects for the caller to execute. Echoes runs on every node and
+// controls how often that node measures its round-trip time through NATS.
 //
-// # Goroutines
+// # Safety rules
 //
-// None. The package has no clock, lock, randomness or I/O: time is an argument that
-// never goes back. One goroutine at a time may use a Detector; cluster/detector
-// guards it.
+// This package never evicts a node. It requests a confirmation, and cluster/detector
+// collects the votes. No confirmation is requested while the voter's own problems could
+// explain the missing heartbeats (see Gate). Health scoring never reduces the weight of the
+// last node, or of more than a third of the nodes.
 //
-// # What it refuses to do
+// # Concurrency
 //
-// It evicts no node: it asks for a confirmation, and cluster/detector counts the
-// votes. It asks for none while this voter may itself be the cause, see Gate. Health
-// never takes the last node out of the ring, and never more than a third of them.
+// The package has no goroutines, locks, randomness or I/O. The caller passes in the current
+// time, which must never decrease. A Detector is not safe for concurrent use, so
+// cluster/detector guards it with a mutex.
 package health

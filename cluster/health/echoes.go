@@ -7,104 +7,109 @@ import (
 )
 
 const (
-	// calmEchoes is how many round trips one stands for while none is odd.
+	// calmEchoes is the number of samples that one measurement represents while there are
+	// no outliers.
 	calmEchoes = 7
-	// oddFor is how long after an odd round trip each one is measured again: a
-	// window of the jitter detector, and the step that judges it.
-	oddFor = (jitterSteps + 1) * jitterStep
-	// usualShare is the part of a round trip in what is usual: that changes in
-	// minutes, and not with a burst.
+	// outlierPeriod is how long sampling stays at the full rate after an outlier. It covers
+	// one window of the jitter detector and the step that evaluates that window.
+	outlierPeriod = (jitterSteps + 1) * jitterStep
+	// usualShare is the weight of one sample in the moving average of round-trip times. The
+	// average adapts over minutes, so a short burst barely changes it.
 	usualShare = 1.0 / 4096
-	// lateShare is how much of a round trip the lateness of a timer explains: an
-	// echo waits for the processor more than once.
+	// lateShare is the factor that converts timer lateness into round-trip delay. An echo
+	// has to wait for a CPU more than once.
 	lateShare = 2
 )
 
-// Echoes runs on each node, for the jitter detector: it decides how often the node
-// measures a round trip, and what its heartbeats report. While all is calm few are
-// measured, and each is reported several times, so that a window always has as many
-// samples. After an odd one, all are measured for a while.
+// Echoes controls how often a node measures its round-trip time through NATS, and prepares
+// the samples for its heartbeats. While latency is normal, the node measures rarely and
+// reports each measurement several times, so every window has the same number of samples.
+// After an outlier, it measures at the full rate for a while.
 //
-// A busy node gets its echoes late, and is not unwell. Its timers are late then as
-// well, and by as much, so that lateness is subtracted: from the longest round trip
-// that of the latest timer, and so on. Usual round trips stay as they are, or a node on
-// a long path would look worse as soon as it is less busy.
+// CPU load delays echoes even on a healthy node, and it delays timers by a similar amount.
+// Echoes therefore subtracts the largest timer delay from the longest round trip, the
+// second largest from the second longest, and so on. Normal round trips are not adjusted.
+// Otherwise a node with a long network path would appear to get worse when its load drops.
 type Echoes struct {
-	every time.Duration
-	trips []uint32 // since Take, microseconds
-	late  []uint32 // in the last window, microseconds: of the timer that sends echoes
-	usual float64  // round trip, in seconds; 0 before the first
-	count int      // of round trips
-	odd   time.Time
+	every       time.Duration
+	trips       []uint32 // round-trip times not yet reported, in microseconds
+	late        []uint32 // delays of the echo timer in the last window, in microseconds
+	average     float64  // average round-trip time in seconds; 0 before the first sample
+	count       int      // number of round trips measured
+	lastOutlier time.Time
 }
 
-// NewEchoes measures a round trip each every where it matters.
+// NewEchoes returns an Echoes whose full sampling rate is one measurement per interval
+// every.
 func NewEchoes(every time.Duration) Echoes { return Echoes{every: every} }
 
-// Pause is the time until the next echo.
+// Pause returns the time to wait before sending the next echo.
 func (e *Echoes) Pause(now time.Time) time.Duration {
 	return time.Duration(e.weight(now)) * e.every
 }
 
 func (e *Echoes) weight(now time.Time) int {
-	if !e.odd.IsZero() && now.Sub(e.odd) < oddFor {
+	if !e.lastOutlier.IsZero() && now.Sub(e.lastOutlier) < outlierPeriod {
 		return 1
 	}
 	return calmEchoes
 }
 
-// Late takes in by how much the timer of an echo was late.
+// Late records how late the echo timer fired.
 func (e *Echoes) Late(now time.Time, by time.Duration) {
-	e.late = e.repeat(e.late, now, by)
+	e.late = e.appendWeighted(e.late, now, by)
 	if window := int(jitterSteps * jitterStep / e.every); len(e.late) > window {
 		e.late = slices.Delete(e.late, 0, len(e.late)-window)
 	}
 }
 
-// Add takes a round trip in. It returns true for one that ends a calm: the next
-// echo is due.
+// Add records a round-trip time. It returns true if the sample is an outlier that switches
+// sampling to the full rate, in which case the caller should send the next echo
+// immediately.
 func (e *Echoes) Add(now time.Time, trip time.Duration) (alarm bool) {
-	// Below this no window is abnormal: see Jitter.
-	if limit := jitterTrip * (e.usual + jitterFloor.Seconds()); e.count > 0 && (trip-e.explained()).Seconds() >= limit {
+	// Round trips below this limit cannot make a window abnormal (see Jitter).
+	if limit := jitterTrip * (e.average + jitterFloor.Seconds()); e.count > 0 && (trip-e.maxLocalDelay()).Seconds() >= limit {
 		alarm = e.weight(now) > 1
-		e.odd = now
+		e.lastOutlier = now
 	}
-	e.learn(trip, float64(e.weight(now)))
-	e.trips = e.repeat(e.trips, now, trip)
+	e.updateAverage(trip, float64(e.weight(now)))
+	e.trips = e.appendWeighted(e.trips, now, trip)
 	return alarm
 }
 
-// learn has a round trip count for what is usual; a long one no more than one
-// that is just above it.
-func (e *Echoes) learn(trip time.Duration, weight float64) {
+// updateAverage adds a round trip to the moving average. Slow round trips are clamped to
+// normalLimit.
+func (e *Echoes) updateAverage(trip time.Duration, weight float64) {
 	seconds := trip.Seconds()
 	if e.count++; e.count > 1 {
-		seconds = min(seconds, e.ordinary())
+		seconds = min(seconds, e.normalLimit())
 	}
-	e.usual += (seconds - e.usual) * max(usualShare*weight, 1/float64(e.count))
+	e.average += (seconds - e.average) * max(usualShare*weight, 1/float64(e.count))
 }
 
-// ordinary is the longest round trip, in seconds, that needs no explanation. It is
-// below the limit of Add, as the jitter detector's own is not exactly that.
-func (e *Echoes) ordinary() float64 { return jitterTrip*e.usual + jitterFloor.Seconds() }
+// normalLimit returns the longest round trip that counts as normal, in seconds. It is lower
+// than the outlier limit in Add, because the jitter detector computes its own threshold
+// slightly differently.
+func (e *Echoes) normalLimit() float64 { return jitterTrip*e.average + jitterFloor.Seconds() }
 
-// explained is the most that this node itself may have delayed a round trip.
-func (e *Echoes) explained() time.Duration {
+// maxLocalDelay returns the largest delay that CPU load on this node could have added to a
+// round trip.
+func (e *Echoes) maxLocalDelay() time.Duration {
 	if len(e.late) == 0 {
 		return 0
 	}
 	return lateShare * time.Duration(slices.Max(e.late)) * time.Microsecond
 }
 
-func (e *Echoes) repeat(list []uint32, now time.Time, d time.Duration) []uint32 {
+func (e *Echoes) appendWeighted(list []uint32, now time.Time, d time.Duration) []uint32 {
 	return append(list, slices.Repeat([]uint32{uint32(min(max(d.Microseconds(), 0), math.MaxUint32))}, e.weight(now))...)
 }
 
-// Len is how many round trips the next Take returns.
+// Len returns the number of samples that are waiting to be reported.
 func (e *Echoes) Len() int { return len(e.trips) }
 
-// Take returns the round trips since the last call, the longest first, without
-// what this node's own lateness explains.
+// Take returns the round-trip times recorded since the previous call, longest first, with
+// local scheduling delays subtracted.
 func (e *Echoes) Take() []uint32 {
 	trips, late := e.trips, slices.Clone(e.late)
 	e.trips = nil
@@ -112,7 +117,7 @@ func (e *Echoes) Take() []uint32 {
 		slices.Sort(list)
 		slices.Reverse(list)
 	}
-	ordinary := uint32(e.ordinary() * 1e6)
+	ordinary := uint32(e.normalLimit() * 1e6)
 	for i := range min(len(trips), len(late)) {
 		if trips[i] > ordinary {
 			trips[i] = max(trips[i]-min(trips[i], lateShare*late[i]), ordinary)

@@ -6,38 +6,40 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Effect is what a Detector wants done. Its owner does it, when it may.
+// Effect is an action that a Detector asks its caller to perform.
 type Effect interface{ effect() }
 
-// Ask wants a direct probe of a node whose heartbeat is late, and the result
-// by Detector.Probed. A port that refuses is the fast path to suspicion.
+// Ask requests a direct probe of a node whose heartbeat is late. The caller passes the
+// result to Detector.RecordProbe. If the connection is refused, the node becomes suspect
+// immediately.
 type Ask struct {
 	Node, Addr  string
 	Incarnation uint64
 }
 
-// Confirm wants the voters' opinion of a suspect, and what came of it by
-// Detector.Outcome.
+// Confirm requests a vote on whether a suspect has failed. The caller passes the result to
+// Detector.RecordOutcome.
 type Confirm struct {
 	Node, Addr  string
 	Incarnation uint64
 	Why         string
 }
 
-// SetHealth wants new healths in the ring. It comes at most once per 2 s.
-// One that does not pass has to be given to Detector.Refund.
+// SetHealth requests new health values in the ring. It is returned at most once every 2
+// seconds. If the change cannot be applied, the caller must pass the effect to
+// Detector.Refund.
 type SetHealth struct {
-	At    time.Time // when it was wanted; names it in Refund
+	At    time.Time // time of the request; identifies it in Refund
 	Nodes []*clusterv1.NodeHealth
 }
 
-// SetFrozen wants the ring frozen, or thawed when no node is suspect any more.
+// SetFrozen requests that the ring be frozen or unfrozen.
 type SetFrozen struct {
 	On     bool
 	Reason string
 }
 
-// Notice is news for people: it wants nothing.
+// Notice is an event to report to operators. It requires no other action.
 type Notice struct {
 	Kind NoticeKind
 	Node string
@@ -50,50 +52,52 @@ func (SetHealth) effect() {}
 func (SetFrozen) effect() {}
 func (Notice) effect()    {}
 
-// NoticeKind is what a Notice is about.
+// NoticeKind identifies the type of a Notice.
 type NoticeKind string
 
-// The kinds of a Detector's notices.
+// The kinds of notices.
 const (
 	Suspected NoticeKind = "suspect"   // a node became suspect
-	Refuted   NoticeKind = "refuted"   // it answered, or its heartbeats came back
-	Duplicate NoticeKind = "duplicate" // two processes use one node id
-	Jitters   NoticeKind = "jitter"    // a release makes round trips of clients jitter
-	Steady    NoticeKind = "steady"    // it does no longer, or cannot be compared
+	Refuted   NoticeKind = "refuted"   // a suspect responded to probes or resumed its heartbeats
+	Duplicate NoticeKind = "duplicate" // two processes use the same node ID
+	Jitters   NoticeKind = "jitter"    // a release increases the round-trip times of clients
+	Steady    NoticeKind = "steady"    // a release is no longer slower, or can no longer be compared
 )
 
-// Outcome is how a Confirm ended.
+// Outcome is the result of the vote that a Confirm effect requested.
 type Outcome int
 
-// The outcomes.
+// The possible outcomes of a vote.
 const (
-	// Unsure: too few voters answered, or the leader changed. It is tried
-	// again.
+	// Unsure means that too few voters responded or that the leader changed. The vote will
+	// be retried.
 	Unsure Outcome = iota
-	// Alive: too many voters reach it for a majority against it.
+	// Alive means that a voter can reach the node and there is no majority for its
+	// eviction.
 	Alive
-	// Dead: a majority cannot reach it, and it is out of the ring.
+	// Dead means that a majority of voters cannot reach the node and that it was evicted.
 	Dead
 )
 
-// Status is what a voter knows of a node, for people.
+// Status describes a node's health as observed by one voter.
 type Status struct {
 	Node        string        `json:"node"`
 	Incarnation uint64        `json:"incarnation"`
-	Silence     time.Duration `json:"silence_ns"` // since the last heartbeat
+	Silence     time.Duration `json:"silence_ns"` // Time since the last heartbeat.
 	Phi         float64       `json:"phi"`
 	Score       float64       `json:"score"`
-	Level       uint32        `json:"level_permille"`      // by score
-	JitterCap   uint32        `json:"jitter_cap_permille"` // by jitter
+	Level       uint32        `json:"level_permille"`      // Health level derived from the score.
+	JitterCap   uint32        `json:"jitter_cap_permille"` // Highest health that the jitter detector allows.
 	Jitter      JitterReading `json:"jitter"`
-	Observers   int           `json:"observers"` // that probed it within 3 s
+	Observers   int           `json:"observers"` // Number of nodes that probed this node in the last 3 seconds.
 	Reached     int           `json:"reached"`
-	Suspect     string        `json:"suspect,omitempty"` // why it is suspect; empty: it is not
-	Penalty     string        `json:"penalty,omitempty"` // why its weight is reduced; empty: it is not
+	Suspect     string        `json:"suspect,omitempty"` // Why the node is suspect; empty if it is not.
+	Penalty     string        `json:"penalty,omitempty"` // Why the node's weight is reduced; empty if it is not.
 
-	Release       string `json:"release,omitempty"`        // that it runs, once it has reported
-	ReleaseJitter string `json:"release_jitter,omitempty"` // what that does to clients; empty: nothing
+	Release       string `json:"release,omitempty"`        // The release that the node runs; empty until it has reported.
+	ReleaseJitter string `json:"release_jitter,omitempty"` // How that release slows down clients; empty if it does not.
 
-	// Heartbeat is the last one; nil before the first. It must not be changed.
+	// Heartbeat is the most recent heartbeat, or nil if none has arrived. It must not be
+	// modified.
 	Heartbeat *clusterv1.Heartbeat `json:"heartbeat,omitempty"`
 }

@@ -6,102 +6,109 @@ import (
 	"time"
 )
 
-// The gate's times.
+// Timing and thresholds of the Gate.
 const (
-	// SettleTime is how long a voter must have listened undisturbed before it
-	// may accuse. Long enough that each living node was heard several times.
+	// SettleTime is how long a voter must run without a disturbance before it may request
+	// an eviction. It is long enough to receive several heartbeats from every live node.
 	SettleTime = 5 * time.Second
-	// electionTime is how long a new leader holds back, for the old one's last
-	// decision to arrive. It is short since voters listen before they lead: a
-	// leader that dies must be out of the ring within 5 s too.
+	// electionTime is how long a new leader waits for the previous leader's last decision
+	// to arrive. It can be short because voters monitor the nodes before they are elected.
+	// It must be short so that a failed leader is also evicted within 5 seconds.
 	electionTime = 500 * time.Millisecond
-	// FreezeWindow is within what time suspects count as one event.
+	// FreezeWindow is the period within which failures of several nodes count as one
+	// incident.
 	FreezeWindow = 30 * time.Second
-	// freezeLeast is how many suspects never freeze: with 3 nodes, 1 is a third.
+	// freezeLeast is the number of suspects that never triggers a freeze. In a small
+	// cluster, one or two nodes already exceed a third.
 	freezeLeast = 2
-	// pauseLimit is a gap between two steps after which this voter itself was
-	// paused: SIGSTOP, a frozen VM, a starved machine. Lifeguard,
-	// arXiv:1707.00788: ask first whether you are the slow one.
+	// pauseLimit is the longest normal gap between two steps. A longer gap means that this
+	// voter was paused, for example by SIGSTOP, a frozen VM or CPU starvation. Checking the
+	// local node first follows Lifeguard (arXiv:1707.00788).
 	pauseLimit = time.Second
 )
 
-// Standing is what a Gate needs to know of this voter.
+// Standing describes the state of the local voter for a Gate.
 type Standing struct {
-	Connected    bool      // own link to NATS
-	Leading      bool      // of the Raft group
-	LeadingSince time.Time // of this term of it
-	Nodes        int       // that are watched
+	Connected    bool      // whether the voter is connected to NATS
+	Leading      bool      // whether the voter is the Raft leader
+	LeadingSince time.Time // when the voter last became the leader
+	Nodes        int       // number of monitored nodes
 }
 
-// Verdict is what may be done.
+// Verdict describes which actions a Gate currently allows.
 type Verdict struct {
-	Disturbed bool   // silence of others proves nothing: excuse it
-	Evict     bool   // suspects may be asked after, and evicted
-	Calm      bool   // no node became suspect for FreezeWindow
-	Why       string // of not Evict
+	Disturbed bool   // this voter may have missed heartbeats, so silence must be ignored
+	Evict     bool   // suspects may be voted on and evicted
+	Calm      bool   // no node has become suspect for FreezeWindow
+	Why       string // the reason why Evict is false
 }
 
-// Gate guards against a voter that mistakes its own trouble for that of
-// others, and against evicting a large part of the cluster for one cause.
+// Gate blocks evictions that are likely to be wrong. It prevents a voter from mistaking its
+// own problems for failures of other nodes. It also prevents a single incident from
+// evicting a large part of the cluster.
 type Gate struct {
-	quiet  time.Time // since when nothing disturbed this voter
-	last   time.Time // last Step
-	raised []raise   // within FreezeWindow, one per node
+	lastDisturbed time.Time      // time of the last disturbance
+	last          time.Time      // time of the last Step
+	events        []suspectEvent // at most one entry per node, within the last FreezeWindow
 }
 
-// raise is a node that became suspect or was evicted.
-type raise struct {
+// suspectEvent records when a node became suspect or was evicted.
+type suspectEvent struct {
 	node string
 	at   time.Time
 }
 
-// NewGate is a gate of a voter that begins to listen now.
-func NewGate(now time.Time) Gate { return Gate{quiet: now, last: now} }
+// NewGate returns a Gate for a voter that starts monitoring at now.
+func NewGate(now time.Time) Gate { return Gate{lastDisturbed: now, last: now} }
 
-// Raise notes when a node became suspect or was evicted. The last time counts.
+// Raise records when a node became suspect or was evicted, replacing any earlier record for
+// that node.
 func (g *Gate) Raise(at time.Time, node string) {
-	g.raised = slices.DeleteFunc(g.raised, func(r raise) bool { return r.node == node })
-	g.raised = append(g.raised, raise{node, at})
+	g.events = slices.DeleteFunc(g.events, func(r suspectEvent) bool { return r.node == node })
+	g.events = append(g.events, suspectEvent{node, at})
 }
 
-// Step judges the moment. It has to be called several times per second, by
-// each voter: a gap between two calls is a pause of this voter.
+// Step returns the verdict for the current time. Every voter must call it several times per
+// second, because a long gap between calls is treated as a pause of the voter.
 func (g *Gate) Step(now time.Time, v Standing) Verdict {
 	disturbed := !v.Connected || now.Sub(g.last) > pauseLimit
 	g.last = now
 	if disturbed {
-		g.quiet = now
+		g.lastDisturbed = now
 	}
-	g.raised = slices.DeleteFunc(g.raised, func(r raise) bool { return now.Sub(r.at) > FreezeWindow })
-	verdict := Verdict{Disturbed: disturbed, Calm: len(g.raised) == 0}
-	verdict.Why = g.blocked(now, v)
+	g.events = slices.DeleteFunc(g.events, func(r suspectEvent) bool { return now.Sub(r.at) > FreezeWindow })
+	verdict := Verdict{Disturbed: disturbed, Calm: len(g.events) == 0}
+	verdict.Why = g.blockedReason(now, v)
 	verdict.Evict = verdict.Why == ""
 	return verdict
 }
 
-// blocked returns why no node may be evicted now, or "" when one may.
-func (g *Gate) blocked(now time.Time, v Standing) string {
+// blockedReason returns the reason why evictions are currently blocked, or "" if they are
+// allowed.
+func (g *Gate) blockedReason(now time.Time, v Standing) string {
 	switch {
 	case !v.Connected:
 		return "this voter has no NATS connection"
-	case now.Sub(g.quiet) < SettleTime:
-		return fmt.Sprintf("this voter listens undisturbed for %s only, want %s",
-			now.Sub(g.quiet).Round(100*time.Millisecond), SettleTime)
+	case now.Sub(g.lastDisturbed) < SettleTime:
+		return fmt.Sprintf("this voter has been monitoring without interruption for only %s (%s required)",
+			now.Sub(g.lastDisturbed).Round(100*time.Millisecond), SettleTime)
 	case v.Leading && now.Sub(v.LeadingSince) < electionTime:
-		return "this voter was elected just now"
+		return "this voter has just been elected leader"
 	}
 	return ""
 }
 
-// TooMany reports whether more nodes are suspects, or were raised within
-// FreezeWindow, than may be evicted: more than two, and more than share of all.
-// watched counts the nodes that are there, the suspects included, and isWatched
-// says of which raised ones it does.
+// TooMany reports whether too many nodes have failed to evict them safely. It counts the
+// current suspects and the nodes that became suspect or were evicted within FreezeWindow.
+// The result is true if that count exceeds both two and the given share of all nodes.
+//
+// watched is the number of monitored nodes, including suspects. isWatched reports whether a
+// node is included in that number.
 func (g *Gate) TooMany(share float64, suspects []string, watched int, isWatched func(node string) bool) (why string, yes bool) {
 	all, n := watched, len(suspects)
-	for _, r := range g.raised {
+	for _, r := range g.events {
 		if !isWatched(r.node) {
-			all++ // evicted meanwhile: it counts on both sides
+			all++ // the node has been evicted, so watched does not include it
 		}
 		if !slices.Contains(suspects, r.node) {
 			n++

@@ -19,7 +19,7 @@ func walk(g *Gate, from, to time.Duration, v Standing) Verdict {
 func TestGateSettles(t *testing.T) {
 	g := NewGate(begin)
 	leading := Standing{Connected: true, Leading: true, LeadingSince: begin, Nodes: 5}
-	if v := walk(&g, 0, 4800*time.Millisecond, leading); v.Evict || !strings.Contains(v.Why, "undisturbed") {
+	if v := walk(&g, 0, 4800*time.Millisecond, leading); v.Evict || !strings.Contains(v.Why, "without interruption") {
 		t.Errorf("got %+v within 5 s of the start, want it shut", v)
 	}
 	if v := walk(&g, 5*time.Second, 5*time.Second, leading); !v.Evict {

@@ -7,58 +7,59 @@ import (
 	"hawser/proto/latency"
 )
 
-// The jitter detector's rule. This package's tests simulate it: with 1.8 times the
-// threshold and 500 or more samples a window, there is no false alarm in a simulated
-// day, and every real shift is found in 10 to 15 s.
+// Parameters of the jitter detector. In this package's simulations, a factor of 1.8 and at
+// least 500 samples per window produce no false alerts in a simulated day. A real latency
+// increase is detected in 10 to 15 seconds.
 const (
 	jitterStep     = 5 * time.Second
-	jitterSteps    = 4   // of a window, which is 20 s
-	jitterSamples  = 500 // least of a window: below it p99 is noise
+	jitterSteps    = 4   // steps per 20-second window
+	jitterSamples  = 500 // minimum samples per window for a meaningful p99
 	jitterNewest   = jitterSamples / jitterSteps / 2
-	baselineSize   = 7 // windows that do not overlap: 140 s
+	baselineSize   = 7 // non-overlapping windows in the baseline (140 seconds)
 	jitterFloor    = 2 * time.Millisecond
 	jitterSigmas   = 1.5
-	jitterTrip     = 1.8 // times the threshold
-	jitterWindows  = 2   // in a row, to go down or up one cap
+	jitterTrip     = 1.8 // a window is abnormal at this multiple of the threshold
+	jitterWindows  = 2   // consecutive windows required to change the cap
 	jitterHalf     = 500
-	jitterForget   = 10 * time.Minute // abnormal for so long is the new normal
-	jitterGapSteps = jitterSteps + 1  // so many at once empty the window
+	jitterForget   = 10 * time.Minute // after this long, abnormal latency becomes the new baseline
+	jitterGapSteps = jitterSteps + 1  // advancing this many steps clears the window
 )
 
-// JitterReading is the last window that had enough samples, and the rule's
-// figures for it.
+// JitterReading holds the jitter detector's measurements for the most recent window that
+// had enough samples.
 type JitterReading struct {
 	P99       time.Duration
-	Threshold time.Duration // 0 while the baseline is being learned
-	Samples   int           // of the last window, whether enough or not
+	Threshold time.Duration // 0 until the baseline has been learned
+	Samples   int           // Sample count of the latest window, even if it was too small to evaluate.
 	Abnormal  bool
 }
 
-// Jitter watches the round trips of one node's echoes through NATS. The node measures
-// them with its own clock, so a slow voter cannot accuse another node.
+// Jitter detects latency increases in one node's round trips through NATS. The node
+// measures the round trips with its own clock, so a slow voter cannot distort them.
 type Jitter struct {
-	steps [jitterSteps]latency.Histogram // a ring; the one at now is being filled
+	steps [jitterSteps]latency.Histogram // circular buffer; steps[now] is being filled
 	now   int
-	since time.Time // start of that step
+	since time.Time // start of the current step
 
-	usual   usual // p99
-	ladder  ladder
-	worse   time.Time
-	reading JitterReading
+	baseline    baseline // baseline of the p99
+	penalty     jitterPenalty
+	penalizedAt time.Time
+	reading     JitterReading
 }
 
-// NewJitter starts to learn a baseline, for which it needs 140 s.
+// NewJitter returns a jitter detector. It needs 140 seconds of samples to learn its
+// baseline.
 func NewJitter(now time.Time) *Jitter {
-	return &Jitter{since: now, ladder: newLadder(), usual: newUsual()}
+	return &Jitter{since: now, penalty: newJitterPenalty(), baseline: newBaseline()}
 }
 
-// Cap is the most health that the node may have: 1000, 500 or 0.
-func (j *Jitter) Cap() uint32 { return j.ladder.cap }
+// Cap returns the highest health that the node may have: 1000, 500 or 0.
+func (j *Jitter) Cap() uint32 { return j.penalty.cap }
 
-// Reading is for people.
+// Reading returns the latest measurements for display.
 func (j *Jitter) Reading() JitterReading { return j.reading }
 
-// Add takes round trips in, in microseconds.
+// Add records round-trip times, given in microseconds.
 func (j *Jitter) Add(now time.Time, micros []uint32) {
 	j.Step(now)
 	for _, m := range micros {
@@ -66,85 +67,87 @@ func (j *Jitter) Add(now time.Time, micros []uint32) {
 	}
 }
 
-// Step ends the steps that are over, each with a judgement of the window that
-// it completes.
+// Step advances the detector to now and evaluates the window at the end of each elapsed
+// step.
 func (j *Jitter) Step(now time.Time) {
 	for range jitterGapSteps {
 		end := j.since.Add(jitterStep)
 		if end.After(now) {
 			return
 		}
-		j.judge(end)
+		j.evaluateWindow(end)
 		j.now = (j.now + 1) % jitterSteps
 		j.steps[j.now] = latency.Histogram{}
 		j.since = end
 	}
-	j.since = now // after a long silence all steps are empty
+	j.since = now // all steps have been cleared, so skip the rest of the gap
 }
 
-// judge looks at the window that ends with the current step.
-func (j *Jitter) judge(now time.Time) {
+// evaluateWindow evaluates the window that ends with the current step.
+func (j *Jitter) evaluateWindow(now time.Time) {
 	var window latency.Histogram
 	for i := range j.steps {
 		window.Merge(&j.steps[i])
 	}
-	j.usual.step()
-	j.ladder.step()
+	j.baseline.step()
+	j.penalty.step()
 	j.reading.Samples = int(window.Total())
 	if window.Total() < jitterSamples {
-		j.reading.Abnormal = j.reading.Abnormal && j.ladder.cap < Full
-		return // no verdict: neither abnormal nor clean
+		j.reading.Abnormal = j.reading.Abnormal && j.penalty.cap < Full
+		return // too few samples to classify the window
 	}
 	p99 := window.Quantile(0.99)
 	j.reading.P99 = p99
-	if !j.usual.known() {
-		j.usual.learn(p99)
+	if !j.baseline.known() {
+		j.baseline.learn(p99)
 		return
 	}
-	j.reading.Threshold = j.usual.threshold()
+	j.reading.Threshold = j.baseline.threshold()
 	limit := time.Duration(jitterTrip * float64(j.reading.Threshold))
 	newest := &j.steps[j.now]
 	switch {
 	case p99 < limit:
 		j.reading.Abnormal = false
-		j.usual.learn(p99)
-		j.ladder.up()
-	// One stall of a third of a second is 1 % of a window, and stays in four
-	// of them. So the step that just ended must show it as well.
+		j.baseline.learn(p99)
+		j.penalty.recordNormal()
+	// A single stall of a third of a second affects over 1% of the samples in four
+	// consecutive windows. To ignore such stalls, require the newest step to be abnormal
+	// too.
 	case newest.Total() >= jitterNewest && newest.Quantile(0.99) >= limit:
 		j.reading.Abnormal = true
-		j.degrade(now)
+		j.recordAbnormal(now)
 	}
 }
 
-// degrade counts an abnormal window. After jitterForget the node is as it is, and
-// what is usual is learned again.
-func (j *Jitter) degrade(now time.Time) {
-	if j.ladder.cap < Full && now.Sub(j.worse) > jitterForget {
-		j.ladder, j.usual.learned = newLadder(), 0
+// recordAbnormal counts an abnormal window. If the penalty has lasted for jitterForget, it
+// lifts the penalty and starts learning a new baseline.
+func (j *Jitter) recordAbnormal(now time.Time) {
+	if j.penalty.cap < Full && now.Sub(j.penalizedAt) > jitterForget {
+		j.penalty, j.baseline.learned = newJitterPenalty(), 0
 		j.reading.Abnormal = false
 		return
 	}
-	if before := j.ladder.cap; j.ladder.down() && before == Full {
-		j.worse = now
+	if before := j.penalty.cap; j.penalty.recordAbnormal() && before == Full {
+		j.penalizedAt = now
 	}
 }
 
-// usual is the baseline of one quantile: what it was in the last clean windows that do
-// not overlap.
-type usual struct {
-	values   [baselineSize]time.Duration // a ring
-	learned  int                         // windows that were added to it
-	untilNew int                         // steps until the next window that does not overlap
+// baseline holds the values of one quantile in the most recent normal, non-overlapping
+// windows.
+type baseline struct {
+	values   [baselineSize]time.Duration // circular buffer
+	learned  int                         // total number of windows added
+	untilNew int                         // steps until the next non-overlapping window
 }
 
-func newUsual() usual { return usual{untilNew: jitterSteps} }
+func newBaseline() baseline { return baseline{untilNew: jitterSteps} }
 
-// step has a step pass.
-func (u *usual) step() { u.untilNew = max(u.untilNew-1, 0) }
+// step advances the baseline by one step.
+func (u *baseline) step() { u.untilNew = max(u.untilNew-1, 0) }
 
-// learn adds a clean window, unless it overlaps with the last one added.
-func (u *usual) learn(value time.Duration) {
+// learn adds the value of a normal window, unless that window overlaps the previously added
+// window.
+func (u *baseline) learn(value time.Duration) {
 	if u.untilNew > 0 {
 		return
 	}
@@ -153,16 +156,17 @@ func (u *usual) learn(value time.Duration) {
 	u.untilNew = jitterSteps
 }
 
-func (u *usual) known() bool { return u.learned >= baselineSize }
+func (u *baseline) known() bool { return u.learned >= baselineSize }
 
-// threshold is what a window usually stays below.
-func (u *usual) threshold() time.Duration {
+// threshold returns the upper end of the normal range, which is the median plus a margin
+// for variation.
+func (u *baseline) threshold() time.Duration {
 	sorted := slices.Sorted(slices.Values(u.values[:]))
 	var seconds [baselineSize]float64
 	for i, d := range sorted {
 		seconds[i] = d.Seconds()
 	}
-	_, deviation := spread(seconds[:])
+	_, deviation := meanAndDeviation(seconds[:])
 	slack := time.Duration(jitterSigmas * deviation * float64(time.Second))
 	return sorted[baselineSize/2] + max(jitterFloor, slack)
 }

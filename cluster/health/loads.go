@@ -2,8 +2,9 @@ package health
 
 import clusterv1 "hawser/proto/cluster/v1"
 
-// Loads is what the leader tells all nodes: how many sessions each had at its last heartbeat,
-// and whether the next one is overdue.
+// Loads returns the load report that the leader sends to all nodes. Each entry has a node's
+// session count from its last heartbeat and indicates whether its next heartbeat is
+// overdue.
 func (p Policy) Loads(fleet []Status) (all []*clusterv1.NodeLoad) {
 	for _, s := range fleet {
 		if s.Heartbeat != nil {

@@ -6,47 +6,47 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The patience with a node that was suspect and answered: it doubles with each
-// time until a heartbeat comes. Lifeguard, arXiv:1707.00788, calls the like
-// the local health multiplier.
+// Backoff before a node that responded to the voters' probes can become suspect again. It
+// doubles with each refuted suspicion and is reset by a heartbeat. This is similar to the
+// local health multiplier in Lifeguard (arXiv:1707.00788).
 const (
-	holdLeast = 2 * time.Second
-	holdMost  = 10 * time.Second
+	minSuspectBackoff = 2 * time.Second
+	maxSuspectBackoff = 10 * time.Second
 )
 
 const (
-	sightingLife  = 3 * time.Second // of one probe's result
-	askAgain      = time.Second     // after an outcome that was unsure
-	duplicateEach = time.Minute     // between two notices about one node
+	sightingLife      = 3 * time.Second // how long a probe result is used
+	confirmRetryDelay = time.Second     // delay before an inconclusive vote is retried
+	duplicateInterval = time.Minute     // minimum interval between duplicate notices for a node
 )
 
-// member is a node that is watched: in the ring, or on its way in or out.
+// member holds the detector's state for a node that is joining, active or draining.
 type member struct {
 	record    *clusterv1.Node
 	suspicion Suspicion
 	score     Score
 	steps     Steps
 	jitter    *Jitter
-	seen      map[string]sighting // by observer
+	seen      map[string]sighting // latest probe result from each observer
 	beat      *clusterv1.Heartbeat
 
-	suspect   string // why; empty: it is not suspect
-	suspectAt time.Time
-	asking    bool      // a Confirm is under way
-	askAt     time.Time // not before
-	holds     int       // refuted so often since the last beat
-	holdFor   time.Time // not suspect before
-	probing   bool      // an Ask is under way
+	suspect      string // why the node is suspect; empty if it is not
+	suspectAt    time.Time
+	confirming   bool      // a Confirm is in progress
+	nextConfirm  time.Time // earliest time of the next Confirm
+	refutations  int       // refuted suspicions since the last heartbeat
+	backoffUntil time.Time // the node cannot become suspect before this time
+	probing      bool      // a ProbeRequest is in progress
 
-	duplicate time.Time // last notice
+	duplicate time.Time // time of the last duplicate notice
 
-	health   uint32 // in the ring at the last Tick
-	starting bool   // the node registered recently and has not been ready yet
-	cause    string // of the last low raw score
-	ailing   bool   // the cause is still present
+	health    uint32 // health in the ring at the last Tick
+	starting  bool   // the node registered recently and has not been ready yet
+	cause     string // cause of the most recent low raw score
+	unhealthy bool   // the cause is still present
 }
 
-// sighting is one observer's last probe.
+// sighting is the result of an observer's most recent probe.
 type sighting struct {
 	at        time.Time
 	reachable bool
@@ -65,16 +65,17 @@ func newMember(now time.Time, record *clusterv1.Node) *member {
 	}
 }
 
-// excuse forgets what this voter could not have seen.
-func (m *member) excuse(now time.Time) {
+// resetObservations clears the node's silence, suspicion and probe results after a
+// disturbance of this voter.
+func (m *member) resetObservations(now time.Time) {
 	m.suspicion.Excuse(now)
 	m.score = NewScore(now, m.score.Value())
 	m.suspect = ""
-	m.holdFor = time.Time{}
+	m.backoffUntil = time.Time{}
 	clear(m.seen)
 }
 
-// observe is what is known of the node at now.
+// observe returns the inputs to the node's raw score at now.
 func (m *member) observe(now time.Time, p Policy) Observation {
 	o := Observation{Ready: true, Fresh: m.suspicion.Missed(now, p.Heartbeat) < 2}
 	if b := m.beat; b != nil {
@@ -82,13 +83,13 @@ func (m *member) observe(now time.Time, p Policy) Observation {
 		o.Errors = float64(b.GetErrorsPermille()) / Full
 		o.LoopLag = time.Duration(b.GetLoopLagUs()) * time.Microsecond
 	}
-	o.Observers, o.Reached = m.sightings(now)
+	o.Observers, o.Reached = m.countSightings(now)
 	return o
 }
 
-// sightings returns how many nodes probed this one lately and how many reached it. It
-// forgets older probes.
-func (m *member) sightings(now time.Time) (observers, reached int) {
+// countSightings returns how many nodes recently probed this node and how many of them
+// reached it. It discards expired probe results.
+func (m *member) countSightings(now time.Time) (observers, reached int) {
 	for by, s := range m.seen {
 		switch {
 		case now.Sub(s.at) > sightingLife:
@@ -102,25 +103,26 @@ func (m *member) sightings(now time.Time) (observers, reached int) {
 	return observers, reached
 }
 
-// raise makes the node suspect; false while it is already, or on hold.
-func (m *member) raise(now time.Time, why string) bool {
-	if m.suspect != "" || now.Before(m.holdFor) {
+// markSuspect marks the node as suspect. It returns false if the node is already suspect or
+// is in the backoff period after a refuted suspicion.
+func (m *member) markSuspect(now time.Time, why string) bool {
+	if m.suspect != "" || now.Before(m.backoffUntil) {
 		return false
 	}
-	m.suspect, m.suspectAt, m.askAt = why, now, now
+	m.suspect, m.suspectAt, m.nextConfirm = why, now, now
 	return true
 }
 
-// refute ends the suspicion after a confirmation: the node answers, but its
-// heartbeats do not come.
-func (m *member) refute(now time.Time) {
+// clearSuspicion ends the suspicion and starts a backoff period. It is called when the node
+// responds to the voters' probes even though its heartbeats are missing.
+func (m *member) clearSuspicion(now time.Time) {
 	m.suspect = ""
-	m.holdFor = now.Add(min(holdLeast<<min(m.holds, 8), holdMost))
-	m.holds++
+	m.backoffUntil = now.Add(min(minSuspectBackoff<<min(m.refutations, 8), maxSuspectBackoff))
+	m.refutations++
 }
 
 func (m *member) status(now time.Time) Status {
-	observers, reached := m.sightings(now)
+	observers, reached := m.countSightings(now)
 	return Status{
 		Node:        m.record.GetId(),
 		Incarnation: m.record.GetIncarnation(),

@@ -11,19 +11,20 @@ import (
 // startWindow is how recently a node must have registered to count as starting.
 const startWindow = 30 * time.Second
 
-// follow takes the node's current record. A voter that joined during a penalty starts
-// from the reduced level. It must adopt the leader's increases, or it would reduce the
-// weight of a healthy node again when it is elected.
-func (m *member) follow(now time.Time, record *clusterv1.Node) {
+// updateRecord stores the node's current record and adopts any health increase in it. A
+// voter that starts during a penalty begins at the reduced level. If it ignored the
+// leader's increases, it would penalize a healthy node again after being elected.
+func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 	if health := record.GetHealthPermille(); health > m.health {
 		m.steps = m.steps.raiseTo(now, health)
 	}
 	m.record, m.health = record, record.GetHealthPermille()
 }
 
-// discardUnappliedPenalty raises the level and the score to the health in the ring when this
-// voter is elected. A lower level may stem from a broken link of this voter, because the
-// former leader did not apply it. If the fault persists, the level falls again within seconds.
+// discardUnappliedPenalty raises the level and the score to the health in the ring when
+// this voter is elected. The previous leader did not apply the lower level, so it may have
+// been caused by this voter's own network link. If the fault is real, the level falls again
+// within seconds.
 func (m *member) discardUnappliedPenalty(now time.Time) {
 	if m.steps.Level() < m.health {
 		m.steps = m.steps.raiseTo(now, m.health)
@@ -31,8 +32,8 @@ func (m *member) discardUnappliedPenalty(now time.Time) {
 	}
 }
 
-// endStartup clears the score when a starting node first reports that it is ready. The
-// time that a node needs to start says nothing about its health afterwards.
+// endStartup resets the score when a starting node first reports that it is ready. A slow
+// start should not count against a node's health.
 func (m *member) endStartup(now time.Time) {
 	if m.starting {
 		m.starting = false
@@ -45,22 +46,23 @@ func (m *member) updateScore(now time.Time, p Policy) {
 	o := m.observe(now, p)
 	m.score = m.score.Step(now, o.Raw())
 	m.steps = m.steps.Step(now, m.score.Value(), p)
-	// Once the level is reduced, a slight blemish must not replace the cause of the fall.
-	m.ailing = o.Raw() < 1-float64(stepSize)/2/Full+p.Deadband
-	if m.ailing {
+	// Update the cause only for significant problems, so that a minor problem does not hide
+	// the original cause.
+	m.unhealthy = o.Raw() < 1-float64(stepSize)/2/Full+p.Deadband
+	if m.unhealthy {
 		m.cause = cmp.Or(o.Cause(), m.cause)
 	}
 }
 
-// want returns the health that a node should have in the ring, and the cause as a noun
-// phrase.
-func (d *Detector) want(m *member) (health uint32, cause string) {
+// targetHealth returns the health that a node should have in the ring, and the cause as a
+// noun phrase.
+func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 	health, cause = m.steps.Level(), cmp.Or(m.cause, "an earlier penalty")
 	if limit := m.jitter.Cap(); d.policy.Jitter && limit < health {
-		health, cause = limit, "jitter of its round trips through NATS"
+		health, cause = limit, "jitter in its round trips through NATS"
 	}
 	if limit := d.releases.Cap(m.record.GetId()); d.policy.Jitter && limit < health {
-		health, cause = limit, "jitter of its clients' round trips, caused by its release"
+		health, cause = limit, "jitter in client round trips, caused by its release"
 	}
 	if health == Full {
 		cause = "recovery"
@@ -68,11 +70,11 @@ func (d *Detector) want(m *member) (health uint32, cause string) {
 	return health, cause
 }
 
-// explainPenalty returns why the ring counts only a part of a node's weight, or "" if it
-// counts all of it. The text has no running numbers, so callers can print it on change.
+// explainPenalty returns the reason why a node's weight is reduced, or "" if it is not. The
+// text contains no changing counters, so callers can print it whenever it changes.
 func (d *Detector) explainPenalty(m *member) string {
 	have := m.record.GetHealthPermille()
-	want, cause := d.want(m)
+	want, cause := d.targetHealth(m)
 	switch {
 	case have >= Full:
 		return ""
@@ -84,7 +86,7 @@ func (d *Detector) explainPenalty(m *member) string {
 		return "it has recovered, but the leader cannot change weights yet"
 	case want > have:
 		return "it has recovered, and its weight is about to be restored"
-	case want == m.steps.Level() && !m.ailing:
+	case want == m.steps.Level() && !m.unhealthy:
 		return fmt.Sprintf("it is recovering from %s and regains a quarter of its weight every %v", cause, m.steps.Dwell(d.policy))
 	}
 	return "it is penalized for " + cause

@@ -6,27 +6,29 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Policy is what a Detector goes by. PolicyOf makes it from the cluster's
-// state, so that all voters have the same.
+// Policy holds the settings of a Detector. PolicyOf derives it from the cluster state, so
+// all voters use the same settings.
 type Policy struct {
-	// SuspectAfter is how many heartbeats in a row a node may miss before it is
-	// suspect. Default 3. Fewer finds dead nodes sooner, and asks about living
-	// ones more often.
+	// SuspectAfter is the number of consecutive missed heartbeats after which a node
+	// becomes suspect. A lower value detects failures sooner but causes more false
+	// suspicions. The default is 3.
 	SuspectAfter int
-	// Heartbeat is the interval of heartbeats. Default 1s.
+	// Heartbeat is the interval between heartbeats. The default is 1s.
 	Heartbeat time.Duration
-	// StepUp is the least time between two steps up. Default 30s.
+	// StepUp is the minimum time between two increases of a node's level. The default is
+	// 30s.
 	StepUp time.Duration
-	// Deadband is how far a score must pass a border, 0 to 0.125. Default 0.08.
+	// Deadband is the margin by which a score must cross a level boundary, from 0 to 0.12.
+	// The default is 0.08.
 	Deadband float64
-	// FreezeShare is the share of the nodes that may become suspect within
-	// FreezeWindow before the ring is frozen. Default 0.333.
+	// FreezeShare is the fraction of nodes that may become suspect within FreezeWindow
+	// before the ring is frozen. The default is 0.333.
 	FreezeShare float64
-	// Jitter lets the jitter detector change health. Default true.
+	// Jitter allows the jitter detector to reduce a node's health. The default is true.
 	Jitter bool
 }
 
-// Defaults of Policy, with the measurements behind them in cluster/DESIGN.md.
+// Default values of Policy. cluster/DESIGN.md explains how they were chosen.
 const (
 	DefaultSuspectAfter = 3
 	DefaultHeartbeat    = time.Second
@@ -35,11 +37,11 @@ const (
 	DefaultFreezeShare  = 0.333
 )
 
-// maxDeadband is half the distance of two levels: a score could not pass the
-// lowest and highest borders with more.
+// maxDeadband is just under half the distance between two levels. With a larger deadband, a
+// score could never cross the lowest or highest boundary.
 const maxDeadband = 0.12
 
-// DefaultPolicy is what a cluster starts with.
+// DefaultPolicy returns the policy of a new cluster.
 func DefaultPolicy() Policy {
 	return Policy{
 		SuspectAfter: DefaultSuspectAfter,
@@ -51,8 +53,8 @@ func DefaultPolicy() Policy {
 	}
 }
 
-// PolicyOf reads the policy of a state. Nil, and each number that is 0, is the
-// default; the deadband is kept below half of a level.
+// PolicyOf converts the health policy in the cluster state to a Policy. It uses defaults if
+// h is nil and for numbers that are 0. The deadband is capped at 0.12.
 func PolicyOf(h *clusterv1.HealthPolicy) Policy {
 	p := DefaultPolicy()
 	if h == nil {

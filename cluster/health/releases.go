@@ -11,39 +11,41 @@ import (
 	"hawser/proto/latency"
 )
 
-// The comparison of releases has the windows and factors of the jitter detector, and
-// these.
+// Parameters for comparing releases. The comparison also uses the jitter detector's windows
+// and factors.
 const (
-	// commonShare: a group of clients is compared where the other releases have at least
-	// one of so many as many samples of it. Fewer would count too much.
+	// commonShare excludes a client group if this release has more than commonShare times
+	// as many samples for it as the other releases. Their few samples would get too much
+	// weight.
 	commonShare = 10
-	// slowLeast is how many samples must be above the limit. A few slow clients are on
-	// one node and not on another by chance.
+	// slowLeast is the minimum number of samples above the limit. A few slow clients can
+	// end up on the same node by chance.
 	slowLeast = 10
-	// nodeSamples is the least of one node's window: one with fewer has no say.
+	// nodeSamples is the minimum number of samples in a window for a node to be evaluated.
 	nodeSamples = jitterNewest
-	// A node is busy while more than one in burstShare of its clients, and burstLeast,
-	// came within a step.
+	// A node is in a connection burst if the connections opened within one step exceed both
+	// burstLeast and 1/burstShare of all its connections.
 	burstShare, burstLeast = 20, 10
-	// runnerLife is how long a node that does not report still counts as one that runs.
+	// runnerLife is how long a node still counts as running after its last report.
 	runnerLife = time.Minute
-	// Limits of what is remembered: reports of one node, and groups of clients. Of more
-	// the oldest reports are forgotten, and the groups of the last nodes not compared.
+	// Memory limits for reports per node and for client groups. The oldest reports are
+	// dropped first. Client groups beyond the limit are not compared.
 	maxReports, maxCompared = 64, 1024
-	// maxNamed is how many nodes are listed for people.
+	// maxNamed is the maximum number of node IDs listed in a message.
 	maxNamed = 5
 )
 
-// shares are the quantiles that are compared. The slowest hundredth shows jitter, but where
-// clients are phones, it is seconds whatever the node does: there the middle shows it.
-var shares = [...]float64{0.99, middle}
+// quantiles lists the quantiles that are compared. The p99 normally reveals jitter. For
+// mobile clients, however, the p99 is several seconds regardless of the server, so the
+// median is compared too.
+var quantiles = [...]float64{0.99, median}
 
-const middle = 0.5
+const median = 0.5
 
-// sample is round trips of the last window, and those of its newest step.
+// sample holds the round-trip times of the last window and of its newest step.
 type sample struct{ all, newest latency.Sum }
 
-// add adds what a report of this age says.
+// add adds the histogram counts from a report of the given age.
 func (s *sample) add(age time.Duration, counts []uint32) {
 	s.all.AddPairs(counts)
 	if age < jitterStep {
@@ -51,79 +53,81 @@ func (s *sample) add(age time.Duration, counts []uint32) {
 	}
 }
 
-// quantile is that of the window. The middle needs few samples, and so is that of the
-// newest step: it would be in the window's only after half of that.
+// quantile returns a quantile of the window. The median comes from the newest step alone.
+// It needs few samples, and the whole window's median would react only after half a window.
 func (s *sample) quantile(share float64) time.Duration {
-	if share == middle {
+	if share == median {
 		return s.newest.Quantile(share)
 	}
 	return s.all.Quantile(share)
 }
 
-// Releases finds a release that makes clients answer pings late, though other nodes
-// hear clients of the same tenants and networks answer in time.
+// Releases detects a release whose clients respond to pings more slowly than comparable
+// clients of other releases. Clients are comparable if they have the same tenant and
+// network.
 type Releases struct {
-	since   time.Time          // of the step that is being filled
-	runners map[string]*runner // by node
-	trials  map[string]*trial  // by release
+	since     time.Time                  // start of the current step
+	nodes     map[string]*releaseNode    // by node ID
+	penalties map[string]*releasePenalty // by release
 }
 
-// runner is a node. What is usual for it outlives a restart, as its clients are mostly
-// those of before.
-type runner struct {
-	release string
-	began   int64 // Unix milliseconds; since when the ring has it with this release
-	reports []report
-	usual   [len(shares)]usual
-	odd     [len(shares)]int // steps in a row that were far from usual
-	sample  sample
+// releaseNode holds the client latency data of one node. Its baselines survive a restart,
+// because the node mostly gets the same clients again.
+type releaseNode struct {
+	release       string
+	stateSince    int64 // when the node entered its current ring state, in Unix milliseconds
+	reports       []report
+	baselines     [len(quantiles)]baseline
+	abnormalSteps [len(quantiles)]int // consecutive steps far above the baseline
+	sample        sample
 }
 
-// report is what one heartbeat says of a node's clients.
+// report holds the client measurements from one heartbeat.
 type report struct {
 	at     time.Time
 	opened uint32
-	busy   bool // it does not count: many clients came
+	busy   bool // taken during a connection burst, and therefore ignored
 	trips  []*clusterv1.RoundTrips
 }
 
-// trial is what is known against a release.
-type trial struct {
-	ladder ladder
-	worse  time.Time // the last abnormal window
-	why    string
+// releasePenalty holds the penalty of a release and the evidence for it.
+type releasePenalty struct {
+	penalty      jitterPenalty
+	lastAbnormal time.Time // time of the last abnormal window
+	why          string
 }
 
-// NewReleases knows no node.
+// NewReleases returns a Releases with no nodes.
 func NewReleases(now time.Time) *Releases {
-	return &Releases{since: now, runners: map[string]*runner{}, trials: map[string]*trial{}}
+	return &Releases{since: now, nodes: map[string]*releaseNode{}, penalties: map[string]*releasePenalty{}}
 }
 
-// Add takes in what a node reports of its clients. b must not change afterwards.
+// Add records the client round-trip times from a node's heartbeat. The caller must not
+// modify b afterward.
 func (r *Releases) Add(now time.Time, record *clusterv1.Node, b *clusterv1.Heartbeat) {
 	release := b.GetRelease()
 	if release == "" {
 		release = record.GetProgram()
 	}
-	n := r.runners[b.GetNode()]
+	n := r.nodes[b.GetNode()]
 	if n == nil {
-		n = &runner{}
-		for i := range n.usual {
-			n.usual[i] = newUsual()
+		n = &releaseNode{}
+		for i := range n.baselines {
+			n.baselines[i] = newBaseline()
 		}
-		r.runners[b.GetNode()] = n
+		r.nodes[b.GetNode()] = n
 	}
 	if n.release != release {
 		n.release, n.reports = release, nil
 	}
-	n.began = record.GetStateSinceMs()
+	n.stateSince = record.GetStateSinceMs()
 	n.reports = append(n.reports[max(0, len(n.reports)+1-maxReports):], report{at: now, opened: b.GetOpened(), trips: b.GetRoundTrips()})
-	n.noteBurst(now, b.GetConnections())
+	n.markBurst(now, b.GetConnections())
 }
 
-// noteBurst leaves out what a node measured while many clients came: their handshakes
-// keep its processors busy, whatever it runs.
-func (n *runner) noteBurst(now time.Time, connections uint32) {
+// markBurst excludes the reports of the last step if many clients connected during it.
+// Their handshakes keep the CPUs busy regardless of the release.
+func (n *releaseNode) markBurst(now time.Time, connections uint32) {
 	from, opened := len(n.reports), uint32(0)
 	for from > 0 && now.Sub(n.reports[from-1].at) < jitterStep {
 		from--
@@ -137,83 +141,87 @@ func (n *runner) noteBurst(now time.Time, connections uint32) {
 	}
 }
 
-// Cap is the most health that a node may have for its release: 1000, 500 or 0.
+// Cap returns the highest health that a node may have because of its release: 1000, 500 or
+// 0.
 func (r *Releases) Cap(node string) uint32 {
-	if n := r.runners[node]; n != nil && r.trials[n.release] != nil {
-		return r.trials[n.release].ladder.cap
+	if n := r.nodes[node]; n != nil && r.penalties[n.release] != nil {
+		return r.penalties[n.release].penalty.cap
 	}
 	return Full
 }
 
-// Of returns the release of a node, and what that does to clients; empty: nothing.
+// Of returns a node's release and a description of the jitter that the release causes.
+// jitter is empty if the release is not penalized.
 func (r *Releases) Of(node string) (release, jitter string) {
-	n := r.runners[node]
+	n := r.nodes[node]
 	if n == nil {
 		return "", ""
 	}
-	if t := r.trials[n.release]; t != nil && t.ladder.cap < Full {
+	if t := r.penalties[n.release]; t != nil && t.penalty.cap < Full {
 		jitter = t.why
 	}
 	return n.release, jitter
 }
 
-// Step compares the releases when a step is over, and returns what is new.
+// Step compares the releases if a step has elapsed, and returns notices for penalties that
+// started or ended.
 func (r *Releases) Step(now time.Time) (news []Notice) {
 	if now.Sub(r.since) < jitterStep {
 		return nil
 	}
 	r.since = now
-	running := r.running(now)
-	all := r.fold(now, len(running) > 0)
-	youngest := r.youngest(running)
+	running := r.runningReleases(now)
+	all := r.aggregate(now, len(running) > 0)
+	youngest := r.newestRelease(running)
 	for _, name := range running {
-		t := r.trials[name]
+		t := r.penalties[name]
 		if t == nil {
-			t = &trial{ladder: newLadder()}
-			r.trials[name] = t
+			t = &releasePenalty{penalty: newJitterPenalty()}
+			r.penalties[name] = t
 		}
-		before := t.ladder.cap
-		t.ladder.step()
+		before := t.penalty.cap
+		t.penalty.step()
 		why, known := r.compare(name, running, all, name == youngest)
 		switch {
 		case !known:
 		case why != "":
-			t.worse = now
-			if t.ladder.down() {
+			t.lastAbnormal = now
+			if t.penalty.recordAbnormal() {
 				t.why = why
 			}
 		default:
-			t.ladder.up()
+			t.penalty.recordNormal()
 		}
 		switch {
-		case before == Full && t.ladder.cap < Full:
+		case before == Full && t.penalty.cap < Full:
 			news = append(news, Notice{Jitters, "", t.why})
-		case before < Full && t.ladder.cap == Full && !known:
+		case before < Full && t.penalty.cap == Full && !known:
 			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s has too few clients to be compared: its nodes get their full weight back and are measured again", name)})
-		case before < Full && t.ladder.cap == Full:
-			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s: clients answer as soon as those of other releases again", name)})
+		case before < Full && t.penalty.cap == Full:
+			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s has recovered: its client round-trip times match those of other releases again", name)})
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.trials)) {
+	for _, name := range slices.Sorted(maps.Keys(r.penalties)) {
 		if slices.Contains(running, name) {
 			continue
 		}
-		if r.trials[name].ladder.cap < Full {
-			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s runs on all nodes or on none: there is nothing to compare it with", name)})
+		if r.penalties[name].penalty.cap < Full {
+			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s now runs on all nodes or on none, so it is no longer compared with other releases", name)})
 		}
-		delete(r.trials, name)
+		delete(r.penalties, name)
 	}
-	r.learn(now)
+	r.updateBaselines(now)
 	return news
 }
 
-// running are the releases of nodes that report, where there are several. It forgets old
-// reports and nodes.
-func (r *Releases) running(now time.Time) (all []string) {
-	for id, n := range r.runners {
+// runningReleases returns the sorted releases of the nodes that reported recently, or nil
+// if there are fewer than two. It also discards old reports and nodes that have stopped
+// reporting.
+func (r *Releases) runningReleases(now time.Time) (all []string) {
+	for id, n := range r.nodes {
 		silent := now.Sub(n.reports[len(n.reports)-1].at)
 		if silent > jitterForget {
-			delete(r.runners, id)
+			delete(r.nodes, id)
 			continue
 		}
 		for len(n.reports) > 1 && now.Sub(n.reports[0].at) >= jitterSteps*jitterStep {
@@ -230,14 +238,14 @@ func (r *Releases) running(now time.Time) (all []string) {
 	return all
 }
 
-// youngest is the release that came last to the ring.
-func (r *Releases) youngest(running []string) (name string) {
+// newestRelease returns the release that appeared in the ring most recently.
+func (r *Releases) newestRelease(running []string) (name string) {
 	latest := int64(-1)
 	for _, release := range running {
 		first := int64(-1)
-		for _, n := range r.runners {
-			if n.release == release && (first < 0 || n.began < first) {
-				first = n.began
+		for _, n := range r.nodes {
+			if n.release == release && (first < 0 || n.stateSince < first) {
+				first = n.stateSince
 			}
 		}
 		if first > latest {
@@ -247,18 +255,19 @@ func (r *Releases) youngest(running []string) (name string) {
 	return name
 }
 
-// clients are those of one tenant and network.
-type clients struct{ release, tenant, network string }
+// groupKey identifies the clients of one tenant and network on one release.
+type groupKey struct{ release, tenant, network string }
 
-// groups are all that are compared, in the order in which they were found: sums of floats
-// depend on it.
+// groups holds the samples of all client groups. It preserves insertion order, because the
+// result of a floating-point sum depends on the order.
 type groups struct {
-	of    map[clients]*sample
-	order []clients
+	of    map[groupKey]*sample
+	order []groupKey
 }
 
-// sample returns that of some clients; nil: there are too many.
-func (g *groups) sample(key clients) *sample {
+// sample returns the sample of a client group, creating it if necessary. It returns nil if
+// there are too many groups.
+func (g *groups) sample(key groupKey) *sample {
 	s := g.of[key]
 	if s == nil && len(g.order) < maxCompared {
 		s = new(sample)
@@ -267,12 +276,12 @@ func (g *groups) sample(key clients) *sample {
 	return s
 }
 
-// fold adds up the last window of each node, and with byGroup also of all nodes of a
-// release, by tenant and network.
-func (r *Releases) fold(now time.Time, byGroup bool) *groups {
-	all := &groups{of: map[clients]*sample{}}
-	for _, id := range slices.Sorted(maps.Keys(r.runners)) {
-		n := r.runners[id]
+// aggregate sums the last window of each node. If byGroup is true, it also sums the samples
+// by release, tenant and network.
+func (r *Releases) aggregate(now time.Time, byGroup bool) *groups {
+	all := &groups{of: map[groupKey]*sample{}}
+	for _, id := range slices.Sorted(maps.Keys(r.nodes)) {
+		n := r.nodes[id]
 		n.sample = sample{}
 		for _, report := range n.reports {
 			age := now.Sub(report.at)
@@ -284,7 +293,7 @@ func (r *Releases) fold(now time.Time, byGroup bool) *groups {
 				if !byGroup {
 					continue
 				}
-				if s := all.sample(clients{n.release, t.GetTenant(), t.GetNetwork()}); s != nil {
+				if s := all.sample(groupKey{n.release, t.GetTenant(), t.GetNetwork()}); s != nil {
 					s.add(age, t.GetCounts())
 				}
 			}
@@ -293,8 +302,8 @@ func (r *Releases) fold(now time.Time, byGroup bool) *groups {
 	return all
 }
 
-// compare returns what a release does to clients, or "". known false: there are too few
-// samples to say.
+// compare returns a description of how a release slows down clients, or "" if it does not.
+// known is false if there are too few samples to decide.
 func (r *Releases) compare(name string, running []string, all *groups, youngest bool) (why string, known bool) {
 	its, others, samples := new(sample), new(latency.Sum), 0.0
 	for _, key := range all.order {
@@ -303,15 +312,16 @@ func (r *Releases) compare(name string, running []string, all *groups, youngest 
 		}
 		mine, theirs := all.of[key], new(latency.Sum)
 		for _, release := range running {
-			if s := all.of[clients{release, key.tenant, key.network}]; s != nil && release != name {
+			if s := all.of[groupKey{release, key.tenant, key.network}]; s != nil && release != name {
 				theirs.Merge(&s.all, 1)
 			}
 		}
 		if theirs.Total() == 0 || theirs.Total()*commonShare < mine.all.Total() {
 			continue
 		}
-		// As if the other releases had as many clients of this group: a far network is
-		// then no reason to look slower.
+		// Scale the other releases to the same number of samples in this group. A release
+		// then does not appear slower just because it has more clients on a distant
+		// network.
 		others.Merge(theirs, mine.all.Total()/theirs.Total())
 		its.all.Merge(&mine.all, 1)
 		its.newest.Merge(&mine.newest, 1)
@@ -320,35 +330,36 @@ func (r *Releases) compare(name string, running []string, all *groups, youngest 
 	if its.all.Total() < jitterSamples || samples < jitterSamples || its.newest.Total() < jitterNewest {
 		return "", false
 	}
-	for i, share := range shares {
+	for i, share := range quantiles {
 		usual := others.Quantile(share)
 		limit := time.Duration(jitterTrip * float64(usual+jitterFloor))
 		is := its.quantile(share)
 		if is < limit || its.newest.Quantile(share) < limit || its.all.AtLeast(limit) < slowLeast {
 			continue
 		}
-		if nodes := r.slow(name, i, limit, youngest); nodes != "" {
-			return fmt.Sprintf("release %s makes round trips of clients jitter on %s: %.3g %% of them take %v and more, and %v with other releases",
+		if nodes := r.slowNodes(name, i, limit, youngest); nodes != "" {
+			return fmt.Sprintf("release %s causes jitter in client round trips on %s: %.3g%% of round trips take %v or longer, compared with %v on other releases",
 				name, nodes, 100*(1-share), is.Round(time.Millisecond), usual.Round(time.Millisecond)), true
 		}
 	}
 	return "", true
 }
 
-// slow returns the names of the nodes of a release that are slower than the limit and than is usual for
-// them, if they are most of its nodes: else it is not the release. Where nothing is usual
-// yet, only the youngest release can be the reason.
-func (r *Releases) slow(name string, share int, limit time.Duration, youngest bool) string {
+// slowNodes lists the nodes of a release that are slower than both the limit and their own
+// baseline. It returns "" unless most of the release's nodes are slow, because the release
+// is otherwise not the cause. A node without a baseline counts as slow only if it runs the
+// newest release.
+func (r *Releases) slowNodes(name string, share int, limit time.Duration, youngest bool) string {
 	var slow []string
 	judged := 0
-	for _, id := range slices.Sorted(maps.Keys(r.runners)) {
-		n := r.runners[id]
+	for _, id := range slices.Sorted(maps.Keys(r.nodes)) {
+		n := r.nodes[id]
 		if n.release != name || n.sample.all.Total() < nodeSamples {
 			continue
 		}
 		judged++
-		usual, bad := &n.usual[share], youngest
-		is := n.sample.quantile(shares[share])
+		usual, bad := &n.baselines[share], youngest
+		is := n.sample.quantile(quantiles[share])
 		if usual.known() {
 			bad = is >= time.Duration(jitterTrip*float64(usual.threshold()))
 		}
@@ -365,24 +376,24 @@ func (r *Releases) slow(name string, share int, limit time.Duration, youngest bo
 	return strings.Join(slow, ", ")
 }
 
-// learn brings up to date what is usual for each node, but for windows with anything
-// abnormal in them, and steps without an answer. What lasts for jitterForget is the new normal.
-func (r *Releases) learn(now time.Time) {
-	for _, n := range r.runners {
-		t := r.trials[n.release]
-		for i := range n.usual {
-			u, is := &n.usual[i], n.sample.quantile(shares[i])
+// updateBaselines updates each node's baselines, skipping windows that are abnormal or have
+// too few samples. A baseline is relearned if latency stays abnormal for jitterForget.
+func (r *Releases) updateBaselines(now time.Time) {
+	for _, n := range r.nodes {
+		t := r.penalties[n.release]
+		for i := range n.baselines {
+			u, is := &n.baselines[i], n.sample.quantile(quantiles[i])
 			u.step()
-			if n.sample.all.Total() < nodeSamples || is == 0 || t != nil && now.Sub(t.worse) <= jitterSteps*jitterStep {
+			if n.sample.all.Total() < nodeSamples || is == 0 || t != nil && now.Sub(t.lastAbnormal) <= jitterSteps*jitterStep {
 				continue
 			}
 			if u.known() && is >= time.Duration(jitterTrip*float64(u.threshold())) {
-				if n.odd[i]++; time.Duration(n.odd[i])*jitterStep > jitterForget {
-					*u, n.odd[i] = newUsual(), 0
+				if n.abnormalSteps[i]++; time.Duration(n.abnormalSteps[i])*jitterStep > jitterForget {
+					*u, n.abnormalSteps[i] = newBaseline(), 0
 				}
 				continue
 			}
-			n.odd[i] = 0
+			n.abnormalSteps[i] = 0
 			u.learn(is)
 		}
 	}

@@ -178,7 +178,7 @@ func TestJitterOfReleaseIsFound(t *testing.T) {
 				late++
 				news = w.run(5 * time.Second)
 			}
-			if len(news) != 1 || news[0].Kind != Jitters || !strings.HasPrefix(news[0].Why, "release v2 makes round trips of clients jitter on n2: ") {
+			if len(news) != 1 || news[0].Kind != Jitters || !strings.HasPrefix(news[0].Why, "release v2 causes jitter in client round trips on n2: ") {
 				t.Fatalf("%s: got %q within 20 s, want v2 named", name, news)
 			}
 			if _, why := w.r.Of("n2"); why != news[0].Why || w.r.Cap("n2") != 500 || w.r.Cap("n1") != Full {
@@ -206,7 +206,7 @@ func TestReleaseThatIsBadFromTheStart(t *testing.T) {
 	w.run(4 * time.Minute)
 	w.restart(w.crowds[2], "v2")
 	w.crowds[2].slow = late
-	if news := w.run(40 * time.Second); len(news) != 1 || !strings.Contains(news[0].Why, "release v2 makes") {
+	if news := w.run(40 * time.Second); len(news) != 1 || !strings.Contains(news[0].Why, "release v2 causes jitter") {
 		t.Errorf("a node that had another release before: got %q", news)
 	}
 	w.restart(w.crowds[2], "v1")
@@ -219,7 +219,7 @@ func TestReleaseThatIsBadFromTheStart(t *testing.T) {
 	w.run(5 * time.Second)
 	w.crowds = append(w.crowds, w.crowd("new", "v2", people, 0.5, 0.5))
 	w.crowds[2].slow = late
-	if news := w.run(40 * time.Second); len(news) != 1 || !strings.Contains(news[0].Why, "release v2 makes") {
+	if news := w.run(40 * time.Second); len(news) != 1 || !strings.Contains(news[0].Why, "release v2 causes jitter") {
 		t.Errorf("a new node among new ones: got %q", news)
 	}
 }
@@ -282,7 +282,7 @@ func TestReleaseLosesWeight(t *testing.T) {
 			c.slow = late
 		}
 		effects := f.run(10 * time.Minute)
-		if notices := find[Notice](effects); len(notices) != 1 || !strings.Contains(notices[0].Why, "jitter on n3, n4, n5") {
+		if notices := find[Notice](effects); len(notices) != 1 || !strings.Contains(notices[0].Why, "round trips on n3, n4, n5") {
 			t.Errorf("jitter %v: got %v, want one notice of three nodes", on, notices)
 		}
 		lowered := 0

@@ -5,33 +5,34 @@ import (
 	"time"
 )
 
-// Smoothing is the time constant of a Score: after it, 63 % of a change is in.
-// With 10 s a node that is really broken loses half its weight within 10 s and
-// three quarters within 14 s, and the noise of single probes is gone: see the
-// table in cluster/DESIGN.md.
+// Smoothing is the time constant of a Score, which reflects 63% of a change after this
+// time. With 10 seconds, a broken node loses half of its weight within 10 seconds and three
+// quarters within 14 seconds, while occasional lost probes are smoothed out. See the table
+// in cluster/DESIGN.md.
 const Smoothing = 10 * time.Second
 
-// Loop lag that costs score. A node whose loops run 50 ms late is busy; at
-// 500 ms it is close to missing the clients' pings.
+// Thresholds at which scheduling delay reduces the score. A delay of 50 ms indicates a busy
+// node. At 500 ms, the node is close to missing its clients' pings.
 const (
 	lagFree = 50 * time.Millisecond
 	lagFull = 500 * time.Millisecond
-	lagCost = 0.5 // of the score, at lagFull and above
+	lagCost = 0.5 // fraction of the score that is lost at lagFull and above
 )
 
-// Observation is what is known of a node at one moment.
+// Observation holds the inputs to a node's raw score at one point in time.
 type Observation struct {
-	Fresh   bool          // a heartbeat came in time
-	Ready   bool          // its canary passes through NATS
-	Errors  float64       // share of its handshakes, publishes and deliveries that failed
-	LoopLag time.Duration // 99th percentile of how late its loops run
+	Fresh   bool          // the node has missed fewer than two heartbeats
+	Ready   bool          // the node's canary message makes the round trip through NATS
+	Errors  float64       // fraction of handshakes, publishes and deliveries that failed
+	LoopLag time.Duration // 99th percentile of the node's scheduling delay
 
-	Observers int // nodes that probed it lately
-	Reached   int // of them with an answer
+	Observers int // number of nodes that recently probed this node
+	Reached   int // number of observers that got a response
 }
 
-// Raw returns the score of this moment: the share of observers that reach the node,
-// less its errors and its late loops. A node without observers counts as reached.
+// Raw returns the raw score, from 0 to 1. It is the fraction of observers that reach the
+// node, reduced by the error rate and the scheduling delay. A node without observers counts
+// as reachable. The score is 0 if the node is not ready or its heartbeat is not fresh.
 func (o Observation) Raw() float64 {
 	if !o.Fresh || !o.Ready {
 		return 0
@@ -67,19 +68,20 @@ func (o Observation) Cause() string {
 	return "a high error rate"
 }
 
-// Score is an exponentially weighted average of raw scores, 0 to 1. It takes
-// any spacing of the steps.
+// Score is an exponentially weighted moving average of raw scores, from 0 to 1. It supports
+// updates at irregular intervals.
 type Score struct {
 	value float64
 	at    time.Time
 }
 
-// NewScore is a score that begins at value.
+// NewScore returns a Score with the given initial value.
 func NewScore(now time.Time, value float64) Score {
 	return Score{value: value, at: now}
 }
 
-// Step takes a raw score in. A now that is not after the last step is ignored.
+// Step returns the score updated with a raw score. The update is ignored if now is not
+// after the previous update.
 func (s Score) Step(now time.Time, raw float64) Score {
 	passed := now.Sub(s.at)
 	if passed <= 0 {
@@ -89,5 +91,5 @@ func (s Score) Step(now time.Time, raw float64) Score {
 	return Score{value: s.value*keep + raw*(1-keep), at: now}
 }
 
-// Value is the smoothed score.
+// Value returns the smoothed score.
 func (s Score) Value() float64 { return s.value }

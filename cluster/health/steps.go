@@ -5,44 +5,45 @@ import (
 	"time"
 )
 
-// Levels that the ring knows, in permille.
+// Health levels in the ring, in permille.
 const (
-	Full     = 1000 // whole weight
+	Full     = 1000 // the node's full weight applies
 	stepSize = 250
 )
 
-// Flap damping: a node that goes down within dampWindow of having gone up
-// stays longer below each time, up to dwellMax.
+// Flap damping. If a node's level falls within dampWindow of rising, its dwell time
+// doubles, up to dwellMax.
 const (
 	dampWindow = 10 * time.Minute
 	dwellMax   = 5 * time.Minute
 )
 
-// Steps turns a score into a level. Down is at once, as far as the score says.
-// Up is one level at a time, each after a dwell. In between lies a deadband on
-// both sides of each border, so that noise around a border moves nothing. A score
-// that stays above a border for dwellMax passes it despite the deadband, because the
-// level would otherwise stay low forever.
+// Steps converts a score to a health level with hysteresis. The level falls immediately, by
+// as many steps as the score requires. It rises one step at a time, each after a dwell
+// time. A deadband on both sides of each boundary keeps noise from changing the level.
+//
+// A score that stays above a boundary for dwellMax raises the level despite the deadband.
+// Otherwise the level could stay low forever.
 type Steps struct {
 	level  uint32
-	since  time.Time // of the last change
-	rose   time.Time // last step up; zero: none yet
+	since  time.Time // time of the last level change
+	rose   time.Time // time of the last increase; zero if there has been none
 	damped time.Duration
-	above  time.Time // since when the score is nearer to a higher level; zero: it is not
+	above  time.Time // when the score crossed the next higher boundary; zero while it is below
 }
 
-// NewSteps begins at a level of the ring.
+// NewSteps returns a Steps that starts at the given level.
 func NewSteps(now time.Time, level uint32) Steps {
 	return Steps{level: min(level, Full) / stepSize * stepSize, since: now}
 }
 
-// Level is 0, 250, 500, 750 or 1000.
+// Level returns the current level: 0, 250, 500, 750 or 1000.
 func (s Steps) Level() uint32 { return s.level }
 
-// Dwell is how long the level is kept before it may rise.
+// Dwell returns the minimum time at the current level before it can rise.
 func (s Steps) Dwell(p Policy) time.Duration { return max(s.damped, p.StepUp) }
 
-// Step judges score, 0 to 1.
+// Step returns s updated for the given score, which ranges from 0 to 1.
 func (s Steps) Step(now time.Time, score float64, p Policy) Steps {
 	level := float64(s.level) / Full
 	const half = float64(stepSize) / 2 / Full
@@ -55,7 +56,7 @@ func (s Steps) Step(now time.Time, score float64, p Policy) Steps {
 	passed := score >= level+half+p.Deadband || !s.above.IsZero() && now.Sub(s.above) >= dwellMax
 	switch {
 	case s.level > 0 && score < level-half-p.Deadband:
-		return s.down(now, score, p)
+		return s.lower(now, score, p)
 	case s.level < Full && passed && now.Sub(s.since) >= s.Dwell(p):
 		s.level += stepSize
 		s.since, s.rose, s.above = now, now, time.Time{}
@@ -71,8 +72,9 @@ func (s Steps) raiseTo(now time.Time, level uint32) Steps {
 	return s
 }
 
-// down goes to the level nearest to score, and notes when that undoes a rise.
-func (s Steps) down(now time.Time, score float64, p Policy) Steps {
+// lower drops to the level nearest to score. It doubles the dwell time if the level rose
+// recently.
+func (s Steps) lower(now time.Time, score float64, p Policy) Steps {
 	if s.rose.IsZero() || now.Sub(s.rose) > dampWindow {
 		s.damped = 0
 	} else {

@@ -6,31 +6,32 @@ import (
 	"time"
 )
 
-// Phi accrual: Hayashibara et al., "The φ Accrual Failure Detector", 2004. Phi
-// is minus the logarithm of the chance that a beat this late still comes.
+// Parameters of the phi accrual detector (Hayashibara et al., "The φ Accrual Failure
+// Detector", 2004). Phi is the negative logarithm of the probability that an overdue
+// heartbeat will still arrive.
 const (
 	phiLimit     = 8.0
-	phiHistory   = 100 // intervals that are remembered
-	phiLeast     = 10  // intervals before phi counts
-	phiDeviation = 0.3 // least deviation as a share of the mean: a steady node gets 2.7 intervals
+	phiHistory   = 100 // number of intervals retained
+	phiLeast     = 10  // minimum number of intervals before phi is used
+	phiDeviation = 0.3 // minimum deviation relative to the mean; a steady node is suspect after 2.7 intervals
 )
 
-// lateness is how much of an interval a heartbeat may be late before it counts
-// as missed: the sender's own jitter is 10 %, the rest is for its loops, ours
-// and NATS.
+// lateness is the fraction of an interval by which a heartbeat may be late before it counts
+// as missed. The sender's jitter accounts for 10% of an interval. The remainder allows for
+// delays in NATS and on both nodes.
 const lateness = 0.3
 
-// Suspicion watches the heartbeats of one node.
+// Suspicion tracks the arrival times of one node's heartbeats.
 type Suspicion struct {
 	last      time.Time
-	intervals [phiHistory]float64 // seconds; a ring
-	count     int                 // of intervals that were added
+	intervals [phiHistory]float64 // circular buffer of intervals, in seconds
+	count     int                 // total number of intervals added
 }
 
-// NewSuspicion begins with the benefit of the doubt: as if a beat came now.
+// NewSuspicion returns a Suspicion that behaves as if a heartbeat had arrived at now.
 func NewSuspicion(now time.Time) Suspicion { return Suspicion{last: now} }
 
-// Beat records that a heartbeat came.
+// Beat records the arrival of a heartbeat.
 func (s *Suspicion) Beat(now time.Time) {
 	if passed := now.Sub(s.last); passed > 0 {
 		s.intervals[s.count%phiHistory] = passed.Seconds()
@@ -39,42 +40,41 @@ func (s *Suspicion) Beat(now time.Time) {
 	s.last = now
 }
 
-// Excuse forgets the silence until now: it was ours to explain, not the
-// node's.
+// Excuse restarts the silence timer. It is called when this voter may have missed
+// heartbeats because of its own problems.
 func (s *Suspicion) Excuse(now time.Time) { s.last = now }
 
-// Silence is how long no heartbeat came.
+// Silence returns the time since the last heartbeat.
 func (s *Suspicion) Silence(now time.Time) time.Duration { return max(now.Sub(s.last), 0) }
 
-// Missed is how many heartbeats in a row should have come and did not.
+// Missed returns the number of consecutive heartbeats that the node has missed.
 func (s *Suspicion) Missed(now time.Time, interval time.Duration) int {
 	return int(max(float64(s.Silence(now))/float64(interval)-lateness, 0))
 }
 
-// Phi is the suspicion level of the φ accrual detector; 0 while it knows too
-// little.
+// Phi returns the suspicion level of the phi accrual detector, or 0 if too few heartbeats
+// have arrived.
 func (s *Suspicion) Phi(now time.Time) float64 {
 	n := min(s.count, phiHistory)
 	if n < phiLeast {
 		return 0
 	}
-	mean, deviation := spread(s.intervals[:n])
+	mean, deviation := meanAndDeviation(s.intervals[:n])
 	deviation = max(deviation, phiDeviation*mean)
 	late := (s.Silence(now).Seconds() - mean) / deviation
 	chance := math.Erfc(late/math.Sqrt2) / 2
-	// A chance too small for a float would make phi infinite, which JSON
-	// cannot carry.
+	// Clamp the probability so that phi stays finite, because JSON cannot encode infinity.
 	return -math.Log10(max(chance, 1e-300))
 }
 
-// Suspect reports whether the node should be asked after, and why.
+// Suspect reports whether the node should be suspected of having failed, and why.
 func (s *Suspicion) Suspect(now time.Time, p Policy) (why string, yes bool) {
 	missed := s.Missed(now, p.Heartbeat)
 	if missed >= p.SuspectAfter {
-		return fmt.Sprintf("%d heartbeats missed, the last came %s ago", missed, s.Silence(now).Round(100*time.Millisecond)), true
+		return fmt.Sprintf("%d heartbeats missed; the last heartbeat arrived %s ago", missed, s.Silence(now).Round(100*time.Millisecond)), true
 	}
 	if missed < 1 {
-		return "", false // spares phi for the many that are fine
+		return "", false // skip computing phi in the common case
 	}
 	if phi := s.Phi(now); phi >= phiLimit {
 		return fmt.Sprintf("heartbeat late: phi %.1f after %s", phi, s.Silence(now).Round(100*time.Millisecond)), true
@@ -82,8 +82,8 @@ func (s *Suspicion) Suspect(now time.Time, p Policy) (why string, yes bool) {
 	return "", false
 }
 
-// spread is the mean and the standard deviation of values.
-func spread(values []float64) (mean, deviation float64) {
+// meanAndDeviation returns the mean and the standard deviation of values.
+func meanAndDeviation(values []float64) (mean, deviation float64) {
 	for _, v := range values {
 		mean += v
 	}

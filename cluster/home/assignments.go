@@ -7,18 +7,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// assignments are the connections that were asked to move, each with the node it was
-// given.
+// assignments maps each connection that was asked to move to its destination node.
 type assignments[C comparable] struct {
 	to      map[C]string
-	version uint64 // of the ring at the last look for lost nodes
+	version uint64 // ring version at the last check for lost destinations
 }
 
 func newAssignments[C comparable]() assignments[C] { return assignments[C]{to: make(map[C]string)} }
 
-// missing returns the connections of all that were not asked yet. It also forgets
-// closed ones.
-func (a *assignments[C]) missing(all []C) (queue []C) {
+// unassigned returns the connections in all that have no destination yet. It also discards
+// the assignments of closed connections.
+func (a *assignments[C]) unassigned(all []C) (queue []C) {
 	up := make(map[C]bool, len(all))
 	for _, c := range all {
 		up[c] = true
@@ -30,9 +29,9 @@ func (a *assignments[C]) missing(all []C) (queue []C) {
 	return queue
 }
 
-// lost returns the connections that were asked to move to a node that has since stopped
-// or died, and forgets them. They cannot move there, and would be closed for it.
-func (a *assignments[C]) lost(v *ring.View) (stranded []C) {
+// removeStranded removes and returns the connections whose destination is no longer active.
+// Without a new destination, they would be closed for failing to move.
+func (a *assignments[C]) removeStranded(v *ring.View) (stranded []C) {
 	if a.version == v.State.GetVersion() {
 		return nil
 	}

@@ -17,24 +17,24 @@ func TestAssignments(t *testing.T) {
 			{Id: "a", State: clusterv1.NodeState_NODE_STATE_ACTIVE}, {Id: "b", State: b}}})
 	}
 	a := newAssignments[int]()
-	if got := a.missing([]int{one, two, three}); len(got) != 3 {
+	if got := a.unassigned([]int{one, two, three}); len(got) != 3 {
 		t.Fatalf("%d are to be told, want all 3", len(got))
 	}
 	a.to[one], a.to[two], a.to[three] = "a", "b", ""
-	if got := a.lost(view(1, clusterv1.NodeState_NODE_STATE_ACTIVE)); got != nil {
+	if got := a.removeStranded(view(1, clusterv1.NodeState_NODE_STATE_ACTIVE)); got != nil {
 		t.Errorf("%d are lost while all nodes are up", len(got))
 	}
 	down := view(2, clusterv1.NodeState_NODE_STATE_DOWN)
-	if got := a.lost(down); !slices.Equal(got, []int{two}) {
+	if got := a.removeStranded(down); !slices.Equal(got, []int{two}) {
 		t.Errorf("got %d that are lost, want the one that was told b", len(got))
 	}
-	if got := a.lost(down); got != nil {
+	if got := a.removeStranded(down); got != nil {
 		t.Errorf("%d are lost again with nothing new", len(got))
 	}
-	if got := a.missing([]int{one, two, three}); !slices.Equal(got, []int{two, three}) {
+	if got := a.unassigned([]int{one, two, three}); !slices.Equal(got, []int{two, three}) {
 		t.Errorf("%d are to be told, want the lost one and the one without a session", len(got))
 	}
-	if a.missing(nil); len(a.to) != 0 {
+	if a.unassigned(nil); len(a.to) != 0 {
 		t.Errorf("%d that have gone are remembered", len(a.to))
 	}
 }

@@ -2,38 +2,40 @@ package home
 
 import "time"
 
-// RestoreAfter is how long a node waits after an eviction until it records its connections
-// as open again. By then the other nodes have repeated their takeovers (takeover.RepeatAfter
-// is 5 s), so the sessions that resumed elsewhere are fenced.
+// RestoreAfter is how long a node waits after rejoining before it records its connections
+// as open again. By then, the other nodes have repeated their takeover notices, which they
+// do every 5 seconds. Sessions that resumed on other nodes have therefore been fenced.
 const RestoreAfter = 7 * time.Second
 
-// CatchUp decides what a node does when it is in contact with its cluster again. The node keeps
-// its connections. The zero value is ready. It has no lock.
+// CatchUp decides what a node must do after it regains contact with its cluster. The node
+// keeps its client connections. The zero value is ready to use. A CatchUp is not safe for
+// concurrent use.
 type CatchUp struct {
 	incarnation uint64
-	contact     time.Time // of the last step in which the node was a member and NATS worked
-	missed      bool      // NATS has failed since the lists were last compared
+	contact     time.Time // time of the last step at which the node was a member and NATS worked
+	missed      bool      // NATS has failed since the access lists were last fetched
 	wasEvicted  bool
 	absence     time.Duration // the longest recent time without contact
-	absentUntil time.Time     // when that time ended
-	restoreAt   time.Time     // zero if nothing is to be restored
+	absentUntil time.Time     // when that period ended
+	restoreAt   time.Time     // when to restore the journal records; zero if not scheduled
 }
 
 // CatchUpTasks are the tasks that are due after one step.
 type CatchUpTasks struct {
-	// LearnLists: fetch the kicks, blocks and revocations from another node.
+	// LearnLists requests that kicks, blocks and revocations be fetched from another node.
 	LearnLists bool
-	// RestoreAccounts: record the open connections in the journal again.
+	// RestoreAccounts requests that the open connections be recorded in the journal again.
 	RestoreAccounts bool
-	// Reauthorize: move all clients, because kicks and revocations that the node missed may
-	// have expired from the lists.
+	// Reauthorize requests that all clients reconnect, because kicks and revocations that
+	// the node missed may have expired from the access lists.
 	Reauthorize bool
 }
 
-// Step takes the state of the node: whether NATS works, whether the ring has the node as down,
-// and its incarnation. retention is how long the other nodes keep a kick.
+// Step returns the tasks that are due. works is true if NATS is available, and evicted is
+// true if the ring marks the node as down. retention is how long the other nodes retain a
+// kick.
 func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, retention time.Duration) (due CatchUpTasks) {
-	if c.contact.IsZero() { // a node that starts learns the lists when it registers
+	if c.contact.IsZero() { // a starting node fetches the access lists when it registers
 		if c.incarnation = incarnation; works && !evicted {
 			c.contact = now
 		}
@@ -48,7 +50,8 @@ func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, r
 	if evicted {
 		return due
 	}
-	// A node may learn of its eviction a moment after NATS works again.
+	// A node may see its eviction shortly after NATS recovers, so keep the length of the
+	// absence for a while.
 	if gap := now.Sub(c.contact); gap > c.absence || c.restoreAt.IsZero() && now.Sub(c.absentUntil) > RestoreAfter {
 		c.absence, c.absentUntil = gap, now
 	}

@@ -2,31 +2,32 @@ package home
 
 import "time"
 
-// Reasons why a node is degraded, as clients see them.
+// Reasons that are reported to clients when a node is degraded.
 const (
-	DegradedNATS    = "nats"    // what NATS brings or takes does not pass
-	DegradedEvicted = "evicted" // the cluster goes on without this node
+	DegradedNATS    = "nats"    // the node cannot send or receive messages through NATS
+	DegradedEvicted = "evicted" // the node has been evicted from the cluster
 )
 
-// degradedCalm is how long a node must be well before clients hear of it: a NATS that
-// comes and goes would send each of them a message each time.
-const degradedCalm = time.Second
+// recoveryDelay is how long a node must be healthy before clients are notified of the
+// recovery. Without it, a flapping NATS connection would send every client a message on
+// each change.
+const recoveryDelay = time.Second
 
-// Condition is what the clients of a node are to know of it. The zero value is well.
+// Condition is the node status that is reported to clients. The zero value means healthy.
 type Condition struct {
-	Reason string    // why the node cannot deliver; "" when it can
-	since  time.Time // of the last look with a reason
+	Reason string    // why the node cannot deliver messages; "" if it can
+	since  time.Time // when the node was last found to be degraded
 }
 
-// Look returns the condition after a look at the node: whether NATS carries its
-// messages, and whether the cluster goes on without it.
-func (c Condition) Look(now time.Time, carries, evicted bool) Condition {
+// Look returns the updated condition, given whether NATS is available and whether the node
+// has been evicted.
+func (c Condition) Look(now time.Time, natsAvailable, evicted bool) Condition {
 	switch {
 	case evicted:
 		return Condition{DegradedEvicted, now}
-	case !carries:
+	case !natsAvailable:
 		return Condition{DegradedNATS, now}
-	case now.Sub(c.since) >= degradedCalm:
+	case now.Sub(c.since) >= recoveryDelay:
 		return Condition{since: c.since}
 	}
 	return c

@@ -5,16 +5,16 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Counted returns how many sessions a node had at the leader's last report.
+// Counted returns a node's session count from the leader's last load report.
 func (l *Loads) Counted(node string) int { return l.sessions[node] }
 
-// Destination returns the node to which a drain sends a session, and counts the session
-// there. It returns "" if no node takes sessions.
+// Destination chooses the node to which a drain moves a session, and adds the session to
+// that node's count. It returns "" if no node accepts sessions.
 //
-// The ring's choice holds while that node is below the share that it will have after the
-// drain. Otherwise the session goes to the node with the fewest sessions for its weight. In
-// a rolling restart that is the node that was restarted last, so the session does not have
-// to move again.
+// The ring's choice is used while that node is below the share that it will have after the
+// drain. Otherwise the session goes to the node with the fewest sessions relative to its
+// weight. In a rolling restart, that is the most recently restarted node, so the session
+// does not have to move again.
 func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 	place := v.Place(tenant, session, l.Of)
 	to := place.Node
@@ -31,8 +31,8 @@ func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 	return to
 }
 
-// hasShare reports whether a node has its share of all sessions, including those of
-// draining nodes. It is false while no sessions have been counted.
+// hasShare reports whether a node has reached its share of all sessions, including the
+// sessions on draining nodes. It returns false if no sessions have been counted.
 func (l *Loads) hasShare(v *ring.View, node string) bool {
 	total := 0
 	for _, n := range v.State.GetNodes() {

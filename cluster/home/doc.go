@@ -1,15 +1,20 @@
-// Package home has the rules for which node serves a session, its home.
+// Package home decides which node serves a session. That node is the session's home node.
 //
-// A session follows its client: the node that the client reaches serves it, new or
-// back, because positions come with the client and publications from the stream. The
-// fence ends an older connection of the session. The ring decides how much each node
-// takes: a node that takes nothing, or has more than its share, passes clients on to
-// nodes with room.
+// A session follows its client. The node that the client connects to normally serves the
+// session, whether it is new or resumed. This is possible because the client supplies its
+// stream positions and any node can read publications from JetStream. A fence closes the
+// session's previous connection. The placement ring determines each node's share of the
+// sessions. A node that accepts no sessions, or has more than its share, passes clients on
+// to nodes with spare capacity.
 //
-// Entry.Place picks the home of a client. Mover moves the sessions of a node that
-// drains or gives some away. Guide ends relays. Evacuation sends the clients of a node that
-// cannot deliver to other nodes, and CatchUp brings a node up to date when it is back.
+// The main types are:
 //
-// The rules are functions of their arguments. edge/sessions/place calls them with what the node
-// knows, and the simulator with what its nodes know.
+//   - Entry chooses the home node for a connecting client.
+//   - Mover moves a node's sessions during a drain or rebalance.
+//   - Guide asks relayed clients to reconnect directly.
+//   - Evacuation moves clients away from a node that cannot deliver messages.
+//   - CatchUp brings a node up to date after it regains contact with the cluster.
+//
+// The package performs no I/O and takes the current time as an argument. Both
+// edge/sessions/place and the simulator use it.
 package home

@@ -9,101 +9,113 @@ import (
 // Intervals of the loop that runs an Evacuation.
 const (
 	EvacuationStep = 250 * time.Millisecond
-	SurveyEvery    = time.Second // also the timeout of a readiness check
+	SurveyEvery    = time.Second // SurveyEvery is also the timeout of a readiness check
 )
 
 // MoveDegraded is the reason in the move message of an evacuation.
 const MoveDegraded = "degraded"
 
 const (
-	// evacuateAfter is how long an outlook must last before clients are invited. A node that
-	// wakes from a pause, or reconnects to NATS later than the others, recovers sooner.
+	// evacuateAfter is how long an outlook must last before clients are invited to move. A
+	// node that was briefly paused, or that reconnects to NATS slightly later than the
+	// others, recovers within this time.
 	evacuateAfter = 3 * time.Second
-	// rejectAfter is shorter, because the nodes notice the same fault up to a second apart.
+	// rejectAfter is how long a node waits before it rejects incoming moves. It is shorter
+	// than evacuateAfter, because nodes can detect the same fault up to a second apart.
 	rejectAfter = 1500 * time.Millisecond
-	// searchFor is how long all clients are invited if no other node responds, and
-	// searchMargin is how much longer moves are rejected.
+	// searchFor is how long all clients are invited if no other node responds. Incoming
+	// moves are rejected for a further searchMargin.
 	searchFor, searchMargin = 10 * time.Second, 4 * time.Second
 
-	// After the search, a sample of the clients is invited in each round. Rounds follow the
-	// wall clock, so that nodes that cannot reach each other reject moves at the same time.
+	// After the search phase, a sample of the clients is invited in each round. Rounds are
+	// aligned to the wall clock, so nodes that cannot reach each other still reject moves
+	// at the same time.
 	roundLength, roundInvite, roundReject = 10 * time.Second, time.Second, 4 * time.Second
 	roundSample                           = 64
 
-	// The pause between two invitations of a client doubles from the first value to the second.
+	// The delay between invitations to the same client doubles from firstInvitePause to
+	// maxInvitePause.
 	firstInvitePause, maxInvitePause = 2 * time.Second, 16 * time.Second
 	// followWithin is how long after an invitation a normal close counts as a move.
 	followWithin = 8 * time.Second
-	// evidenceLasts is how long clients that moved count as proof of a better node.
+	// evidenceLasts is how long successful moves count as evidence that a healthy node
+	// exists.
 	evidenceLasts = 30 * time.Second
-	// newcomerPatience is how long a connection that arrived during the evacuation stays open.
-	// It may be a client that was closed and cannot reach another node.
-	newcomerPatience = time.Minute
+	// newcomerGrace is how long a connection that arrived during the evacuation is left
+	// open. Its client may have been disconnected earlier and be unable to reach any other
+	// node.
+	newcomerGrace = time.Minute
 
-	// One step handles this fraction of the connections, but no fewer than minStepBatch.
+	// Each step handles 1/stepsForAll of the connections, but at least minStepBatch.
 	stepsForAll, minStepBatch = 12, 50
 
-	// The pause between two releases of applications doubles from the first value to the second.
+	// The delay between disconnecting backend NATS clients doubles from firstReleasePause
+	// to maxReleasePause.
 	firstReleasePause, maxReleasePause = 4 * time.Second, time.Minute
-	// blindReleases is the number of releases without proof of a better node. The second one
-	// is for applications that reconnected to another node of the minority.
+	// blindReleases is how many times backend NATS clients are disconnected without
+	// evidence of a healthy node. The second time is for clients that reconnected to
+	// another node in the minority partition.
 	blindReleases = 2
 )
 
-// Evacuee is a client connection on a node that cannot deliver and is moving its clients away.
+// Evacuee is a client connection on a node that is being evacuated.
 type Evacuee interface {
 	Conn
-	// Cause returns why the connection ended; ended is false while it is open.
+	// Cause returns the reason why the connection ended. ended is false if it is still
+	// open.
 	Cause() (code cause.Code, ended bool)
 }
 
-// Order names a connection and the destination of its client.
+// Order pairs a connection with the destination for its client.
 type Order[C Evacuee] struct {
 	Conn C
 	To   Target
 }
 
-// Plan is what a node has to do after a step of its Evacuation.
+// Plan lists the actions that a node must take after a step of its Evacuation.
 type Plan[C Evacuee] struct {
 	Invite              []Order[C] // send a move that the client may ignore
 	Close               []Order[C] // close with cause.Moved
-	ReleaseApplications bool       // close the connections of applications to the embedded NATS server
+	ReleaseApplications bool       // disconnect backends from the embedded NATS server
 }
 
-// Evacuation sends the clients of a node that cannot deliver to nodes that can.
+// Evacuation moves clients from a node that cannot deliver messages to nodes that can.
 //
-// A node that is cut off cannot tell whether it is in the minority or the whole cluster has
-// failed, so it lets its clients find out. It invites them to move, and it rejects moves to
-// itself. If every node does that, each attempt fails and the clients keep their connections.
-// Clients that ignore invitations are closed only if there is proof of a better node: a node
-// reports that it is ready, or many of the invited clients have left.
+// An isolated node cannot determine whether it is in a minority partition or the whole
+// cluster has failed, so it uses its clients as probes. It invites them to move and rejects
+// incoming moves. If all nodes do the same, every move fails and the clients keep their
+// connections.
 //
-// The zero value is ready. It has no lock.
+// Clients that ignore invitations are disconnected only if there is evidence of a healthy
+// node. Either another node reports that it is ready, or many of the invited clients have
+// left.
+//
+// The zero value is ready to use. An Evacuation is not safe for concurrent use.
 type Evacuation[C Evacuee] struct {
-	began   time.Time // when the node stopped delivering; zero while it delivers
+	began   time.Time // when the node stopped delivering; zero while it is healthy
 	outlook Outlook
 	since   time.Time // when the outlook last changed
-	active  bool      // the first step with invitations has run
+	active  bool      // invitations have started
 
 	clients       map[C]*evacuee
 	returned      map[string]bool // sessions of clients whose move led back to this node
 	batch, turn   int
-	round         time.Time // the last round in which a sample was invited
-	invited, left int       // clients since the last evidence or round
-	evidence      time.Time // when enough of them had left
+	round         time.Time // start of the last round in which a sample was invited
+	invited, left int       // clients invited and departed since the last evidence or round
+	evidence      time.Time // when enough invited clients last departed
 
 	releases     int
 	nextRelease  time.Time
 	releasePause time.Duration
 }
 
-// evacuee is the state of one client.
+// evacuee holds the evacuation state of one client.
 type evacuee struct {
 	session     string
 	closeAfter  time.Time
 	invitations int
-	last, next  time.Time // of its invitations
-	counted     bool      // in Evacuation.invited
+	last, next  time.Time // times of the last and next invitation
+	counted     bool      // the client is included in Evacuation.invited
 }
 
 // Step advances the evacuation. conns is called only while clients are being invited.
@@ -116,7 +128,8 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 		e.began, e.since = now, now
 	}
 	if s.Outlook != e.outlook {
-		// The first survey takes up to SurveyEvery, and describes the time since the fault.
+		// The first survey takes up to SurveyEvery, and its result is treated as valid
+		// since the fault began.
 		if e.outlook != NoBetterNode || now.Sub(e.began) > 2*SurveyEvery {
 			e.since = now
 		}
@@ -140,12 +153,12 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 	return p
 }
 
-// Active reports whether the node is sending its clients away.
+// Active reports whether the node is currently moving its clients away.
 func (e *Evacuation[C]) Active() bool { return e.active && e.outlook != NoBetterNode }
 
-// RejectsResume reports whether the node must reject a client that resumes a session, because
-// the client may be moving. issuedHere says that this node issued the resume token, and
-// connected that the session has a connection to this node.
+// RejectsResume reports whether the node must reject a resume because it may be a move from
+// another degraded node. issuedHere is true if this node issued the resume token. connected
+// is true if the session has a connection to this node.
 func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere, connected bool) bool {
 	if e.outlook == NoBetterNode || now.Sub(e.began) < rejectAfter || issuedHere && !connected {
 		return false
@@ -157,8 +170,9 @@ func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere,
 		now.Sub(now.Truncate(roundLength)) < roundReject
 }
 
-// countDepartures forgets the connections that have ended. Users close connections all the
-// time, so only a large share of the invited clients is evidence of a better node.
+// countDepartures removes the connections that have ended and counts those that probably
+// moved. Users disconnect all the time, so departures are evidence of a healthy node only
+// if they include a large share of the invited clients.
 func (e *Evacuation[C]) countDepartures(now time.Time) {
 	for c, state := range e.clients {
 		code, ended := c.Cause()
@@ -184,10 +198,10 @@ func (e *Evacuation[C]) resetCounts() {
 	}
 }
 
-// planAll handles the next batch of the clients that are due.
+// planAll invites or closes the next batch of clients that are due.
 func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool) (p Plan[C]) {
 	e.batch = max(e.batch, minStepBatch, len(conns)/stepsForAll)
-	var again []C // clients that were never invited go first
+	var again []C // clients that were invited before are handled last
 	for _, c := range conns {
 		switch state := e.track(now, c); {
 		case state == nil || now.Before(state.next):
@@ -210,7 +224,7 @@ func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool)
 	return p
 }
 
-// planSample invites a few clients, and other ones in each round.
+// planSample invites a small sample of clients, choosing different clients in each round.
 func (e *Evacuation[C]) planSample(now time.Time, s Survey, conns []C) (p Plan[C]) {
 	e.resetCounts()
 	first := e.turn
@@ -238,14 +252,15 @@ func (e *Evacuation[C]) track(now time.Time, c C) *evacuee {
 	}
 	state := &evacuee{session: session}
 	if e.active {
-		state.closeAfter = now.Add(newcomerPatience)
+		state.closeAfter = now.Add(newcomerGrace)
 	}
 	e.clients[c] = state
 	return state
 }
 
-// invite alternates between the URL of a node and the client's own URL, because a client may
-// be able to reach only one of the two.
+// invite records an invitation and returns its order. Invitations alternate between a
+// node's URL and the client's own URL, because the client may be able to reach only one of
+// them.
 func (e *Evacuation[C]) invite(now time.Time, s Survey, c C, state *evacuee) Order[C] {
 	order := Order[C]{Conn: c}
 	if state.invitations%2 == 0 {
@@ -265,8 +280,8 @@ func (e *Evacuation[C]) nextTarget(s Survey) Target {
 	return s.Targets[e.turn%len(s.Targets)]
 }
 
-// releaseDue reports whether applications are to be disconnected now. A NATS client cannot
-// try another server while it keeps its connection.
+// releaseDue reports whether backend NATS clients should be disconnected now. Unlike a
+// WebSocket client, a NATS client cannot try another server while it stays connected.
 func (e *Evacuation[C]) releaseDue(now time.Time, s Survey, proven bool) bool {
 	if now.Before(e.nextRelease) || !proven && (!s.Partitioned || e.releases >= blindReleases) {
 		return false

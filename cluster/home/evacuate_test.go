@@ -116,7 +116,7 @@ func TestEvacuationToReadyNode(t *testing.T) {
 	back := &leaver{session: raw.session}
 	n.conns = append(n.conns, back)
 	n.run(2 * time.Minute)
-	if back.closedAt < 15*time.Second+newcomerPatience || confined.ended != 0 || n.releases == 0 {
+	if back.closedAt < 15*time.Second+newcomerGrace || confined.ended != 0 || n.releases == 0 {
 		t.Errorf("got %+v, %+v and %d releases, want the first closed after a minute, the second open, and releases", back, confined, n.releases)
 	}
 }

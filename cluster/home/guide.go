@@ -7,84 +7,88 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Guide ends relays. A client whose bytes another node passes on is asked to
-// connect again, which its SDK does without a gap: to this node where that has an
-// address of its own, else by the balancer, when the entry has room again. The zero
-// value is ready. It has no lock.
-type Guide[C Conn] struct{ asked map[string]*asked }
+// Guide asks relayed clients to reconnect so that they no longer need a relay. An SDK does
+// this without losing messages. If the home node has its own public URL, the client is sent
+// there. Otherwise the client reconnects through the load balancer once its entry node has
+// spare capacity.
+//
+// The zero value is ready to use. A Guide is not safe for concurrent use.
+type Guide[C Conn] struct{ backoffs map[string]*moveBackoff }
 
-// Guest is a connection whose client reaches this node by another one.
+// Guest is a connection that another node relays to this node.
 type Guest[C Conn] struct {
 	Conn  C
-	Entry string // id of that node
+	Entry string // ID of the relaying node
 }
 
-// Due is a guest that is to be asked now.
+// Due is a relayed client that should be asked to reconnect now.
 type Due[C Conn] struct {
 	Conn C
-	// Must is true when the entry drains or was removed, as it cuts the client when it stops.
-	// Otherwise the client may as well stay.
+	// Must is true if the entry node is draining or was removed, because the client will be
+	// disconnected when that node stops. Otherwise the move is optional.
 	Must bool
 }
 
-// asked is what a guest was asked. It outlives a connection: a balancer may have led
-// the client back to the same entry.
-type asked struct {
-	next  time.Time     // when it is due
-	pause time.Duration // after that
-	seen  bool          // at the look under way
+// moveBackoff schedules the move requests for a relayed session. It outlives the
+// connection, because the load balancer may send the client back to the same entry node.
+type moveBackoff struct {
+	next  time.Time     // time of the next request
+	pause time.Duration // delay after the next request
+	seen  bool          // the session was seen in the current step
 }
 
-// GuideStep is how often a node looks at its guests.
+// GuideStep is how often a node checks its relayed clients.
 const GuideStep = 600 * time.Millisecond
 
 const (
-	// settling is how long a relay is left alone: figures of loads are that old.
-	settling = 2 * time.Second
-	// guideMost is the longest time between two tries.
-	guideMost = time.Minute
-	// guidePart and guideLeast are how many guests are asked at one look.
-	guidePart, guideLeast = 20, 50
+	// initialGuideDelay is how long a new relay is left alone, because load reports can be
+	// that old.
+	initialGuideDelay = 2 * time.Second
+	// maxGuideDelay is the maximum delay between two requests to the same client.
+	maxGuideDelay = time.Minute
+	// Each step asks at most 1/guideBatchDivisor of the relayed clients, or minGuideBatch
+	// if that is more.
+	guideBatchDivisor, minGuideBatch = 20, 50
 )
 
-// Look returns the guests of node self that are to be asked now.
+// Look returns the relayed clients of node self that should be asked to reconnect now.
 func (g *Guide[C]) Look(now time.Time, v *ring.View, self string, loads ring.Load, guests []Guest[C]) (due []Due[C]) {
 	url := v.Node(self).GetPublicUrl()
 	if !ring.Placeable(v.Node(self)) {
-		return nil // it has to send them away itself
+		return nil // this node does not accept sessions, so it must not attract clients
 	}
-	if g.asked == nil {
-		g.asked = make(map[string]*asked)
+	if g.backoffs == nil {
+		g.backoffs = make(map[string]*moveBackoff)
 	}
-	for _, a := range g.asked {
+	for _, a := range g.backoffs {
 		a.seen = false
 	}
-	most := max(guideLeast, len(guests)/guidePart)
-	helps := make(map[string]bool) // by entry: whether the client would not be relayed again
+	most := max(minGuideBatch, len(guests)/guideBatchDivisor)
+	helps := make(map[string]bool) // per entry node: whether reconnecting would end the relay
 	for _, guest := range guests {
 		tenant, session, _, ok := guest.Conn.Session()
 		if !ok {
 			continue
 		}
 		drains := v.Node(guest.Entry).GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
-		must := drains || v.Node(guest.Entry) == nil // a removed node relays until it stops
+		must := drains || v.Node(guest.Entry) == nil // a removed node keeps relaying until it stops
 		key := ring.KeyText(tenant, session)
-		a := g.asked[key]
+		a := g.backoffs[key]
 		if a == nil {
-			a = &asked{next: now.Add(settling), pause: settling}
-			if drains { // an unknown entry may have just joined, so v gets time to catch up
+			a = &moveBackoff{next: now.Add(initialGuideDelay), pause: initialGuideDelay}
+			if drains { // an unknown entry node may have just joined, so only a drain skips the delay
 				a.next = now
 			}
-			g.asked[key] = a
+			g.backoffs[key] = a
 		}
 		a.seen = true
-		if soon := now.Add(settling); must {
-			a.pause = settling
+		if soon := now.Add(initialGuideDelay); must {
+			a.pause = initialGuideDelay
 			if a.next.After(soon) {
 				a.next = soon
 			}
 		}
-		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() { // it was asked, and is asked again
+		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() { // retried in a later step
 			continue
 		}
 		if _, known := helps[guest.Entry]; !known {
@@ -92,12 +96,12 @@ func (g *Guide[C]) Look(now time.Time, v *ring.View, self string, loads ring.Loa
 		}
 		if helps[guest.Entry] || !keepsURL(guest.Conn) && url != "" && v.Node(guest.Entry).GetPublicUrl() != url {
 			due = append(due, Due[C]{guest.Conn, must})
-			a.next, a.pause = now.Add(a.pause), min(2*a.pause, guideMost)
+			a.next, a.pause = now.Add(a.pause), min(2*a.pause, maxGuideDelay)
 		}
 	}
-	for key, a := range g.asked {
-		if !a.seen && now.Sub(a.next) > settling { // on its way until then
-			delete(g.asked, key)
+	for key, a := range g.backoffs {
+		if !a.seen && now.Sub(a.next) > initialGuideDelay { // until then, the client may be reconnecting
+			delete(g.backoffs, key)
 		}
 	}
 	return due
@@ -109,9 +113,9 @@ func keepsURL(c any) bool {
 	return ok && proxied.KeepsURL()
 }
 
-// hasRoom reports whether a node serves most clients that reach it.
+// hasRoom reports whether a node would serve most of the clients that connect to it.
 func hasRoom(v *ring.View, node string, loads ring.Load) bool {
 	own, _ := loads(node)
 	const most = 0.5
-	return ring.Placeable(v.Node(node)) && Entry{Self: node, Own: own, Loads: loads, Known: true}.part(v) > most
+	return ring.Placeable(v.Node(node)) && Entry{Self: node, Own: own, Loads: loads, Known: true}.serveFraction(v) > most
 }

@@ -63,7 +63,7 @@ func TestGuideIsPaced(t *testing.T) {
 		}
 		now = now.Add(100 * time.Millisecond)
 	}
-	if g.Look(now.Add(time.Hour), v, "n1", even, nil); len(g.asked) != 0 {
-		t.Errorf("%d guests are remembered that have gone", len(g.asked))
+	if g.Look(now.Add(time.Hour), v, "n1", even, nil); len(g.backoffs) != 0 {
+		t.Errorf("%d guests are remembered that have gone", len(g.backoffs))
 	}
 }

@@ -9,33 +9,34 @@ import (
 )
 
 const (
-	// maxInvitations is how often one node invites one session during a rebalance. It bounds
-	// the moves if a balancer always leads clients back.
+	// maxInvitations limits how often a node invites the same session during a rebalance.
+	// It bounds the number of moves if the load balancer always sends clients back.
 	maxInvitations = 3
-	// searchEvery is the least time between two searches of all connections for one receiver.
+	// searchEvery is the minimum interval between scans of all connections for the same
+	// destination.
 	searchEvery = time.Second
 )
 
-// invitations picks the clients that a rebalance invites, and finds out where they arrive.
-// A client that ignores its invitation stays connected.
+// invitations chooses the clients that a rebalance invites to move, and tracks where they
+// arrive. A client that ignores its invitation stays connected.
 type invitations[C Conn] struct {
 	self    string
 	station Station[C]
 	open    map[C]invitation
-	count   map[string]int // invitations by session key
+	count   map[string]int // number of invitations per session key
 
-	// By receiver.
+	// The following maps are keyed by destination node.
 	queues    map[string][]C
 	searched  map[string]time.Time
-	exhausted map[string]bool // the last search found no client
-	waiting   map[string]int  // open invitations
+	exhausted map[string]bool // the last scan found no eligible client
+	waiting   map[string]int  // number of open invitations
 	left      map[string]int  // invited clients that have left this node
-	arrived   map[string]int  // those of them that the receiver has taken over
+	arrived   map[string]int  // invited clients that the destination has taken over
 
 	sent, arrivals int
 	ignored        int // clients that stayed on their connection
 	returned       int // clients that connected to this node again
-	astray         int // clients that arrived at a third node, or nowhere
+	misrouted      int // clients that arrived at a different node, or did not reconnect
 }
 
 type invitation struct {
@@ -43,7 +44,8 @@ type invitation struct {
 	expires             time.Time
 }
 
-// newInvitations continues from the progress that the ring has of the node's transfers.
+// newInvitations returns an invitations that continues from the transfer progress recorded
+// in the ring.
 func newInvitations[C Conn](self string, s Station[C], mine []*clusterv1.Transfer) invitations[C] {
 	i := invitations[C]{self: self, station: s, open: map[C]invitation{}, count: map[string]int{}, queues: map[string][]C{}, searched: map[string]time.Time{},
 		exhausted: map[string]bool{}, waiting: map[string]int{}, left: map[string]int{}, arrived: map[string]int{}}
@@ -53,14 +55,15 @@ func newInvitations[C Conn](self string, s Station[C], mine []*clusterv1.Transfe
 	return i
 }
 
-// send invites one client to a node. It reports false if there is no client to invite.
+// send invites one client to move to a node. It returns false if there is no eligible
+// client.
 func (i *invitations[C]) send(v *ring.View, now time.Time, to string) bool {
 	for {
 		if len(i.queues[to]) == 0 {
 			if now.Sub(i.searched[to]) < searchEvery {
 				return false
 			}
-			i.queues[to], i.searched[to] = i.search(v, to), now
+			i.queues[to], i.searched[to] = i.findCandidates(v, to), now
 			if i.exhausted[to] = len(i.queues[to]) == 0; i.exhausted[to] {
 				return false
 			}
@@ -84,10 +87,11 @@ func (i *invitations[C]) eligible(c C) (tenant, session string, ok bool) {
 	return tenant, session, ok && !invited && !c.Moving() && i.count[ring.KeyText(tenant, session)] < maxInvitations
 }
 
-// search returns the clients that may be invited to a node. Relayed clients come first,
-// because they have to move anyway. Sessions that the ring assigns to the node follow,
-// because a balancer that knows the ring leads their clients there.
-func (i *invitations[C]) search(v *ring.View, to string) []C {
+// findCandidates returns the clients that may be invited to a node, in order of preference.
+// Relayed clients come first, because they have to move anyway. Sessions that the ring
+// assigns to the node come next, because a ring-aware load balancer sends their clients
+// there.
+func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	relayed := make(map[C]bool)
 	for _, c := range i.station.RelayedHere() {
 		relayed[c] = true
@@ -113,8 +117,8 @@ func (i *invitations[C]) search(v *ring.View, to string) []C {
 	return slices.Concat(guests, owned, others, again)
 }
 
-// resolve ends the invitations whose result is known, and returns how many sessions have
-// moved to other nodes.
+// resolve closes the invitations whose result is known, and returns the number of sessions
+// that have moved to other nodes.
 func (i *invitations[C]) resolve(now time.Time) (moved int) {
 	for c, sent := range i.open {
 		_, _, _, stays := c.Session()
@@ -137,7 +141,7 @@ func (i *invitations[C]) resolve(now time.Time) (moved int) {
 			moved++
 		default:
 			i.left[sent.to]++
-			i.astray++
+			i.misrouted++
 			if node != "" {
 				moved++
 			}

@@ -5,24 +5,25 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Loads is how many sessions each node has, by the leader's last message, and how many
-// clients this entry has served and passed on since. The zero value knows no loads. It
-// has no lock.
+// Loads tracks the session count of each node. It combines the leader's last load report
+// with the clients that this node has served or passed on since that report. The zero value
+// has no load information. A Loads is not safe for concurrent use.
 type Loads struct {
 	known    bool
 	term     uint64
 	sessions map[string]int
-	recent   map[string]bool // nodes that had counted shortly before
-	// sent is what the entry has passed on since: without it, all of a storm that
-	// comes through one node would go to the node that had room when it began.
+	recent   map[string]bool // nodes whose count in the report was up to date
+	// sent counts the clients passed on to each node since the last report. Without it, a
+	// whole burst of connections would go to the node that had capacity when the burst
+	// began.
 	sent map[string]int
-	// served counts clients that stayed since the leader's last message, and before
-	// that.
+	// served counts the clients that this node has kept since the last report, and
+	// servedBefore is the count for the interval before that.
 	served, servedBefore int
 }
 
-// Take stores the loads of a leader's message. One of an older term is ignored: that
-// leader does not know yet that there is another.
+// Take stores a load report from the leader. It ignores reports from an earlier term, which
+// come from a deposed leader.
 func (l *Loads) Take(m *clusterv1.Loads) {
 	if l.known && l.term > m.GetTerm() {
 		return
@@ -36,10 +37,10 @@ func (l *Loads) Take(m *clusterv1.Loads) {
 	l.served, l.servedBefore = 0, l.served
 }
 
-// Of is a ring.Load.
+// Of returns the estimated session count of a node. It can be used as a ring.Load.
 func (l *Loads) Of(node string) (sessions, most int) { return l.sessions[node] + l.sent[node], 0 }
 
-// Send notes a session that goes to another node.
+// Send records that a session was sent to another node.
 func (l *Loads) Send(node string) {
 	if l.sent == nil {
 		l.sent = make(map[string]int)
@@ -47,10 +48,10 @@ func (l *Loads) Send(node string) {
 	l.sent[node]++
 }
 
-// comparable reports whether each node that takes sessions has counted them lately. Self knows
-// its own. By an old count a node that has just lost all clients is full, and one that
-// has just got them is empty.
-func (l *Loads) comparable(v *ring.View, self string) bool {
+// isCurrent reports whether all other nodes in the ring have up-to-date counts. With an
+// outdated count, a node that just lost its clients would look full, and a node that just
+// received them would look empty.
+func (l *Loads) isCurrent(v *ring.View, self string) bool {
 	for _, node := range v.Ring.Nodes() {
 		if node != self && !l.recent[node] {
 			return false
@@ -59,14 +60,15 @@ func (l *Loads) comparable(v *ring.View, self string) bool {
 	return l.known
 }
 
-// Where returns the node for a client, as Entry.Place does with these figures.
+// Where chooses the node for a client by calling Entry.Place with the current loads. It
+// does not count the client.
 func (l *Loads) Where(v *ring.View, e Entry, s Session) string {
-	e.Loads, e.Known, e.Growth = l.Of, l.comparable(v, e.Self), l.served+l.servedBefore // counts are up to a second older than the message
+	e.Loads, e.Known, e.Growth = l.Of, l.isCurrent(v, e.Self), l.served+l.servedBefore // counts can be up to a second older than the report
 	e.Sent = func(node string) int { return l.sent[node] }
 	return e.Place(v, s)
 }
 
-// Place is Where for a client that is then served there, and counts it.
+// Place chooses the node for a client and adds the client to that node's count.
 func (l *Loads) Place(v *ring.View, e Entry, s Session) string {
 	node := l.Where(v, e, s)
 	if node == e.Self {

@@ -8,78 +8,80 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Conn is a connection.
+// Conn is a client connection.
 type Conn interface {
 	comparable
-	// Session returns the session of the connection; ok is false when it has none, or
-	// none yet.
+	// Session returns the connection's session. ok is false if the connection has no
+	// session.
 	Session() (tenant, session, user string, ok bool)
-	// Moving reports whether the client was asked to move.
+	// Moving reports whether the client has been asked to move.
 	Moving() bool
 }
 
-// Station is what a Mover sees and does at its node.
+// Station is the interface through which a Mover inspects and controls its node.
 type Station[C Conn] interface {
-	// Conns is how many connections there are, and Snapshot has them.
+	// Conns returns the number of connections, and Snapshot returns the connections.
 	Conns() int
 	Snapshot() []C
-	// Relayed is how many clients the node passes on to others.
+	// Relayed returns the number of clients that this node relays to other nodes.
 	Relayed() int
-	// Place is the destination of a session in a drain, "" for none: see Loads.Destination.
+	// Place returns the destination for a session in a drain, or "" if there is none. See
+	// Loads.Destination.
 	Place(tenant, session string) string
-	// Send asks the client to go to a node, Release to come back by the way it came.
+	// Send asks the client to move to a node. Release asks it to reconnect to its original
+	// URL.
 	Send(c C, to, reason string)
 	Release(c C)
 
-	// Sessions is how many sessions the node has now. Counted is how many a node had at the
-	// leader's last report.
+	// Sessions returns this node's current session count. Counted returns a node's session
+	// count from the leader's last load report.
 	Sessions() int
 	Counted(node string) int
-	// RelayedHere returns the connections whose clients come through another node.
+	// RelayedHere returns the connections that other nodes relay to this node.
 	RelayedHere() []C
-	// Invite asks the client to go to a node, and leaves it connected if it does not.
+	// Invite asks the client to move to a node, but leaves it connected if it does not.
 	Invite(c C, to string)
 	// NodeOf returns the node that has a session's connection, or "" if that is unknown.
 	NodeOf(tenant, session string) string
-	// MoveWithin is how long a client may take to move.
+	// MoveWithin returns how long a client may take to move.
 	MoveWithin() time.Duration
 }
 
-// Mover moves the sessions of a node away when the agreed state says so: all of them
-// while the node drains, some while a rebalance takes from it. It reads the state only,
-// so a change of leader does not stop it, and an operator's cancel does.
+// Mover moves a node's sessions to other nodes. It moves all sessions during a drain, and
+// some of them during a rebalance. It is driven only by the cluster state, so it continues
+// after a change of leader and stops when an operator cancels the operation.
 type Mover[C Conn] struct {
 	self      string
 	station   Station[C]
-	drain     draining[C]
-	give      rebalancing[C]
+	drain     drainState[C]
+	rebalance rebalanceState[C]
 	done      int
 	shortfall Shortfall
 }
 
-// NewMover returns the Mover of node self.
+// NewMover returns a Mover for the node with the ID self.
 func NewMover[C Conn](self string, s Station[C]) *Mover[C] {
 	return &Mover[C]{self: self, station: s}
 }
 
-// Progress is how far a Mover is.
+// Progress describes the progress of a Mover.
 type Progress struct {
-	Drain   string        // under way; "" for none
-	Pending int           // of it: sessions still to be moved, and clients that come through to others
+	Drain   string        // ID of the drain in progress; "" if none
+	Pending int           // sessions and relayed clients that the drain has yet to move
 	Drained int           // sessions that have left the node
 	Waiting int           // clients that were asked to move and are still connected
-	Wait    time.Duration // until the last of them is disconnected
-	Leave   bool          // the node is empty, and is to leave the cluster then
-	// Rebalance is the one that takes from the node, "" for none. Report is to be
-	// proposed now; nil: nothing new.
+	Wait    time.Duration // time until the last waiting client is disconnected
+	Leave   bool          // the node is empty and should now leave the cluster
+	// Rebalance is the ID of the rebalance that moves sessions from this node, or "".
+	// Report is the progress report to propose now, or nil if there is nothing new.
 	Rebalance string
 	Report    []*clusterv1.Transfer
-	Shortfall Shortfall // of the last rebalance that had one
-	Done      int       // sessions moved since the start
+	Shortfall Shortfall // the most recent rebalance that ended early
+	Done      int       // total number of sessions moved by this Mover
 }
 
-// Works reports whether any node has sessions to move by a state. Until then no Step is
-// needed.
+// Works reports whether a drain or rebalance is in progress in s. If not, there is no need
+// to call Mover.Step.
 func Works(s *clusterv1.State) bool {
 	switch s.GetRebalance().GetState() {
 	case clusterv1.RebalanceState_REBALANCE_STATE_RUNNING, clusterv1.RebalanceState_REBALANCE_STATE_PAUSED:
@@ -90,8 +92,8 @@ func Works(s *clusterv1.State) bool {
 	})
 }
 
-// Step moves what is due since the last one, MoveStep ago. incarnation is that of the
-// node.
+// Step moves the sessions that are due. It must be called every MoveStep. incarnation is
+// the node's current incarnation.
 func (m *Mover[C]) Step(v *ring.View, incarnation uint64, now time.Time) (p Progress) {
 	m.drainStep(v, incarnation, now, &p)
 	m.rebalanceStep(v, now, &p)
@@ -99,66 +101,66 @@ func (m *Mover[C]) Step(v *ring.View, incarnation uint64, now time.Time) (p Prog
 	return p
 }
 
-// draining is how far a drain is. The zero value is none.
-type draining[C Conn] struct {
-	id    string
-	pace  pacer
-	queue []C // to be asked, from the last look at all connections
-	told  assignments[C]
-	most  int       // sessions that there were to move
-	asked int       // clients that were asked to move
-	moved int       // those of them that have left
-	last  time.Time // when the last client was asked
+// drainState holds the progress of a drain. The zero value means that there is no drain.
+type drainState[C Conn] struct {
+	id       string
+	pace     pacer
+	queue    []C // connections that have yet to be asked, from the last snapshot
+	assigned assignments[C]
+	peak     int       // highest number of sessions seen during the drain
+	asked    int       // clients that were asked to move
+	moved    int       // clients that have left after being asked
+	last     time.Time // when the last client was asked
 }
 
-// rate is how many sessions to move per second while so many are left.
-func (d *draining[C]) rate(asked *clusterv1.Drain, left int, now time.Time) float64 {
-	d.most = max(d.most, left)
-	return DrainPace(ring.DrainRate(asked, d.most), asked.GetDeadlineMs(), left, now)
+// rate returns the number of sessions to move per second, given that left sessions remain.
+func (d *drainState[C]) rate(asked *clusterv1.Drain, left int, now time.Time) float64 {
+	d.peak = max(d.peak, left)
+	return DrainPace(ring.DrainRate(asked, d.peak), asked.GetDeadlineMs(), left, now)
 }
 
-// drainStep moves the sessions that are due, and starts over when another drain has
-// begun.
+// drainStep moves the sessions that are due. It resets the progress when a new drain
+// begins.
 func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p *Progress) {
 	record, d := v.Node(m.self), &m.drain
-	// A node that starts finds the drain of the start before in the last ring: it
-	// must not say that it has left.
+	// After a restart, the saved ring may still contain the previous incarnation's drain.
+	// Ignore that drain, or the node would leave the cluster again.
 	if record.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING || record.GetIncarnation() != incarnation {
-		moved := d.asked // the node has left, so they are all gone
+		moved := d.asked // the node has left, so all clients are gone
 		if record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
-			moved = 0 // cancelled: the next one begins anew
+			moved = 0 // the drain was canceled
 		}
-		*d = draining[C]{asked: moved}
+		*d = drainState[C]{asked: moved}
 		p.Drained = moved
 		return
 	}
-	if id := record.GetDrain().GetId(); d.id != id || d.told.to == nil {
-		*d = draining[C]{id: id, told: newAssignments[C]()}
+	if id := record.GetDrain().GetId(); d.id != id || d.assigned.to == nil {
+		*d = drainState[C]{id: id, assigned: newAssignments[C]()}
 	}
 	left := m.station.Conns()
 	p.Drain, p.Pending = d.id, left+m.station.Relayed()
 	p.Leave = p.Pending == 0 && record.GetDrain().GetLeave()
-	d.pace.step(d.rate(record.GetDrain(), left, now))
-	d.asked -= len(d.told.lost(v)) // those are asked again, or they would stay
+	d.pace.refill(d.rate(record.GetDrain(), left, now))
+	d.asked -= len(d.assigned.removeStranded(v)) // stranded clients are asked again with a new destination
 	if len(d.queue) == 0 {
-		d.queue = d.told.missing(m.station.Snapshot())
+		d.queue = d.assigned.unassigned(m.station.Snapshot())
 	}
-	for len(d.queue) > 0 && d.pace.take() {
+	for len(d.queue) > 0 && d.pace.tryTake() {
 		c := d.queue[0]
 		d.queue = d.queue[1:]
-		if d.told.to[c] = m.move(c, "drain"); d.told.to[c] != "" {
+		if d.assigned.to[c] = m.move(c, "drain"); d.assigned.to[c] != "" {
 			d.asked, d.last = d.asked+1, now
 		}
 	}
-	d.moved = max(d.moved, min(d.asked, d.most-left))
-	p.Drained, p.Waiting = d.moved, min(left, max(0, d.asked-(d.most-left)))
+	d.moved = max(d.moved, min(d.asked, d.peak-left))
+	p.Drained, p.Waiting = d.moved, min(left, max(0, d.asked-(d.peak-left)))
 	if p.Waiting > 0 {
 		p.Wait = max(0, d.last.Add(m.station.MoveWithin()).Sub(now))
 	}
 }
 
-// move sends one session to the node that needs it most. It returns
-// that node, or "" when the connection has no session yet: a later look finds it again.
+// move asks a client to move and returns the destination. It returns "" if the connection
+// has no session yet, in which case a later step retries it.
 func (m *Mover[C]) move(c C, reason string) string {
 	tenant, session, _, ok := c.Session()
 	if !ok {

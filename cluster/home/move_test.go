@@ -15,8 +15,8 @@ func TestPacer(t *testing.T) {
 	var p pacer
 	taken := 0
 	for range int(time.Second / MoveStep) {
-		p.step(130)
-		for p.take() {
+		p.refill(130)
+		for p.tryTake() {
 			taken++
 		}
 	}
@@ -24,9 +24,9 @@ func TestPacer(t *testing.T) {
 		t.Errorf("got %d in a second, want 130", taken)
 	}
 	for range 1000 {
-		p.step(130)
+		p.refill(130)
 	}
-	for taken = 0; p.take(); taken++ {
+	for taken = 0; p.tryTake(); taken++ {
 	}
 	if taken != 130 {
 		t.Errorf("after a long pause: got %d at once, want 130", taken)
@@ -36,11 +36,11 @@ func TestPacer(t *testing.T) {
 // TestDrainTime: a drain without a rate goes on as it began, and takes the 50 s
 // that the admin endpoint tells at its start.
 func TestDrainTime(t *testing.T) {
-	var d draining[seat]
+	var d drainState[seat]
 	steps := 0
 	for left := 100_000; left > 0; steps++ {
-		d.pace.step(d.rate(&clusterv1.Drain{}, left, time.Time{}))
-		for left > 0 && d.pace.take() {
+		d.pace.refill(d.rate(&clusterv1.Drain{}, left, time.Time{}))
+		for left > 0 && d.pace.tryTake() {
 			left--
 		}
 	}
@@ -52,7 +52,7 @@ func TestDrainTime(t *testing.T) {
 func TestTransfers(t *testing.T) {
 	plan := &clusterv1.Rebalance{Transfers: []*clusterv1.Transfer{
 		{From: "a", To: "c", Sessions: 10, Moved: 10}, {From: "b", To: "c", Sessions: 5}, {From: "b", To: "d", Sessions: 5, Moved: 1}}}
-	if got := givers(plan); got != 1 {
+	if got := countSources(plan); got != 1 {
 		t.Errorf("got %d givers, want 1, as a is done", got)
 	}
 	mine := transfersOf(plan, "b")

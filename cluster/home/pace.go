@@ -2,12 +2,13 @@ package home
 
 import "time"
 
-// MoveStep is how often a node moves some sessions: at 1000 a second, 50.
+// MoveStep is the interval at which a node moves a batch of sessions. At 1000 sessions per
+// second, a batch has 50 sessions.
 const MoveStep = 50 * time.Millisecond
 
-// DrainPace is how many sessions to move per second: the drain's rate, and enough
-// to be done before its deadline, with a fifth of the time kept for the slow
-// ones. deadlineMs is in Unix milliseconds; 0 is none.
+// DrainPace returns the number of sessions to move per second. This is the drain's rate,
+// increased if necessary to meet the deadline. A fifth of the remaining time is reserved
+// for slow clients. deadlineMs is in Unix milliseconds, or 0 for no deadline.
 func DrainPace(rate int, deadlineMs int64, left int, now time.Time) float64 {
 	if deadlineMs == 0 {
 		return float64(rate)
@@ -16,12 +17,12 @@ func DrainPace(rate int, deadlineMs int64, left int, now time.Time) float64 {
 	return max(float64(rate), float64(left)/max(remaining, MoveStep.Seconds()))
 }
 
-// pacer counts how many moves are due, at a rate per second.
+// pacer is a token bucket that limits the rate of moves.
 type pacer struct{ due float64 }
 
-func (p *pacer) step(rate float64) { p.due = min(p.due+rate*MoveStep.Seconds(), max(rate, 1)) }
+func (p *pacer) refill(rate float64) { p.due = min(p.due+rate*MoveStep.Seconds(), max(rate, 1)) }
 
-func (p *pacer) take() bool {
+func (p *pacer) tryTake() bool {
 	if p.due < 1 {
 		return false
 	}

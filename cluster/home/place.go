@@ -5,67 +5,73 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Session is one that needs a place.
+// Session identifies a session that needs to be placed.
 type Session struct {
 	Tenant, ID string
-	// Node had it last, as its resume token says; empty for a new one, whose ID is
-	// any random text.
+	// Node is the session's previous node according to its resume token. It is empty for a
+	// new session, whose ID can be any random string.
 	Node string
 }
 
-// Entry is what a node knows when a client reaches it.
+// Entry holds the information that an entry node uses to place a connecting client.
 type Entry struct {
 	Self string
-	Own  int // sessions of this very moment
-	// Has is true when the session has its connection at the entry: it came by another
-	// node, and its client now comes directly, as it was asked to.
+	Own  int // the entry node's current session count
+	// Has is true if the session is already connected to this node. This happens when a
+	// relayed client follows the request to connect directly.
 	Has bool
-	// Loads has the sessions of all nodes, this one too, by the leader's last message. They
-	// are Known when each other node has counted its own shortly before. Growth is how many
-	// clients the entry has served since then, at most: only Own has them.
+	// Loads returns the session counts of all nodes, including this one, from the leader's
+	// last report. Known is true if the counts of all other nodes are up to date. Growth is
+	// an upper bound on the clients that this node has served since the report, which only
+	// Own includes.
 	Loads  ring.Load
 	Known  bool
 	Growth int
-	// Sent is how many clients the entry has passed on to a node since then.
+	// Sent returns the number of clients that this node has passed on to a node since the
+	// report.
 	Sent func(node string) int
-	// Draw is uniform in [0, 1): it picks the clients that stay when some have to go.
+	// Draw is a uniform random number in [0, 1). It decides whether this client stays if
+	// only some clients can.
 	Draw float64
 }
 
-// Place returns the node that serves the client of s: the entry itself whenever it
-// may, or "" when no node takes sessions.
+// Place returns the node that should serve the client of s, preferring the entry node
+// itself. It returns "" if no node accepts sessions.
 func (e Entry) Place(v *ring.View, s Session) string {
 	switch pin := v.Pinned(s.Tenant, s.ID); {
 	case pin != "":
 		return pin
 	case !e.mayServe(v):
-	case e.wasSent(v, s), isRebalanced(v, s), e.Has, e.Draw < e.part(v):
+	case e.wasSent(v, s), isRebalanced(v, s), e.Has, e.Draw < e.serveFraction(v):
 		return e.Self
 	}
-	// The parts of the ring are some percent larger or smaller than the weights are:
-	// of two nodes that have room, the one that got less for its weight makes up for it.
-	one, two := v.Place(s.Tenant, s.ID, e.others).Node, v.Place(s.Tenant, s.ID+"/", e.others).Node
-	if two != e.Self && e.given(v, two) < e.given(v, one) {
+	// A node's share of the ring differs from its weight by a few percent. To compensate,
+	// pick two candidates and use the one that has received fewer clients relative to its
+	// weight.
+	one, two := v.Place(s.Tenant, s.ID, e.loadExcludingSelf).Node, v.Place(s.Tenant, s.ID+"/", e.loadExcludingSelf).Node
+	if two != e.Self && e.sentPerWeight(v, two) < e.sentPerWeight(v, one) {
 		return two
 	}
 	return one
 }
 
-// given is how many clients a node has got from the entry, for its weight.
-func (e Entry) given(v *ring.View, node string) float64 {
+// sentPerWeight returns the number of clients that the entry node has sent to a node,
+// divided by that node's weight.
+func (e Entry) sentPerWeight(v *ring.View, node string) float64 {
 	weight, _ := v.Weight(node)
 	return float64(e.Sent(node)) / float64(max(weight, 1))
 }
 
-// mayServe reports whether the entry takes sessions at all.
+// mayServe reports whether the entry node accepts new sessions.
 func (e Entry) mayServe(v *ring.View) bool {
 	record := v.Node(e.Self)
 	most := int(record.GetMaxSessions())
 	return ring.Placeable(record) && (most == 0 || e.Own < most)
 }
 
-// others has no room at the entry.
-func (e Entry) others(node string) (sessions, most int) {
+// loadExcludingSelf is a ring.Load that reports the entry node as full, so that the ring
+// chooses another node.
+func (e Entry) loadExcludingSelf(node string) (sessions, most int) {
 	sessions, most = e.Loads(node)
 	if node == e.Self {
 		sessions = max(sessions, 1)
@@ -74,17 +80,18 @@ func (e Entry) others(node string) (sessions, most int) {
 	return sessions, most
 }
 
-// wasSent reports whether the node that had s has sent it to the entry. To pass it
-// on would be a third move.
+// wasSent reports whether the session's previous node sent the client to this node. Passing
+// the client on would move it yet again.
 func (e Entry) wasSent(v *ring.View, s Session) bool {
 	if s.Node == "" || s.Node == e.Self || v.Node(e.Self).GetPublicUrl() == v.Node(s.Node).GetPublicUrl() {
-		return false // behind one address the client may have come to any node
+		return false // with a shared URL, the client could have arrived at any node
 	}
 	return v.Node(s.Node).GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 }
 
-// isRebalanced reports whether a rebalance may have invited the client of s. Such a client is
-// served where it arrives. A relay would count as an arrival, and end later at any node.
+// isRebalanced reports whether a rebalance may have invited the client of s to move. Such a
+// client is served wherever it arrives. If it were relayed, it would count as an arrival at
+// its home node but could end up on any node later.
 func isRebalanced(v *ring.View, s Session) bool {
 	return v.State.GetRebalance().GetState() == clusterv1.RebalanceState_REBALANCE_STATE_RUNNING &&
 		v.Node(s.Node).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE

@@ -10,54 +10,55 @@ import (
 )
 
 const (
-	// reportEvery is how often a node reports its part of a rebalance: each report is an
-	// entry of the log.
+	// reportEvery is how often a node reports its rebalance progress. Each report adds an
+	// entry to the Raft log.
 	reportEvery = 2 * time.Second
-	// correctAfter is how long a plan may be overdue before nodes correct the result. Load
-	// reports are up to this old.
+	// correctAfter is how long a plan may be overdue before nodes start making corrective
+	// moves. Load reports can be this old.
 	correctAfter = 3 * time.Second
-	// stallAfter is the least time without progress after which a rebalance ends.
+	// stallAfter is the minimum time without progress after which a rebalance ends.
 	stallAfter = 20 * time.Second
 )
 
-// rebalancing is a node's part of a rebalance. The zero value is none.
+// rebalanceState holds a node's progress in a rebalance. The zero value means that there is
+// no rebalance.
 //
-// A node first invites as many clients as its transfers say. A client without the URL of
-// the receiver arrives wherever its balancer or URL list leads. If the plan is still open
-// when it should have ended, every node above its share therefore invites more clients,
-// until the shares are reached or there is no more progress.
-type rebalancing[C Conn] struct {
+// A node first invites the number of clients that its transfers specify. A client that is
+// not given the destination's URL arrives wherever its load balancer or URL list sends it.
+// If the plan is overdue, every node above its share therefore invites more clients, until
+// the shares are reached or progress stops.
+type rebalanceState[C Conn] struct {
 	id      string
 	pace    pacer
 	invites invitations[C]
 	shares  shares
-	start   map[string]int // sessions of each node when the rebalance began
+	start   map[string]int // session count of each node when the rebalance began
 
-	ran      time.Duration // without pauses
-	improved time.Duration // the value of ran at the last progress
-	fewest   int           // the fewest moves that were still needed; -1 before the first look
-	arrivals int           // at the last progress
+	ran      time.Duration // running time, excluding pauses
+	improved time.Duration // value of ran when progress was last made
+	fewest   int           // lowest number of remaining moves so far; -1 before the first step
+	arrivals int           // number of arrivals when progress was last made
 
 	ended    bool // the node has nothing more to report
 	reported time.Time
-	last     uint32 // sum of moved at the last report
+	last     uint32 // total moved sessions in the last report
 }
 
-// Shortfall is the reason for which a node ended a rebalance before the shares were reached.
+// Shortfall explains why a node ended a rebalance before the target shares were reached.
 type Shortfall struct{ Rebalance, Reason string }
 
-// rebalanceStep invites the clients that are due, and sets what to report.
+// rebalanceStep invites the clients that are due and sets the progress report in p.
 func (m *Mover[C]) rebalanceStep(v *ring.View, now time.Time, p *Progress) {
-	plan, r := v.State.GetRebalance(), &m.give
+	plan, r := v.State.GetRebalance(), &m.rebalance
 	mine := transfersOf(plan, m.self)
 	paused := plan.GetState() == clusterv1.RebalanceState_REBALANCE_STATE_PAUSED
 	switch {
 	case v.Node(m.self).GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE,
 		!paused && plan.GetState() != clusterv1.RebalanceState_REBALANCE_STATE_RUNNING:
-		*r = rebalancing[C]{}
+		*r = rebalanceState[C]{}
 		return
 	case plan.GetId() != r.id:
-		*r = rebalancing[C]{id: plan.GetId(), invites: newInvitations(m.self, m.station, mine), start: m.sessionCounts(v), fewest: -1}
+		*r = rebalanceState[C]{id: plan.GetId(), invites: newInvitations(m.self, m.station, mine), start: m.sessionCounts(v), fewest: -1}
 	}
 	if len(mine) > 0 {
 		p.Rebalance = r.id
@@ -68,7 +69,7 @@ func (m *Mover[C]) rebalanceStep(v *ring.View, now time.Time, p *Progress) {
 	}
 	r.ran += MoveStep
 	r.shares.update(v, m.sessionCounts(v), r.ran)
-	r.noteProgress()
+	r.recordProgress()
 	outstanding := m.invitePlanned(v, now, mine)
 	if !outstanding && r.ran > plannedTime(plan)+correctAfter {
 		m.inviteSurplus(v, now)
@@ -78,13 +79,14 @@ func (m *Mover[C]) rebalanceStep(v *ring.View, now time.Time, p *Progress) {
 	}
 	wasEnded := r.ended
 	r.ended = r.ended || m.hasEnded(v, mine, outstanding)
-	report := r.progress(plan, mine)
+	report := r.buildReport(plan, mine)
 	if sum := totalMoved(report); r.ended != wasEnded || now.Sub(r.reported) >= reportEvery && (sum != r.last || r.ended) {
 		r.reported, r.last, p.Report = now, sum, report
 	}
 }
 
-// sessionCounts returns the leader's last count of the sessions of each active node.
+// sessionCounts returns the session count of each active node from the leader's last
+// report.
 func (m *Mover[C]) sessionCounts(v *ring.View) map[string]int {
 	counts := make(map[string]int)
 	for _, n := range v.State.GetNodes() {
@@ -98,7 +100,7 @@ func (m *Mover[C]) sessionCounts(v *ring.View) map[string]int {
 // invitePlanned invites the clients that the node's transfers still need. It reports
 // whether any of them have yet to be invited or to respond.
 func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.Transfer) (outstanding bool) {
-	r, plan := &m.give, v.State.GetRebalance()
+	r, plan := &m.rebalance, v.State.GetRebalance()
 	paced := false
 	for _, t := range mine {
 		to := t.GetTo()
@@ -107,9 +109,9 @@ func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.
 		}
 		if !paced {
 			paced = true
-			r.pace.step(float64(max(plan.GetRate(), 1)) / float64(givers(plan)))
+			r.pace.refill(float64(max(plan.GetRate(), 1)) / float64(countSources(plan)))
 		}
-		for r.invites.left[to]+r.invites.waiting[to] < int(t.GetSessions()) && r.pace.take() {
+		for r.invites.left[to]+r.invites.waiting[to] < int(t.GetSessions()) && r.pace.tryTake() {
 			if !r.invites.send(v, now, to) {
 				break
 			}
@@ -119,25 +121,26 @@ func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.
 	return outstanding
 }
 
-// inviteSurplus sends the sessions above the node's share toward the node that lacks the most.
+// inviteSurplus invites the clients above this node's share to move to the node that is
+// furthest below its share.
 func (m *Mover[C]) inviteSurplus(v *ring.View, now time.Time) {
-	r, plan := &m.give, v.State.GetRebalance()
+	r, plan := &m.rebalance, v.State.GetRebalance()
 	to := r.shares.neediest(v, r.start)
 	if r.shares.needed == 0 || to == "" || to == m.self {
 		return
 	}
-	r.pace.step(float64(max(plan.GetRate(), 1)) / float64(max(r.shares.over, 1)))
+	r.pace.refill(float64(max(plan.GetRate(), 1)) / float64(max(r.shares.over, 1)))
 	surplus := m.station.Sessions() - len(r.invites.open) - r.shares.due[m.self]
-	for ; surplus > 0 && r.pace.take(); surplus-- {
+	for ; surplus > 0 && r.pace.tryTake(); surplus-- {
 		if !r.invites.send(v, now, to) {
 			return
 		}
 	}
 }
 
-// noteProgress records when sessions last arrived as planned, or the cluster last came
-// closer to the shares than ever before.
-func (r *rebalancing[C]) noteProgress() {
+// recordProgress records the current time if sessions have arrived as planned or the
+// cluster is closer to the target shares than before.
+func (r *rebalanceState[C]) recordProgress() {
 	if r.fewest < 0 || r.shares.needed < r.fewest {
 		r.fewest, r.improved = r.shares.needed, r.ran
 	}
@@ -146,11 +149,13 @@ func (r *rebalancing[C]) noteProgress() {
 	}
 }
 
-// hasEnded reports whether the node's transfers are over, and records a shortfall.
+// hasEnded reports whether the node's transfers are finished. If they fell short, it
+// records the reason.
 func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstanding bool) bool {
-	r := &m.give
-	exact := r.invites.astray+r.invites.returned == 0
-	// At a low rate behind a balancer, few clients reach the right node in stallAfter.
+	r := &m.rebalance
+	exact := r.invites.misrouted+r.invites.returned == 0
+	// At a low rate behind a load balancer, few clients reach the right node within
+	// stallAfter, so allow more time.
 	tries := time.Duration(len(r.start)) * stallAfter / time.Duration(max(v.State.GetRebalance().GetRate(), 1))
 	stalled := r.ran-r.improved >= max(stallAfter, 2*m.station.MoveWithin(), tries)
 	switch {
@@ -167,32 +172,34 @@ func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstandin
 	return true
 }
 
-// explainShortfall names the most frequent reason why invitations did not help.
-func (r *rebalancing[C]) explainShortfall(v *ring.View, mine []*clusterv1.Transfer) string {
+// explainShortfall describes the most common reason why invitations failed.
+func (r *rebalanceState[C]) explainShortfall(v *ring.View, mine []*clusterv1.Transfer) string {
 	i := &r.invites
 	for _, t := range mine {
 		if isOpen(t) && !ring.Placeable(v.Node(t.GetTo())) {
-			return t.GetTo() + " no longer takes sessions"
+			return t.GetTo() + " no longer accepts sessions"
 		}
 	}
 	switch {
-	case i.ignored > i.astray+i.returned:
+	case i.ignored > i.misrouted+i.returned:
 		return fmt.Sprintf("%d of %d clients did not follow the request to move: they have no SDK, or cannot connect to the other node", i.ignored, i.sent)
-	case i.astray+i.returned > 0:
+	case i.misrouted+i.returned > 0:
 		return fmt.Sprintf("no progress: %d of %d moves led back to this node and %d did not arrive at the intended node; check that the balancer or the clients' URL lists "+
-			"lead there and that it is not full, or set cluster.public_url", i.returned, i.sent, i.astray)
+			"lead there and that it is not full, or set cluster.public_url", i.returned, i.sent, i.misrouted)
 	}
-	return "it has no more sessions that can move: the rest are pinned or have disconnected"
+	return "no more sessions can be moved from this node: the rest are pinned or have disconnected"
 }
 
-// progress returns the report. A transfer stays open until the node has ended, and is then
-// lowered to the number of sessions that arrived.
-func (r *rebalancing[C]) progress(plan *clusterv1.Rebalance, mine []*clusterv1.Transfer) []*clusterv1.Transfer {
+// buildReport returns the progress report for the node's transfers. A transfer stays open
+// until the node has finished. Its target is then lowered to the number of sessions that
+// arrived.
+func (r *rebalanceState[C]) buildReport(plan *clusterv1.Rebalance, mine []*clusterv1.Transfer) []*clusterv1.Transfer {
 	all := make([]*clusterv1.Transfer, len(mine))
 	for i, t := range mine {
 		sessions, moved := int(t.GetSessions()), r.invites.arrived[t.GetTo()]
-		if r.invites.astray+r.invites.returned > 0 {
-			// Sessions may arrive by way of a third node, which only the receiver's count shows.
+		if r.invites.misrouted+r.invites.returned > 0 {
+			// Sessions may arrive by way of a third node, which only the destination's
+			// session count reveals.
 			gain := r.shares.counts[t.GetTo()] - r.start[t.GetTo()]
 			moved = min(max(moved, gain*sessions/max(plannedFor(plan, t.GetTo()), 1)), sessions)
 		}
@@ -217,8 +224,9 @@ func transfersOf(r *clusterv1.Rebalance, from string) (mine []*clusterv1.Transfe
 	return mine
 }
 
-// givers is how many nodes share the rate of a rebalance; at least one.
-func givers(r *clusterv1.Rebalance) int {
+// countSources returns the number of source nodes that share the rate of a rebalance. The
+// result is at least 1.
+func countSources(r *clusterv1.Rebalance) int {
 	from := map[string]bool{}
 	for _, t := range r.GetTransfers() {
 		if isOpen(t) {
@@ -228,7 +236,8 @@ func givers(r *clusterv1.Rebalance) int {
 	return max(len(from), 1)
 }
 
-// plannedFor returns how many sessions a plan moves to a node, or to all nodes for "".
+// plannedFor returns the number of sessions that a plan moves to a node, or to all nodes if
+// to is "".
 func plannedFor(r *clusterv1.Rebalance, to string) (sum int) {
 	for _, t := range r.GetTransfers() {
 		if to == "" || t.GetTo() == to {
@@ -238,7 +247,7 @@ func plannedFor(r *clusterv1.Rebalance, to string) (sum int) {
 	return sum
 }
 
-// plannedTime is how long a plan takes if every client arrives where it is sent.
+// plannedTime returns how long a plan takes if every client arrives at its destination.
 func plannedTime(r *clusterv1.Rebalance) time.Duration {
 	return time.Duration(plannedFor(r, "")) * time.Second / time.Duration(max(r.GetRate(), 1))
 }

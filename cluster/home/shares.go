@@ -8,25 +8,26 @@ import (
 	"hawser/cluster/ring"
 )
 
-// totalLife is how long the highest total of the sessions is used. Nodes count at different
-// moments, so a total that is taken while sessions move may be too low, and every node would
-// then appear to be above its share.
+// totalLife is how long the highest observed session total remains in use. Nodes count
+// their sessions at different moments, so the total can be too low while sessions are
+// moving. Every node would then appear to be above its share.
 const totalLife = 5 * time.Second
 
 // shares compares the leader's session counts with the weights during a rebalance.
 type shares struct {
-	counts map[string]int // sessions of each active node
-	due    map[string]int // the share of each node; the shares add up to total
-	needed int            // moves until all nodes are within the tolerance
-	over   int            // nodes above their share
+	counts map[string]int // session count of each active node
+	due    map[string]int // target session count of each node; the targets add up to total
+	needed int            // moves needed to bring all nodes within the tolerance
+	over   int            // number of nodes above their share
 
-	version uint64 // of the ring
+	version uint64 // ring version
 	total   int
 	totalAt time.Duration
 	next    int // the highest total since totalAt
 }
 
-// update takes the current counts. at is the running time of the rebalance.
+// update recomputes the shares from the current counts. at is the running time of the
+// rebalance.
 func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	sum, before := 0, s.total
 	for _, n := range counts {
@@ -42,7 +43,7 @@ func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	for _, t := range ring.PlanRebalance(v, counts) {
 		s.needed += int(t.GetSessions())
 	}
-	// Rounding the running sum gives every node the same whole numbers.
+	// Round the running sum, so that every node computes the same integer targets.
 	weights, given := uint64(0), 0
 	for _, node := range slices.Sorted(maps.Keys(counts)) {
 		weight, all := v.Weight(node)
@@ -55,8 +56,9 @@ func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	}
 }
 
-// neediest returns the node that lacks the most sessions, or "". A giver that started at or
-// below its share is excluded, because only an operator's own plan takes from such a node.
+// neediest returns the node that is furthest below its share, or "". It excludes source
+// nodes that started at or below their share, because only an operator's custom plan moves
+// sessions away from such nodes.
 func (s *shares) neediest(v *ring.View, start map[string]int) (node string) {
 	most := 0
 	for _, id := range v.Ring.Nodes() {

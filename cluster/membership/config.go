@@ -12,38 +12,39 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Config is a node's place in its cluster. The keys of cluster.* say more.
+// Config configures a Member. Most fields correspond to the cluster.* configuration keys.
 type Config struct {
 	DataDir string
-	// Record is what the node says of itself. Open adds its Incarnation, and the
-	// peer port's address where PeerAddr is empty.
+	// Record is the record that the node registers. Open sets its Incarnation, and uses the
+	// peer port's address if PeerAddr is empty.
 	Record *clusterv1.Node
-	// Peer is the peer port; its ClusterID is cluster.name. Open adds Incarnation.
+	// Peer configures the peer port. Its ClusterID is the value of cluster.name. Open sets
+	// its Incarnation.
 	Peer            peer.Config
-	Join            []string // admin URLs of nodes that are in the cluster, or found it
+	Join            []string // admin URLs of existing members or of the bootstrapping nodes
 	JoinToken       string
-	BootstrapExpect int // nodes that found the cluster; 0: it is there
-	Voters          int // that the cluster is to have
+	BootstrapExpect int // number of nodes that bootstrap the cluster; 0 to join an existing cluster
+	Voters          int // target number of voters
 	LeaderTimeout   time.Duration
 }
 
-// founds reports whether the node founds its cluster alone, and waits for no other.
-func (c Config) founds() bool { return c.BootstrapExpect == 1 }
+// bootstrapsAlone reports whether the node creates the cluster without waiting for other
+// nodes.
+func (c Config) bootstrapsAlone() bool { return c.BootstrapExpect == 1 }
 
-// Deps are what a Member works with. Fabric, Web, Log and Leader are required; a
-// nil function is not called, and the network's are then the system's.
+// Deps holds the dependencies of a Member. Fabric, Web, Log and Leader are required. Nil
+// callbacks are skipped. If Listen or Dial is nil, the system's network is used.
 type Deps struct {
 	Fabric *fabric.Fabric
-	Web    *http.Client // to the admin endpoints of other nodes
+	Web    *http.Client // client for the admin endpoints of other nodes
 	Log    *conditions.Log
-	Leader *Leader // Open fills it
+	Leader *Leader // initialized by Open
 	Listen func(network, address string) (net.Listener, error)
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
-	// OnLeader is called with each new leader, on a voter.
+	// OnLeader is called on a voter whenever the leader changes.
 	OnLeader func(leader string)
-	// OnIncarnation is called when this process has a new one.
+	// OnIncarnation is called when this process starts a new incarnation.
 	OnIncarnation func(incarnation uint64)
-	// OnEntered is called once the node is in the ring. Enter goes on when it
-	// returns.
+	// OnEntered is called once the node is in the ring. Enter waits for it to return.
 	OnEntered func(ctx context.Context)
 }

@@ -1,30 +1,30 @@
-// Package membership is a node's part in its cluster: it founds or joins one,
-// registers each start, keeps the ring fresh, and leaves.
+// Package membership manages a node's membership in its cluster. It bootstraps or joins the
+// cluster, registers the node at every start, keeps the node's copy of the placement ring
+// up to date, and leaves the cluster on shutdown.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Member is this node as one of its cluster, from Open to Close.
-//   - Standing is what the others say of a node before it opens anything.
-//   - Identity is the node's name and the number of its starts, on its disk.
-//   - A successor is a machine that joined under the id of a removed node.
-//   - Leader is the voter that leads, as far as this node knows. All parts of a
-//     node read the same one.
-//   - To enter is to found a cluster, to join it or to register with it, whichever
-//     the node still lacks.
-//   - A witness is another node that says whether it hears this one over NATS.
-//   - NATSGroup are the NATS servers inside the nodes: those of removed nodes are
-//     taken out.
+//   - Member: this node's cluster membership, from Open to Close.
+//   - StartupStatus: the node's membership according to the other nodes, which is checked
+//     before the node opens any port.
+//   - Identity: the node's ID and incarnation, stored in its data directory.
+//   - Seed: a node listed in cluster.join.
+//   - Successor: a machine that joined under the ID of a removed node.
+//   - Leader: the current Raft leader as seen by this node. All components of a node share
+//     one Leader value.
+//   - NATS check: a request that asks another node whether it can reach this node over
+//     NATS.
+//   - NATSGroup: the set of NATS servers embedded in the nodes. The servers of removed
+//     nodes are expelled from it.
 //
-// rules.go has what is a function of its arguments, for the simulator as well.
+// The functions in rules.go are pure, so the simulator can use them too.
 //
 // # Goroutines
 //
-// Open starts the server of the peer port's HTTP, and Close joins it. The node runs
-// and joins these: Member.Enter (registers the node and keeps it registered),
-// Member.FollowRing (fetches rings when behind), Member.SealJournal,
-// Member.AwaitRemoval and NATSGroup.Run.
+// Open starts the HTTP server on the peer port, and Close waits for it to exit. The caller
+// is responsible for running the following loops: Member.Enter, Member.FollowRing,
+// Member.SealJournal, Member.AwaitRemoval and NATSGroup.Run.
 //
-// # Queues and their overflows
-//
-//	behind  1  a ring that is fetched already is not asked for twice
+// The only queue is Member.behind, which has capacity 1. A request to fetch the ring is
+// dropped if another request is already pending.
 package membership

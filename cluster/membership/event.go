@@ -7,12 +7,13 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// subjectEvent is where nodes publish what control saw: a ClusterEvent, to all.
+// subjectEvent is the subject on which nodes broadcast failure detector events as
+// ClusterEvent messages.
 const subjectEvent = "event"
 
-// BroadcastEvent shows operators what control saw. The leader sees most of it alone
-// and they may ask any node, so the others get it too; one that NATS does not reach
-// misses it.
+// BroadcastEvent passes a failure detector event to show and broadcasts it to the other
+// nodes. Most events occur on the leader, but operators may be connected to any node. Nodes
+// that are unreachable over NATS miss the event.
 func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEvent)) {
 	event := &clusterv1.ClusterEvent{ClusterId: m.ClusterID(), From: m.Self, Kind: string(e.Kind), Node: e.Node, Reason: e.Reason}
 	show(event)
@@ -21,11 +22,11 @@ func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEv
 		err = m.fabric.Tell(subjectEvent, data)
 	}
 	if err != nil {
-		m.log.Debug("an event could not be sent to the other nodes", "event", event.GetKind(), "err", err)
+		m.log.Debug("cannot broadcast a cluster event", "event", event.GetKind(), "err", err)
 	}
 }
 
-// ListenEvents shows what other nodes saw, until stop.
+// ListenEvents calls show for each event from another node until stop is called.
 func (m *Member) ListenEvents(show func(*clusterv1.ClusterEvent)) (stop func(), err error) {
 	return m.fabric.Listen(subjectEvent, "", func(_ string, data []byte, _ func([]byte)) {
 		event := new(clusterv1.ClusterEvent)

@@ -12,23 +12,25 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A node keeps its ring fresh, whatever breaks: by what the voters' group applies,
-// else by what the leader broadcasts over NATS, else by what another node answers
-// on the peer port.
+// A node has three sources of ring updates, so its ring stays current if one of them fails.
+// They are its own Raft member, the leader's broadcasts over NATS, and requests to other
+// nodes on the peer port.
 
-// Subjects of the ring, behind _hw.
+// NATS subjects for ring updates, relative to the _hw prefix.
 const (
-	subjectDelta = "ring.delta" // RingUpdate of the leader, to all
-	subjectGet   = "ring.get"   // RingGet to any voter, answered with a RingUpdate
+	subjectDelta = "ring.delta" // the leader broadcasts a RingUpdate to all nodes
+	subjectGet   = "ring.get"   // any voter responds to a RingGet with a RingUpdate
 	voterQueue   = "voters"
 )
 
-// Listen takes what other nodes say over NATS to this one as a member, until stop.
+// Listen subscribes to ring updates, ring requests and NATS checks until stop is called.
 func (m *Member) Listen() (stop func(), err error) {
 	return ListenAll(m.listenDelta, m.listenGet, m.listenHere)
 }
 
-// ListenAll calls each of listens; stop ends them all. After an error none is left.
+// ListenAll calls each listen function and returns a function that stops all of the
+// listeners. If one function fails, ListenAll stops the listeners that were already
+// started.
 func ListenAll(listens ...func() (stop func(), err error)) (stop func(), err error) {
 	var stops []func()
 	stop = func() {
@@ -47,50 +49,53 @@ func ListenAll(listens ...func() (stop func(), err error)) (stop func(), err err
 	return stop, nil
 }
 
-// listenDelta takes what the leader broadcasts, until stop.
+// listenDelta subscribes to the leader's ring broadcasts.
 func (m *Member) listenDelta() (stop func(), err error) {
-	return m.fabric.Listen(subjectDelta, "", func(_ string, data []byte, _ func([]byte)) { m.takeUpdate(data) })
+	return m.fabric.Listen(subjectDelta, "", func(_ string, data []byte, _ func([]byte)) { m.handleUpdate(data) })
 }
 
-// listenGet answers nodes that are behind, on a voter, until stop.
+// listenGet serves ring requests from nodes that are behind. It does nothing on a node that
+// cannot vote.
 func (m *Member) listenGet() (stop func(), err error) {
 	if m.Group == nil {
 		return func() {}, nil
 	}
-	return m.fabric.Listen(subjectGet, voterQueue, func(_ string, data []byte, reply func([]byte)) { m.answerGet(data, reply) })
+	return m.fabric.Listen(subjectGet, voterQueue, func(_ string, data []byte, reply func([]byte)) { m.serveRingGet(data, reply) })
 }
 
-// takeView takes a view of the group, on raft's goroutine. The leader broadcasts it.
-func (m *Member) takeView(v *ring.View) {
+// handleView passes a new view from the Raft group to the Follower, and broadcasts it if
+// this node is the leader. It runs on raft's goroutine.
+func (m *Member) handleView(v *ring.View) {
 	update := placement.UpdateOf(v, m.Self)
 	if m.Follower.Offer(update) && m.leader.IsHere() {
 		m.broadcastRing(update)
 	}
 }
 
-// broadcastRing sends an update to all nodes. Those that miss it learn from the
-// answer to a heartbeat that they are behind.
+// broadcastRing sends a ring update to all nodes. A node that misses it detects that from
+// the response to its next heartbeat.
 func (m *Member) broadcastRing(update *clusterv1.RingUpdate) {
 	data, err := proto.Marshal(update)
 	if err == nil {
 		err = m.fabric.Tell(subjectDelta, data)
 	}
 	if err != nil {
-		m.log.Debug("the ring could not be sent", "err", err)
+		m.log.Debug("cannot broadcast the ring", "err", err)
 	}
 }
 
-func (m *Member) takeUpdate(data []byte) {
+func (m *Member) handleUpdate(data []byte) {
 	update := new(clusterv1.RingUpdate)
 	if err := proto.Unmarshal(data, update); err != nil {
-		m.log.Warn("a ring was not understood", "err", err)
+		m.log.Warn("cannot decode a ring update", "err", err)
 		return
 	}
 	m.offerUpdate(update)
 }
 
-// offerUpdate takes an update of this node's cluster: several clusters may use one
-// NATS, and a node that has none yet follows no other's.
+// offerUpdate passes an update to the Follower if it belongs to this node's cluster.
+// Several clusters may share one NATS system, so a node that has no cluster ID yet ignores
+// all updates.
 func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 	id := ""
 	if g := m.leader.group.Load(); g != nil {
@@ -104,31 +109,30 @@ func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 	}
 }
 
-func (m *Member) answerGet(data []byte, reply func([]byte)) {
+func (m *Member) serveRingGet(data []byte, reply func([]byte)) {
 	get := new(clusterv1.RingGet)
 	if proto.Unmarshal(data, get) != nil || get.GetClusterId() != "" && get.GetClusterId() != m.Follower.Update(0).GetClusterId() {
-		return // another cluster on the same NATS asks its own voters
+		return // the request is for another cluster on the same NATS system
 	}
 	if answer, err := proto.Marshal(m.Follower.Update(get.GetModifyIndex())); err == nil {
 		reply(answer)
 	}
 }
 
-// noteBehind has FollowRing fetch the ring: another node has a newer one.
-func (m *Member) noteBehind() {
+// requestRingFetch signals FollowRing that another node has a newer ring.
+func (m *Member) requestRingFetch() {
 	select {
 	case m.behind <- struct{}{}:
-	default: // it is about to
+	default: // a fetch is already pending
 	}
 }
 
-// pollEvery is how often a node that is cut off from NATS asks another for the
-// ring; the answer waits for a change, so this is only the pause after a
-// failure.
+// pollEvery is the interval at which a node without NATS polls other nodes for the ring.
+// The requests are long polls, so the interval mostly acts as a retry delay.
 const pollEvery = time.Second
 
-// FollowRing fetches the ring whenever it is behind, until ctx ends. While NATS
-// does not deliver it asks the voters on their peer ports.
+// FollowRing fetches the ring whenever this node is behind, until ctx is done. While NATS
+// is unavailable, it polls the voters on their peer ports.
 func (m *Member) FollowRing(ctx context.Context) {
 	ticker := ticks.New(pollEvery)
 	defer ticker.Stop()
@@ -139,39 +143,39 @@ func (m *Member) FollowRing(ctx context.Context) {
 		case <-m.behind:
 			m.fetchRing(ctx)
 		case <-ticker.C:
-			if m.Group == nil && m.fabric.Ready() != nil { // sooner than Connected, which trusts a link that hangs
+			if m.Group == nil && m.fabric.Ready() != nil { // Ready detects a hung connection sooner than Connected
 				m.pollRing(ctx)
 			}
 		}
 	}
 }
 
-// fetchRing asks any voter over NATS.
+// fetchRing requests the ring from any voter over NATS.
 func (m *Member) fetchRing(ctx context.Context) {
 	state := m.View().State
-	question, err := proto.Marshal(&clusterv1.RingGet{ClusterId: state.GetClusterId(), ModifyIndex: state.GetModifyIndex()})
+	request, err := proto.Marshal(&clusterv1.RingGet{ClusterId: state.GetClusterId(), ModifyIndex: state.GetModifyIndex()})
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	answer, err := m.fabric.Ask(ctx, subjectGet, question)
+	answer, err := m.fabric.Ask(ctx, subjectGet, request)
 	if err != nil {
-		m.log.Debug("no voter answered with the ring", "err", err)
+		m.log.Debug("no voter responded to the ring request", "err", err)
 		return
 	}
-	m.takeUpdate(answer)
+	m.handleUpdate(answer)
 }
 
-// pollRing asks the voters in turn, and waits for a change at the first that
-// answers.
+// pollRing tries the voters in turn, and long-polls the first reachable voter for a newer
+// ring.
 func (m *Member) pollRing(ctx context.Context) {
 	state := m.View().State
 	for _, n := range state.GetNodes() {
 		if !n.GetVoterEligible() || n.GetId() == m.Self {
 			continue
 		}
-		if update, err := m.askRing(ctx, n.GetId(), state.GetModifyIndex(), maxRingWait/2); err == nil {
+		if update, err := m.requestRing(ctx, n.GetId(), state.GetModifyIndex(), maxRingWait/2); err == nil {
 			m.offerUpdate(update)
 			return
 		}

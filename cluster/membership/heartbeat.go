@@ -12,7 +12,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Figures are what a heartbeat says of a node's clients and its state.
+// Figures holds the client and node statistics that a heartbeat reports.
 type Figures struct {
 	Sessions, Connections   int
 	MovesPending, MovesDone int64
@@ -20,31 +20,32 @@ type Figures struct {
 	Ready                   bool
 	Saturated               bool // at the connection limit or over the accept rate
 	Troubles                []*clusterv1.Trouble
-	TicketGeneration        uint64 // of the keys of TLS session tickets
+	TicketGeneration        uint64 // generation of the TLS session ticket keys in use
 	RoundTrips              []*clusterv1.RoundTrips
-	Opened                  uint32 // clients since the last heartbeat
-	Release                 string // as the operator calls it; "" after the program
+	Opened                  uint32 // connections opened since the last heartbeat
+	Release                 string // release name set by the operator; "" to use the program version
 }
 
-// usage measures how busy the process is, always since the last heartbeat.
+// usage measures the load of the process between heartbeats.
 type usage struct {
 	mu    sync.Mutex
 	at    time.Time
-	cpu   float64  // seconds of CPU, as of at
-	waits []uint64 // counts of schedLatency, as of at
-	done  uint64   // messages that went to or came from NATS
-	lost  uint64   // those that did not
+	cpu   float64  // CPU seconds at the last measurement
+	waits []uint64 // schedLatency bucket counts at the last measurement
+	done  uint64   // messages sent to or received from NATS
+	lost  uint64   // messages that were rejected, lost or dropped
 }
 
-// What the runtime counts. CPU time is brought up to date at each collection
-// only, which is often enough for a figure that people look at.
+// Names of Go runtime metrics. The runtime updates CPU time only during garbage collection,
+// which is accurate enough for display.
 const (
 	cpuTotal     = "/cpu/classes/total:cpu-seconds"
 	cpuIdle      = "/cpu/classes/idle:cpu-seconds"
 	schedLatency = "/sched/latencies:seconds"
 )
 
-// fill sets what was measured since the last call.
+// fill sets the CPU usage, scheduling delay and error rate in b, measured since the
+// previous call.
 func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 	samples := []metrics.Sample{{Name: cpuTotal}, {Name: cpuIdle}, {Name: schedLatency}}
 	metrics.Read(samples)
@@ -54,7 +55,7 @@ func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if span := now.Sub(u.at).Seconds(); !u.at.IsZero() && span > 0 {
-		b.CpuPermille = uint32(max(0, cpu-u.cpu) / span * 1000) // of one core
+		b.CpuPermille = uint32(max(0, cpu-u.cpu) / span * 1000) // relative to one core
 		b.LoopLagUs = uint32(percentile(waits, u.waits, 0.99).Microseconds())
 		if all := done - u.done + lost - u.lost; all > 0 {
 			b.ErrorsPermille = uint32((lost - u.lost) * 1000 / all)
@@ -63,8 +64,9 @@ func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 	u.at, u.cpu, u.waits, u.done, u.lost = now, cpu, waits.Counts, done, lost
 }
 
-// percentile is the upper border of the bucket that holds it, of what came
-// since before: how long goroutines waited for a CPU.
+// percentile returns a percentile of the durations that were added to h since the bucket
+// counts in before were taken. The result is the upper bound of the bucket that contains
+// the percentile.
 func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time.Duration {
 	fresh, sum := make([]uint64, len(h.Counts)), uint64(0)
 	for i, n := range h.Counts {
@@ -83,8 +85,8 @@ func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time
 	return 0
 }
 
-// heartbeat returns the next one. It is nil before the node is in the ring, and once
-// it leaves: then its silence must not look like a fault.
+// heartbeat builds the next heartbeat. It returns nil before the node is in the ring and
+// after the node has left.
 func (m *Member) heartbeat(figures func() Figures) *clusterv1.Heartbeat {
 	if !m.isInRing() || m.left.Load() {
 		return nil
@@ -98,9 +100,10 @@ func (m *Member) heartbeat(figures func() Figures) *clusterv1.Heartbeat {
 	return b
 }
 
-// Watch starts the heartbeats of this node, and on a voter the watch over others.
-// figures is asked for each heartbeat, and show gets what any node sees happen. Of
-// deps it takes the functions that only the node has.
+// Watch starts the failure detector, which sends this node's heartbeats and, on a voter,
+// monitors the other nodes. figures is called for each heartbeat, and show is called for
+// each detector event. The caller sets the node-specific callbacks in deps, and the
+// remaining fields are filled in here.
 func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Control, error) {
 	c := detector.DefaultConfig()
 	c.NodeID = m.Self
@@ -110,10 +113,10 @@ func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent
 		if m.Group == nil {
 			return nil
 		}
-		return vote{m.Group}
+		return raftPlacement{m.Group}
 	}
 	deps.Register = m.Begin
-	deps.OnBehind = func(*clusterv1.HeartbeatAck) { m.noteBehind() }
+	deps.OnBehind = func(*clusterv1.HeartbeatAck) { m.requestRingFetch() }
 	deps.OnEvent = func(e detector.Event) { m.BroadcastEvent(e, show) }
 	watch, err := detector.Open(c, deps)
 	if err != nil {
@@ -123,16 +126,16 @@ func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent
 	return watch, nil
 }
 
-// vote is this voter's part in the group, as control wants it.
-type vote struct{ *placement.Group }
+// raftPlacement adapts the Raft group to the detector.Placement interface.
+type raftPlacement struct{ *placement.Group }
 
-var _ detector.Placement = vote{}
+var _ detector.Placement = raftPlacement{}
 
-// Term implements control.Placement.
-func (v vote) Term() uint64 { return v.Counters().Term }
+// Term implements detector.Placement.
+func (v raftPlacement) Term() uint64 { return v.Counters().Term }
 
-// Voters implements control.Placement.
-func (v vote) Voters() (ids []string) {
+// Voters implements detector.Placement.
+func (v raftPlacement) Voters() (ids []string) {
 	servers, _, err := v.Servers()
 	if err != nil {
 		return nil
@@ -145,9 +148,8 @@ func (v vote) Voters() (ids []string) {
 	return ids
 }
 
-// EndHeartbeats stops them, as the node leaves: its silence must not look like a
-// fault.
+// EndHeartbeats stops the heartbeats of a node that is leaving the cluster.
 func (m *Member) EndHeartbeats() { m.left.Store(true) }
 
-// HasLeft reports whether EndHeartbeats was called.
+// HasLeft reports whether StopHeartbeats has been called.
 func (m *Member) HasLeft() bool { return m.left.Load() }

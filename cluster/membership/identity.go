@@ -12,28 +12,27 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Identity is what a node keeps of itself between starts, in
+// Identity is the part of a node's state that persists across restarts. It is stored in
 // data_dir/node.json.
 type Identity struct {
 	Node string `json:"node"`
-	// Incarnation is the number of this start. It grows by one each time, on disk
-	// before any other node learns it, so that what was decided about an earlier
-	// start cannot hit this one.
+	// Incarnation increases with every start. It is written to disk before other nodes see
+	// it, so decisions about an earlier incarnation never affect the current one.
 	Incarnation uint64 `json:"incarnation"`
-	// Token is a digest of the cluster.join_token of the last start that was in the
-	// ring. Once the node is removed, that token is of no use any more.
+	// Token is a digest of the cluster.join_token with which the node last registered. If
+	// the node is removed, it cannot rejoin with that token.
 	Token string `json:"token,omitempty"`
 }
 
-// Names in data_dir.
+// Names of files and directories in data_dir.
 const (
 	identityFile = "node.json"
-	RaftDir      = "raft" // the log of a voter
+	RaftDir      = "raft" // holds a voter's Raft log and snapshots
 )
 
-// KeptID returns the name under which dir was used before, "" where it is new or
-// cannot be read, which a start reports. The host's name may have changed since: a
-// container that is made anew has another one, and the same directory.
+// KeptID returns the node ID that is stored in dir. It returns "" if dir is new or
+// unreadable, and leaves it to startup to report any error. The stored ID can differ from
+// the host name, for example in a recreated container that reuses its volume.
 func KeptID(dir string) string {
 	id, err := loadIdentity(dir)
 	if err != nil {
@@ -42,8 +41,8 @@ func KeptID(dir string) string {
 	return id.Node
 }
 
-// FindID returns the name of the node that dir belongs to: its data_dir, or a
-// directory in that.
+// FindID returns the ID of the node that owns dir, which is either a data_dir or a direct
+// subdirectory of one.
 func FindID(dir string) (string, error) {
 	for _, where := range []string{dir, filepath.Dir(filepath.Clean(dir))} {
 		id, err := loadIdentity(where)
@@ -55,7 +54,7 @@ func FindID(dir string) (string, error) {
 		}
 		return id.Node, nil
 	}
-	return "", fmt.Errorf("node: no %s in %s: want the node.data_dir of a voter, or the name of the node", identityFile, dir)
+	return "", fmt.Errorf("node: no %s found in %s; specify the node.data_dir of a voter, or the node ID", identityFile, dir)
 }
 
 func loadIdentity(dir string) (id Identity, err error) {
@@ -66,7 +65,7 @@ func loadIdentity(dir string) (id Identity, err error) {
 	return id, err
 }
 
-// BeginStart reads the identity of data_dir and counts this start.
+// BeginStart reads the identity in dir, increments its incarnation and saves it.
 func BeginStart(dir, node string) (Identity, error) {
 	id, err := readIdentity(dir, node)
 	if err != nil {
@@ -75,8 +74,8 @@ func BeginStart(dir, node string) (Identity, error) {
 	return id.Next(dir, 0)
 }
 
-// readIdentity reads the identity of data_dir. A directory that belongs to another
-// node is refused: its ring and streams are that node's.
+// readIdentity reads the identity in dir. It rejects a directory that belongs to another
+// node, because the directory contains that node's ring and JetStream data.
 func readIdentity(dir, node string) (Identity, error) {
 	path := filepath.Join(dir, identityFile)
 	id, err := loadIdentity(dir)
@@ -84,31 +83,32 @@ func readIdentity(dir, node string) (Identity, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case errors.As(err, &unreadable):
-		return Identity{}, fmt.Errorf("node: identity: %w", err)
+		return Identity{}, fmt.Errorf("node: cannot read the node identity: %w", err)
 	case err != nil:
-		return Identity{}, fmt.Errorf("node: %s is damaged (%w): restore it, or give the node an empty node.data_dir and a new node.id", path, err)
+		return Identity{}, fmt.Errorf("node: %s is damaged (%w); restore it, or start the node with an empty node.data_dir and a new node.id", path, err)
 	}
 	id.Node = cmp.Or(id.Node, node)
 	if id.Node != node {
-		return Identity{}, fmt.Errorf("node: %s belongs to node %s, and node.id is %s: leave node.id empty or set it to %s to go on as that node, or give this one a node.data_dir of its own", path, id.Node, node, id.Node)
+		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; to continue as that node, leave node.id empty or set it to %s; otherwise use a separate node.data_dir", path, id.Node, node, id.Node)
 	}
 	return id, nil
 }
 
-// Next counts a new incarnation, behind last.
+// Next saves and returns the identity with a new incarnation that is greater than both the
+// current incarnation and last.
 func (id Identity) Next(dir string, last uint64) (Identity, error) {
 	id.Incarnation = max(id.Incarnation, last) + 1
 	return id, id.Write(dir)
 }
 
-// Write replaces the identity in dir.
+// Write saves the identity in dir, replacing the existing file.
 func (id Identity) Write(dir string) error {
 	text, err := json.Marshal(id)
 	if err == nil {
 		err = textfile.Replace(filepath.Join(dir, identityFile), append(text, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("node: identity: %w", err)
+		return fmt.Errorf("node: cannot save the node identity: %w", err)
 	}
 	return nil
 }

@@ -17,31 +17,31 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// RetryEvery is the pause between two tries to found, join or register, and
-// retryMost the longest one after a refusal.
+// RetryEvery is the delay between attempts to bootstrap, join or register. After an
+// authentication failure, the delay doubles up to maxRetryDelay.
 const (
-	RetryEvery = time.Second
-	retryMost  = 30 * time.Second
+	RetryEvery    = time.Second
+	maxRetryDelay = 30 * time.Second
 )
 
-// Enter brings the node into its cluster and keeps it in the ring until ctx ends. It
-// founds a cluster, joins one, or registers this start with the existing cluster, and
-// retries until that succeeds.
+// Enter adds the node to its cluster and keeps it in the ring until ctx is done. Depending
+// on the node's state, it bootstraps a cluster, joins a cluster, or registers a new
+// incarnation. It retries until it succeeds.
 func (m *Member) Enter(ctx context.Context) {
 	if !m.enterRing(ctx) {
 		return
 	}
-	var witnessing sync.WaitGroup
-	defer witnessing.Wait()
-	witnessing.Go(func() { m.awaitHeard(ctx) })
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	checking.Go(func() { m.awaitNATSVerified(ctx) })
 	m.keepRegistered(ctx)
 }
 
-// enterRing tries until the node is in the ring. It returns false when ctx ends first.
+// enterRing retries until the node is in the ring. It returns false if ctx is done first.
 func (m *Member) enterRing(ctx context.Context) bool {
 	m.entering.Lock()
 	defer m.entering.Unlock()
-	outside := m.log.New(conditions.Kind{Began: "not yet in the cluster, trying on", Over: "in the cluster", Grace: conditions.DefaultGrace}, "node", m.Self)
+	outside := m.log.New(conditions.Kind{Began: "not in the cluster yet; retrying", Over: "node is now in the cluster", Grace: conditions.DefaultGrace}, "node", m.Self)
 	for wait := RetryEvery; ; {
 		err := m.tryToEnter(ctx)
 		if ctx.Err() != nil {
@@ -50,8 +50,8 @@ func (m *Member) enterRing(ctx context.Context) bool {
 		if err == nil {
 			break
 		}
-		why := err // of its own: others read it
-		m.outside.Store(&why)
+		why := err // copy err, because other goroutines read it through the pointer
+		m.joinErr.Store(&why)
 		wait = nextWait(wait, err)
 		if IsFinal(err) {
 			err = conditions.Permanent(err)
@@ -61,22 +61,22 @@ func (m *Member) enterRing(ctx context.Context) bool {
 			return false
 		}
 	}
-	m.outside.Store(nil)
+	m.joinErr.Store(nil)
 	outside.Report(nil)
 	return true
 }
 
-// nextWait is how long to wait after an error. The nodes that are asked refuse a
-// token or a certificate as often as it comes, and write that down each time.
+// nextWait returns the delay before the next attempt. It backs off after authentication
+// failures, because the seeds log every rejected token or certificate.
 func nextWait(last time.Duration, err error) time.Duration {
 	if refused := new(api.Error); errors.As(err, &refused) && refused.Code == http.StatusUnauthorized {
-		return min(2*last, retryMost)
+		return min(2*last, maxRetryDelay)
 	}
 	return RetryEvery
 }
 
-// IsFinal reports whether waiting is of no use: the cluster refuses this node, or
-// its certificates are not good.
+// IsFinal reports whether retrying cannot fix err, because the cluster has rejected this
+// node or a certificate is invalid.
 func IsFinal(err error) bool {
 	refused, alert := new(api.Error), tls.AlertError(0)
 	certificate := new(tls.CertificateVerificationError)
@@ -90,12 +90,12 @@ func (m *Member) tryToEnter(ctx context.Context) error {
 		err = m.join(ctx)
 		m.rejoins = err != nil
 	case m.View().State.GetClusterId() == "":
-		err = m.findCluster(ctx)
+		err = m.bootstrapOrJoin(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if err := m.checkHeardByRing(ctx); err != nil {
+	if err := m.checkNATSWithRing(ctx); err != nil {
 		return err
 	}
 	if err := m.register(ctx); err != nil {
@@ -113,69 +113,73 @@ func (m *Member) tryToEnter(ctx context.Context) error {
 	return nil
 }
 
-// findCluster founds a cluster or joins one.
-func (m *Member) findCluster(ctx context.Context) error {
+// bootstrapOrJoin bootstraps a new cluster or joins an existing one, depending on the
+// configuration.
+func (m *Member) bootstrapOrJoin(ctx context.Context) error {
 	switch {
-	case m.cfg.founds():
-		return m.found(ctx, []placement.Voter{m.voter()})
+	case m.cfg.bootstrapsAlone():
+		return m.bootstrap(ctx, []placement.Voter{m.voter()})
 	case m.cfg.BootstrapExpect > 1:
-		return m.foundTogether(ctx)
+		return m.bootstrapTogether(ctx)
 	}
 	return m.join(ctx)
 }
 
-func (m *Member) found(ctx context.Context, voters []placement.Voter) error {
+func (m *Member) bootstrap(ctx context.Context, voters []placement.Voter) error {
 	if m.Group == nil {
-		return errors.New("node: cluster.bootstrap_expect without cluster.voter: a node that founds a cluster votes")
+		return errors.New("node: cluster.bootstrap_expect requires cluster.voter, because a node that bootstraps a cluster must be a voter")
 	}
 	err := m.Group.Bootstrap(ctx, voters)
 	if errors.Is(err, placement.ErrHasState) {
-		return nil // a restart: the log has it
+		return nil // the node has restarted and already has a log
 	}
 	return err
 }
 
-// foundTogether founds a cluster with the nodes of cluster.join once all of
-// them are there. One that has a cluster already is joined instead.
-func (m *Member) foundTogether(ctx context.Context) error {
+// bootstrapTogether bootstraps a cluster with the nodes in cluster.join once all of them
+// are reachable. If one of them already has a cluster, this node joins that cluster
+// instead.
+func (m *Member) bootstrapTogether(ctx context.Context) error {
 	voters, expect := []placement.Voter{m.voter()}, m.cfg.BootstrapExpect
 	for _, seed := range m.cfg.Join {
-		h, err := m.askHello(ctx, seed)
+		h, err := m.requestHello(ctx, seed)
 		if err != nil {
-			return fmt.Errorf("node: waiting for %d nodes to found the cluster: %w", expect, err)
+			return fmt.Errorf("node: waiting for %d nodes to bootstrap the cluster: %w", expect, err)
 		}
 		if h.Cluster != "" {
 			return m.join(ctx)
 		}
 		if h.Expect != expect {
-			return fmt.Errorf("node: %s has cluster.bootstrap_expect %d and this node %d: want the same on all", h.Node, h.Expect, expect)
+			return fmt.Errorf("node: cluster.bootstrap_expect differs: node %s has %d, but this node has %d; use the same value on all nodes", h.Node, h.Expect, expect)
 		}
 		if h.Node != m.Self {
 			voters = append(voters, placement.Voter{ID: h.Node, Addr: h.PeerAddr})
 		}
 	}
 	if len(voters) != expect {
-		return fmt.Errorf("node: cluster.join names %d nodes with this one, cluster.bootstrap_expect is %d: want all of them in both", len(voters), expect)
+		return fmt.Errorf("node: cluster.join lists %d nodes (counting this node), but cluster.bootstrap_expect is %d; the two must match", len(voters), expect)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*RetryEvery)
 	defer cancel()
-	return m.found(ctx, voters)
+	return m.bootstrap(ctx, voters)
 }
 
-// recallStarts asks the seeds for earlier starts of this node, which a new disk does not
-// know, and moves past them.
-func (m *Member) recallStarts(ctx context.Context) error {
+// skipKnownIncarnations asks the seeds for earlier incarnations of this node and advances
+// past them. A node with a new disk has no record of its earlier incarnations.
+func (m *Member) skipKnownIncarnations(ctx context.Context) error {
 	for _, seed := range m.seeds() {
-		// If this seed does not know, another may, or the join reports the error.
-		if h, err := m.askHello(ctx, seed); err == nil && h.Cluster != "" && h.Node != m.Self {
+		// Ignore errors here. Another seed may respond, and otherwise the join reports the
+		// error.
+		if h, err := m.requestHello(ctx, seed); err == nil && h.Cluster != "" && h.Node != m.Self {
 			return m.skipEarlierStart(h.You)
 		}
 	}
 	return nil
 }
 
-// seeds are the admin URLs of cluster.join; without any, as on a node that founded
-// the cluster and was removed, those of the other nodes that the last ring has.
+// seeds returns the admin URLs in cluster.join. If that list is empty, as on a removed node
+// that originally bootstrapped the cluster, it returns the URLs of the other nodes in the
+// last ring.
 func (m *Member) seeds() []string {
 	if len(m.cfg.Join) > 0 {
 		return m.cfg.Join
@@ -183,10 +187,10 @@ func (m *Member) seeds() []string {
 	return adminURLs(m.View(), m.Self)
 }
 
-// join asks the seeds to let this node in. Its NATS server begins to count when
-// they would, and the ring gets the node when others hear it.
+// join asks the seeds to add this node to the cluster. The embedded NATS server starts only
+// after a dry run of the join succeeds. The actual join happens only after the NATS check.
 func (m *Member) join(ctx context.Context) error {
-	if err := m.recallStarts(ctx); err != nil {
+	if err := m.skipKnownIncarnations(ctx); err != nil {
 		return err
 	}
 	seeds, err := adminclient.New(adminclient.Config{URLs: m.seeds(), HTTP: m.deps.Web})
@@ -194,33 +198,33 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	if m.fabric.Held() {
-		if _, err := m.askToJoin(ctx, seeds, adminclient.DryRun()); err != nil {
+		if _, err := m.requestJoin(ctx, seeds, adminclient.DryRun()); err != nil {
 			return err
 		}
 		if err := m.startNATS(ctx); err != nil {
 			return err
 		}
 	}
-	if err := m.checkHeardBySeed(ctx); err != nil {
-		return err // before it is in the ring, where it would get sessions
+	if err := m.checkNATSWithSeed(ctx); err != nil {
+		return err // fail before the node enters the ring and receives sessions
 	}
 	incarnation := m.Incarnation()
 	m.proposed.Store(incarnation)
-	joined, err := m.askToJoin(ctx, seeds)
+	joined, err := m.requestJoin(ctx, seeds)
 	if err != nil {
 		return err
 	}
 	m.accepted.Store(incarnation)
 	m.joinedMs.Store(0) // this is a new membership; keepRegistered reads its time from the ring
 	m.log.Info("joined", "node", m.Self, "cluster", joined.ClusterID, "leader", joined.Leader)
-	m.barred.Store(false)
+	m.rejectedAsRemoved.Store(false)
 	return m.fetchFirstRing(ctx, joined)
 }
 
-func (m *Member) askToJoin(ctx context.Context, client *adminclient.Client, how ...adminclient.Option) (*api.Joined, error) {
+func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, how ...adminclient.Option) (*api.Joined, error) {
 	record, seeds := m.Record(), m.seeds()
 	weight := record.GetWeight()
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*askTimeout) // hosts may have vanished
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout) // some seeds may be unreachable
 	defer cancel()
 	joined, err := client.Join(ctx, api.Join{Token: m.cfg.JoinToken, Voter: record.GetVoterEligible(), Cluster: m.cfg.Peer.ClusterID, Node: api.JoinNode{
 		ID: record.GetId(), Incarnation: record.GetIncarnation(), PublicURL: record.GetPublicUrl(), PeerAddr: record.GetPeerAddr(),
@@ -228,22 +232,22 @@ func (m *Member) askToJoin(ctx context.Context, client *adminclient.Client, how 
 		MaxSessions: record.GetMaxSessions(), CommandSet: record.GetCommandSet(), NATSRoute: record.GetNatsRoute(),
 	}}, how...)
 	if err != nil {
-		return nil, fmt.Errorf("node: %s did not let this node in: %w", strings.Join(seeds, ", "), err)
+		return nil, fmt.Errorf("node: cannot join the cluster through %s: %w", strings.Join(seeds, ", "), err)
 	}
 	return joined, nil
 }
 
-// startNATS starts the NATS server inside, with a route to that of a seed, and waits
-// until the node is on it: others are about to be asked whether they hear it.
+// startNATS starts the embedded NATS server with a route to a seed's server. It waits until
+// this node is connected, because the NATS check follows immediately.
 func (m *Member) startNATS(ctx context.Context) error {
 	var routes []string
 	for _, seed := range m.seeds() {
-		if h, err := m.askHello(ctx, seed); err == nil && h.NATSRoute != "" {
+		if h, err := m.requestHello(ctx, seed); err == nil && h.NATSRoute != "" {
 			routes = append(routes, "nats://"+h.NATSRoute)
-			break // that one knows the others
+			break // the other routes are discovered through this server
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	if err := m.fabric.Admit(ctx, routes...); err != nil {
 		return err
@@ -251,21 +255,21 @@ func (m *Member) startNATS(ctx context.Context) error {
 	return ticks.Await(ctx, 10*time.Millisecond, m.fabric.Connected)
 }
 
-// fetchFirstRing makes the node one of a cluster that let it in, and fetches its
-// ring.
+// fetchFirstRing records the ID of the cluster that accepted this node, and fetches the
+// ring from one of its voters.
 func (m *Member) fetchFirstRing(ctx context.Context, joined *api.Joined) error {
 	m.joined.Store(&joined.ClusterID)
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var all []error
 	for _, v := range joined.Voters {
 		m.hintPeer(v.ID, v.PeerAddr)
-		update, err := m.askRing(ctx, v.ID, 0, 0)
+		update, err := m.requestRing(ctx, v.ID, 0, 0)
 		if err == nil {
 			m.offerUpdate(update)
 			return nil
 		}
 		all = append(all, err)
 	}
-	return fmt.Errorf("node: joined, but no voter sent the ring: %w", errors.Join(all...))
+	return fmt.Errorf("node: joined the cluster, but cannot fetch the ring from any voter: %w", errors.Join(all...))
 }

@@ -7,15 +7,15 @@ import (
 	"hawser/cluster/placement"
 )
 
-// Leader is the voter that leads, as far as this node knows. The zero value knows
-// none yet. Its methods answer from memory.
+// Leader tracks the current Raft leader as seen by this node. The zero value has no known
+// leader. Its methods never block.
 type Leader struct {
-	group   atomic.Pointer[placement.Group]  // nil: this node is no voter, or not yet
-	control atomic.Pointer[detector.Control] // nil before the first heartbeat
+	group   atomic.Pointer[placement.Group]  // nil if this node has no Raft member
+	control atomic.Pointer[detector.Control] // nil until the failure detector starts
 }
 
-// ID returns the leader's id: from Raft on a voter, else from the answer to the
-// last heartbeat.
+// ID returns the leader's node ID. A voter gets it from Raft. Other nodes get it from the
+// response to their last heartbeat.
 func (l *Leader) ID() (id string, ok bool) {
 	if g := l.group.Load(); g != nil {
 		if id, ok := g.Leader(); ok {
@@ -28,7 +28,7 @@ func (l *Leader) ID() (id string, ok bool) {
 	return "", false
 }
 
-// IsHere reports whether this node leads.
+// IsHere reports whether this node is the leader.
 func (l *Leader) IsHere() bool {
 	g := l.group.Load()
 	return g != nil && g.IsLeader()

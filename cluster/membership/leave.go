@@ -10,55 +10,58 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// leaveTimeout bounds what a stop asks of the cluster, which may have no
-// leader.
+// leaveTimeout limits each request to the cluster during shutdown, because the cluster may
+// have no leader.
 const leaveTimeout = 3 * time.Second
 
-// CloseTimeout bounds the close of each part of a node after SayGoodbye. Its sockets may
-// end as late as that, so the leader waits as long before it closes the node's accounts.
+// CloseTimeout limits how long each component of a node may take to close after Leave. The
+// node's sockets may stay open for that long, so the leader waits the same time before it
+// seals the node's journal chapter.
 const CloseTimeout = 5 * time.Second
 
-// StartDrain has the cluster take this node out of the ring, so that its sessions
-// move, at rate a second and until ctx ends. While no node leads it asks again, until
-// wait has passed. An error is that there is no leader, or that it refuses.
+// StartDrain asks the cluster to drain this node at the given rate, in sessions per second.
+// The deadline of ctx becomes the drain's deadline. If there is no leader, StartDrain
+// retries for the duration of wait. It returns an error if no leader was reached or the
+// drain was rejected.
 func (m *Member) StartDrain(ctx context.Context, rate int, wait time.Duration) error {
 	if m.isSuperseded() {
 		return errSuperseded
 	}
 	deadline, _ := ctx.Deadline()
-	command := departure(m.Self, m.Incarnation(), m.View().Node(m.Self), rate, deadline)
-	return awaitLeader(ctx, wait, func() error { return m.proposeSoon(ctx, command) })
+	command := shutdownDrain(m.Self, m.Incarnation(), m.View().Node(m.Self), rate, deadline)
+	return awaitLeader(ctx, wait, func() error { return m.proposeWithTimeout(ctx, command) })
 }
 
-// isSuperseded reports whether the record with this node's id belongs to another process,
-// which a drain or a goodbye of this process would take out of the ring.
+// isSuperseded reports whether the record with this node's ID belongs to another process.
+// In that case, this process must not drain the record or mark it as left.
 func (m *Member) isSuperseded() bool {
 	return m.isNameReused() || errors.Is(m.Ready(), errSuperseded)
 }
 
-// awaitLeader calls propose until a leader has answered, wait has passed or ctx has
-// ended, and returns the last result.
+// awaitLeader calls propose until a leader responds, wait elapses or ctx is done. It
+// returns the last result.
 func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) error {
 	const pause = 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var err error
-	_ = ticks.Await(ctx, pause, func() bool { // at its end, err says more than ctx
+	_ = ticks.Await(ctx, pause, func() bool { // err is more informative than the context's error
 		err = propose()
 		return !errors.Is(err, errNoLeader)
 	})
 	return err
 }
 
-// ReportRebalance reports how far this node's part of a rebalance is. It gives up
-// soon: the next report says more.
+// ReportRebalance reports this node's rebalance progress to the leader. It uses a short
+// timeout, because the next report supersedes this one.
 func (m *Member) ReportRebalance(ctx context.Context, id string, t []*clusterv1.Transfer) error {
-	return m.proposeSoon(ctx, &clusterv1.Command{
+	return m.proposeWithTimeout(ctx, &clusterv1.Command{
 		Body: &clusterv1.Command_ReportRebalance{ReportRebalance: &clusterv1.ReportRebalance{Id: id, Transfers: t}}})
 }
 
-// proposeSoon is Propose within leaveTimeout. A refusal is an error.
-func (m *Member) proposeSoon(ctx context.Context, c *clusterv1.Command) error {
+// proposeWithTimeout calls Propose with a timeout of leaveTimeout, and converts a rejection
+// to an error.
+func (m *Member) proposeWithTimeout(ctx context.Context, c *clusterv1.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	result, err := m.Propose(ctx, c)
@@ -68,8 +71,8 @@ func (m *Member) proposeSoon(ctx context.Context, c *clusterv1.Command) error {
 	return err
 }
 
-// ReportLeft has the cluster note that this node has left on purpose. It returns
-// whether the cluster has.
+// ReportLeft asks the cluster to mark this node as left. It reports whether the leader
+// responded.
 func (m *Member) ReportLeft(ctx context.Context) bool {
 	if m.isSuperseded() {
 		return false
@@ -79,22 +82,24 @@ func (m *Member) ReportLeft(ctx context.Context) bool {
 	_, err := m.Propose(ctx, &clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: m.Self, Incarnation: m.Incarnation(), State: clusterv1.NodeState_NODE_STATE_LEFT, Reason: "stopped"}}})
 	if err != nil {
-		m.log.Debug("the cluster did not note that this node leaves", "node", m.Self, "err", err)
+		m.log.Debug("cannot report this node's departure to the cluster", "node", m.Self, "err", err)
 	}
 	return err == nil
 }
 
-// SayGoodbye reports that this node is gone on purpose, so that the others need not
-// find out. Then it waits, for leaveTimeout and until ctx ends at most, while this
-// node is one of an even number of voters: without its vote they may have no
-// majority, so the leader first takes it out. Of an odd number it stays a member, as
-// it may come back.
+// SayGoodbye tells the cluster that this node is shutting down, so that the failure
+// detector does not have to notice it.
+//
+// If this node is one of an even number of voters, the others might lose their quorum
+// without it. In that case the call waits for the leader to remove the node from the
+// voters, until leaveTimeout elapses or ctx is done. With an odd number of voters, the node
+// remains a voter, because it may be restarting.
 func (m *Member) SayGoodbye(ctx context.Context) {
 	if !m.registered.Load() {
 		return
 	}
 	if !m.ReportLeft(context.WithoutCancel(ctx)) {
-		m.log.Info("the cluster did not note that this node stops; it will find out", "node", m.Self)
+		m.log.Info("cannot report this node's shutdown to the cluster; the failure detector will detect it", "node", m.Self)
 		return
 	}
 	if m.Group == nil {
@@ -102,12 +107,12 @@ func (m *Member) SayGoodbye(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	const look = 50 * time.Millisecond
-	_ = ticks.Await(ctx, look, func() bool { return !m.isNeeded() }) // the others then find out
+	const pollInterval = 50 * time.Millisecond
+	_ = ticks.Await(ctx, pollInterval, func() bool { return !m.isOneOfEvenVoters() }) // on timeout, the node stops anyway
 }
 
-// isNeeded reports whether the voters, an even number, count on this one.
-func (m *Member) isNeeded() bool {
+// isOneOfEvenVoters reports whether this node is a voter and the number of voters is even.
+func (m *Member) isOneOfEvenVoters() bool {
 	servers, _, err := m.Group.Servers()
 	voters, voting := 0, false
 	for _, s := range servers {

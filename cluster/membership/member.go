@@ -21,59 +21,59 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Member is this node's part in its cluster: the peer port, the ring that it
-// knows, and the voters' group where it may be one of them. It is opened before
-// anything that asks where a session belongs, and closed after it.
+// Member manages this node's membership in its cluster. It owns the peer port, the node's
+// copy of the ring and, if the node may vote, its Raft member. It must be opened before any
+// component that places sessions, and closed after those components.
 type Member struct {
 	// Immutable after Open.
-	Self     string // its id
+	Self     string // this node's ID
 	Port     *peer.Port
 	Follower *placement.Follower
-	Group    *placement.Group // nil on a node that is no voter
+	Group    *placement.Group // nil if the node is not eligible to vote
 	cfg      Config
 	deps     Deps
 	fabric   *fabric.Fabric
 	log      *conditions.Log
 	leader   *Leader
-	record   *clusterv1.Node // but for its incarnation
-	peers    *http.Client    // to the peer ports of other nodes
-	server   *http.Server    // of this one
-	serving  sync.WaitGroup  // server
-	behind   chan struct{}   // of capacity 1, never closed: another node has a newer ring
+	record   *clusterv1.Node // this node's record, without the incarnation
+	peers    *http.Client    // client for the peer ports of other nodes
+	server   *http.Server    // server on this node's peer port
+	serving  sync.WaitGroup  // tracks the server's goroutine
+	behind   chan struct{}   // capacity 1; signals that another node has a newer ring; never closed
 
 	entering sync.Mutex // held by Enter until the node is in the ring
-	rejoins  bool       // guarded by entering: the node was removed, and has a new token
+	rejoins  bool       // guarded by entering; the node was removed and has a new join token
 
-	heard        atomic.Bool            // another node hears this start over NATS
-	joined       atomic.Pointer[string] // cluster id, once a seed let the node in
-	registered   atomic.Bool            // this start is in the ring
-	registeredAt atomic.Uint64          // modify_index of the ring since then
-	proposed     atomic.Uint64          // the last incarnation that this process has asked the ring for
-	accepted     atomic.Uint64          // the last incarnation that the ring has accepted from this process
-	joinedMs     atomic.Int64           // when this data directory became a member, as in joinTime; 0 if unknown
-	wasGone      atomic.Bool            // another node reported the previous start as down or left, and this one is not registered yet
-	barred       atomic.Bool            // the cluster does not let this node in again: it was removed
-	abandoned    atomic.Bool            // all nodes stop together
-	left         atomic.Bool            // the node has said goodbye: no more heartbeats
-	outside      atomic.Pointer[error]  // why the node is not in its cluster yet; nil: it is, or the reason is not known
-	apart        atomic.Pointer[error]  // why this start is taken to be on another NATS than the others; nil: it is not
-	usage        usage
+	natsVerified      atomic.Bool            // another node has reached this process over NATS
+	joined            atomic.Pointer[string] // the cluster ID, once a seed has accepted the join
+	registered        atomic.Bool            // this incarnation is in the ring
+	registeredAt      atomic.Uint64          // modify_index at which it was registered
+	proposed          atomic.Uint64          // the last incarnation that this process tried to register
+	accepted          atomic.Uint64          // the last incarnation that this process registered successfully
+	joinedMs          atomic.Int64           // when this data directory became a member, as in joinTime; 0 if unknown
+	wasGone           atomic.Bool            // the previous incarnation was reported as down or left; cleared on registration
+	rejectedAsRemoved atomic.Bool            // the cluster rejected the registration because the node was removed
+	abandoned         atomic.Bool            // all nodes are stopping together
+	left              atomic.Bool            // the node has left and sends no more heartbeats
+	joinErr           atomic.Pointer[error]  // why the node is not in the cluster yet; nil if it is or no attempt has failed
+	natsCheckErr      atomic.Pointer[error]  // why the node appears to use a different NATS system; nil if it does not
+	usage             usage
 
 	mu      sync.Mutex
 	id      Identity          // guarded by mu
-	attempt string            // guarded by mu: see currentAttempt
-	hints   map[string]string // guarded by mu: peer addresses of voters while there is no ring yet
+	attempt string            // guarded by mu; see currentAttempt
+	hints   map[string]string // guarded by mu; peer addresses of voters, used until the ring arrives
 }
 
-// Open opens the node's part in the cluster with what is on its disk. What fails
-// leaves nothing open.
+// Open creates the Member from the state in the node's data directory. If it fails, it
+// releases everything that it had opened.
 func Open(ctx context.Context, cfg Config, s *Standing, deps Deps) (m *Member, err error) {
 	m = &Member{Self: cfg.Record.GetId(), cfg: cfg, deps: deps, fabric: deps.Fabric, log: deps.Log, leader: deps.Leader, rejoins: s.removed,
 		record: proto.CloneOf(cfg.Record), behind: make(chan struct{}, 1), hints: make(map[string]string)}
 	if m.id, err = BeginStart(cfg.DataDir, m.Self); err != nil {
 		return nil, err
 	}
-	var opened []func() // to be undone when a later step fails
+	var opened []func() // cleanup functions to run if a later step fails
 	defer func() {
 		if err != nil {
 			for _, undo := range slices.Backward(opened) {
@@ -108,7 +108,7 @@ func Open(ctx context.Context, cfg Config, s *Standing, deps Deps) (m *Member, e
 		return nil, err
 	}
 	if len(m.Others()) > 0 {
-		m.apart.Store(&ErrUnheard) // until Enter has asked them
+		m.natsCheckErr.Store(&ErrUnheard) // until Enter has run the NATS check
 	}
 	m.openPeerAPI()
 	return m, nil
@@ -127,28 +127,29 @@ func (m *Member) openPort() (*peer.Port, error) {
 	return peer.Open(c, deps)
 }
 
-// openFollower opens the ring that the node last knew, to be followed.
+// openFollower opens the Follower with the last ring that the node saved.
 func openFollower(cfg Config, log *conditions.Log) (*placement.Follower, error) {
 	return placement.OpenFollower(placement.FollowerConfig{Path: filepath.Join(cfg.DataDir, "ring", "last.pb"), NodeID: cfg.Record.GetId(), Conditions: log})
 }
 
-// openGroup starts this voter with what is on its disk. Its first view comes
-// before Leader knows the group, so that view is not broadcast.
+// openGroup starts the node's Raft member from the data on disk. The first view arrives
+// before the group is stored in Leader, so that view is not broadcast.
 func (m *Member) openGroup(ctx context.Context) error {
 	c, timeout := placement.DefaultConfig(), m.cfg.LeaderTimeout
 	c.NodeID, c.DataDir, c.BootstrapExpect = m.Self, filepath.Join(m.cfg.DataDir, RaftDir), m.cfg.BootstrapExpect
 	c.Autopilot.Voters = m.cfg.Voters
 	c.Peers = m.lastVoters()
 	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
-	// Followers learn of a commit from the broadcast ring, mostly at once: raft's own
-	// way is for when NATS is away, and costs messages all day.
+	// Followers usually see a commit immediately through the ring broadcast. Raft's commit
+	// notifications only matter while NATS is down, so use a long interval to reduce idle
+	// traffic.
 	c.CommitTimeout = min(timeout, placement.DefaultHeartbeatTimeout)
-	// Shorter than others wait before they elect another leader. It also says how
-	// far apart the leader's heartbeats may be.
+	// The lease must be shorter than the time after which followers elect a new leader. It
+	// also determines the interval between the leader's heartbeats.
 	c.LeaseTimeout = timeout * 4 / 5
 	c.Autopilot.MaxSilence = max(c.Autopilot.MaxSilence, timeout)
 	group, err := placement.Open(ctx, c, placement.Deps{
-		Layer: m.Port.Layer(peer.Raft), Conditions: m.log, OnView: m.takeView,
+		Layer: m.Port.Layer(peer.Raft), Conditions: m.log, OnView: m.handleView,
 		OnLeader: func(leading bool, leader string) {
 			if m.deps.OnLeader != nil {
 				m.deps.OnLeader(leader)
@@ -163,12 +164,12 @@ func (m *Member) openGroup(ctx context.Context) error {
 	}
 	m.Group = group
 	m.leader.group.Store(group)
-	m.takeView(group.View())
+	m.handleView(group.View())
 	return nil
 }
 
-// lastVoters are the voters that the log of this one may not have yet: this node,
-// and the others as its last ring has them.
+// lastVoters returns this node and the eligible voters in the last saved ring. Their
+// addresses may not be in this node's Raft log yet.
 func (m *Member) lastVoters() []placement.Voter {
 	voters := []placement.Voter{m.voter()}
 	for _, n := range m.View().State.GetNodes() {
@@ -179,23 +180,24 @@ func (m *Member) lastVoters() []placement.Voter {
 	return voters
 }
 
-// voter is this node as one that votes.
+// voter returns this node's ID and peer address as a placement.Voter.
 func (m *Member) voter() placement.Voter {
 	return placement.Voter{ID: m.Self, Addr: m.record.GetPeerAddr()}
 }
 
-// View is the ring that this node goes by.
+// View returns this node's current ring.
 func (m *Member) View() *ring.View { return m.Follower.View() }
 
-// Changed is closed by the next change of the ring. Take it before View.
+// Changed returns a channel that is closed on the next change of the ring. Call it before
+// View, so that no change is missed.
 func (m *Member) Changed() <-chan struct{} { return m.Follower.Changed() }
 
-// Others are the other nodes that the ring has.
+// Others returns the IDs of all other nodes in the ring.
 func (m *Member) Others() []string {
 	return slices.DeleteFunc(ring.NodeIDs(m.View()), func(id string) bool { return id == m.Self })
 }
 
-// ClusterID is the cluster's id, "" while the node has none.
+// ClusterID returns the cluster ID, or "" if the node has not joined a cluster yet.
 func (m *Member) ClusterID() string {
 	if id := m.View().State.GetClusterId(); id != "" {
 		return id
@@ -206,13 +208,13 @@ func (m *Member) ClusterID() string {
 	return ""
 }
 
-// Outside returns why the node is not in its cluster yet; nil: it is, or the reason
-// is not known.
-func (m *Member) Outside() error { return load(&m.outside) }
+// Outside returns the reason why the node is not in the cluster yet. It returns nil if the
+// node is in the cluster or no attempt has failed.
+func (m *Member) Outside() error { return load(&m.joinErr) }
 
-// Apart returns why this start is taken to be on another NATS than the others; nil:
-// it is not.
-func (m *Member) Apart() error { return load(&m.apart) }
+// Apart returns an error if this node appears to use a different NATS system from the other
+// nodes, or if that has not been checked yet.
+func (m *Member) Apart() error { return load(&m.natsCheckErr) }
 
 func load(p *atomic.Pointer[error]) error {
 	if err := p.Load(); err != nil {
@@ -221,53 +223,54 @@ func load(p *atomic.Pointer[error]) error {
 	return nil
 }
 
-// IsRegistered reports whether this start is in the ring, as the answer to its
-// registration said.
+// IsRegistered reports whether the registration of this incarnation has been confirmed.
 func (m *Member) IsRegistered() bool { return m.registered.Load() }
 
-// isInRing reports whether this start is in the ring. The answer to its
-// registration may be lost, as with the leader: then the ring shows it. A node that
-// did not know would send no heartbeats, take itself for another process, and stop.
+// isInRing reports whether this incarnation is in the ring. It also checks the ring itself,
+// because the response to a registration can be lost, for example if the leader fails.
+// Without that check, the node would send no heartbeats, mistake its own record for that of
+// another process, and stop.
 func (m *Member) isInRing() bool {
 	if m.registered.Load() {
-		return !m.isNameReused() // heartbeats would count for the node that has the id now
+		return !m.isNameReused() // otherwise the heartbeats would be credited to the node that now has the ID
 	}
 	own, ours := m.View().Node(m.Self), m.Record()
 	if m.proposed.Load() != ours.GetIncarnation() || !isRecordOf(own, ours) || own.GetAdminUrl() != ours.GetAdminUrl() ||
 		own.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
 		return false
 	}
-	m.log.Info("in the ring, as the ring says: the answer to the registration was lost", "node", m.Self, "incarnation", own.GetIncarnation())
+	m.log.Info("registration confirmed by the ring after its response was lost", "node", m.Self, "incarnation", own.GetIncarnation())
 	m.registered.Store(true)
 	return true
 }
 
-// IsEvicted reports whether the ring has this start of the node as down, until
-// it has registered anew.
+// IsEvicted reports whether the ring marks this incarnation as down. It becomes false once
+// the node registers again.
 func (m *Member) IsEvicted() bool { return IsDown(m.View().Node(m.Self), m.Incarnation()) }
 
-// Record is what this node says of itself.
+// Record returns a copy of this node's record with the current incarnation.
 func (m *Member) Record() *clusterv1.Node {
 	record := proto.CloneOf(m.record)
 	record.Incarnation = m.Incarnation()
 	return record
 }
 
-// Incarnation is the number of this start.
+// Incarnation returns the node's current incarnation.
 func (m *Member) Incarnation() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.id.Incarnation
 }
 
-// beginIncarnation counts another start of this process, behind last: the cluster
-// has declared this one dead, or knows of last from a disk that is gone.
+// beginIncarnation gives this process a new incarnation that is greater than last. It is
+// called if the cluster has evicted the current incarnation, or has recorded an incarnation
+// from a lost disk.
 func (m *Member) beginIncarnation(last uint64) error {
 	m.mu.Lock()
 	id, err := m.id.Next(m.cfg.DataDir, last)
 	if err == nil {
 		m.id = id
-		m.Port.SetIncarnation(id.Incarnation) // probes of the new record must find it
+		m.Port.SetIncarnation(id.Incarnation) // probes for the new incarnation must succeed
 		m.registered.Store(false)
 	}
 	m.mu.Unlock()
@@ -277,8 +280,8 @@ func (m *Member) beginIncarnation(last uint64) error {
 	return err
 }
 
-// spendToken notes the join token of a start that is in the ring.
-func (m *Member) spendToken() error {
+// markTokenUsed saves a digest of the join token after the node has registered.
+func (m *Member) markTokenUsed() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.isNewToken() {
@@ -293,25 +296,27 @@ func (m *Member) spendToken() error {
 	return nil
 }
 
-// isNewToken reports whether the join token is another one than the node was in
-// the ring with. mu is held.
+// isNewToken reports whether a join token is configured and differs from the token with
+// which the node last registered. The caller must hold mu.
 func (m *Member) isNewToken() bool {
 	return m.cfg.JoinToken != "" && digest(m.cfg.JoinToken) != m.id.Token
 }
 
-// How long Close waits for the cluster. Each wait has a part of the time of Close, or the
-// last one would have none where no quorum answers.
+// Timeouts for the steps of Close. Each step has its own timeout, so that a step that
+// blocks without a quorum does not use up the time of later steps.
 const (
 	handOverWait = 1500 * time.Millisecond
 	callsWait    = 1500 * time.Millisecond
 	abandonWait  = 50 * time.Millisecond
 )
 
-// Abandon has Close wait for no other node, as all of them stop together.
+// Abandon makes Close skip waiting for other nodes. Call it when all nodes are stopping
+// together.
 func (m *Member) Abandon() { m.abandoned.Store(true) }
 
-// Close ends the node's part in the cluster. A leader hands over first, so that
-// the others need not miss it.
+// Close shuts down the Raft member, the Follower and the peer port. If this node is the
+// leader, it first transfers leadership so that the other voters do not have to wait for an
+// election timeout.
 func (m *Member) Close(ctx context.Context) error {
 	wait := callsWait
 	if m.abandoned.Load() {
@@ -319,7 +324,7 @@ func (m *Member) Close(ctx context.Context) error {
 	} else if m.leader.IsHere() {
 		handOver, cancel := context.WithTimeout(ctx, handOverWait)
 		if err := m.Group.TransferLeadership(handOver, ""); err != nil {
-			m.log.Info("leadership not handed over", "node", m.Self, "err", err)
+			m.log.Info("cannot transfer leadership before shutdown", "node", m.Self, "err", err)
 		}
 		cancel()
 	}

@@ -24,46 +24,47 @@ import (
 	"hawser/proto/textfile"
 )
 
-// NATSGroup keeps the NATS servers inside the nodes the same as the members of
-// the ring: the node that leads takes out those of others. Each server that
-// counts without a member uses up a failure that the cluster could survive.
+// NATSGroup keeps the set of embedded NATS servers consistent with the members of the ring.
+// The leader expels servers whose nodes are not members. Such a server still counts toward
+// the JetStream quorum, which reduces the number of failures that the cluster can tolerate.
 type NATSGroup struct {
 	// Immutable after NewNATSGroup.
 	member  *Member
 	fabric  *fabric.Fabric
 	streams func() []Stream
-	file    string // of former
+	file    string // path of the file that stores former
 
 	// Owned by Run.
-	before []string // members at the last look
+	before []string // cluster members at the previous check
 
 	mu      sync.Mutex
-	former  map[string]bool    // guarded by mu; nodes that the ring forgot, and whose servers count; on disk for another start
-	leaving map[string]*leaver // guarded by mu; by id in NATS; empty while another node leads
+	former  map[string]bool          // guarded by mu; removed nodes whose servers are still in the group; saved to disk
+	orphans map[string]*orphanServer // guarded by mu; keyed by NATS peer ID; empty unless this node is the leader
 }
 
-// Stream is one of hawser's own, with its copies.
+// Stream describes one of hawser's JetStream streams and its replicas.
 type Stream struct {
 	Name   string
 	Copies streams.Copies
-	Err    error // why it cannot be used
+	Err    error // why the stream is unavailable; nil if it is available
 }
 
-// leaver is a server that counts, and whose node is no member.
-type leaver struct {
-	since   time.Time // as this node knows
-	asked   bool      // an operator removed the node: there is nothing to wait for
-	ours    bool      // it was heard, and is of no other cluster
-	abandon bool
-	reason  string // why it still counts
+// orphanServer is a NATS server that is in the JetStream group although its node is not a
+// cluster member.
+type orphanServer struct {
+	since             time.Time // when this node first noticed the server
+	removedByOperator bool      // an operator removed the node, so no grace period applies
+	ours              bool      // the server has been seen and does not belong to another cluster
+	abandon           bool
+	reason            string // why the server has not been expelled yet
 }
 
-// NewNATSGroup makes the group of a member; streams answers from memory.
+// NewNATSGroup returns the NATSGroup of a member. The streams function must not block.
 func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
 	g := &NATSGroup{member: m, fabric: m.fabric, streams: streams, file: filepath.Join(m.cfg.DataDir, "ring", "removed.json"),
-		before: ring.NodeIDs(m.View()), former: make(map[string]bool), leaving: make(map[string]*leaver)}
+		before: ring.NodeIDs(m.View()), former: make(map[string]bool), orphans: make(map[string]*orphanServer)}
 	var former []string
-	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // without it an operator has to help
+	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // if the file is unreadable, an operator must remove the nodes again
 		for _, id := range former {
 			g.former[id] = true
 		}
@@ -71,53 +72,54 @@ func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
 	return g
 }
 
-// Times of Run.
+// Intervals and grace periods of Run.
 const (
-	expelLook = 2 * time.Second
-	// formerFor is how long a server counts after the ring forgot its node: a
-	// backup that is restored forgets nodes for a moment.
-	formerFor = 15 * time.Second
-	// silentFor and livingFor are how long a server may count whose node never was
-	// a member: silentFor when it is down, livingFor when it is up, as its node may
-	// be about to join. Only an older program with a wrong join token gets there:
-	// newer ones keep their server off until they have joined.
-	silentFor = 30 * time.Second
-	livingFor = 2 * time.Minute
+	expelInterval = 2 * time.Second
+	// removedGrace is how long a server stays in the group after its node disappears from
+	// the ring. Restoring a backup can make nodes disappear briefly.
+	removedGrace = 15 * time.Second
+	// downGrace and upGrace apply to a server whose node was never a member, depending on
+	// whether the server is down or up. A running server gets more time, because its node
+	// may be about to join. This only happens if an older version starts with an invalid
+	// join token. Newer versions start their server only once the cluster has accepted the
+	// token.
+	downGrace = 30 * time.Second
+	upGrace   = 2 * time.Minute
 )
 
-// Run remembers the nodes that the ring forgets, and takes their servers
-// out while this node leads, until ctx ends.
+// Run tracks the nodes that are removed from the ring and, while this node is the leader,
+// expels their NATS servers. It returns when ctx is done.
 func (g *NATSGroup) Run(ctx context.Context) {
-	for now := range ticks.Each(ctx, expelLook) {
+	for now := range ticks.Each(ctx, expelInterval) {
 		g.fabric.BelongTo(g.member.ClusterID())
 		ids := ring.NodeIDs(g.member.View())
-		g.remember(ids)
+		g.trackRemoved(ids)
 		if !g.member.leader.IsHere() {
-			g.forget()
+			g.clearOrphans()
 			continue
 		}
-		for _, s := range g.due(ids, now) {
+		for _, s := range g.dueForExpulsion(ids, now) {
 			g.expel(ctx, s)
 		}
 	}
 }
 
-// forget leaves all to another leader, which looks for itself.
-func (g *NATSGroup) forget() {
+// clearOrphans discards the tracked servers, because only the leader expels servers.
+func (g *NATSGroup) clearOrphans() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	clear(g.leaving)
+	clear(g.orphans)
 }
 
-// remember keeps the nodes that the ring has forgotten since the last look,
-// until their servers do not count any more. Each node does, as any may lead
-// next.
-func (g *NATSGroup) remember(ids []string) {
+// trackRemoved records the nodes that have been removed from the ring, and keeps them until
+// their servers have left the group. Every node does this, because any node may become the
+// leader.
+func (g *NATSGroup) trackRemoved(ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	gone := slices.DeleteFunc(append(slices.Collect(maps.Keys(g.former)), g.before...), func(id string) bool { return slices.Contains(ids, id) })
 	former := make(map[string]bool)
-	if len(gone) > 0 { // mostly none is, and NATS need not be asked
+	if len(gone) > 0 { // usually empty, which avoids querying NATS
 		group := g.fabric.Group(gone)
 		if group == nil {
 			return
@@ -138,13 +140,13 @@ func (g *NATSGroup) remember(ids []string) {
 		err = textfile.Replace(g.file, text)
 	}
 	if err != nil {
-		g.member.log.Warn("removed nodes cannot be written down; should all nodes restart now, remove them once more", "nodes", former, "err", err)
+		g.member.log.Warn("cannot save the list of removed nodes; if all nodes restart now, remove those nodes again", "nodes", former, "err", err)
 	}
 }
 
-// due are the servers that are to go now. Those of other clusters, and those
-// without a known node, are left alone.
-func (g *NATSGroup) due(ids []string, now time.Time) (due []embedded.GroupServer) {
+// dueForExpulsion returns the servers that should be expelled now. It skips servers that
+// belong to another cluster or cannot be identified.
+func (g *NATSGroup) dueForExpulsion(ids []string, now time.Time) (due []embedded.GroupServer) {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -154,59 +156,60 @@ func (g *NATSGroup) due(ids []string, now time.Time) (due []embedded.GroupServer
 	if group == nil {
 		return nil
 	}
-	still := make(map[string]*leaver)
+	still := make(map[string]*orphanServer)
 	for _, s := range group.Servers {
 		if slices.Contains(ids, s.Node) {
 			continue
 		}
-		l := g.leaving[s.Peer]
+		l := g.orphans[s.Peer]
 		if l == nil {
-			l = &leaver{since: now, reason: "its node is no member"}
+			l = &orphanServer{since: now, reason: "its node is not a cluster member"}
 		}
 		l.ours = l.ours || s.Ours
 		still[s.Peer] = l
-		if l.asked || now.Sub(l.since) >= g.patience(l, s) {
+		if l.removedByOperator || now.Sub(l.since) >= g.gracePeriod(l, s) {
 			due = append(due, s)
 		}
 	}
-	g.leaving = still
+	g.orphans = still
 	return due
 }
 
-// never is for servers that an operator has to judge.
+// never is the grace period of a server that only an operator may expel.
 const never = time.Duration(math.MaxInt64)
 
-// patience is how long a server may count without a member behind it. mu is held.
-func (g *NATSGroup) patience(l *leaver, s embedded.GroupServer) time.Duration {
+// gracePeriod returns how long a server may stay in the group although its node is not a
+// member. The caller must hold mu.
+func (g *NATSGroup) gracePeriod(l *orphanServer, s embedded.GroupServer) time.Duration {
 	switch {
 	case g.former[s.Node]:
-		return formerFor
+		return removedGrace
 	case !l.ours:
 		return never
 	case s.Up:
-		return livingFor
+		return upGrace
 	}
-	return silentFor
+	return downGrace
 }
 
-// expelTry bounds one try to take a server out.
-const expelTry = 20 * time.Second
+// expelTimeout limits one attempt to expel a server.
+const expelTimeout = 20 * time.Second
 
 func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
-	ctx, cancel := context.WithTimeout(ctx, expelTry)
+	ctx, cancel := context.WithTimeout(ctx, expelTimeout)
 	defer cancel()
 	if !g.isGone(ctx, s.Node) {
 		return
 	}
 	g.mu.Lock()
-	l := g.leaving[s.Peer]
+	l := g.orphans[s.Peer]
 	abandon := l != nil && l.abandon
 	g.mu.Unlock()
 	g.logExpulsion(s, g.fabric.Expel(ctx, s.Node, embedded.Expulsion{Peer: s.Peer, Abandon: abandon}))
 }
 
-// isGone asks the voters once more: this node may have been replaced as their
-// leader, and not know that the node has joined.
+// isGone confirms with a linearizable read that a node is not a member. This node may have
+// lost leadership and missed the node's join.
 func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 	if g.member.Group == nil {
 		return false
@@ -215,20 +218,21 @@ func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 	return err == nil && view.Node(id) == nil
 }
 
-// logExpulsion logs what became of a server, once for each reason.
+// logExpulsion logs the result of an attempt to expel a server. Repeated failures with the
+// same reason are logged only once.
 func (g *NATSGroup) logExpulsion(s embedded.GroupServer, err error) {
 	name := cmp.Or(s.Node, s.Peer)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	l := g.leaving[s.Peer]
+	l := g.orphans[s.Peer]
 	if err == nil {
-		delete(g.leaving, s.Peer)
-		g.member.log.Info("the NATS server of a node that is no member does not count any more", "node", name)
+		delete(g.orphans, s.Peer)
+		g.member.log.Info("expelled the NATS server of a node that is not a cluster member", "node", name)
 		return
 	}
 	if l != nil && l.reason != err.Error() {
 		l.reason = err.Error()
-		g.member.log.Warn("the NATS server of a node that is no member still counts; trying on", "node", name, "err", err)
+		g.member.log.Warn("cannot expel the NATS server of a node that is not a cluster member; retrying", "node", name, "err", err)
 	}
 }
 
@@ -239,7 +243,7 @@ func (g *NATSGroup) State() *api.NATS {
 	former := slices.Collect(maps.Keys(g.former))
 	g.mu.Unlock()
 	state := &api.NATS{Servers: []api.NATSServer{}, Streams: []api.NATSStream{}}
-	spare := -1 // not known
+	spare := -1 // unknown
 	if group := g.fabric.Group(slices.Concat(ids, former)); group != nil {
 		state.Leader, state.Quorum, spare = group.Leader, group.Quorum, group.Spare()
 		for _, s := range group.Servers {
@@ -264,16 +268,17 @@ func (g *NATSGroup) server(s embedded.GroupServer, ids []string) api.NATSServer 
 	if !server.Member {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if l := g.leaving[s.Peer]; l != nil {
+		if l := g.orphans[s.Peer]; l != nil {
 			server.Reason = l.reason
 		}
 	}
 	return server
 }
 
-// peer is the id in NATS of a server that counts, by that or by its node; "" none
-// does. After a restart NATS does not know the names of servers that are down.
-func (g *NATSGroup) peer(node string) string {
+// peerID returns the NATS peer ID of a server in the group, or "" if there is no such
+// server. node may be a node ID or a peer ID, because after a restart NATS does not have
+// the names of servers that are down.
+func (g *NATSGroup) peerID(node string) string {
 	if group := g.fabric.Group([]string{node}); group != nil {
 		for _, s := range group.Servers {
 			if s.Peer == node || s.Peer == embedded.PeerID(node) {
@@ -285,7 +290,7 @@ func (g *NATSGroup) peer(node string) string {
 }
 
 // Counts implements admin.Servers.
-func (g *NATSGroup) Counts(node string) bool { return g.peer(node) != "" }
+func (g *NATSGroup) Counts(node string) bool { return g.peerID(node) != "" }
 
 // Free implements admin.Servers.
 func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) error {
@@ -296,22 +301,22 @@ func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) er
 	case err == nil:
 		return nil
 	case errors.As(err, &stays) && stays.Loses:
-		return api.Errorf(api.ReasonConflict, "%v; or say that they may be lost (abandon)", err)
+		return api.Errorf(api.ReasonConflict, "%v; or accept the data loss with the abandon option", err)
 	case errors.As(err, &stays) && !stays.Soon:
 		return api.Errorf(api.ReasonConflict, "%v", err)
 	case dry:
 		return nil
 	}
-	return api.Errorf(api.ReasonUnavailable, "nothing was removed yet: %v: ask again in a moment", err)
+	return api.Errorf(api.ReasonUnavailable, "nothing has been removed yet: %v; retry shortly", err)
 }
 
 // Expel implements admin.Servers.
 func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pending string) {
-	g.due(ring.NodeIDs(g.member.View()), time.Now()) // it is no member from now on
-	peer := g.peer(node)
+	g.dueForExpulsion(ring.NodeIDs(g.member.View()), time.Now()) // start tracking the server of the removed node
+	peer := g.peerID(node)
 	g.mu.Lock()
-	if l := g.leaving[peer]; l != nil {
-		l.asked, l.abandon = true, l.abandon || abandon
+	if l := g.orphans[peer]; l != nil {
+		l.removedByOperator, l.abandon = true, l.abandon || abandon
 	}
 	g.mu.Unlock()
 	if err := g.tryExpel(ctx, node, embedded.Expulsion{Abandon: abandon, Peer: peer}); err != nil {
@@ -320,8 +325,8 @@ func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pendi
 	return ""
 }
 
-// tryExpel has the fabric try until it is done, cannot be done soon, or ctx ends. It
-// returns why it is not done.
+// tryExpel retries an expulsion until it succeeds, fails permanently or ctx is done. It
+// returns the last error.
 func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Expulsion) error {
 	const pause = 300 * time.Millisecond
 	var last error
@@ -331,7 +336,7 @@ func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Expu
 		if err == nil || how.DryRun || errors.As(err, &stays) && !stays.Soon {
 			return err
 		}
-		if ctx.Err() == nil || last == nil { // else it says that the time is over
+		if ctx.Err() == nil || last == nil { // prefer the earlier error to a context error
 			last = err
 		}
 		if !ticks.Sleep(ctx, pause) {
@@ -340,8 +345,8 @@ func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Expu
 	}
 }
 
-// nodeOf is the node of a server that NATS names by its id, as it does those that
-// have not run since the stream's leader started.
+// nodeOf returns the node ID for a server name from NATS. NATS reports only the peer ID of
+// a server that has not run since the stream's leader started.
 func nodeOf(server string, ids []string) string {
 	for _, id := range ids {
 		if strings.Contains(server, "(peerID: "+embedded.PeerID(id)+")") {

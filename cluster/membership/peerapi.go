@@ -19,30 +19,30 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// What nodes ask of each other on the peer port, over HTTP/1.1 with protobuf
-// bodies. A node is known by its certificate, so no token travels.
+// The peer API uses HTTP/1.1 with protobuf bodies on the peer port. Nodes are authenticated
+// by their certificates, so requests carry no token.
 //
-//	POST /propose        a Command that a node may give about itself → Result
-//	GET  /ring?from=&wait=  RingUpdate, as soon as there is one newer than from
-//	GET  /hears          whether this node hears the one that asks over NATS
+//	POST /propose           submits a Command about the calling node and returns a Result
+//	GET  /ring?from=&wait=  returns a RingUpdate as soon as the ring is newer than from
+//	GET  /hears             reports whether this node can reach the caller over NATS
 const (
 	pathPropose = "/propose"
 	pathRing    = "/ring"
 	pathHears   = "/hears"
 
-	headerLeader      = "Hawser-Leader"      // of an answer 421: the leader, as far as is known
-	headerIncarnation = "Hawser-Incarnation" // of a request: the start that asks; absent before 0.2
-	headerJoined      = "Hawser-Joined"      // of a request: the joinTime of the node; absent from older nodes
+	headerLeader      = "Hawser-Leader"      // in a 421 response: the leader, if known
+	headerIncarnation = "Hawser-Incarnation" // in a request: the caller's incarnation; not sent before version 0.2
+	headerJoined      = "Hawser-Joined"      // in a request: the caller's joinTime; not sent by older versions
 
-	maxPeerBody = 8 << 20 // bytes; a state of 10,000 nodes is 3 MB
+	maxPeerBody = 8 << 20 // in bytes; a state with 10,000 nodes is 3 MB
 	maxRingWait = 30 * time.Second
 )
 
-// peerNode is the key of the node behind a request.
+// peerNode is the context key for the ID of the calling node.
 type peerNode struct{}
 
-// openPeerAPI begins to serve what other nodes ask, and makes the client that asks
-// them.
+// openPeerAPI starts the peer API server and creates the client for the peer APIs of other
+// nodes.
 func (m *Member) openPeerAPI() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+pathPropose, m.servePropose)
@@ -61,29 +61,30 @@ func (m *Member) openPeerAPI() {
 	layer := m.Port.Layer(peer.Admin)
 	m.peers = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 2, IdleConnTimeout: time.Minute, ResponseHeaderTimeout: maxRingWait + 5*time.Second,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return m.dialPeer(ctx, layer, address) }}}
-	m.serving.Go(func() { _ = m.server.Serve(layer) }) // until Close
+	m.serving.Go(func() { _ = m.server.Serve(layer) }) // runs until Close
 }
 
-func askingNode(r *http.Request) string {
+func callingNode(r *http.Request) string {
 	node, _ := r.Context().Value(peerNode{}).(string)
 	return node
 }
 
-// servePropose has the group agree on a command of another node about itself.
+// servePropose proposes a command on behalf of the calling node. The command must concern
+// only that node.
 func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
-	node := askingNode(r)
+	node := callingNode(r)
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxPeerBody))
 	command := new(clusterv1.Command)
 	if err != nil || proto.Unmarshal(body, command) != nil {
-		http.Error(w, "want a Command in protobuf", http.StatusBadRequest)
+		http.Error(w, "the request body must be a protobuf Command", http.StatusBadRequest)
 		return
 	}
-	if !isAbout(command, node) {
-		http.Error(w, "a node may only speak about itself", http.StatusForbidden)
+	if !mayPropose(command, node) {
+		http.Error(w, "a node may only submit commands about itself", http.StatusForbidden)
 		return
 	}
-	if command.GetRegisterNode() == nil && isOver(m.View().Node(node), r.Header.Get(headerIncarnation)) {
-		http.Error(w, "the node has started again since: this request came late", http.StatusConflict)
+	if command.GetRegisterNode() == nil && isStaleIncarnation(m.View().Node(node), r.Header.Get(headerIncarnation)) {
+		http.Error(w, "the request is from an earlier incarnation of the node", http.StatusConflict)
 		return
 	}
 	command.Actor = "node:" + node
@@ -105,26 +106,28 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 	case errors.As(err, &notLeader):
 		w.Header().Set(headerLeader, notLeader.Leader)
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
-	default: // the same command again is safe
+	default: // the caller can safely retry the command
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
 }
 
-// isOver reports whether a start of a node has a successor in the ring. What it asked for
-// may lie in a connection for as long as a network is cut, and must not befall the next.
-func isOver(record *clusterv1.Node, incarnation string) bool {
+// isStaleIncarnation reports whether the ring has a later incarnation of the calling node.
+// A network partition can delay a request indefinitely, and the request must not affect the
+// node's next incarnation.
+func isStaleIncarnation(record *clusterv1.Node, incarnation string) bool {
 	start, err := strconv.ParseUint(incarnation, 10, 64)
 	return err == nil && start < record.GetIncarnation()
 }
 
-// wasRemoved reports whether a node that registers was removed and has to join again:
-// the ring has a successor under its id, or lacks the id although the node is not one of
-// the founders. joined is the value of headerJoined. Only the leader can decide.
+// wasRemoved reports whether a registering node has been removed and must join again. That
+// is the case if a successor has taken its ID, or if it is neither in the ring nor in the
+// Raft configuration. joined is the value of headerJoined. The result can only be true on
+// the leader.
 func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined string) bool {
 	node := asked.GetId()
 	view, _, err := m.Group.Read(ctx, placement.Linearizable)
 	if err != nil {
-		return false // without a leader the proposal says so
+		return false // the proposal will report that this node is not the leader
 	}
 	if record := view.Node(node); record != nil {
 		joinedMs, err := strconv.ParseInt(joined, 10, 64)
@@ -134,17 +137,18 @@ func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined s
 	return err == nil && !slices.ContainsFunc(servers, func(s placement.Server) bool { return s.ID == node })
 }
 
-// serveRing answers with the ring, at once or when there is a newer one.
+// serveRing responds with the ring. It waits for a newer ring if the caller is up to date
+// and has requested a wait.
 func (m *Member) serveRing(w http.ResponseWriter, r *http.Request) {
 	from, err := strconv.ParseUint(cmp.Or(r.FormValue("from"), "0"), 10, 64)
 	wait, waitErr := time.ParseDuration(cmp.Or(r.FormValue("wait"), "0s"))
 	if err != nil || waitErr != nil {
-		http.Error(w, "want from=<modify_index> and wait=<duration>", http.StatusBadRequest)
+		http.Error(w, "invalid query: expected from=<modify_index> and wait=<duration>", http.StatusBadRequest)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), min(wait, maxRingWait))
 	defer cancel()
-	_, _ = m.Follower.Wait(ctx, from) // after the time is over, the answer is what there is
+	_, _ = m.Follower.Wait(ctx, from) // on timeout, respond with the current ring
 	writeProto(w, m.Follower.Update(from))
 }
 
@@ -155,5 +159,5 @@ func writeProto(w http.ResponseWriter, m proto.Message) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-protobuf")
-	_, _ = w.Write(b) // a peer that has gone asks again
+	_, _ = w.Write(b) // the requester retries if the write fails
 }

@@ -11,11 +11,11 @@ import (
 func TestIsOver(t *testing.T) {
 	record := &clusterv1.Node{Id: "n1", Incarnation: 3}
 	for incarnation, want := range map[string]bool{"2": true, "3": false, "4": false, "": false, "x": false} {
-		if got := isOver(record, incarnation); got != want {
+		if got := isStaleIncarnation(record, incarnation); got != want {
 			t.Errorf("start %q: got %v, want %v", incarnation, got, want)
 		}
 	}
-	if isOver(nil, "1") {
+	if isStaleIncarnation(nil, "1") {
 		t.Error("a node that is not in the ring yet: got true")
 	}
 }

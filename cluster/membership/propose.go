@@ -19,32 +19,32 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// askTimeout bounds one question to one node.
-const askTimeout = 5 * time.Second
+// requestTimeout is the timeout for one request to another node.
+const requestTimeout = 5 * time.Second
 
-// errNoLeader is Propose's when no node that it could ask leads.
-var errNoLeader = errors.New("node: no node that leads could be reached")
+// errNoLeader is returned by Propose if it cannot reach the leader.
+var errNoLeader = errors.New("node: cannot reach the Raft leader")
 
-// Propose gives the leader a command about this node, wherever the leader is.
-// It may ask several nodes, so the command must be safe to repeat.
+// Propose sends a command about this node to the leader. It may try several nodes, so the
+// command must be idempotent.
 func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clusterv1.Result, error) {
-	asked := map[string]bool{}
+	tried := map[string]bool{}
 	last := error(nil)
-	for node := m.firstToAsk(); node != ""; node = m.nextToAsk(asked) {
-		asked[node] = true
+	for node := m.firstTarget(); node != ""; node = m.nextTarget(tried) {
+		tried[node] = true
 		result, leader, err := m.proposeAt(ctx, node, command)
 		if err == nil {
 			return result, nil
 		}
 		last = err
-		if leader != "" && !asked[leader] {
+		if leader != "" && !tried[leader] {
 			if result, _, err = m.proposeAt(ctx, leader, command); err == nil {
 				return result, nil
 			}
-			asked[leader], last = true, err
+			tried[leader], last = true, err
 		}
 		if errors.Is(last, ErrRemoved) {
-			return nil, last // only the leader can say
+			return nil, last // only the leader returns this error, so it is final
 		}
 		if ctx.Err() != nil {
 			break
@@ -53,22 +53,24 @@ func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clus
 	return nil, errors.Join(errNoLeader, last)
 }
 
-// firstToAsk is the leader as far as this node knows, or itself where it votes.
-func (m *Member) firstToAsk() string {
+// firstTarget returns the first node to send a command to. That is the leader if it is
+// known, or otherwise this node if it can vote.
+func (m *Member) firstTarget() string {
 	if leader, ok := m.leader.ID(); ok {
 		return leader
 	}
 	if m.Group != nil {
 		return m.Self
 	}
-	return m.nextToAsk(nil)
+	return m.nextTarget(nil)
 }
 
-// nextToAsk is a node that has not been asked: those that may vote come first.
-func (m *Member) nextToAsk(asked map[string]bool) string {
+// nextTarget returns a node that has not been tried yet, preferring eligible voters. It
+// returns "" if none is left.
+func (m *Member) nextTarget(tried map[string]bool) string {
 	for _, eligible := range []bool{true, false} {
 		for _, n := range m.View().State.GetNodes() {
-			if n.GetVoterEligible() == eligible && n.GetId() != m.Self && !asked[n.GetId()] && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
+			if n.GetVoterEligible() == eligible && n.GetId() != m.Self && !tried[n.GetId()] && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
 				return n.GetId()
 			}
 		}
@@ -76,8 +78,8 @@ func (m *Member) nextToAsk(asked map[string]bool) string {
 	return ""
 }
 
-// proposeAt proposes at one node. leader is the one that it names, when it does
-// not lead.
+// proposeAt sends a command to one node. If that node is not the leader, the leader result
+// names the leader, if known.
 func (m *Member) proposeAt(ctx context.Context, node string, command *clusterv1.Command) (result *clusterv1.Result, leader string, err error) {
 	if node == m.Self {
 		if m.Group == nil {
@@ -94,23 +96,24 @@ func (m *Member) proposeAt(ctx context.Context, node string, command *clusterv1.
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	result = new(clusterv1.Result)
-	leader, err = m.askPeer(ctx, http.MethodPost, node, pathPropose, body, result)
+	leader, err = m.callPeer(ctx, http.MethodPost, node, pathPropose, body, result)
 	return result, leader, err
 }
 
-// askRing asks a node for a ring newer than from, and waits for one.
-func (m *Member) askRing(ctx context.Context, node string, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
+// requestRing requests a ring that is newer than the modify index from, waiting up to wait
+// for one.
+func (m *Member) requestRing(ctx context.Context, node string, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
 	query := url.Values{"from": {strconv.FormatUint(from, 10)}, "wait": {wait.String()}}
 	update := new(clusterv1.RingUpdate)
-	_, err := m.askPeer(ctx, http.MethodGet, node, pathRing+"?"+query.Encode(), nil, update)
+	_, err := m.callPeer(ctx, http.MethodGet, node, pathRing+"?"+query.Encode(), nil, update)
 	return update, err
 }
 
-// askPeer asks a node on its peer port, and decodes the answer.
-func (m *Member) askPeer(ctx context.Context, method, node, path string, body []byte, into proto.Message) (leader string, err error) {
+// callPeer sends a request to a node's peer API and decodes the response.
+func (m *Member) callPeer(ctx context.Context, method, node, path string, body []byte, into proto.Message) (leader string, err error) {
 	answer, err := m.requestPeer(ctx, method, node, path, body)
 	if err != nil {
 		return "", err
@@ -123,7 +126,7 @@ func (m *Member) askPeer(ctx context.Context, method, node, path string, body []
 	case answer.StatusCode == http.StatusGone:
 		return "", ErrRemoved
 	case answer.StatusCode != http.StatusOK:
-		return answer.Header.Get(headerLeader), fmt.Errorf("node: %s answered %s: %s", node, answer.Status, bytes.TrimSpace(text))
+		return answer.Header.Get(headerLeader), fmt.Errorf("node: %s responded with %s: %s", node, answer.Status, bytes.TrimSpace(text))
 	}
 	return "", proto.Unmarshal(text, into)
 }
@@ -138,7 +141,7 @@ func (m *Member) requestPeer(ctx context.Context, method, node, path string, bod
 	return m.peers.Do(request)
 }
 
-// dialPeer connects to the peer port of the node that address begins with.
+// dialPeer connects to the peer port of a node. The host part of address is the node's ID.
 func (m *Member) dialPeer(ctx context.Context, layer *peer.Layer, address string) (net.Conn, error) {
 	node, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -151,12 +154,12 @@ func (m *Member) dialPeer(ctx context.Context, layer *peer.Layer, address string
 		m.mu.Unlock()
 	}
 	if addr == "" {
-		return nil, fmt.Errorf("node: no peer address of %s: see hawser node ls", node)
+		return nil, fmt.Errorf("node: no peer address is known for node %s; see hawser node ls", node)
 	}
 	return layer.DialContext(ctx, node, addr)
 }
 
-// hintPeer says where a node's peer port is while no ring does.
+// hintPeer records a node's peer address for use until the ring provides it.
 func (m *Member) hintPeer(node, addr string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Errors of Ready.
+// Errors returned by Ready.
 var (
-	ErrEvicted    = errors.New("node: the cluster goes on without this node")
+	ErrEvicted    = errors.New("node: this node has been evicted from the cluster")
 	errOutside    = errors.New("node: not in the cluster yet")
 	errLeft       = errors.New("node: this node has left the ring; restart it to register it again")
 	errSuperseded = errors.New("node: the ring lists another process with this node.id; see hawser node ls")
@@ -29,23 +29,23 @@ func (m *Member) Ready() error {
 	return err
 }
 
-// checkInRing returns nil if record, which may be nil, puts the process own into the ring.
-// proposed is whether the process has asked for its incarnation, and wasGone whether another
-// node reported the previous incarnation as down or left.
+// checkInRing returns nil if record shows that the process described by own is in the ring.
+// record may be nil. proposed is true if the process has tried to register its incarnation.
+// wasGone is true if another node reported the previous incarnation as down or left.
 func checkInRing(record, own *clusterv1.Node, proposed, wasGone bool) error {
 	switch {
 	case record == nil:
 		return errOutside
 	case record.GetIncarnation() < own.GetIncarnation():
 		// The ring still sends sessions to a node that restarted before it was evicted.
-		// Without a quorum that node cannot register, and it has to serve them.
+		// That node must serve them, even though it cannot register without a quorum.
 		if record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && !wasGone {
 			return nil
 		}
 		return errOutside
 	case !proposed || !isRecordOf(record, own):
 		if HasGone(record) || record.GetPeerAddr() == own.GetPeerAddr() && !proposed {
-			return errOutside // the next registration moves past the record
+			return errOutside // the next registration will use a higher incarnation
 		}
 		return errSuperseded
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN:

@@ -12,20 +12,20 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A node's id and incarnation do not identify a process by themselves. An empty disk
-// counts from 1 again, and a copy of a disk repeats a number. So a process moves past
-// every incarnation that an earlier process has used, and no idempotency key is derived
-// from those two values.
+// A node ID and an incarnation are not enough to identify a process. A node with an empty
+// disk starts again at incarnation 1, and a copied disk repeats an incarnation. A process
+// therefore skips every incarnation that an earlier process has used. For the same reason,
+// idempotency keys never depend only on the ID and the incarnation.
 
-// errIncarnationTaken is returned if the ring had this incarnation before this process
-// asked for it.
+// errIncarnationTaken is returned if the ring already had this incarnation before this
+// process tried to register it.
 var errIncarnationTaken = errors.New("node: an earlier process of this node has used the same incarnation")
 
 // Begin registers this process as a new incarnation, after the cluster has declared
 // the previous incarnation dead.
 func (m *Member) Begin(ctx context.Context) error { return m.BeginAfter(ctx, 0) }
 
-// BeginAfter is like Begin, but the new incarnation is also greater than last. If the
+// BeginAfter is like Reregister, but the new incarnation is also greater than last. If the
 // registration fails, Enter retries it.
 func (m *Member) BeginAfter(ctx context.Context, last uint64) error {
 	if err := m.beginIncarnation(last); err != nil {
@@ -34,9 +34,9 @@ func (m *Member) BeginAfter(ctx context.Context, last uint64) error {
 	return m.register(ctx)
 }
 
-// register puts this incarnation into the ring.
+// register adds this incarnation to the ring.
 func (m *Member) register(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	if !m.registered.Load() {
 		if err := m.skipEarlierStart(startOf(m.View().Node(m.Self))); err != nil {
@@ -59,15 +59,15 @@ func (m *Member) proposeRegistration(ctx context.Context) error {
 	command := Registration(m.View().State.GetClusterId(), record, m.currentAttempt())
 	m.proposed.Store(record.GetIncarnation())
 	result, err := m.Propose(ctx, command)
-	if err == nil || errors.Is(err, ErrRemoved) { // other errors say nothing about membership
-		m.barred.Store(err != nil)
+	if err == nil || errors.Is(err, ErrRemoved) { // other errors do not show whether the node was removed
+		m.rejectedAsRemoved.Store(err != nil)
 	}
 	if err != nil {
 		return err
 	}
 	m.endAttempt()
 	if m.View().State.GetModifyIndex() < result.GetModifyIndex() {
-		m.noteBehind()
+		m.requestRingFetch()
 	}
 	switch {
 	case !ring.IsDone(result):
@@ -79,14 +79,15 @@ func (m *Member) proposeRegistration(ctx context.Context) error {
 	m.registeredAt.Store(result.GetModifyIndex())
 	m.registered.Store(true)
 	m.wasGone.Store(false)
-	if err := m.spendToken(); err != nil {
-		m.log.Warn("the join token could not be noted as used", "node", m.Self, "err", err)
+	if err := m.markTokenUsed(); err != nil {
+		m.log.Warn("cannot record that the join token was used", "node", m.Self, "err", err)
 	}
-	m.log.Debug("in the ring", "node", m.Self, "incarnation", record.GetIncarnation(), "ring_version", result.GetVersion())
+	m.log.Debug("registered in the ring", "node", m.Self, "incarnation", record.GetIncarnation(), "ring_version", result.GetVersion())
 	return nil
 }
 
-// currentAttempt returns the random name of the registration that has no result yet.
+// currentAttempt returns the random ID of the pending registration attempt, creating the ID
+// if necessary.
 func (m *Member) currentAttempt() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -96,31 +97,32 @@ func (m *Member) currentAttempt() string {
 	return m.attempt
 }
 
-// endAttempt gives the next registration a new idempotency key, because the ring repeats
-// the first result for a key, even if that was a refusal.
+// endAttempt ensures that the next registration uses a new idempotency key. The ring always
+// returns the first result for a key, even if that result was a rejection.
 func (m *Member) endAttempt() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.attempt = ""
 }
 
-// skipEarlierStart begins an incarnation after that of s, if s is an earlier process
-// that has used this incarnation or a later one. s may be nil.
+// skipEarlierStart starts an incarnation after that of s, if s is an earlier process that
+// used this incarnation or a later one. s may be nil.
 func (m *Member) skipEarlierStart(s *earlierStart) error {
 	own := m.Record()
 	if !mustSkip(s, own, m.proposed.Load() == own.GetIncarnation()) {
 		return nil
 	}
-	m.log.Info("the cluster knows a start of this node that the data directory does not; continuing after it",
+	m.log.Info("the cluster has recorded an incarnation of this node that is missing from the data directory; using a higher incarnation",
 		"node", m.Self, "incarnation", s.Incarnation)
 	return m.beginIncarnation(s.Incarnation)
 }
 
-// keepRegistered registers the node again whenever the ring lacks its incarnation, until
-// ctx ends. That happens after a failed Begin, and if the ring was set back, for example
-// by hawser raft recover.
+// keepRegistered registers the node again whenever its incarnation is missing from the
+// ring, until ctx is done. This happens if Reregister fails or the ring is rolled back, for
+// example by hawser raft recover.
 func (m *Member) keepRegistered(ctx context.Context) {
-	// A shorter absence is normal while a registration reaches this node's copy of the ring.
+	// A registration needs some time to reach this node's copy of the ring, so a shorter
+	// absence is normal.
 	const patience = 2 * RetryEvery
 	var since time.Time
 	for now := range ticks.Each(ctx, RetryEvery) {

@@ -10,11 +10,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The rules in this file are functions of their arguments.
+// The functions in this file are pure.
 
-// Registration is the command that puts a start of a node into the ring. attempt must be
-// unique to the process, and the same only for retries of a command that has no result yet.
-// The ring remembers results by idempotency key, also those of a removed node.
+// Registration returns the command that registers an incarnation of a node. attempt must be
+// unique to the process, and may be reused only to retry a command that has not returned a
+// result. The ring caches results by idempotency key, even after the node is removed.
 func Registration(clusterID string, record *clusterv1.Node, attempt string) *clusterv1.Command {
 	return &clusterv1.Command{
 		IdempotencyKey: []byte("register/" + digest(fmt.Sprintf("%s/%d/%s", record.GetId(), record.GetIncarnation(), attempt))),
@@ -23,17 +23,19 @@ func Registration(clusterID string, record *clusterv1.Node, attempt string) *clu
 	}
 }
 
-// isRecordOf reports whether record, which may be nil, describes the start own.
+// isRecordOf reports whether record has the same incarnation and peer address as own.
+// record may be nil.
 func isRecordOf(record, own *clusterv1.Node) bool {
 	return record.GetIncarnation() == own.GetIncarnation() && record.GetPeerAddr() == own.GetPeerAddr()
 }
 
-// mustSkip reports whether the unregistered process own has to continue after the
-// incarnation of s, which may be nil. proposed is whether s may be the result of a request
-// of this process.
+// mustSkip reports whether the unregistered process own must switch to an incarnation after
+// that of s. s may be nil. proposed is true if s may have been created by this process's
+// own registration.
 //
-// A start at the same address has ended, because this process has its port. A start at
-// another address may be running, and keeps the id until it is down or has left.
+// An earlier process at the same address must have exited, because this process holds its
+// port. A process at another address may still be running, and keeps the node ID until it
+// is down or has left.
 func mustSkip(s *earlierStart, own *clusterv1.Node, proposed bool) bool {
 	switch {
 	case s == nil || s.Incarnation < own.GetIncarnation():
@@ -54,41 +56,41 @@ func joinTime(last *ring.View, self string) int64 {
 	return max(1, last.Node(self).GetJoinedMs())
 }
 
-// isSuccessor reports whether s, which may be nil, is another machine that joined after the
-// node at addr was removed. joinedMs is the joinTime of that node. Their incarnations cannot
-// be compared, because the successor counts from 1 again.
+// isSuccessor reports whether s is another machine that joined after the node at addr was
+// removed. s may be nil, and joinedMs is the joinTime of the removed node. Incarnations
+// cannot be used for this comparison, because a successor starts again at 1.
 func isSuccessor(s *earlierStart, joinedMs int64, addr string) bool {
 	return s != nil && joinedMs != 0 && s.JoinedMs > joinedMs && s.PeerAddr != addr
 }
 
-// departure is the command that drains a node whose process was told to stop. record is
-// what the ring has of the node. The command has no idempotency key, because
-// repeating it changes nothing.
-func departure(node string, incarnation uint64, record *clusterv1.Node, rate int, deadline time.Time) *clusterv1.Command {
+// shutdownDrain returns the command that drains a node that is shutting down. record is the
+// node's current record in the ring. The command needs no idempotency key, because
+// repeating it has no effect.
+func shutdownDrain(node string, incarnation uint64, record *clusterv1.Node, rate int, deadline time.Time) *clusterv1.Command {
 	drain := &clusterv1.Drain{Id: fmt.Sprintf("stop-%d", incarnation), Rate: uint32(rate), DeadlineMs: deadline.UnixMilli(), Leave: true}
 	if record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING {
-		drain.Id = record.GetDrain().GetId() // an operator's: it goes on, and now ends with the node
+		drain.Id = record.GetDrain().GetId() // continue the operator's drain, and leave when it ends
 	}
 	return &clusterv1.Command{
 		Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{
-			Id: node, Reason: "the process was told to stop", Drain: drain}},
+			Id: node, Reason: "the process is shutting down", Drain: drain}},
 	}
 }
 
-// IsDown reports whether a record, which may be nil, has this incarnation or a later
-// one as down.
+// IsDown reports whether record marks the given incarnation, or a later one, as down.
+// record may be nil.
 func IsDown(record *clusterv1.Node, incarnation uint64) bool {
 	return record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && record.GetIncarnation() >= incarnation
 }
 
-// HasGone reports whether the ring has a node as down or left.
+// HasGone reports whether a node is down or has left.
 func HasGone(record *clusterv1.Node) bool {
 	return record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN || record.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
 }
 
-// Forwarder is the node that passes on what is published to the other subject of its
-// channel. It is the first by id of those that are active in the ring, or that drain
-// while none is, and so needs no quorum.
+// Forwarder returns the node that forwards publications between a channel's two NATS
+// subjects. It is the active node with the lowest ID or, if no node is active, the draining
+// node with the lowest ID. The choice depends only on the ring, so it needs no quorum.
 func Forwarder(v *ring.View) (first string) {
 	for _, state := range []clusterv1.NodeState{clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING} {
 		for _, r := range v.State.GetNodes() {
@@ -103,8 +105,9 @@ func Forwarder(v *ring.View) (first string) {
 	return first
 }
 
-// isAbout reports whether a command is one that node may give, about itself.
-func isAbout(c *clusterv1.Command, node string) bool {
+// mayPropose reports whether node is allowed to submit c. A node may only register, drain,
+// leave and report rebalance progress for itself.
+func mayPropose(c *clusterv1.Command, node string) bool {
 	switch body := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
 		return body.RegisterNode.GetNode().GetId() == node
@@ -118,10 +121,9 @@ func isAbout(c *clusterv1.Command, node string) bool {
 	return false
 }
 
-// isRemoved reports whether others prove that a ring has moved on without this
-// node: theirs is newer than the last one here, and does not have it. Rings only
-// move on, so one that is older says nothing. A ring that has a successor under the
-// node's id is a proof as well. addr is the node's peer address.
+// isRemoved reports whether the responses of other nodes prove that this node has been
+// removed. The proof is a newer ring that either lacks this node or has a successor under
+// its ID. Older rings prove nothing. addr is this node's peer address.
 func isRemoved(answers []hello, last *ring.View, self, addr string) bool {
 	state, gone := last.State, false
 	for _, h := range answers {
@@ -137,7 +139,7 @@ func isRemoved(answers []hello, last *ring.View, self, addr string) bool {
 	return gone
 }
 
-// adminURLs are those of the ring's nodes other than self.
+// adminURLs returns the admin URLs of all nodes in the ring except self.
 func adminURLs(v *ring.View, self string) (urls []string) {
 	for _, n := range v.State.GetNodes() {
 		if n.GetId() != self && n.GetAdminUrl() != "" {

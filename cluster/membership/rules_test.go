@@ -81,7 +81,7 @@ func TestDeparture(t *testing.T) {
 		before *clusterv1.State
 		drain  string
 	}{{state, "stop-7"}, {operators, "d1"}} {
-		command := departure(long, 7, ring.NewView(c.before).Node(long), 100, time.UnixMilli(2_000))
+		command := shutdownDrain(long, 7, ring.NewView(c.before).Node(long), 100, time.UnixMilli(2_000))
 		after, result := ring.Apply(c.before, 2, 1, command)
 		if drain := ring.NewView(after).Node(long).GetDrain(); !ring.IsDone(result) || drain.GetId() != c.drain || !drain.GetLeave() {
 			t.Errorf("want drain %s: got %v, %v", c.drain, drain, result)
@@ -113,7 +113,7 @@ func TestNameReused(t *testing.T) {
 		if own.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
 			t.Fatalf("%s process: got %v after its registration, want active", process, own)
 		}
-		if own = apply(departure("n1", 2, own, 100, time.UnixMilli(2_000))); own.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING {
+		if own = apply(shutdownDrain("n1", 2, own, 100, time.UnixMilli(2_000))); own.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING {
 			t.Fatalf("%s process: got %v after its departure, want draining", process, own)
 		}
 		apply(&clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: "n1", Force: true}}})

@@ -13,25 +13,26 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Times of SealJournal.
+// Intervals and timeouts of SealJournal.
 const (
-	sealLook = time.Second
-	// sealEvery is how often a node that leads looks for what is not sealed,
-	// though the ring says nothing new.
+	sealPollInterval = time.Second
+	// sealEvery is how often the leader checks for unsealed chapters if the ring has not
+	// changed.
 	sealEvery = 30 * time.Second
-	// sealUnknown is how long an incarnation that the ring has not heard of may
-	// take to register, before it counts as lost.
+	// sealUnknown is how long an incarnation that is not in the ring may take to register
+	// before it is considered lost.
 	sealUnknown = 10 * time.Minute
 	sealTimeout = time.Minute
 )
 
-// SealJournal closes, while this node leads, the accounts of nodes that are lost,
-// until ctx ends.
+// SealJournal seals the session journal chapters of lost nodes, which records their open
+// connections as closed. It acts only while this node is the leader, and returns when ctx
+// is done.
 func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 	s := &sealer{journal: j, view: m.View}
-	unsealed := m.log.New(conditions.Kind{Began: "accounts of lost nodes could not be closed, trying on", Over: "accounts of lost nodes are closed",
+	unsealed := m.log.New(conditions.Kind{Began: "cannot seal the session journal for lost nodes; retrying", Over: "sealed the session journal for lost nodes",
 		Grace: 3 * conditions.DefaultGrace}, "node", m.Self)
-	ticker := ticks.New(sealLook)
+	ticker := ticks.New(sealPollInterval)
 	defer ticker.Stop()
 	changed := m.Changed()
 	for {
@@ -40,35 +41,35 @@ func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 			return
 		case <-changed:
 			changed = m.Changed()
-			s.looked = time.Time{}
+			s.lastChecked = time.Time{}
 		case <-ticker.C:
 		}
 		if !m.leader.IsHere() {
-			s.looked = time.Time{}
-			unsealed.Report(nil) // it is for another node to do
+			s.lastChecked = time.Time{}
+			unsealed.Report(nil) // the new leader is responsible now
 			continue
 		}
-		if err := s.round(ctx, time.Now()); ctx.Err() == nil {
+		if err := s.sealDue(ctx, time.Now()); ctx.Err() == nil {
 			unsealed.Report(err)
 		}
 	}
 }
 
-// sealer closes the accounts of lost nodes.
+// sealer seals the journal chapters of lost nodes.
 type sealer struct {
 	journal interface {
 		Unsealed(ctx context.Context) ([]journal.Chapter, error)
 		Seal(ctx context.Context, c journal.Chapter) (int, error)
 	}
-	view   func() *ring.View
-	first  map[journal.Chapter]time.Time // when each was first seen without life
-	looked time.Time                     // when nothing was left to do; zero: look
+	view        func() *ring.View
+	lostSince   map[journal.Chapter]time.Time // when each chapter's node was first found to be lost
+	lastChecked time.Time                     // time of the last check that left no work; zero forces a check
 }
 
-// round seals what is due, as long as something is. It does nothing between
-// two looks when the last one left nothing.
-func (s *sealer) round(ctx context.Context, now time.Time) error {
-	if now.Sub(s.looked) < sealEvery {
+// sealDue seals the chapters that are due. If the previous call left no work, it does
+// nothing until sealEvery has elapsed.
+func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
+	if now.Sub(s.lastChecked) < sealEvery {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
@@ -77,7 +78,7 @@ func (s *sealer) round(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	due, waiting := s.due(chapters, now)
+	due, waiting := s.dueChapters(chapters, now)
 	var all []error
 	for _, c := range due {
 		if _, err := s.journal.Seal(ctx, c); err != nil {
@@ -85,14 +86,14 @@ func (s *sealer) round(ctx context.Context, now time.Time) error {
 		}
 	}
 	if waiting == 0 && len(all) == 0 {
-		s.looked = now
+		s.lastChecked = now
 	}
 	return errors.Join(all...)
 }
 
-// due are the chapters of lost nodes, those first that were lost last, and how many
-// of others must be waited for.
-func (s *sealer) due(chapters []journal.Chapter, now time.Time) (due []journal.Chapter, waiting int) {
+// dueChapters returns the chapters that can be sealed now, with recent incarnations first.
+// It also returns the number of chapters whose grace period has not ended.
+func (s *sealer) dueChapters(chapters []journal.Chapter, now time.Time) (due []journal.Chapter, waiting int) {
 	view, first := s.view(), make(map[journal.Chapter]time.Time)
 	var old []journal.Chapter
 	for _, c := range chapters {
@@ -102,7 +103,7 @@ func (s *sealer) due(chapters []journal.Chapter, now time.Time) (due []journal.C
 			continue
 		}
 		first[c] = now
-		if before, known := s.first[c]; known {
+		if before, known := s.lostSince[c]; known {
 			first[c] = before
 		}
 		switch {
@@ -114,12 +115,12 @@ func (s *sealer) due(chapters []journal.Chapter, now time.Time) (due []journal.C
 			old = append(old, c)
 		}
 	}
-	s.first = first
+	s.lostSince = first
 	return append(due, old...), waiting
 }
 
-// IsLost reports whether an incarnation counts as lost after another wait. node is
-// its record in the ring, or nil.
+// IsLost reports whether an incarnation is lost, and how long to wait before sealing its
+// journal chapter. node is the node's record in the ring, or nil.
 func IsLost(node *clusterv1.Node, incarnation uint64) (wait time.Duration, lost bool) {
 	switch {
 	case node == nil, node.GetIncarnation() < incarnation:

@@ -44,24 +44,24 @@ func TestSealerTakesTheDeadOnly(t *testing.T) {
 	s := &sealer{journal: j, view: func() *ring.View { return view }}
 	now := time.Unix(1_800_000_000, 0)
 	want := []journal.Chapter{{Node: "n1", Incarnation: 4}, {Node: "n2", Incarnation: 2}, {Node: "n1", Incarnation: 1}}
-	if err := s.round(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
+	if err := s.sealDue(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
 		t.Fatalf("sealed %v, %v, want %v", j.sealed, err, want)
 	}
 	now = now.Add(CloseTimeout)
 	want = append(want, journal.Chapter{Node: "n3", Incarnation: 1})
-	if err := s.round(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
+	if err := s.sealDue(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
 		t.Fatalf("then sealed %v, %v, want %v", j.sealed, err, want)
 	}
 	now = now.Add(sealUnknown)
 	want = append(want, journal.Chapter{Node: "n1", Incarnation: 6}, journal.Chapter{Node: "n9", Incarnation: 1})
-	if err := s.round(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
+	if err := s.sealDue(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
 		t.Fatalf("at last sealed %v, %v, want %v", j.sealed, err, want)
 	}
 	if len(j.open) != 1 || j.open[0] != (journal.Chapter{Node: "n1", Incarnation: 5}) {
 		t.Errorf("left %v, want the one that lives", j.open)
 	}
 	looks := j.looks
-	if _ = s.round(t.Context(), now.Add(time.Second)); j.looks != looks {
+	if _ = s.sealDue(t.Context(), now.Add(time.Second)); j.looks != looks {
 		t.Error("it looked again, with nothing left to do")
 	}
 }
@@ -72,11 +72,11 @@ func TestSealerTriesOn(t *testing.T) {
 	j := &fakeJournal{open: []journal.Chapter{{Node: "n1", Incarnation: 1}}, fail: errors.New("no NATS")}
 	s := &sealer{journal: j, view: func() *ring.View { return view }}
 	now := time.Unix(1_800_000_000, 0)
-	if err := s.round(t.Context(), now); err == nil {
+	if err := s.sealDue(t.Context(), now); err == nil {
 		t.Error("want the error")
 	}
 	j.fail = nil
-	if err := s.round(t.Context(), now.Add(time.Second)); err != nil || len(j.sealed) != 1 {
+	if err := s.sealDue(t.Context(), now.Add(time.Second)); err != nil || len(j.sealed) != 1 {
 		t.Errorf("got %v and %v sealed, want it sealed", err, j.sealed)
 	}
 }

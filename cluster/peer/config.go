@@ -17,65 +17,66 @@ const (
 	DefaultMaxProbers       = 512
 )
 
-// maxNodeIDBytes bounds a node's id, as clusterv1.Node has it.
+// maxNodeIDBytes is the maximum length of a node ID, as in clusterv1.Node.
 const maxNodeIDBytes = 64
 
-// Config tunes one Port. Start from DefaultConfig.
+// Config configures a Port. Start from DefaultConfig.
 type Config struct {
-	// NodeID is this node. With TLS the certificate must say the same.
+	// NodeID identifies this node. With TLS, it must match the certificate.
 	NodeID string
-	// ClusterID is what certificates and hellos call the cluster: the operator's
-	// name for it, which a node knows before it has joined. Nodes of another one
-	// are refused. 1 to 64 of [A-Za-z0-9_-].
+	// ClusterID is the cluster name used in certificates and hello messages. It is chosen
+	// by the operator, so a node has it before joining. Nodes with a different name are
+	// rejected. It consists of 1 to 64 characters from [A-Za-z0-9_-].
 	ClusterID string
-	// Incarnation is this start of the node, as probes report it. See SetIncarnation.
+	// Incarnation is the initial incarnation that probes report. See SetIncarnation.
 	Incarnation uint64
-	// Listen is host:port; port 0 picks one.
+	// Listen is the host:port address to listen on. Port 0 selects a free port.
 	Listen string
-	// TLS are the files of this node's certificate. Nil is plaintext mode.
+	// TLS names this node's certificate files. If it is nil, the Port uses plaintext.
 	TLS *Files
-	// Plaintext allows plaintext mode on an address that other machines can reach: any
-	// of them can then act as any node. Default false.
+	// Plaintext allows plaintext mode on a non-loopback address. Any machine that can reach
+	// the address can then impersonate any node. The default is false.
 	Plaintext bool
-	// HandshakeTimeout bounds a greeting. Default 5s: nodes need a few milliseconds of
-	// it, so a longer greeting is not a node's.
+	// HandshakeTimeout limits the duration of a greeting. A real node needs only a few
+	// milliseconds. The default is 5s.
 	HandshakeTimeout time.Duration
-	// MaxGreetings is the most greetings at a time. Default 128. Beyond it the oldest
-	// is closed, so that connections which send nothing do not keep nodes out.
+	// MaxGreetings limits the number of concurrent greetings. At the limit, the oldest
+	// greeting is closed, so that idle connections cannot lock nodes out. The default is
+	// 128.
 	MaxGreetings int
-	// MaxWaiting is the most accepted connections of a Layer that wait for its
-	// Accept. Default 256.
+	// MaxWaiting limits the number of connections per Layer that are waiting for Accept.
+	// The default is 256.
 	MaxWaiting int
-	// MaxProbers is the most connections that probe this node. Default 512.
+	// MaxProbers limits the number of incoming probe connections. The default is 512.
 	MaxProbers int
 }
 
-// DefaultConfig has every default; identity and address are to be filled in.
+// DefaultConfig returns the default limits. The caller must set the IDs and the address.
 func DefaultConfig() Config {
 	return Config{HandshakeTimeout: DefaultHandshakeTimeout, MaxGreetings: DefaultMaxGreetings,
 		MaxWaiting: DefaultMaxWaiting, MaxProbers: DefaultMaxProbers}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that describes the first invalid field.
 func (c Config) Validate() error {
 	bad := func(field string, value any, want string) error {
-		return fmt.Errorf("peer: %s %v: want %s", field, value, want)
+		return fmt.Errorf("peer: invalid %s %v: must be %s", field, value, want)
 	}
 	switch {
 	case !isID(c.NodeID):
-		return bad("NodeID", fmt.Sprintf("%q", c.NodeID), "1 to 64 letters, digits, _ or -")
+		return bad("NodeID", fmt.Sprintf("%q", c.NodeID), "1 to 64 letters, digits, underscores or hyphens")
 	case !isID(c.ClusterID):
-		return bad("ClusterID", fmt.Sprintf("%q", c.ClusterID), "1 to 64 letters, digits, _ or -")
+		return bad("ClusterID", fmt.Sprintf("%q", c.ClusterID), "1 to 64 letters, digits, underscores or hyphens")
 	case c.TLS == nil && !c.Plaintext && !isLoopback(c.Listen):
-		return bad("Listen", c.Listen, "a loopback address without TLS: give the nodes certificates, or allow plaintext")
+		return bad("Listen", c.Listen, "a loopback address when TLS is off; configure node certificates, or allow plaintext")
 	case c.HandshakeTimeout <= 0:
-		return bad("HandshakeTimeout", c.HandshakeTimeout, "above 0")
+		return bad("HandshakeTimeout", c.HandshakeTimeout, "positive")
 	case c.MaxGreetings < 1:
-		return bad("MaxGreetings", c.MaxGreetings, "1 or more")
+		return bad("MaxGreetings", c.MaxGreetings, "at least 1")
 	case c.MaxWaiting < 1:
-		return bad("MaxWaiting", c.MaxWaiting, "1 or more")
+		return bad("MaxWaiting", c.MaxWaiting, "at least 1")
 	case c.MaxProbers < 1:
-		return bad("MaxProbers", c.MaxProbers, "1 or more")
+		return bad("MaxProbers", c.MaxProbers, "at least 1")
 	}
 	if c.TLS != nil {
 		return c.TLS.validate()
@@ -85,7 +86,7 @@ func (c Config) Validate() error {
 
 func isID(s string) bool { return len(s) <= maxNodeIDBytes && names.IsToken(s) }
 
-// isLoopback reports whether only this machine can reach an address.
+// isLoopback reports whether address is reachable only from this machine.
 func isLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -95,21 +96,21 @@ func isLoopback(address string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// Files are PEM files on disk. They may be replaced while the node runs:
-// connections to come use the new ones, those that are up stay.
+// Files holds the paths of PEM files. The files may be replaced while the node is running.
+// New connections then use the new files, and existing connections stay open.
 type Files struct {
-	// CA holds the certificates that a peer's may be signed by. During a change
-	// of CA it holds both.
+	// CA contains the certificates of the trusted CAs. During a CA rotation, it contains
+	// both the old and the new CA.
 	CA string
-	// Cert and Key are this node's, with the intermediate certificates behind
-	// its own.
+	// Cert and Key are this node's certificate and private key. Any intermediate
+	// certificates follow the node's certificate in Cert.
 	Cert, Key string
 }
 
 func (f Files) validate() error {
 	for field, name := range map[string]string{"CA": f.CA, "Cert": f.Cert, "Key": f.Key} {
 		if name == "" {
-			return fmt.Errorf("peer: TLS.%s is empty: want the file's name, or no TLS at all", field)
+			return fmt.Errorf("peer: TLS.%s is empty; set the file name or disable TLS", field)
 		}
 	}
 	return nil

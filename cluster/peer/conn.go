@@ -5,31 +5,31 @@ import (
 	"net"
 )
 
-// Conn is a connection between two nodes, welcomed. It belongs to the code that
-// accepted or dialed it, also after the Port is closed.
+// Conn is a connection between two nodes that has completed the handshake. The code that
+// accepted or dialed it must close it, even after the Port is closed.
 type Conn struct {
 	net.Conn
 	node        string
 	incarnation uint64
 }
 
-// PeerNode is the node on the other side: by its certificate, or in plaintext
-// mode as it says.
+// PeerNode returns the ID of the remote node. The ID comes from that node's certificate or,
+// in plaintext mode, from its handshake message.
 func (c *Conn) PeerNode() string { return c.node }
 
-// PeerIncarnation is that node's, or 0 when it was accepted with TLS: a
-// certificate does not say.
+// PeerIncarnation returns the remote node's incarnation. It returns 0 for an accepted TLS
+// connection, because certificates contain no incarnation.
 func (c *Conn) PeerIncarnation() uint64 { return c.incarnation }
 
-// PlainTCP returns the TCP connection when its bytes are the protocol's, so
-// that they may be read and written past this Conn, by splice or epoll; nil
-// with TLS.
+// PlainTCP returns the underlying TCP connection in plaintext mode, so that the caller can
+// use splice or epoll on it directly. It returns nil with TLS.
 func (c *Conn) PlainTCP() *net.TCPConn {
 	tcp, _ := c.Conn.(*net.TCPConn)
 	return tcp
 }
 
-// CloseWrite ends our side: the peer reads io.EOF, and can still write.
+// CloseWrite shuts down the writing side of the connection. The peer reads io.EOF but can
+// continue to write.
 func (c *Conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -39,8 +39,9 @@ func (c *Conn) CloseWrite() error {
 
 var _ interface{ CloseWrite() error } = (*tls.Conn)(nil)
 
-// Socket returns the TCP socket underneath, for its options: with TLS its
-// bytes are not the protocol's. Nil where a test dials something else.
+// Socket returns the underlying TCP socket for setting socket options. With TLS, the caller
+// must not read from or write to it. The result is nil if a test uses another kind of
+// connection.
 func (c *Conn) Socket() *net.TCPConn {
 	under := c.Conn
 	if secure, ok := under.(*tls.Conn); ok {

@@ -12,7 +12,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// open dials node at addr and waits for its welcome.
+// open connects to a node at addr and waits for its welcome.
 func (p *Port) open(ctx context.Context, node, addr, protocol string) (*Conn, error) {
 	c, err := p.tryOpen(ctx, node, addr, protocol)
 	if err != nil {
@@ -32,11 +32,11 @@ func (p *Port) tryOpen(ctx context.Context, node, addr, protocol string) (*Conn,
 	if err != nil {
 		return nil, causeOr(ctx, err)
 	}
-	// What waits below knows deadlines; this makes it know ctx.
+	// The handshake only honors deadlines, so expire the deadline when ctx is done.
 	stop := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
-	c, err := p.present(ctx, raw, node, protocol)
+	c, err := p.clientHandshake(ctx, raw, node, protocol)
 	if !stop() && err == nil {
-		err = context.Cause(ctx) // its deadline may be set at any time
+		err = context.Cause(ctx) // the callback has started and may still expire the deadline
 	}
 	if err != nil {
 		raw.Close()
@@ -45,7 +45,8 @@ func (p *Port) tryOpen(ctx context.Context, node, addr, protocol string) (*Conn,
 	return c, nil
 }
 
-// causeOr returns why ctx ended, if it did, else err, which only has the consequence.
+// causeOr returns the cause of ctx if ctx is done, because err is then only a consequence.
+// Otherwise it returns err.
 func causeOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -53,11 +54,11 @@ func causeOr(ctx context.Context, err error) error {
 	return err
 }
 
-// present sends this node's identity, and reads the other side's answer.
-func (p *Port) present(ctx context.Context, raw net.Conn, node, protocol string) (*Conn, error) {
+// clientHandshake sends this node's identity and reads the welcome.
+func (p *Port) clientHandshake(ctx context.Context, raw net.Conn, node, protocol string) (*Conn, error) {
 	conn := raw
-	if p.vault != nil {
-		secure := tls.Client(raw, p.vault.client(node, protocol))
+	if p.certs != nil {
+		secure := tls.Client(raw, p.certs.clientConfig(node, protocol))
 		if err := secure.HandshakeContext(ctx); err != nil {
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}
@@ -68,13 +69,13 @@ func (p *Port) present(ctx context.Context, raw net.Conn, node, protocol string)
 	var w clusterv1.PeerWelcome
 	switch err := readMessage(conn, &w); {
 	case errors.Is(err, io.EOF):
-		return nil, errors.New("it closed without a welcome: is it a peer port, and has it TLS as this node?")
+		return nil, errors.New("connection closed during the handshake; check that the address is a peer port and that both nodes use the same TLS setting")
 	case err != nil:
-		return nil, fmt.Errorf("no welcome: %w", err)
+		return nil, fmt.Errorf("read welcome message: %w", err)
 	case w.Refused != "":
 		return nil, &RefusedError{w.Node, Reason(w.Refused), w.Message}
 	case w.Node != node || w.ClusterId != p.config.ClusterID:
-		return nil, fmt.Errorf("it is %s of cluster %s: want %s of %s", w.Node, w.ClusterId, node, p.config.ClusterID)
+		return nil, fmt.Errorf("reached node %s of cluster %s, but expected node %s of cluster %s", w.Node, w.ClusterId, node, p.config.ClusterID)
 	}
 	return &Conn{conn, node, w.Incarnation}, nil
 }

@@ -1,47 +1,52 @@
-// Package peer is the port on which nodes talk to each other without NATS: one TCP
-// listener for Raft, probes, relayed clients and HTTP between nodes.
+// Package peer implements the peer port, on which nodes communicate without NATS. One TCP
+// listener carries Raft traffic, probes, relayed clients and HTTP requests between nodes.
 //
-// # Vocabulary
+// # Terms
 //
 //   - Port: this node's listener, with its certificate and limits.
-//   - Protocol: what a connection is for: raft, probe, relay or admin.
-//   - Layer: one protocol of a Port, as a net.Listener that can also dial.
-//   - Identity: the cluster and node that a certificate is for, from its URI name
+//   - Protocol: the purpose of a connection, which is raft, probe, relay or admin.
+//   - Layer: a net.Listener and dialer for one protocol of a Port.
+//   - Identity: the cluster and node named in a certificate's URI SAN,
 //     hawser://<cluster>/<node>.
-//   - Hello and welcome: the first message of each side. With TLS there is no hello,
-//     as certificate and ALPN say the same. The welcome always comes.
-//   - Greeting: a connection between accept and welcome.
+//   - Hello: the dialer's first message in plaintext mode. With TLS, the certificate and
+//     ALPN provide the same information.
+//   - Welcome: the listener's first message, which accepts or rejects the connection.
+//   - Greeting: the handshake phase of a connection, from accept until the welcome.
 //
-// # A connection
+// # Handshake
 //
-//	with TLS     TLS 1.3, both sides with certificates, ALPN hawser-<protocol>/1
-//	             dialer   <- PeerWelcome    accepted, or the reason of the refusal
-//	plaintext    dialer   -> PeerHello      cluster, node, protocol, the node that is meant
-//	             dialer   <- PeerWelcome
-//	then         the protocol's own bytes, in both directions
+//	TLS        mutual TLS 1.3 with the ALPN protocol hawser-<protocol>/1
+//	           dialer <- PeerWelcome  acceptance, or the reason for the rejection
+//	plaintext  dialer -> PeerHello    cluster, node, protocol and target node
+//	           dialer <- PeerWelcome
 //
-// Messages are two bytes of length, big endian, and a protobuf of at most 1 KiB.
+// After the welcome, the connection carries the bytes of its protocol in both directions.
+// Each handshake message is a two-byte big-endian length followed by a protobuf message of
+// at most 1 KiB.
+//
+// # Security
+//
+// A node's identity comes from its certificate, never from its address. Plaintext mode
+// trusts the hello message and is meant for a single machine. A misbehaving peer can only
+// affect its own connection.
+//
+// The package does not retry connections or keep a list of members. The caller of Dial
+// provides the node ID and the address.
 //
 // # Goroutines
 //
-//   - acceptLoop: one for a Port.
-//   - greet: one for each greeting, at most HandshakeTimeout long. The same one then
-//     answers probes, until the prober closes or is silent for probeIdle.
+// Each Port runs acceptLoop and one goroutine per greeting. A greeting lasts at most
+// HandshakeTimeout. For a probe connection, the same goroutine then responds to probes
+// until the prober disconnects or is idle for probeIdle. Close waits for all of these
+// goroutines.
 //
-// Close joins all of them. Layers have none. Certificates are read again when a node
-// connects, without a goroutine.
+// Layers have no goroutines. Certificates are reloaded on demand when a connection is made.
 //
-// # Queues and their overflows
+// # Limits
 //
-//	greetings           Config.MaxGreetings   the oldest is closed: RefusedCrowded
-//	accepted of a layer Config.MaxWaiting     the newest is refused: RefusedBusy
-//	connections probing Config.MaxProbers     the newest is refused: RefusedBusy
-//	idle connections for probes  maxIdleProbes  closed, and dialed again when needed
-//
-// # What it refuses to do
-//
-//   - Trust an address. The identity of a node comes from its certificate, or in
-//     plaintext mode, which is for one machine, from its hello.
-//   - Retry, or keep a list of members: the caller of Dial has node and address.
-//   - Let a bad peer cost more than its own connection.
+//	resource                      limit                behavior at the limit
+//	greetings                     Config.MaxGreetings  the oldest is closed (RefusedCrowded)
+//	queued connections per layer  Config.MaxWaiting    the newest is rejected (RefusedBusy)
+//	incoming probe connections    Config.MaxProbers    the newest is rejected (RefusedBusy)
+//	idle outgoing probe conns     maxIdleProbes        closed, and dialed again when needed
 package peer

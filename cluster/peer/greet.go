@@ -14,102 +14,102 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// caller is the node that opened a connection, and the protocol it asked for.
+// caller describes the node that opened a connection and the protocol that it requested.
 type caller struct {
 	cluster, node string
 	incarnation   uint64
 	protocol      string
-	to            string // the node that is meant; "" with TLS, where the dialer checks itself
+	to            string // the intended node; "" with TLS, where the dialer verifies the node
 }
 
-// refusal ends a greeting.
+// refusal describes why a connection is rejected.
 type refusal struct {
 	reason Reason
-	err    error // in words
+	err    error // human-readable details
 }
 
 func refuse(r Reason, format string, args ...any) *refusal {
 	return &refusal{r, fmt.Errorf(format, args...)}
 }
 
-// greet identifies the caller, answers, and hands the connection over.
+// greet runs the server side of the handshake and passes the connection to its layer.
 func (p *Port) greet(raw net.Conn) {
 	raw.SetDeadline(p.now().Add(p.config.HandshakeTimeout))
-	conn, who, bad := p.identify(raw)
+	conn, from, bad := p.identify(raw)
 	if bad == nil {
-		bad = p.check(who)
+		bad = p.checkCaller(from)
 	}
 	if bad == nil {
-		bad = p.welcome(raw, &Conn{conn, who.node, who.incarnation}, who.protocol)
+		bad = p.welcome(raw, &Conn{conn, from.node, from.incarnation}, from.protocol)
 	}
 	if bad == nil {
 		return
 	}
-	wasOpen := p.settled(raw)
+	wasOpen := p.removeGreeting(raw)
 	if conn != nil && wasOpen {
-		writeMessage(conn, p.welcomeOf(bad))
+		writeMessage(conn, p.welcomeMessage(bad))
 	}
 	raw.Close()
-	if wasOpen { // else it was counted when it was closed
-		p.turnedAway(raw, who, bad)
+	if wasOpen { // otherwise it was counted when it was closed
+		p.recordRefusal(raw, from, bad)
 	}
 }
 
-// identify does the TLS handshake or reads the hello. conn is nil when no answer can be
-// sent to the other side.
-func (p *Port) identify(raw net.Conn) (conn net.Conn, who caller, bad *refusal) {
-	if p.vault == nil {
+// identify performs the TLS handshake or reads the hello message. conn is nil if no
+// response can be sent to the caller.
+func (p *Port) identify(raw net.Conn) (conn net.Conn, from caller, bad *refusal) {
+	if p.certs == nil {
 		var hello clusterv1.PeerHello
 		if err := readMessage(raw, &hello); err != nil {
-			return nil, who, refuse(reasonOf(err, RefusedHello), "no hello: %w", err)
+			return nil, from, refuse(reasonOf(err, RefusedHello), "read hello message: %w", err)
 		}
 		return raw, caller{hello.ClusterId, hello.Node, hello.Incarnation, hello.Protocol, hello.To}, nil
 	}
-	secure := tls.Server(raw, p.vault.server())
+	secure := tls.Server(raw, p.certs.serverConfig())
 	ctx, cancel := context.WithTimeout(context.Background(), p.config.HandshakeTimeout)
 	defer cancel()
 	if err := secure.HandshakeContext(ctx); err != nil {
-		return nil, who, refuse(reasonOf(err, RefusedTLS), "TLS handshake: %w", err)
+		return nil, from, refuse(reasonOf(err, RefusedTLS), "TLS handshake: %w", err)
 	}
 	state := secure.ConnectionState()
 	id, err := identityOf(state.PeerCertificates[0])
 	if err != nil {
-		return secure, who, refuse(RefusedIdentity, "%w", err)
+		return secure, from, refuse(RefusedIdentity, "%w", err)
 	}
-	return secure, caller{cluster: id.Cluster, node: id.Node, protocol: ofALPN(state.NegotiatedProtocol)}, nil
+	return secure, caller{cluster: id.Cluster, node: id.Node, protocol: protocolFromALPN(state.NegotiatedProtocol)}, nil
 }
 
-// check decides whether the caller may come in.
-func (p *Port) check(who caller) *refusal {
+// checkCaller checks whether the caller may connect.
+func (p *Port) checkCaller(from caller) *refusal {
 	switch {
-	case who.cluster != p.config.ClusterID:
-		return refuse(RefusedCluster, "%q is of cluster %q, this is a node of %q", who.node, who.cluster, p.config.ClusterID)
-	case !isID(who.node):
-		return refuse(RefusedHello, "%q is no id of a node", who.node)
-	case p.vault == nil && who.to != p.config.NodeID:
-		return refuse(RefusedNode, "%q is meant, this is %q: look at its peer address", who.to, p.config.NodeID)
-	case !known(who.protocol):
-		return refuse(RefusedProtocol, "no protocol %q here", who.protocol)
+	case from.cluster != p.config.ClusterID:
+		return refuse(RefusedCluster, "node %q belongs to cluster %q, but this node belongs to cluster %q", from.node, from.cluster, p.config.ClusterID)
+	case !isID(from.node):
+		return refuse(RefusedHello, "invalid node ID %q", from.node)
+	case p.certs == nil && from.to != p.config.NodeID:
+		return refuse(RefusedNode, "the connection is for node %q, but this is node %q; check the peer address", from.to, p.config.NodeID)
+	case !isKnownProtocol(from.protocol):
+		return refuse(RefusedProtocol, "unknown protocol %q", from.protocol)
 	}
 	return nil
 }
 
-// welcome hands a connection to its layer, and answers before the layer can write to
-// it.
+// welcome sends the welcome and then passes the connection to its layer. This order ensures
+// that the welcome precedes anything that the layer writes.
 func (p *Port) welcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	if protocol == probe {
-		return p.welcomeProber(raw, c)
+		return p.serveProbes(raw, c)
 	}
 	p.mu.Lock()
 	l := p.layers[protocol]
 	p.mu.Unlock()
 	switch {
-	case l == nil || l.ended():
-		return refuse(RefusedProtocol, "%s is not served here: the node has no such role, or is starting", protocol)
+	case l == nil || l.isClosed():
+		return refuse(RefusedProtocol, "protocol %s is not available on this node; the node does not have that role or is still starting", protocol)
 	case !l.reserve():
-		return refuse(RefusedBusy, "%d connections wait already", p.config.MaxWaiting)
+		return refuse(RefusedBusy, "too many connections are waiting to be accepted (limit %d)", p.config.MaxWaiting)
 	}
-	if bad := p.admitted(raw, c, protocol); bad != nil {
+	if bad := p.completeGreeting(raw, c, protocol); bad != nil {
 		l.unreserve()
 		return bad
 	}
@@ -117,20 +117,20 @@ func (p *Port) welcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	return nil
 }
 
-// admitted sends the welcome and ends the greeting.
-func (p *Port) admitted(raw net.Conn, c *Conn, protocol string) *refusal {
-	if err := writeMessage(c, p.welcomeOf(nil)); err != nil {
-		return refuse(reasonOf(err, RefusedHello), "gone before the welcome: %w", err)
+// completeGreeting sends the welcome and ends the greeting.
+func (p *Port) completeGreeting(raw net.Conn, c *Conn, protocol string) *refusal {
+	if err := writeMessage(c, p.welcomeMessage(nil)); err != nil {
+		return refuse(reasonOf(err, RefusedHello), "send welcome message: %w", err)
 	}
-	if !p.settled(raw) {
-		return refuse(RefusedCrowded, "cut")
+	if !p.removeGreeting(raw) {
+		return refuse(RefusedCrowded, "too many concurrent handshakes")
 	}
 	c.SetDeadline(time.Time{})
 	p.counters.accepted[protocol].Add(1)
 	return nil
 }
 
-func (p *Port) welcomeOf(bad *refusal) *clusterv1.PeerWelcome {
+func (p *Port) welcomeMessage(bad *refusal) *clusterv1.PeerWelcome {
 	w := &clusterv1.PeerWelcome{ClusterId: p.config.ClusterID, Node: p.config.NodeID, Incarnation: p.Incarnation()}
 	if bad != nil {
 		w.Refused, w.Message = string(bad.reason), bad.err.Error()
@@ -138,12 +138,12 @@ func (p *Port) welcomeOf(bad *refusal) *clusterv1.PeerWelcome {
 	return w
 }
 
-// refusedLine is the log line of refused connections.
-const refusedLine = "a connection to the peer port was refused"
+// refusedLine is the log message for a rejected connection.
+const refusedLine = "rejected a connection to the peer port"
 
-// isPassing reports whether a refusal is part of a start, a stop or a busy moment
-// of either side, as long as it is not repeated for a while.
-func (r *refusal) isPassing() bool {
+// isTransient reports whether a rejection is normal while either node is starting, stopping
+// or busy. Such rejections are logged only if they persist.
+func (r *refusal) isTransient() bool {
 	switch r.reason {
 	case RefusedTimeout, RefusedProtocol, RefusedBusy:
 		return true
@@ -151,19 +151,18 @@ func (r *refusal) isPassing() bool {
 	return errors.Is(r.err, io.EOF) || errors.Is(r.err, io.ErrUnexpectedEOF) || errors.Is(r.err, net.ErrClosed) || errors.Is(r.err, syscall.ECONNRESET)
 }
 
-// turnedAway counts a refusal. The log has few lines for each reason: a scan of
-// the port, or a node whose certificate has expired, must not be able to fill
-// the disk.
-func (p *Port) turnedAway(raw net.Conn, who caller, bad *refusal) {
+// recordRefusal counts and logs a rejected connection. Logging is rate limited per reason,
+// so that a port scan or an expired certificate cannot fill the disk.
+func (p *Port) recordRefusal(raw net.Conn, from caller, bad *refusal) {
 	p.counters.refused[bad.reason].Add(1)
-	if bad.isPassing() {
-		p.passing.Report(bad.err, "remote", raw.RemoteAddr(), "peer", who.node, "reason", string(bad.reason))
+	if bad.isTransient() {
+		p.transient.Report(bad.err, "remote", raw.RemoteAddr(), "peer", from.node, "reason", string(bad.reason))
 		return
 	}
-	p.log.Event(slog.LevelWarn, "peer port: "+string(bad.reason), refusedLine, "remote", raw.RemoteAddr(), "peer", who.node, "reason", string(bad.reason), "err", bad.err)
+	p.log.Event(slog.LevelWarn, "peer port: "+string(bad.reason), refusedLine, "remote", raw.RemoteAddr(), "peer", from.node, "reason", string(bad.reason), "err", bad.err)
 }
 
-// reasonOf returns the reason for a timeout, and other for everything else.
+// reasonOf returns RefusedTimeout if err is a timeout, and other if it is not.
 func reasonOf(err error, other Reason) Reason {
 	var timeout net.Error
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout() {

@@ -274,7 +274,7 @@ func TestOpenRefusesBadFiles(t *testing.T) {
 		"no certificate in PEM": {CA: good.Key, Cert: good.Cert, Key: good.Key},
 		"no such file":          {CA: good.CA, Cert: good.Cert + "x", Key: good.Key},
 		"this node is":          *ca.Files(t, "n2"),
-		"URI name":              {CA: good.CA, Cert: ca.File, Key: strings.TrimSuffix(ca.File, ".crt") + ".key"},
+		"URI SAN":               {CA: good.CA, Cert: ca.File, Key: strings.TrimSuffix(ca.File, ".crt") + ".key"},
 	} {
 		if p, err := peer.Open(peertest.Config("n1", &files), peer.Deps{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, %v: want an error with %q", p, err, want)

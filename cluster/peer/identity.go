@@ -9,14 +9,13 @@ import (
 	"strings"
 )
 
-// identityScheme begins the URI name of a node's certificate.
+// identityScheme is the scheme of the URI SAN in a node's certificate.
 const identityScheme = "hawser"
 
-// Identity is the cluster and node that a certificate is for.
+// Identity is the cluster and node that a certificate identifies.
 type Identity struct{ Cluster, Node string }
 
-// URI is the name that the certificate has to have, among its subject
-// alternative names.
+// URI returns the URI that the certificate must contain as a subject alternative name.
 func (i Identity) URI() *url.URL {
 	return &url.URL{Scheme: identityScheme, Host: i.Cluster, Path: "/" + i.Node}
 }
@@ -24,16 +23,17 @@ func (i Identity) URI() *url.URL {
 // String implements fmt.Stringer.
 func (i Identity) String() string { return i.URI().String() }
 
-// NamesNode reports whether c names a node, of whatever cluster, or tries to.
+// NamesNode reports whether c has a hawser:// URI SAN, even one that is malformed or
+// belongs to another cluster.
 func NamesNode(c *x509.Certificate) bool {
 	return slices.ContainsFunc(c.URIs, func(u *url.URL) bool { return u.Scheme == identityScheme })
 }
 
-// errNoIdentity is for a certificate that some CA of ours signed for something
-// else.
-var errNoIdentity = errors.New("the certificate names no node: want the URI name hawser://<cluster>/<node>")
+// errNoIdentity is returned for a certificate that a trusted CA issued for another purpose.
+var errNoIdentity = errors.New("the certificate does not identify a node: it must have a URI SAN of the form hawser://<cluster>/<node>")
 
-// identityOf returns the identity of a certificate, which must have exactly one.
+// identityOf returns the identity in a certificate. The certificate must contain exactly
+// one identity.
 func identityOf(c *x509.Certificate) (Identity, error) {
 	found := Identity{}
 	for _, u := range c.URIs {
@@ -43,9 +43,9 @@ func identityOf(c *x509.Certificate) (Identity, error) {
 		i := Identity{Cluster: u.Host, Node: strings.TrimPrefix(u.Path, "/")}
 		switch {
 		case i.String() != u.String() || !isID(i.Cluster) || !isID(i.Node):
-			return Identity{}, fmt.Errorf("the certificate names %q: want hawser://<cluster>/<node>", u)
+			return Identity{}, fmt.Errorf("invalid URI SAN %q in certificate: must have the form hawser://<cluster>/<node>", u)
 		case found != Identity{}:
-			return Identity{}, fmt.Errorf("the certificate names both %v and %v: want one", found, i)
+			return Identity{}, fmt.Errorf("the certificate identifies both %v and %v: it must identify exactly one node", found, i)
 		}
 		found = i
 	}

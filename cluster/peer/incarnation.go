@@ -1,8 +1,8 @@
 package peer
 
-// SetIncarnation sets the incarnation that probes report from now on. A node that was
-// evicted while it ran registers again without a restart, and its answers must be those
-// of the new record. It never goes back.
+// SetIncarnation sets the incarnation that probe responses report. An evicted node
+// registers again without restarting, and its responses must match its new record. A value
+// lower than the current incarnation is ignored.
 func (p *Port) SetIncarnation(n uint64) {
 	for {
 		before := p.incarnation.Load()

@@ -18,33 +18,33 @@ import (
 	"time"
 )
 
-// clockSkew is how long ago a new certificate became good: the clocks of two
-// machines may differ by so much.
+// clockSkew is how far a new certificate is backdated, to allow for clock differences
+// between machines.
 const clockSkew = 5 * time.Minute
 
-// CA signs certificates of nodes, for operators without a PKI. It is needed to add a
-// node, and not to run one: keep it off the nodes.
+// CA issues node certificates for operators who have no PKI. Its key is only needed to
+// issue certificates and should not be stored on the nodes.
 type CA struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// NewCA makes a CA that is good for so long from now on.
+// NewCA creates a CA that is valid for the given duration, starting at now.
 func NewCA(name string, now time.Time, valid time.Duration) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("peer: new CA: %w", err)
+		return nil, fmt.Errorf("peer: create CA: %w", err)
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(valid),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign}
 	cert, err := sign(template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("peer: new CA: %w", err)
+		return nil, fmt.Errorf("peer: create CA: %w", err)
 	}
 	return &CA{cert, key}, nil
 }
 
-// LoadCA reads what WriteFiles wrote.
+// LoadCA loads a CA from the files that Pair.WriteFiles wrote.
 func LoadCA(certFile, keyFile string) (*CA, error) {
 	certText, err := os.ReadFile(certFile)
 	if err != nil {
@@ -57,7 +57,7 @@ func LoadCA(certFile, keyFile string) (*CA, error) {
 	certBlock, _ := pem.Decode(certText)
 	keyBlock, _ := pem.Decode(keyText)
 	if certBlock == nil || keyBlock == nil {
-		return nil, fmt.Errorf("peer: load CA: %s, %s: want PEM files as cert ca writes them", certFile, keyFile)
+		return nil, fmt.Errorf("peer: load CA: %s and %s must be PEM files, as written by hawser cert ca", certFile, keyFile)
 	}
 	cert, err := x509.ParseCertificate(certBlock.Bytes)
 	if err != nil {
@@ -72,23 +72,23 @@ func LoadCA(certFile, keyFile string) (*CA, error) {
 	case !ok || !key.Public().(interface{ Equal(crypto.PublicKey) bool }).Equal(cert.PublicKey):
 		return nil, fmt.Errorf("peer: load CA: %s is not the key of %s", keyFile, certFile)
 	case !cert.IsCA:
-		return nil, fmt.Errorf("peer: load CA: %s is no CA", certFile)
+		return nil, fmt.Errorf("peer: load CA: %s is not a CA certificate", certFile)
 	}
 	return &CA{cert, key}, nil
 }
 
-// Pair is a certificate with its key, in PEM.
+// Pair is a PEM-encoded certificate and its private key.
 type Pair struct{ Cert, Key []byte }
 
-// Pair is the CA itself.
+// Pair returns the CA's own certificate and key.
 func (a *CA) Pair() (Pair, error) { return encode(a.cert, a.key) }
 
-// IssueNode makes a certificate for a node, valid for so long from now on but never
-// longer than the CA. hosts are names and addresses for clients that check them too,
-// such as a browser at the admin endpoint. Nodes do not.
+// IssueNode issues a node certificate that is valid for the given duration, or until the CA
+// expires if that is sooner. hosts lists DNS names and IP addresses for clients that verify
+// them, such as a browser that connects to the admin endpoint. Nodes ignore them.
 func (a *CA) IssueNode(id Identity, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
 	if !isID(id.Cluster) || !isID(id.Node) {
-		return Pair{}, fmt.Errorf("peer: issue %q: want cluster and node of 1 to 64 letters, digits, _ or -", id)
+		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %q: the cluster name and node ID must be 1 to 64 letters, digits, underscores or hyphens", id)
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: id.Node}, URIs: []*url.URL{id.URI()},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
@@ -102,22 +102,22 @@ func (a *CA) IssueNode(id Identity, hosts []string, now time.Time, valid time.Du
 	return a.issue(template, now, valid)
 }
 
-// IssueClient makes a certificate for a person or a program that manages the cluster.
-// Its common name is name, and it names no node, so that it cannot be used as a node's.
-// It is valid as long as IssueNode's.
+// IssueClient issues a client certificate for a person or program that manages the cluster.
+// The certificate has the given common name and no node identity, so it cannot be used by a
+// node. Its validity is limited as in IssueNode.
 func (a *CA) IssueClient(name string, now time.Time, valid time.Duration) (Pair, error) {
 	if !isID(name) {
-		return Pair{}, fmt.Errorf("peer: issue %q: want a name of 1 to 64 letters, digits, _ or -", name)
+		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %q: the name must be 1 to 64 letters, digits, underscores or hyphens", name)
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	return a.issue(template, now, valid)
 }
 
-// issue signs template for a new key.
+// issue generates a new key and signs a certificate for it from template.
 func (a *CA) issue(template *x509.Certificate, now time.Time, valid time.Duration) (Pair, error) {
 	name := template.Subject.CommonName
 	if !now.Before(a.cert.NotAfter) {
-		return Pair{}, fmt.Errorf("peer: issue %s: the CA ran out on %v: make a new one", name, a.cert.NotAfter.Format(time.DateOnly))
+		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %s: the CA expired on %v; create a new CA", name, a.cert.NotAfter.Format(time.DateOnly))
 	}
 	template.NotBefore, template.NotAfter, template.KeyUsage = now.Add(-clockSkew), now.Add(valid), x509.KeyUsageDigitalSignature
 	if template.NotAfter.After(a.cert.NotAfter) {
@@ -125,11 +125,11 @@ func (a *CA) issue(template *x509.Certificate, now time.Time, valid time.Duratio
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fmt.Errorf("peer: issue %s: %w", name, err)
+		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %s: %w", name, err)
 	}
 	cert, err := sign(template, a.cert, key.Public(), a.key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("peer: issue %s: %w", name, err)
+		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %s: %w", name, err)
 	}
 	return encode(cert, key)
 }
@@ -139,7 +139,7 @@ func sign(template, parent *x509.Certificate, key crypto.PublicKey, by crypto.Si
 	if err != nil {
 		return nil, err
 	}
-	template.SerialNumber = serial.Add(serial, big.NewInt(1)) // above 0
+	template.SerialNumber = serial.Add(serial, big.NewInt(1)) // must be positive
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key, by)
 	if err != nil {
 		return nil, err
@@ -156,8 +156,8 @@ func encode(cert *x509.Certificate, key crypto.Signer) (Pair, error) {
 		Key: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})}, nil
 }
 
-// WriteFiles writes dir/name.crt and dir/name.key, which only the owner may
-// read. It replaces no file: a lost CA key cannot be had again.
+// WriteFiles writes dir/name.crt and dir/name.key. Only the owner can read the key.
+// Existing files are never overwritten, because a lost CA key cannot be recovered.
 func (p Pair) WriteFiles(dir, name string) (certFile, keyFile string, err error) {
 	certFile, keyFile = filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -7,15 +7,14 @@ import (
 	"time"
 )
 
-// Layer is one protocol of a Port: a listener for what other nodes open, and a
-// dialer for what this one opens. It is a raft.StreamLayer but for the type of
-// an address. All methods are for any goroutine.
+// Layer is a listener and dialer for one protocol of a Port. It resembles raft.StreamLayer,
+// except that Dial takes a node ID and an address. A Layer is safe for concurrent use.
 type Layer struct {
 	// Immutable after newLayer.
 	port     *Port
 	protocol string
-	slots    chan struct{} // one for each connection in queue; never closed
-	queue    chan *Conn    // never closed; a slot is held for each, so it has room
+	slots    chan struct{} // semaphore with one slot per queued connection; never closed
+	queue    chan *Conn    // sends never block, because each sender holds a slot; never closed
 	done     chan struct{} // closed by Close
 
 	mu     sync.Mutex
@@ -29,7 +28,7 @@ func newLayer(p *Port, protocol string) *Layer {
 		queue: make(chan *Conn, p.config.MaxWaiting), done: make(chan struct{})}
 }
 
-// Accept waits for the next connection, a *Conn. After Close it returns
+// Accept waits for the next connection and returns it as a *Conn. After Close, it returns
 // net.ErrClosed.
 func (l *Layer) Accept() (net.Conn, error) {
 	select {
@@ -41,11 +40,11 @@ func (l *Layer) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr is the port's.
+// Addr returns the address of the Port.
 func (l *Layer) Addr() net.Addr { return l.port.listener.Addr() }
 
-// Close ends Accept and refuses what comes; other layers go on. Connections that Accept
-// has not returned are closed.
+// Close unblocks Accept, closes the queued connections and rejects new ones. Other layers
+// are not affected.
 func (l *Layer) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,17 +63,18 @@ func (l *Layer) Close() error {
 	}
 }
 
-// Dial opens a connection to a node at an address, and returns when it was
-// welcomed there, a *Conn. A node that turns us away is a *RefusedError.
+// Dial connects to a node at the given address and returns a *Conn once the handshake is
+// complete. If the node rejects the connection, the error is a *RefusedError.
 func (l *Layer) Dial(node, addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return l.DialContext(ctx, node, addr)
 }
 
-// DialContext is Dial until ctx ends; the connection outlives it.
+// DialContext is like Dial but uses a context. Canceling ctx does not affect an established
+// connection.
 func (l *Layer) DialContext(ctx context.Context, node, addr string) (net.Conn, error) {
-	if l.ended() {
+	if l.isClosed() {
 		return nil, net.ErrClosed
 	}
 	c, err := l.port.open(ctx, node, addr, l.protocol)
@@ -84,7 +84,7 @@ func (l *Layer) DialContext(ctx context.Context, node, addr string) (net.Conn, e
 	return c, nil
 }
 
-func (l *Layer) ended() bool {
+func (l *Layer) isClosed() bool {
 	select {
 	case <-l.done:
 		return true
@@ -93,7 +93,7 @@ func (l *Layer) ended() bool {
 	}
 }
 
-// reserve takes a place in the queue, unless it is full.
+// reserve reserves a slot in the queue. It returns false if the queue is full.
 func (l *Layer) reserve() bool {
 	select {
 	case l.slots <- struct{}{}:
@@ -105,7 +105,7 @@ func (l *Layer) reserve() bool {
 
 func (l *Layer) unreserve() { <-l.slots }
 
-// offer queues a connection whose place is reserved.
+// offer queues a connection for which a slot has been reserved.
 func (l *Layer) offer(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,27 +8,27 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxMessageBytes bounds hello, welcome and probe. HTTP, SSH and TLS begin with
-// bytes that are a longer length than this, so the first two bytes distinguish
-// a scanner from a node.
+// maxMessageBytes limits the size of hello, welcome and probe messages. The first two bytes
+// of HTTP, SSH and TLS all decode to a greater length, so those protocols are rejected
+// immediately.
 const maxMessageBytes = 1 << 10
 
-// writeMessage sends m in one piece.
+// writeMessage writes m with its length prefix in a single Write call.
 func writeMessage(w io.Writer, m proto.Message) error {
 	body, err := proto.Marshal(m)
 	if err != nil {
 		return err
 	}
 	if len(body) > maxMessageBytes {
-		return fmt.Errorf("message of %d bytes: want at most %d", len(body), maxMessageBytes)
+		return fmt.Errorf("message too large: %d bytes (maximum %d)", len(body), maxMessageBytes)
 	}
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 2+len(body)), uint16(len(body)))
 	_, err = w.Write(append(b, body...))
 	return err
 }
 
-// readMessage reads one message into m, and not a byte more: what follows is
-// the protocol's.
+// readMessage reads one message into m. It never reads ahead, because the following bytes
+// belong to the connection's protocol.
 func readMessage(r io.Reader, m proto.Message) error {
 	var head [2]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -36,7 +36,7 @@ func readMessage(r io.Reader, m proto.Message) error {
 	}
 	n := int(binary.BigEndian.Uint16(head[:]))
 	if n > maxMessageBytes {
-		return fmt.Errorf("starts with %q, which is no message of a node", head[:])
+		return fmt.Errorf("not a peer protocol message: the data starts with %q", head[:])
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(r, body); err != nil {

@@ -14,50 +14,49 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Deps are what a Port takes from outside. Only Logger is required.
+// Deps holds the dependencies of a Port. Only Logger is required.
 type Deps struct {
-	// Listener is used instead of listening on Config.Listen. The Port closes
-	// it.
+	// Listener, if set, is used instead of listening on Config.Listen. The Port closes it.
 	Listener net.Listener
-	// Dial opens connections. Default: TCP.
+	// Dial opens outgoing connections. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Now is the clock of certificates and deadlines. Default time.Now.
+	// Now is the clock for certificate validation and deadlines. The default is time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger
-	// Conditions gets the lines instead, where several parts share one.
+	// Conditions, if set, is a shared log that is used instead of Logger.
 	Conditions *conditions.Log
 }
 
-// Port is one node's peer port: it accepts what other nodes open, and opens
-// what this node asks for. All methods are for any goroutine.
+// Port is a node's peer port. It accepts connections from other nodes and opens connections
+// to them. A Port is safe for concurrent use.
 type Port struct {
 	// Immutable after Open.
-	config   Config
-	log      *conditions.Log
-	endLog   func()
-	passing  *conditions.Condition // refusals that a start or a stop has
-	now      func() time.Time
-	dial     func(ctx context.Context, network, address string) (net.Conn, error)
-	listener net.Listener
-	vault    *vault // nil in plaintext mode
-	counters counters
-	done     chan struct{} // closed by Close
+	config    Config
+	log       *conditions.Log
+	endLog    func()
+	transient *conditions.Condition // transient rejections; see refusal.isTransient
+	now       func() time.Time
+	dial      func(ctx context.Context, network, address string) (net.Conn, error)
+	listener  net.Listener
+	certs     *certStore // nil in plaintext mode
+	counters  counters
+	done      chan struct{} // closed by Close
 
-	incarnation atomic.Uint64 // as probes report it
+	incarnation atomic.Uint64 // reported in probe responses
 
-	number atomic.Uint64  // of the last probe
-	tasks  sync.WaitGroup // acceptLoop and greetings
+	number atomic.Uint64  // sequence number of the last probe
+	tasks  sync.WaitGroup // acceptLoop and the greeting goroutines
 
-	mu        sync.Mutex
-	closed    bool                    // guarded by mu
-	layers    map[string]*Layer       // guarded by mu; by protocol
-	greetings []net.Conn              // guarded by mu; oldest first
-	probers   map[net.Conn]struct{}   // guarded by mu; connections that probe us
-	lines     map[target][]*probeLine // guarded by mu; idle, for our own probes
+	mu         sync.Mutex
+	closed     bool                    // guarded by mu
+	layers     map[string]*Layer       // guarded by mu; keyed by protocol
+	greetings  []net.Conn              // guarded by mu; oldest first
+	probers    map[net.Conn]struct{}   // guarded by mu; incoming probe connections
+	idleProbes map[target][]*probeConn // guarded by mu; idle outgoing probe connections
 }
 
-// Open listens and accepts from then on. A connection for a protocol without a Layer is
-// refused.
+// Open starts listening and accepting connections. Connections for a protocol are rejected
+// until Layer has been called for that protocol.
 func Open(c Config, d Deps) (*Port, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -65,8 +64,8 @@ func Open(c Config, d Deps) (*Port, error) {
 	log, endLog := conditions.Of(d.Conditions, d.Logger)
 	p := &Port{config: c, log: log, endLog: endLog, now: d.Now, dial: d.Dial, listener: d.Listener,
 		done: make(chan struct{}), layers: make(map[string]*Layer), probers: make(map[net.Conn]struct{}),
-		lines: make(map[target][]*probeLine)}
-	p.passing = log.New(conditions.Kind{Began: refusedLine, Grace: conditions.DefaultGrace, Quiet: time.Minute})
+		idleProbes: make(map[target][]*probeConn)}
+	p.transient = log.New(conditions.Kind{Began: refusedLine, Grace: conditions.DefaultGrace, Quiet: time.Minute})
 	p.counters.init()
 	p.incarnation.Store(c.Incarnation)
 	if p.now == nil {
@@ -77,7 +76,7 @@ func Open(c Config, d Deps) (*Port, error) {
 	}
 	var err error
 	if c.TLS != nil {
-		if p.vault, err = newVault(*c.TLS, Identity{c.ClusterID, c.NodeID}, p.now, p.log); err != nil {
+		if p.certs, err = newCertStore(*c.TLS, Identity{c.ClusterID, c.NodeID}, p.now, p.log); err != nil {
 			return nil, err
 		}
 	}
@@ -90,18 +89,20 @@ func Open(c Config, d Deps) (*Port, error) {
 	return p, nil
 }
 
-// Addr is host:port of the listener, a port of 0 resolved.
+// Addr returns the listener's host:port address, with the actual port if port 0 was
+// configured.
 func (p *Port) Addr() string { return p.listener.Addr().String() }
 
-// Certificate returns when this node's certificate expires; zero in plaintext mode.
+// Certificate returns the expiry time of this node's certificate, or the zero time in
+// plaintext mode.
 func (p *Port) Certificate() (until time.Time) {
-	if p.vault == nil {
+	if p.certs == nil {
 		return time.Time{}
 	}
-	return p.vault.get().pair.Leaf.NotAfter
+	return p.certs.get().pair.Leaf.NotAfter
 }
 
-// Stats counts since Open.
+// Stats returns the Port's statistics.
 func (p *Port) Stats() Stats {
 	s := p.counters.stats()
 	p.mu.Lock()
@@ -110,11 +111,12 @@ func (p *Port) Stats() Stats {
 	return s
 }
 
-// Layer returns the one layer of a protocol, Raft, Relay or Admin; from then
-// on the Port accepts for it. Any other protocol is a defect of the caller.
+// Layer returns the layer for a protocol, creating it on the first call. The Port accepts
+// connections for the protocol from then on. Layer panics unless protocol is Raft, Relay or
+// Admin.
 func (p *Port) Layer(protocol string) *Layer {
-	if !known(protocol) || protocol == probe {
-		panic(fmt.Sprintf("peer: no protocol %q for a layer", protocol))
+	if !isKnownProtocol(protocol) || protocol == probe {
+		panic(fmt.Sprintf("peer: invalid layer protocol %q", protocol))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,14 +131,15 @@ func (p *Port) Layer(protocol string) *Layer {
 	return l
 }
 
-// Close stops listening, closes greetings and probes, and the layers with what waits in
-// them, and waits until ctx ends. Connections that were accepted or dialed stay open.
+// Close closes the listener, the layers, and all greeting, probe and queued connections. It
+// waits for the Port's goroutines until ctx is done. Connections that Accept or Dial has
+// returned stay open.
 func (p *Port) Close(ctx context.Context) error {
 	p.endLog()
-	for _, c := range p.shut() {
+	for _, c := range p.markClosed() {
 		c.Close()
 	}
-	gone := make(chan struct{}) // closed below, when the last goroutine has ended
+	gone := make(chan struct{}) // closed when the last goroutine has exited
 	go func() {
 		p.tasks.Wait()
 		close(gone)
@@ -149,8 +152,8 @@ func (p *Port) Close(ctx context.Context) error {
 	}
 }
 
-// shut marks the port closed and returns what is to be closed.
-func (p *Port) shut() (closers []interface{ Close() error }) {
+// markClosed marks the Port as closed and returns the resources that the caller must close.
+func (p *Port) markClosed() (closers []interface{ Close() error }) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -168,16 +171,16 @@ func (p *Port) shut() (closers []interface{ Close() error }) {
 	for c := range p.probers {
 		closers = append(closers, c)
 	}
-	for _, lines := range p.lines {
+	for _, lines := range p.idleProbes {
 		for _, l := range lines {
 			closers = append(closers, l.conn)
 		}
 	}
-	p.lines = make(map[target][]*probeLine)
+	p.idleProbes = make(map[target][]*probeConn)
 	return closers
 }
 
-// acceptLoop runs until Close.
+// acceptLoop accepts connections until Close.
 func (p *Port) acceptLoop() {
 	var delay time.Duration
 	for {
@@ -185,21 +188,21 @@ func (p *Port) acceptLoop() {
 		switch {
 		case err == nil:
 			delay = 0
-			p.admit(c)
+			p.startGreeting(c)
 		case errors.Is(err, net.ErrClosed):
 			return
-		default: // out of descriptors, most likely: those in use must end first
+		default: // most likely out of file descriptors; wait for some to be released
 			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
-			p.log.Warn("the peer port accepts no connection: raise the open-file limit if it says so", "err", err)
-			if !p.pause(delay) {
+			p.log.Warn("cannot accept connections on the peer port; if the error is about too many open files, raise the open-file limit", "err", err)
+			if !p.backOff(delay) {
 				return
 			}
 		}
 	}
 }
 
-// pause reports false when the port closed meanwhile.
-func (p *Port) pause(delay time.Duration) bool {
+// backOff waits for delay. It returns false if the Port is closed in the meantime.
+func (p *Port) backOff(delay time.Duration) bool {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
@@ -210,9 +213,9 @@ func (p *Port) pause(delay time.Duration) bool {
 	}
 }
 
-// admit starts a greeting. When there are too many, the oldest has had the
-// most time.
-func (p *Port) admit(c net.Conn) {
+// startGreeting starts the handshake of a new connection. If there are too many greetings,
+// it closes the oldest one.
+func (p *Port) startGreeting(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -228,9 +231,9 @@ func (p *Port) admit(c net.Conn) {
 	p.tasks.Go(func() { p.greet(c) })
 }
 
-// settled takes a greeting off the list. It reports whether it was still on
-// it: otherwise it was cut, and counted where that was done.
-func (p *Port) settled(c net.Conn) bool {
+// removeGreeting removes a connection from the list of greetings. It returns false if the
+// connection was already evicted from the list, and counted then, or if the Port is closed.
+func (p *Port) removeGreeting(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	i := slices.Index(p.greetings, c)

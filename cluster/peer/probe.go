@@ -11,133 +11,134 @@ import (
 )
 
 const (
-	// probeIdle is how long a prober may be silent before its connection is
-	// closed.
+	// probeIdle is how long an incoming probe connection may be idle before it is closed.
 	probeIdle = 2 * time.Minute
-	// maxIdleProbes is how many lines to one node are kept for the next probe.
-	// More than one is in use only where probes overlap.
+	// maxIdleProbes is the number of idle probe connections that are kept per node. More
+	// than one is needed only if probes overlap.
 	maxIdleProbes = 2
-	// maxProbedNodes bounds the nodes with kept lines.
+	// maxProbedNodes limits the number of nodes for which idle probe connections are kept.
 	maxProbedNodes = 256
 )
 
-// target is the node that a probe goes to.
+// target identifies the destination of a probe.
 type target struct{ node, addr string }
 
-// probeLine is a connection that probes use one after the other.
-type probeLine struct{ conn *Conn }
+// probeConn is an outgoing connection that is reused for successive probes.
+type probeConn struct{ conn *Conn }
 
-// Probe asks a node at an address whether it lives, until ctx ends. Every Port
-// answers by itself, so an answer says that the process runs, and not that it
-// is well. rtt is of question and answer, without any handshake.
+// Probe checks whether the node at addr is alive, and gives up when ctx is done. The remote
+// Port responds by itself, so a response shows that the process is running but not that it
+// is healthy. rtt excludes the time for any handshake.
 func (p *Port) Probe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
-	if line := p.takeLine(target{node, addr}); line != nil {
-		if answer, rtt, err = p.ask(ctx, line, target{node, addr}); err == nil || ctx.Err() != nil {
+	if line := p.getIdleConn(target{node, addr}); line != nil {
+		if answer, rtt, err = p.sendProbe(ctx, line, target{node, addr}); err == nil || ctx.Err() != nil {
 			return answer, rtt, err
 		}
-		// It ended while it was idle, as when the node was restarted.
+		// The idle connection was broken, for example by a restart of the node. Dial again.
 	}
 	c, err := p.open(ctx, node, addr, probe)
 	if err != nil {
 		return nil, 0, err
 	}
-	return p.ask(ctx, &probeLine{c}, target{node, addr})
+	return p.sendProbe(ctx, &probeConn{c}, target{node, addr})
 }
 
-// ask sends one question, and keeps the line when it was answered.
-func (p *Port) ask(ctx context.Context, l *probeLine, to target) (*clusterv1.Probe, time.Duration, error) {
+// sendProbe sends one probe and, if it succeeds, keeps the connection for reuse.
+func (p *Port) sendProbe(ctx context.Context, l *probeConn, to target) (*clusterv1.Probe, time.Duration, error) {
 	stop := context.AfterFunc(ctx, func() { l.conn.SetDeadline(time.Unix(1, 0)) })
-	question := &clusterv1.Probe{Number: p.number.Add(1), Node: p.config.NodeID, Incarnation: p.Incarnation()}
+	request := &clusterv1.Probe{Number: p.number.Add(1), Node: p.config.NodeID, Incarnation: p.Incarnation()}
 	answer := new(clusterv1.Probe)
 	start := p.now()
-	err := writeMessage(l.conn, question)
+	err := writeMessage(l.conn, request)
 	if err == nil {
 		err = readMessage(l.conn, answer)
 	}
 	rtt := p.now().Sub(start)
-	if err == nil && (answer.Number != question.Number || answer.Node != to.node) {
-		err = errors.New("it answered another question")
+	if err == nil && (answer.Number != request.Number || answer.Node != to.node) {
+		err = errors.New("the response does not match the probe")
 	}
 	if !stop() && err == nil {
-		l.conn.Close() // its deadline may be set at any time: good for this answer only
+		l.conn.Close() // the callback may still expire the deadline, so do not reuse the connection
 		return answer, rtt, nil
 	}
 	if err != nil {
 		l.conn.Close()
 		return nil, 0, fmt.Errorf("peer: probe %s at %s: %w", to.node, to.addr, causeOr(ctx, err))
 	}
-	p.keepLine(to, l)
+	p.putIdleConn(to, l)
 	return answer, rtt, nil
 }
 
-// takeLine returns an idle line, or nil.
-func (p *Port) takeLine(to target) *probeLine {
+// getIdleConn removes and returns an idle probe connection, or returns nil if there is
+// none.
+func (p *Port) getIdleConn(to target) *probeConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	idle := p.lines[to]
+	idle := p.idleProbes[to]
 	if len(idle) == 0 {
 		return nil
 	}
 	l := idle[len(idle)-1]
 	if idle = idle[:len(idle)-1]; len(idle) == 0 {
-		delete(p.lines, to)
+		delete(p.idleProbes, to)
 	} else {
-		p.lines[to] = idle
+		p.idleProbes[to] = idle
 	}
 	return l
 }
 
-// keepLine stores a line for the next probe, or closes it.
-func (p *Port) keepLine(to target, l *probeLine) {
+// putIdleConn keeps a probe connection for reuse, or closes it if there are enough idle
+// connections.
+func (p *Port) putIdleConn(to target, l *probeConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	idle := p.lines[to]
+	idle := p.idleProbes[to]
 	if p.closed || len(idle) >= maxIdleProbes {
 		l.conn.Close()
 		return
 	}
-	if len(idle) == 0 && len(p.lines) >= maxProbedNodes {
-		p.dropLines()
+	if len(idle) == 0 && len(p.idleProbes) >= maxProbedNodes {
+		p.evictIdleConns()
 	}
-	p.lines[to] = append(idle, l)
+	p.idleProbes[to] = append(idle, l)
 }
 
-// dropLines closes the lines of any one node: those of nodes that have gone
-// would stay otherwise.
-func (p *Port) dropLines() {
-	for to, idle := range p.lines {
+// evictIdleConns closes the idle connections of one arbitrary node. This eventually removes
+// the connections to nodes that no longer exist.
+func (p *Port) evictIdleConns() {
+	for to, idle := range p.idleProbes {
 		for _, l := range idle {
 			l.conn.Close()
 		}
-		delete(p.lines, to)
+		delete(p.idleProbes, to)
 		return
 	}
 }
 
-// welcomeProber answers a prober until it goes.
-func (p *Port) welcomeProber(raw net.Conn, c *Conn) *refusal {
-	if !p.enlist(raw) {
-		return refuse(RefusedBusy, "%d connections probe this node already", p.config.MaxProbers)
+// serveProbes completes the greeting and responds to probes until the connection is closed.
+func (p *Port) serveProbes(raw net.Conn, c *Conn) *refusal {
+	if !p.addProber(raw) {
+		return refuse(RefusedBusy, "too many probe connections (limit %d)", p.config.MaxProbers)
 	}
-	defer p.discharge(raw)
-	if bad := p.admitted(raw, c, probe); bad != nil {
+	defer p.removeProber(raw)
+	if bad := p.completeGreeting(raw, c, probe); bad != nil {
 		return bad
 	}
 	defer c.Close()
 	for {
-		var question clusterv1.Probe
+		var request clusterv1.Probe
 		c.SetDeadline(p.now().Add(probeIdle))
-		if readMessage(c, &question) != nil {
+		if readMessage(c, &request) != nil {
 			return nil
 		}
-		answer := &clusterv1.Probe{Number: question.Number, Node: p.config.NodeID, Incarnation: p.Incarnation()}
+		answer := &clusterv1.Probe{Number: request.Number, Node: p.config.NodeID, Incarnation: p.Incarnation()}
 		if writeMessage(c, answer) != nil {
 			return nil
 		}
 	}
 }
 
-func (p *Port) enlist(raw net.Conn) bool {
+func (p *Port) addProber(raw net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || len(p.probers) >= p.config.MaxProbers {
@@ -147,7 +148,7 @@ func (p *Port) enlist(raw net.Conn) bool {
 	return true
 }
 
-func (p *Port) discharge(raw net.Conn) {
+func (p *Port) removeProber(raw net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.probers, raw)

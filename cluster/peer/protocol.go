@@ -4,20 +4,20 @@ import "slices"
 
 // The protocols of a Port.
 const (
-	Raft  = "raft"  // consensus, between voters
-	Relay = "relay" // clients' sockets on their way home
-	Admin = "admin" // HTTP/1.1 between nodes: joining, forwarded commands, the ring
-	probe = "probe" // answered by the Port itself
+	Raft  = "raft"  // Raft traffic between voters
+	Relay = "relay" // client connections relayed to their home node
+	Admin = "admin" // HTTP/1.1 between nodes, for commands and ring requests
+	probe = "probe" // handled by the Port itself
 )
 
-// protocols are all that a connection may be for.
+// protocols lists all supported protocols.
 var protocols = []string{Raft, Relay, Admin, probe}
 
-// alpn is what TLS calls a protocol, RFC 7301.
+// alpn returns the ALPN name (RFC 7301) of a protocol.
 func alpn(protocol string) string { return "hawser-" + protocol + "/1" }
 
-// ofALPN is the protocol of a name, or "".
-func ofALPN(name string) string {
+// protocolFromALPN returns the protocol with the given ALPN name, or "" if there is none.
+func protocolFromALPN(name string) string {
 	for _, p := range protocols {
 		if alpn(p) == name {
 			return p
@@ -34,4 +34,4 @@ func alpns() []string {
 	return all
 }
 
-func known(protocol string) bool { return slices.Contains(protocols, protocol) }
+func isKnownProtocol(protocol string) bool { return slices.Contains(protocols, protocol) }

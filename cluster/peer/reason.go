@@ -5,50 +5,50 @@ import (
 	"sync/atomic"
 )
 
-// Reason is why a connection was refused, as a metric label and in the welcome.
+// Reason identifies why a connection was rejected. It is used as a metric label and in the
+// welcome message.
 type Reason string
 
-// The reasons.
+// The reasons for rejecting a connection.
 const (
-	RefusedTimeout  Reason = "timeout"       // the greeting took too long
-	RefusedCrowded  Reason = "crowded"       // cut as the oldest of too many greetings
-	RefusedTLS      Reason = "tls"           // no TLS, no certificate, not of our CA, expired, no protocol of ours
-	RefusedHello    Reason = "hello"         // what came is no hello
-	RefusedIdentity Reason = "identity"      // the certificate names no node
-	RefusedCluster  Reason = "wrong_cluster" // a node of another cluster
-	RefusedNode     Reason = "wrong_node"    // another node was meant, or it says it is this one
-	RefusedProtocol Reason = "protocol"      // unknown, or without a Layer on this node
-	RefusedBusy     Reason = "busy"          // the Layer does not accept them fast enough
+	RefusedTimeout  Reason = "timeout"       // the handshake timed out
+	RefusedCrowded  Reason = "crowded"       // closed as the oldest of too many greetings
+	RefusedTLS      Reason = "tls"           // not TLS, a missing, untrusted or expired certificate, or an unknown ALPN protocol
+	RefusedHello    Reason = "hello"         // the hello message is invalid
+	RefusedIdentity Reason = "identity"      // the certificate does not identify a node
+	RefusedCluster  Reason = "wrong_cluster" // the caller belongs to another cluster
+	RefusedNode     Reason = "wrong_node"    // the caller wanted to reach a different node
+	RefusedProtocol Reason = "protocol"      // the protocol is unknown or has no Layer on this node
+	RefusedBusy     Reason = "busy"          // the Layer's queue or the limit on probe connections is full
 )
 
-// Reasons holds every reason, for metrics, docs and tests.
+// Reasons lists all reasons, for use in metrics, documentation and tests.
 var Reasons = []Reason{RefusedTimeout, RefusedCrowded, RefusedTLS, RefusedHello, RefusedIdentity, RefusedCluster,
 	RefusedNode, RefusedProtocol, RefusedBusy}
 
-// RefusedError is the answer of a Port that turned a connection away.
+// RefusedError is returned if the remote Port rejects a connection.
 type RefusedError struct {
-	Node    string // that answered
+	Node    string // the node that rejected the connection
 	Reason  Reason
-	Message string // what to do about it
+	Message string // human-readable details
 }
 
 // Error implements error.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("peer: %s refuses: %s (%s)", e.Node, e.Message, e.Reason)
+	return fmt.Sprintf("peer: %s rejected the connection: %s (%s)", e.Node, e.Message, e.Reason)
 }
 
-// Stats counts what a Port did since Open.
+// Stats holds the statistics of a Port. Counters accumulate from Open.
 type Stats struct {
 	Accepted  map[string]uint64 // by protocol
 	Refused   map[Reason]uint64
-	Dialed    uint64 // that were welcomed
+	Dialed    uint64 // outgoing connections that completed the handshake
 	DialFails uint64
-	Greetings int // right now
-	Probers   int // right now
+	Greetings int // handshakes in progress
+	Probers   int // open incoming probe connections
 }
 
-// counters is what Stats is made of. Its maps are never written to after
-// init, only what they point to.
+// counters holds the values that Stats reports. The maps are read-only after init.
 type counters struct {
 	accepted          map[string]*atomic.Uint64
 	refused           map[Reason]*atomic.Uint64

@@ -9,35 +9,36 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// AutopilotConfig says how many voters and standbys there should be, and which nodes.
-// Start from DefaultAutopilotConfig.
+// AutopilotConfig configures autopilot, which selects the voters and standbys. Start from
+// DefaultAutopilotConfig.
 type AutopilotConfig struct {
-	// Off leaves all changes of members to people.
+	// Off disables automatic membership changes. Operators must then manage the members.
 	Off bool
-	// Voters is how many should vote: 1, 3 or 5. Default 3, which survives the
-	// loss of one; 5 survives two. With fewer healthy nodes that may vote it is
-	// the odd number that there are.
+	// Voters is the target number of voters: 1, 3 or 5. Three voters tolerate one failure,
+	// and five tolerate two. If there are too few healthy, eligible nodes, autopilot uses
+	// the largest possible odd number. The default is 3.
 	Voters int
-	// Standbys is how many follow the log without a vote, ready to replace a
-	// voter. Default 2.
+	// Standbys is the number of non-voting members that replicate the log and can replace a
+	// voter. The default is 2.
 	Standbys int
-	// Interval is how often the members are looked at. Default 2s.
+	// Interval is how often autopilot checks the members. The default is 2s.
 	Interval time.Duration
-	// StableFor is how long a member must be healthy before it gets a vote.
-	// Default 10s.
+	// StableFor is how long a member must be healthy before it can become a voter. The
+	// default is 10s.
 	StableFor time.Duration
-	// DeadAfter is how long a voter must be unhealthy before it is removed, when
-	// there is a healthy one in its place. Default 1m.
+	// DeadAfter is how long a voter must be unhealthy before it is removed. It is removed
+	// only if a healthy voter has replaced it. The default is 1m.
 	DeadAfter time.Duration
-	// MaxSilence is how long a healthy member may not have heard from the
-	// leader. Default 1s.
+	// MaxSilence is how long a member may go without contact from the leader and still
+	// count as healthy. The default is 1s.
 	MaxSilence time.Duration
-	// MaxLag is how many entries a healthy member may be behind. Default 250.
+	// MaxLag is the number of log entries by which a healthy member may lag behind the
+	// leader. The default is 250.
 	MaxLag uint64
 }
 
-// Defaults of AutopilotConfig; those of hashicorp/raft-autopilot, but for
-// MaxSilence, which there is 200ms: too little between zones.
+// Defaults of AutopilotConfig. The thresholds match hashicorp/raft-autopilot, except for
+// MaxSilence. That library's 200ms is too short for traffic between zones.
 const (
 	DefaultVoters            = 3
 	DefaultStandbys          = 2
@@ -48,80 +49,80 @@ const (
 	DefaultMaxLag            = 250
 )
 
-// leastVoters is how few voters removing dead ones may leave: with two, one
-// loss is the loss of all.
-const leastVoters = 3
+// minVoters is the minimum number of voters that must remain after a dead voter is removed.
+// Two voters cannot tolerate any failure.
+const minVoters = 3
 
-// DefaultAutopilotConfig keeps three voters.
+// DefaultAutopilotConfig returns a configuration with three voters and two standbys.
 func DefaultAutopilotConfig() AutopilotConfig {
 	return AutopilotConfig{Voters: DefaultVoters, Standbys: DefaultStandbys, Interval: DefaultAutopilotInterval,
 		StableFor: DefaultStableFor, DeadAfter: DefaultDeadAfter, MaxSilence: DefaultMaxSilence, MaxLag: DefaultMaxLag}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that describes the first invalid field.
 func (c AutopilotConfig) Validate() error {
 	if c.Voters < 1 || c.Voters > MaxVoters || c.Voters%2 == 0 {
-		return fmt.Errorf("placement: Autopilot.Voters %d: want 1, 3 or 5", c.Voters)
+		return fmt.Errorf("placement: invalid Autopilot.Voters %d: must be 1, 3 or 5", c.Voters)
 	}
 	if c.Standbys < 0 || c.Standbys > 10 {
-		return fmt.Errorf("placement: Autopilot.Standbys %d: want 0 to 10", c.Standbys)
+		return fmt.Errorf("placement: invalid Autopilot.Standbys %d: must be between 0 and 10", c.Standbys)
 	}
 	for _, d := range []struct {
 		field string
 		value time.Duration
 	}{{"Interval", c.Interval}, {"StableFor", c.StableFor}, {"DeadAfter", c.DeadAfter}, {"MaxSilence", c.MaxSilence}} {
 		if d.value < time.Millisecond || d.value > 24*time.Hour {
-			return fmt.Errorf("placement: Autopilot.%s %v: want 1ms to 24h", d.field, d.value)
+			return fmt.Errorf("placement: invalid Autopilot.%s %v: must be between 1ms and 24h", d.field, d.value)
 		}
 	}
 	return nil
 }
 
-// member is what the leader knows of a server, or of a node that may be one.
+// member describes a Raft server, or a node that could become one, as seen by the leader.
 type member struct {
 	ID       string
 	Zone     string
 	Leader   bool
-	Member   bool // in the Raft configuration
+	Member   bool // the node is in the Raft configuration
 	Voter    bool
-	Eligible bool // its record says that it may vote, and that it stays
-	Leaving  bool // it is being drained in order to leave
-	Left     bool // its record says that it left, or was removed and it is silent
+	Eligible bool // the node is allowed to vote and is not leaving
+	Leaving  bool // the node is draining in order to leave
+	Left     bool // the node has left, or was removed and does not respond
 	Healthy  bool
-	For      time.Duration // how long it has been as healthy as it is
+	For      time.Duration // time since Healthy last changed
 }
 
-// change is what autopilot would do to the members.
+// change is a kind of membership change.
 type change string
 
 const (
-	changeAdd      change = "add"      // a standby
-	changePromote  change = "promote"  // a standby to voter
-	changeDemote   change = "demote"   // a voter to standby
-	changeRemove   change = "remove"   // from the configuration
-	changeTransfer change = "transfer" // leadership, to another voter
+	changeAdd      change = "add"      // add a node as a standby
+	changePromote  change = "promote"  // make a standby a voter
+	changeDemote   change = "demote"   // make a voter a standby
+	changeRemove   change = "remove"   // remove a member from the Raft configuration
+	changeTransfer change = "transfer" // transfer leadership to another voter
 )
 
-// decision is one change with its reason; the zero value is none.
+// decision is a membership change and its reason. The zero value means no change.
 type decision struct {
 	Change change
 	ID     string
 	Reason string
 }
 
-// decide returns the one change that the members need most. Raft makes one change at a
-// time, and each makes the next decision better.
+// decide returns the most urgent membership change. It returns only one change, because
+// Raft applies configuration changes one at a time.
 //
-// The rules are those of raft-autopilot, with zones. A node that left goes first, when
-// that helps. A missing voter is replaced before a dead one is removed, so that a wrong
-// suspicion costs nothing. The number of voters stays odd.
+// The rules follow raft-autopilot and also take zones into account. Nodes that have left
+// are removed first. A dead voter is replaced before it is removed, so a false suspicion
+// never reduces the number of voters. The number of voters is kept odd.
 func (c AutopilotConfig) decide(members []member) decision {
-	p := pilot{c: c, members: slices.Clone(members)}
+	p := planner{c: c, members: slices.Clone(members)}
 	slices.SortFunc(p.members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
-	if !p.quorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
-		return decision{} // nothing could be committed
+	if !p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
+		return decision{} // without a quorum, no change can be committed
 	}
-	for _, rule := range []func() decision{p.handOver, p.removeLeft, p.promote, p.removeDead, p.demote, p.spread, p.add} {
+	for _, rule := range []func() decision{p.transferIfLeaderLeft, p.removeLeft, p.promote, p.removeDead, p.demote, p.spreadZones, p.addStandby} {
 		if d := rule(); d.Change != "" {
 			return d
 		}
@@ -129,10 +130,10 @@ func (c AutopilotConfig) decide(members []member) decision {
 	return decision{}
 }
 
-// pilot is one decision being made.
-type pilot struct {
+// planner holds the inputs to one autopilot decision.
+type planner struct {
 	c       AutopilotConfig
-	members []member // by id
+	members []member // sorted by ID
 }
 
 func isVoter(m member) bool    { return m.Voter }
@@ -142,7 +143,7 @@ func isStandby(m member) bool  { return m.Member && !m.Voter }
 func isOutside(m member) bool  { return !m.Member }
 func isStaying(m member) bool  { return !m.Left }
 
-func (p *pilot) with(filters ...func(member) bool) (found []member) {
+func (p *planner) filter(filters ...func(member) bool) (found []member) {
 	for _, m := range p.members {
 		if !slices.ContainsFunc(filters, func(f func(member) bool) bool { return !f(m) }) {
 			found = append(found, m)
@@ -151,13 +152,13 @@ func (p *pilot) with(filters ...func(member) bool) (found []member) {
 	return found
 }
 
-func (p *pilot) count(filters ...func(member) bool) int { return len(p.with(filters...)) }
+func (p *planner) count(filters ...func(member) bool) int { return len(p.filter(filters...)) }
 
-func (p *pilot) quorum(voters, healthy int) bool { return healthy >= voters/2+1 }
+func (p *planner) hasQuorum(voters, healthy int) bool { return healthy >= voters/2+1 }
 
-// wanted is how many should vote: the target, or the odd number that the
-// healthy nodes allow. One that leaves counts until it stops: see removeLeft.
-func (p *pilot) wanted() int {
+// targetVoters returns the configured number of voters, or the largest odd number that the
+// healthy nodes allow. A voter that is leaving counts until it stops (see removeLeft).
+func (p *planner) targetVoters() int {
 	able := p.count(func(m member) bool {
 		return m.Healthy && (m.Voter && (m.Eligible || m.Leaving || m.Left) || m.Member && m.Eligible && m.For >= p.c.StableFor)
 	})
@@ -165,86 +166,91 @@ func (p *pilot) wanted() int {
 	return max(1, n-(n+1)%2)
 }
 
-// votersIn counts the voters of a zone that stay.
-func (p *pilot) votersIn(zone string) int {
+// votersIn returns the number of voters in a zone, excluding those that have left.
+func (p *planner) votersIn(zone string) int {
 	return p.count(isVoter, isStaying, func(m member) bool { return m.Zone == zone })
 }
 
-// handOver moves leadership away from a node that left.
-func (p *pilot) handOver() decision {
+// transferIfLeaderLeft transfers leadership to another voter if the leader has left the
+// cluster.
+func (p *planner) transferIfLeaderLeft() decision {
 	if p.count(func(m member) bool { return m.Leader && m.Left }) == 0 {
 		return decision{}
 	}
-	if heirs := p.with(isVoter, isHealthy, isStaying); len(heirs) > 0 {
-		return decision{changeTransfer, heirs[0].ID, "the leader has left"}
+	if successors := p.filter(isVoter, isHealthy, isStaying); len(successors) > 0 {
+		return decision{changeTransfer, successors[0].ID, "the leader has left"}
 	}
 	return decision{}
 }
 
-// removeLeft removes nodes that left on purpose, followers first, if the rest has a
-// quorum. Of an even number of voters one goes at once: when it stops, its vote is not
-// missed. Of an odd number it may stay for a while, as most nodes that leave are
-// restarted: three without one tolerate what two do, and a rolling restart that took
-// each voter out and in again would be at one voter soon.
-func (p *pilot) removeLeft() decision {
+// removeLeft removes a member that has left the cluster, provided that the remaining voters
+// have a quorum. Standbys are removed first.
+//
+// If the number of voters is even, a voter is removed immediately, so that the quorum does
+// not depend on it when it stops. If the number is odd, the voter stays until DeadAfter,
+// because most nodes that leave are only restarting. Three voters with one down tolerate as
+// many failures as two voters. Removing each voter during a rolling restart would soon
+// leave only one.
+func (p *planner) removeLeft() decision {
 	even := p.count(isVoter)%2 == 0
-	for _, m := range append(p.with(isStandby), p.with(isVoter)...) {
+	for _, m := range append(p.filter(isStandby), p.filter(isVoter)...) {
 		gone := !m.Healthy && m.For >= p.c.DeadAfter
 		if !m.Left || m.Leader || !gone && !(m.Voter && even) {
 			continue
 		}
 		others := func(o member) bool { return o.ID != m.ID }
-		if !m.Voter || p.quorum(p.count(isVoter, others), p.count(isVoter, isHealthy, others)) && p.count(isVoter, others) > 0 {
-			return decision{changeRemove, m.ID, "it has left"}
+		if !m.Voter || p.hasQuorum(p.count(isVoter, others), p.count(isVoter, isHealthy, others)) && p.count(isVoter, others) > 0 {
+			return decision{changeRemove, m.ID, "the node has left the cluster"}
 		}
 	}
 	return decision{}
 }
 
-// promote gives a vote to the standby whose zone has the fewest.
-func (p *pilot) promote() decision {
-	if p.count(isVoter, isHealthy, isEligible) >= p.wanted() {
+// promote promotes a standby if there are too few healthy voters. It prefers the zone with
+// the fewest voters.
+func (p *planner) promote() decision {
+	if p.count(isVoter, isHealthy, isEligible) >= p.targetVoters() {
 		return decision{}
 	}
-	ready := p.with(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor })
+	ready := p.filter(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor })
 	if len(ready) == 0 {
 		return decision{}
 	}
 	best := slices.MinFunc(ready, func(a, b member) int { return cmp.Compare(p.votersIn(a.Zone), p.votersIn(b.Zone)) })
-	return decision{changePromote, best.ID, "there are fewer healthy voters than wanted"}
+	return decision{changePromote, best.ID, "there are too few healthy voters"}
 }
 
-// removeDead removes nodes that have been unhealthy for long: standbys when their time
-// is up, voters only once they are replaced.
-func (p *pilot) removeDead() decision {
+// removeDead removes a member that has been unhealthy for DeadAfter. A voter is removed
+// only after it has been replaced.
+func (p *planner) removeDead() decision {
 	dead := func(m member) bool { return !m.Healthy && m.For >= p.c.DeadAfter }
-	for _, m := range p.with(isStandby, dead) {
+	for _, m := range p.filter(isStandby, dead) {
 		if !m.Eligible || p.count(isVoter)+p.count(isStandby) > p.c.Voters {
-			return decision{changeRemove, m.ID, "it does not follow any more"}
+			return decision{changeRemove, m.ID, "the standby has stopped replicating the log"}
 		}
 	}
-	replaced := p.count(isVoter, isHealthy, isEligible) >= p.c.Voters && p.count(isVoter) > max(leastVoters, p.c.Voters)
-	if lost := p.with(isVoter, dead); replaced && len(lost) > 0 {
-		return decision{changeRemove, lost[0].ID, "it is dead, and another one votes in its place"}
+	replaced := p.count(isVoter, isHealthy, isEligible) >= p.c.Voters && p.count(isVoter) > max(minVoters, p.c.Voters)
+	if lost := p.filter(isVoter, dead); replaced && len(lost) > 0 {
+		return decision{changeRemove, lost[0].ID, "the voter is dead and has been replaced"}
 	}
 	return decision{}
 }
 
-// demote takes a vote that is one too many, while all are healthy: first of
-// one that may not vote, then of the zone that has the most.
-func (p *pilot) demote() decision {
-	voters := p.with(isVoter)
-	if len(voters) <= p.wanted() || p.count(isVoter, isHealthy) < len(voters) {
+// demote demotes a surplus voter if all voters are healthy. It prefers a voter that is no
+// longer eligible, and then a voter in the zone with the most voters.
+func (p *planner) demote() decision {
+	voters := p.filter(isVoter)
+	if len(voters) <= p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
 		return decision{}
 	}
-	spare := p.with(isVoter, func(m member) bool { return !m.Leader })
+	spare := p.filter(isVoter, func(m member) bool { return !m.Leader })
 	if len(spare) == 0 {
 		return decision{}
 	}
 	worst := slices.MaxFunc(spare, func(a, b member) int {
 		return cmp.Or(compareBool(!a.Eligible, !b.Eligible), cmp.Compare(p.votersIn(a.Zone), p.votersIn(b.Zone)), cmp.Compare(a.ID, b.ID))
 	})
-	return decision{changeDemote, worst.ID, "an odd number of voters is enough"}
+	return decision{changeDemote, worst.ID, "there are more voters than needed"}
 }
 
 func compareBool(a, b bool) int {
@@ -258,47 +264,47 @@ func compareBool(a, b bool) int {
 	}
 }
 
-// spread promotes a standby of a zone that has two voters fewer than another;
-// demote then takes the vote of the crowded zone.
-func (p *pilot) spread() decision {
-	voters := p.with(isVoter)
-	if len(voters) == 0 || len(voters) != p.wanted() || p.count(isVoter, isHealthy) < len(voters) {
+// spreadZones promotes a standby whose zone has at least two fewer voters than another
+// zone. In a later round, demote then demotes a voter in that other zone.
+func (p *planner) spreadZones() decision {
+	voters := p.filter(isVoter)
+	if len(voters) == 0 || len(voters) != p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
 		return decision{}
 	}
 	most := 0
-	for _, m := range p.with(isVoter, func(m member) bool { return !m.Leader || p.votersIn(m.Zone) > 1 }) {
+	for _, m := range p.filter(isVoter, func(m member) bool { return !m.Leader || p.votersIn(m.Zone) > 1 }) {
 		most = max(most, p.votersIn(m.Zone))
 	}
-	for _, m := range p.with(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor }) {
+	for _, m := range p.filter(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor }) {
 		if p.votersIn(m.Zone)+2 <= most {
-			return decision{changePromote, m.ID, "its zone has fewer voters than another"}
+			return decision{changePromote, m.ID, "the node's zone has fewer voters than another zone"}
 		}
 	}
 	return decision{}
 }
 
-// add takes a node that may vote into the configuration, of a zone that has
-// the fewest members.
-func (p *pilot) add() decision {
+// addStandby adds an eligible node as a standby. It prefers the zone with the fewest
+// members.
+func (p *planner) addStandby() decision {
 	healthy := p.count(func(m member) bool { return m.Member && m.Healthy && m.Eligible })
-	outside := p.with(isOutside, isEligible, isHealthy)
+	outside := p.filter(isOutside, isEligible, isHealthy)
 	if healthy >= p.c.Voters+p.c.Standbys || len(outside) == 0 {
 		return decision{}
 	}
 	membersIn := func(zone string) int { return p.count(func(m member) bool { return m.Member && m.Zone == zone }) }
 	best := slices.MinFunc(outside, func(a, b member) int { return cmp.Compare(membersIn(a.Zone), membersIn(b.Zone)) })
-	return decision{changeAdd, best.ID, "a standby is wanted"}
+	return decision{changeAdd, best.ID, "there are too few standbys"}
 }
 
-// eligible reports whether a record may have a vote: it says so, and the node
-// is not on its way out.
+// eligible reports whether a node may vote. Its record must allow voting, and the node must
+// not be leaving.
 func eligible(n *clusterv1.Node) bool {
 	if !n.GetVoterEligible() || n.GetDrain().GetLeave() {
 		return false
 	}
 	switch n.GetState() {
 	case clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_DRAINING,
-		clusterv1.NodeState_NODE_STATE_DOWN: // down is for sessions; a node that answers can vote
+		clusterv1.NodeState_NODE_STATE_DOWN: // DOWN only affects sessions; a responsive node can still vote
 		return true
 	}
 	return false

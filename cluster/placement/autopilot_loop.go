@@ -15,44 +15,44 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Autopilot is what the leader thinks of the members.
+// Autopilot is the leader's report on the health of the Raft members.
 type Autopilot struct {
-	// Healthy is true while every voter is.
+	// Healthy is true if all voters are healthy.
 	Healthy bool `json:"healthy"`
-	// Tolerance is how many voters may still be lost.
+	// Tolerance is the number of additional voters that can fail without losing the quorum.
 	Tolerance int `json:"failure_tolerance"`
-	// Members are sorted by id; empty on members that do not lead.
+	// Members lists the members, sorted by ID. It is empty unless this node is the leader.
 	Members []MemberHealth `json:"members"`
-	// LastChange is the last change that autopilot made since this node leads.
+	// LastChange describes autopilot's most recent change since this node became the
+	// leader.
 	LastChange string `json:"last_change,omitempty"`
 }
 
-// MemberHealth is one line of Autopilot.
+// MemberHealth describes the health of one Raft member.
 type MemberHealth struct {
 	ID      string        `json:"id"`
 	Zone    string        `json:"zone,omitempty"`
 	Voter   bool          `json:"voter"`
 	Leader  bool          `json:"leader"`
 	Healthy bool          `json:"healthy"`
-	For     time.Duration `json:"for_ns"`           // how long it has been so, as this leader saw it
-	Reason  string        `json:"reason,omitempty"` // why it is unhealthy
+	For     time.Duration `json:"for_ns"`           // Time since this leader last saw Healthy change.
+	Reason  string        `json:"reason,omitempty"` // Why the member is unhealthy.
 }
 
-// maxCandidates bounds the nodes outside of the configuration that are asked
-// in one round.
+// maxCandidates limits the number of non-members whose status is requested in one round.
 const maxCandidates = 8
 
-// autopilotState is what autopilotLoop remembers of one leadership.
+// autopilotState holds autopilot's state. It is reset when this node loses leadership.
 type autopilotState struct {
 	mu     sync.Mutex
 	report Autopilot // guarded by mu
 
-	turn  chan struct{}     // capacity 1, never closed: full during a round of autopilotLoop or a HandOver
-	since map[string]judged // guarded by turn
+	turn  chan struct{}          // lock with capacity 1, held during an autopilot round or a HandOver; never closed
+	since map[string]healthSince // guarded by turn
 }
 
-// acquire waits for the exclusive right to judge and change the members. It returns false
-// if ctx ends first.
+// acquire waits for the exclusive right to check and change the members. It returns false
+// if ctx is done first.
 func (a *autopilotState) acquire(ctx context.Context) bool {
 	select {
 	case a.turn <- struct{}{}:
@@ -64,20 +64,21 @@ func (a *autopilotState) acquire(ctx context.Context) bool {
 
 func (a *autopilotState) release() { <-a.turn }
 
-// judged is a verdict and when it was first reached.
-type judged struct {
+// healthSince records whether a member is healthy and when that last changed.
+type healthSince struct {
 	healthy bool
 	at      time.Time
 }
 
-// Autopilot is the leader's last report. Elsewhere it is empty.
+// Autopilot returns the latest autopilot report. The report is empty unless this node is
+// the leader.
 func (g *Group) Autopilot() Autopilot {
-	servers := g.raft.GetConfiguration().Configuration().Servers // answers from memory, without error
+	servers := g.raft.GetConfiguration().Configuration().Servers // served from memory; never fails
 	g.autopilot.mu.Lock()
 	defer g.autopilot.mu.Unlock()
 	report := g.autopilot.report
 	report.Members = slices.Clone(report.Members)
-	// The report may be older than the removal of a voter, which reduces the tolerance.
+	// A voter may have been removed since the report was made, which lowers the tolerance.
 	voters, healthy := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -92,14 +93,15 @@ func (g *Group) Autopilot() Autopilot {
 	return report
 }
 
-// autopilotLoop looks at the members while this node leads, until Close.
+// autopilotLoop runs autopilot periodically while this node is the leader. It exits when
+// the Group is closed.
 func (g *Group) autopilotLoop() {
 	for range ticks.Each(g.ctx, g.cfg.Autopilot.Interval) {
 		if !g.autopilot.acquire(g.ctx) {
 			return
 		}
 		if g.IsLeader() {
-			g.fly(g.ctx)
+			g.runAutopilot(g.ctx)
 		} else {
 			g.autopilot.reset()
 		}
@@ -107,7 +109,7 @@ func (g *Group) autopilotLoop() {
 	}
 }
 
-// reset forgets: another leader judges anew.
+// reset discards the state of autopilot after this node loses leadership.
 func (a *autopilotState) reset() {
 	a.since = nil
 	a.mu.Lock()
@@ -115,33 +117,34 @@ func (a *autopilotState) reset() {
 	a.report = Autopilot{}
 }
 
-// fly is one round: look, report, and make at most one change.
-func (g *Group) fly(ctx context.Context) {
+// runAutopilot runs one round of autopilot. It checks the members, publishes a report and
+// makes at most one change.
+func (g *Group) runAutopilot(ctx context.Context) {
 	servers, index, err := g.Servers()
 	if err != nil {
-		g.unchanged.Report(fmt.Errorf("read them: %w", err))
+		g.autopilotFailure.Report(fmt.Errorf("read the Raft configuration: %w", err))
 		return
 	}
-	members, reasons := g.look(ctx, servers)
-	g.autopilot.tell(members, reasons)
+	members, reasons := g.checkMembers(ctx, servers)
+	g.autopilot.publishReport(members, reasons)
 	if g.cfg.Autopilot.Off {
 		return
 	}
 	d := g.cfg.Autopilot.decide(members)
 	if d.Change == "" {
-		g.unchanged.Report(nil)
+		g.autopilotFailure.Report(nil)
 		return
 	}
-	g.log.Info("autopilot changes voters and standbys", "change", string(d.Change), "member", d.ID, "reason", d.Reason)
-	if err := g.carryOut(ctx, d, index); err != nil {
-		g.unchanged.Report(err, "change", string(d.Change), "member", d.ID)
+	g.log.Info("autopilot is changing the Raft membership", "change", string(d.Change), "member", d.ID, "reason", d.Reason)
+	if err := g.applyDecision(ctx, d, index); err != nil {
+		g.autopilotFailure.Report(err, "change", string(d.Change), "member", d.ID)
 		return
 	}
-	g.unchanged.Report(nil)
-	g.autopilot.changed(string(d.Change) + " " + d.ID + ": " + d.Reason)
+	g.autopilotFailure.Report(nil)
+	g.autopilot.recordChange(string(d.Change) + " " + d.ID + ": " + d.Reason)
 }
 
-func (g *Group) carryOut(ctx context.Context, d decision, index uint64) error {
+func (g *Group) applyDecision(ctx context.Context, d decision, index uint64) error {
 	switch d.Change {
 	case changeAdd:
 		return g.AddNonvoter(ctx, d.ID, "", index)
@@ -156,42 +159,45 @@ func (g *Group) carryOut(ctx context.Context, d decision, index uint64) error {
 	}
 }
 
-// look asks all members, and some nodes that could be.
-func (g *Group) look(ctx context.Context, servers []Server) ([]member, map[string]string) {
+// checkMembers requests the status of all members and of some candidate nodes. It returns
+// their health, and the reason for each unhealthy node.
+func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, map[string]string) {
 	view, now := g.View(), time.Now()
-	members := g.roster(view, servers)
-	var ask []string
+	members := g.listMembers(view, servers)
+	var ids []string
 	for _, m := range members {
 		if !m.Leader {
-			ask = append(ask, m.ID)
+			ids = append(ids, m.ID)
 		}
 	}
-	answers := g.askAll(ctx, ask, g.cfg.TransportTimeout)
-	since, reasons := make(map[string]judged, len(members)), make(map[string]string)
+	answers := g.requestStatuses(ctx, ids, g.cfg.TransportTimeout)
+	since, reasons := make(map[string]healthSince, len(members)), make(map[string]string)
 	for i := range members {
 		m := &members[i]
-		answer, came := answers[m.ID]
-		reason := g.judge(*m, answer, came)
+		answer, responded := answers[m.ID]
+		reason := g.unhealthyReason(*m, answer, responded)
 		m.Healthy, reasons[m.ID] = reason == "", reason
 		verdict, known := g.autopilot.since[m.ID]
 		if !known || verdict.healthy != m.Healthy {
-			verdict = judged{m.Healthy, now}
+			verdict = healthSince{m.Healthy, now}
 		}
 		since[m.ID] = verdict
 		m.For = now.Sub(verdict.at)
-		// Forgotten by RemoveNode. One that answers is about to register.
+		// A member without a record was deleted by RemoveNode. If it still responds, it is
+		// about to register.
 		m.Left = m.Left || m.Member && view.Node(m.ID) == nil && !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
 	}
 	g.autopilot.since = since
 	return members, reasons
 }
 
-// roster returns the members, and the nodes that may become some.
-func (g *Group) roster(view *ring.View, servers []Server) (members []member) {
+// listMembers returns the Raft members and up to maxCandidates nodes that could become
+// members.
+func (g *Group) listMembers(view *ring.View, servers []Server) (members []member) {
 	in := make(map[string]bool, len(servers))
 	for _, s := range servers {
 		in[s.ID] = true
-		n := view.Node(s.ID) // nil for a first voter that has not registered yet
+		n := view.Node(s.ID) // nil for an initial voter that has not registered yet
 		members = append(members, member{ID: s.ID, Zone: n.GetZone(), Leader: s.ID == g.cfg.NodeID, Member: true, Voter: s.Voter,
 			Eligible: n == nil || eligible(n), Leaving: n.GetDrain().GetLeave(), Left: n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT})
 	}
@@ -207,30 +213,30 @@ func (g *Group) roster(view *ring.View, servers []Server) (members []member) {
 	return members
 }
 
-// reasonSilent is the verdict on a node that does not answer a status request.
-const reasonSilent = "it does not answer"
+// reasonSilent is the reason reported for a node that does not respond to a status request.
+const reasonSilent = "the node does not respond"
 
-// judge returns why a member is not healthy, or "".
-func (g *Group) judge(m member, answer status, came bool) string {
+// unhealthyReason returns the reason why a member is unhealthy, or "" if it is healthy.
+func (g *Group) unhealthyReason(m member, answer status, responded bool) string {
 	switch lead := g.raft.LastIndex(); {
 	case m.Leader:
 		return ""
-	case !came:
+	case !responded:
 		return reasonSilent
 	case !m.Member:
-		return "" // it is there; whether it follows shows when it is a member
+		return "" // replication can only be checked once the node is a member
 	case answer.LastContact < 0 || time.Duration(answer.LastContact)*time.Millisecond > g.cfg.Autopilot.MaxSilence:
-		return "it does not hear the leader"
+		return "the node has no recent contact with the leader"
 	case answer.Term != g.raft.CurrentTerm():
-		return "it is in another term"
+		return "the node is in a different Raft term"
 	case answer.LastIndex+g.cfg.Autopilot.MaxLag < lead:
-		return "its log is behind"
+		return "the node's log is behind"
 	}
 	return ""
 }
 
-// tell publishes a report.
-func (a *autopilotState) tell(members []member, reasons map[string]string) {
+// publishReport stores the report that Group.Autopilot returns.
+func (a *autopilotState) publishReport(members []member, reasons map[string]string) {
 	report := Autopilot{Healthy: true}
 	voters, healthy := 0, 0
 	for _, m := range members {
@@ -253,7 +259,7 @@ func (a *autopilotState) tell(members []member, reasons map[string]string) {
 	a.report = report
 }
 
-func (a *autopilotState) changed(what string) {
+func (a *autopilotState) recordChange(what string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.report.LastChange = what

@@ -125,8 +125,8 @@ func settle(t *testing.T, seed uint64, cfg AutopilotConfig, members []member) {
 	t.Helper()
 	var story []string
 	for range 60 {
-		p := pilot{c: cfg, members: members}
-		had := p.quorum(p.count(isVoter), p.count(isVoter, isHealthy))
+		p := planner{c: cfg, members: members}
+		had := p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy))
 		d := cfg.decide(members)
 		if d.Change == "" {
 			return
@@ -134,7 +134,7 @@ func settle(t *testing.T, seed uint64, cfg AutopilotConfig, members []member) {
 		story = append(story, string(d.Change)+" "+d.ID)
 		members = carry(members, d)
 		p.members = members
-		if had && !p.quorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
+		if had && !p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
 			t.Fatalf("seed %d: no quorum after %v of %+v", seed, story, members)
 		}
 	}
@@ -198,7 +198,7 @@ func TestAutopilot(t *testing.T) {
 		dead = voters()[1]
 	}
 	c.stop(c.node(dead))
-	testkit.Eventually(t, "the standby votes in its place", func() bool {
+	testkit.Eventually(t, "the standby has been replaced", func() bool {
 		now := voters()
 		return len(now) == 3 && !slices.Contains(now, dead)
 	})

@@ -14,59 +14,60 @@ import (
 	"hawser/cluster/ring"
 )
 
-// MaxVoters is how many may vote. More make commits slower and no safer.
+// MaxVoters is the maximum number of voters. More voters would slow down commits for little
+// gain in safety.
 const MaxVoters = 5
 
-// Bootstrap starts a cluster. Each of its first voters calls it with the same list,
-// itself included. It waits until all of them report that they have that list; then the
-// one that is elected draws the cluster's id, or takes ClusterID. It returns when the
-// cluster has its id, or ctx ends.
+// Bootstrap creates a new cluster. Each initial voter must call it with the same list of
+// voters, including itself. Bootstrap waits until all of them report that list. The elected
+// leader then generates the cluster ID, or uses Config.ClusterID. Bootstrap returns when
+// the cluster has an ID or ctx is done.
 //
-// A node that has a log gets ErrHasState, which is no fault after a restart. A node
-// that lost its disk while its cluster lives finds that out and only waits until the
-// leader fills it again. A peer with another list is an error that names it.
+// If this node already has a log, Bootstrap returns ErrHasState, which is expected after a
+// restart. If this node lost its disk but the cluster still exists, Bootstrap waits for the
+// leader to replicate the log. If a peer has a different list, the error names that peer.
 func (g *Group) Bootstrap(ctx context.Context, peers []Voter) error {
 	voters, err := g.checkPeers(peers)
 	if err != nil {
 		return err
 	}
 	for _, v := range voters {
-		g.hint(v.ID, v.Addr)
+		g.addHint(v.ID, v.Addr)
 	}
-	g.birth.Store(birthOf(voters))
+	g.bootstrapDigest.Store(voterListDigest(voters))
 	has, err := raft.HasExistingState(g.store, g.store, g.snaps)
 	if err != nil {
-		return fmt.Errorf("placement: look for a log: %w", err)
+		return fmt.Errorf("placement: check for an existing Raft log: %w", err)
 	}
 	if has {
 		return ErrHasState
 	}
-	lives, err := g.agree(ctx, voters)
+	exists, err := g.awaitAgreement(ctx, voters)
 	if err != nil {
 		return err
 	}
-	if !lives {
-		if err := g.found(voters); err != nil {
+	if !exists {
+		if err := g.writeInitialConfig(voters); err != nil {
 			return err
 		}
 	}
-	return g.fsm.until(ctx, func(v *ring.View) bool { return v.State.GetClusterId() != "" })
+	return g.fsm.waitUntil(ctx, func(v *ring.View) bool { return v.State.GetClusterId() != "" })
 }
 
-// found writes the first configuration.
-func (g *Group) found(voters []Voter) error {
+// writeInitialConfig writes the first Raft configuration to the log.
+func (g *Group) writeInitialConfig(voters []Voter) error {
 	var configuration raft.Configuration
 	for _, v := range voters {
 		configuration.Servers = append(configuration.Servers, server(v.ID))
 	}
 	err := g.raft.BootstrapCluster(configuration).Error()
 	if errors.Is(err, raft.ErrCantBootstrap) {
-		return nil // the leader was faster: we have its log now
+		return nil // the leader has already replicated its log to this node
 	}
 	if err != nil {
 		return fmt.Errorf("placement: bootstrap: %w", err)
 	}
-	g.log.Info("the cluster has its first voters", "voters", len(voters))
+	g.log.Info("cluster bootstrapped with its initial voters", "voters", len(voters))
 	return nil
 }
 
@@ -74,15 +75,15 @@ func server(id string) raft.Server {
 	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(id)}
 }
 
-// checkPeers is the list, sorted, if it can be one.
+// checkPeers validates the list of initial voters and returns it sorted by ID.
 func (g *Group) checkPeers(peers []Voter) ([]Voter, error) {
 	voters := slices.Clone(peers)
 	slices.SortFunc(voters, func(a, b Voter) int { return strings.Compare(a.ID, b.ID) })
 	if want := g.cfg.BootstrapExpect; want > 0 && len(voters) != want {
-		return nil, fmt.Errorf("placement: bootstrap with %d voters: want BootstrapExpect %d", len(voters), want)
+		return nil, fmt.Errorf("placement: cannot bootstrap with %d voters: BootstrapExpect is %d", len(voters), want)
 	}
 	if len(voters) < 1 || len(voters) > MaxVoters {
-		return nil, fmt.Errorf("placement: bootstrap with %d voters: want 1 to %d", len(voters), MaxVoters)
+		return nil, fmt.Errorf("placement: cannot bootstrap with %d voters: must have between 1 and %d", len(voters), MaxVoters)
 	}
 	self, addrs := false, map[string]string{}
 	for i, v := range voters {
@@ -90,23 +91,24 @@ func (g *Group) checkPeers(peers []Voter) ([]Voter, error) {
 			return nil, err
 		}
 		if i > 0 && voters[i-1].ID == v.ID {
-			return nil, fmt.Errorf("placement: bootstrap names voter %s twice", v.ID)
+			return nil, fmt.Errorf("placement: cannot bootstrap: voter %s is listed twice", v.ID)
 		}
 		if other, taken := addrs[v.Addr]; taken {
-			return nil, fmt.Errorf("placement: bootstrap has voters %s and %s at one address %s", other, v.ID, v.Addr)
+			return nil, fmt.Errorf("placement: cannot bootstrap: voters %s and %s have the same address %s", other, v.ID, v.Addr)
 		}
 		addrs[v.Addr] = v.ID
 		self = self || v.ID == g.cfg.NodeID
 	}
 	if !self {
-		return nil, fmt.Errorf("placement: bootstrap without this node %s: want it in the list", g.cfg.NodeID)
+		return nil, fmt.Errorf("placement: cannot bootstrap: the list of voters must include this node (%s)", g.cfg.NodeID)
 	}
 	return voters, nil
 }
 
-// birthOf is what peers compare: never 0. Addresses are left out, as one node
-// may be known by two.
-func birthOf(voters []Voter) uint64 {
+// voterListDigest returns a nonzero hash of the voter IDs, which peers compare during
+// bootstrap. Addresses are excluded because a node may be reachable at more than one
+// address.
+func voterListDigest(voters []Voter) uint64 {
 	sum := xxhash.New()
 	for _, v := range voters {
 		_, _ = sum.WriteString(v.ID + "\n") // never fails
@@ -114,9 +116,9 @@ func birthOf(voters []Voter) uint64 {
 	return sum.Sum64() | 1
 }
 
-// agree asks the peers until all have the same list, or one reports that the cluster
-// exists.
-func (g *Group) agree(ctx context.Context, voters []Voter) (lives bool, err error) {
+// awaitAgreement polls the other voters until they all report the same list of voters, or
+// until one of them reports that the cluster already exists.
+func (g *Group) awaitAgreement(ctx context.Context, voters []Voter) (exists bool, err error) {
 	var others []string
 	for _, v := range voters {
 		if v.ID != g.cfg.NodeID {
@@ -126,34 +128,35 @@ func (g *Group) agree(ctx context.Context, voters []Voter) (lives bool, err erro
 	ticker := time.NewTicker(min(g.cfg.HeartbeatTimeout, electEvery)) // HeartbeatTimeout may be many seconds
 	defer ticker.Stop()
 	for {
-		answers := g.askAll(ctx, others, g.cfg.TransportTimeout)
-		lives, ready, err := weigh(g.birth.Load(), others, answers)
-		if err != nil || lives || ready {
-			return lives, err
+		answers := g.requestStatuses(ctx, others, g.cfg.TransportTimeout)
+		exists, ready, err := evaluateAgreement(g.bootstrapDigest.Load(), others, answers)
+		if err != nil || exists || ready {
+			return exists, err
 		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			return false, fmt.Errorf("placement: bootstrap: %d of %d other voters answered with the same list: %w", len(answers), len(others), context.Cause(ctx))
+			return false, fmt.Errorf("placement: cannot bootstrap: only %d of %d other voters responded: %w", len(answers), len(others), context.Cause(ctx))
 		case <-g.ctx.Done():
 			return false, ErrClosed
 		}
 	}
 }
 
-// weigh judges a round of answers.
-func weigh(birth uint64, others []string, answers map[string]status) (lives, ready bool, err error) {
+// evaluateAgreement reports whether one round of status responses shows that the cluster
+// exists, or that all voters are ready to create it.
+func evaluateAgreement(birth uint64, others []string, answers map[string]status) (exists, ready bool, err error) {
 	ready = true
 	for _, id := range others {
-		answer, came := answers[id]
+		answer, responded := answers[id]
 		switch {
-		case came && answer.Named:
-			lives = true
-		case !came || answer.Birth == 0:
+		case responded && answer.Named:
+			exists = true
+		case !responded || answer.Birth == 0:
 			ready = false
 		case answer.Birth != birth:
-			return false, false, fmt.Errorf("placement: bootstrap: voter %s has another list of voters: want the same on each", id)
+			return false, false, fmt.Errorf("placement: cannot bootstrap: voter %s has a different list of voters; all voters must use the same list", id)
 		}
 	}
-	return lives, ready && !lives, nil
+	return exists, ready && !exists, nil
 }

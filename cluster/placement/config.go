@@ -7,8 +7,9 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config. The Raft times are those of a cluster within one region:
-// a lost leader is replaced in 0.9 s, at worst in 1.8 s (BenchmarkFailover).
+// Defaults of Config. The Raft timeouts suit a cluster within one region. In
+// BenchmarkFailover, they replace a failed leader in about 0.9 seconds, and in 1.8 seconds
+// at worst.
 const (
 	DefaultHeartbeatTimeout  = 500 * time.Millisecond
 	DefaultElectionTimeout   = 500 * time.Millisecond
@@ -22,74 +23,78 @@ const (
 )
 
 const (
-	// maxBatch is how many entries go into one transaction, one message and one
-	// call of the FSM; also how many commands wait for the leader's loop.
+	// maxBatch is the maximum number of entries in one transaction, one message or one call
+	// to the FSM. It is also the capacity of the leader's command queue.
 	maxBatch = 256
-	// keepSnapshots is how many snapshots stay on disk.
+	// keepSnapshots is the number of snapshots retained on disk.
 	keepSnapshots = 3
-	// maxCommandBytes bounds one command. A rebalance among 10000 nodes has 20000
-	// transfers of about 150 bytes with the longest ids.
+	// maxCommandBytes limits the size of a command. The largest command is a rebalance
+	// among 10,000 nodes, which has 20,000 transfers of up to about 150 bytes each.
 	maxCommandBytes = 4 << 20
-	// maxNodeID is the longest id of a node, in bytes.
+	// maxNodeID is the maximum length of a node ID, in bytes.
 	maxNodeID = 64
 )
 
-// Config tunes one Group. Start from DefaultConfig.
+// Config configures a Group. Start from DefaultConfig.
 type Config struct {
-	// NodeID names this node: 1 to 64 of [A-Za-z0-9_-], for ever the same for
-	// one DataDir. Required.
+	// NodeID identifies this node and is required. It consists of 1 to 64 characters from
+	// [A-Za-z0-9_-] and must never change for a given DataDir.
 	NodeID string
-	// DataDir holds raft.db and snapshots; it is made when missing. Required.
-	// Only one process may use it at a time.
+	// DataDir is the directory for raft.db and the snapshots. It is required, and is
+	// created if it does not exist. Only one process may use it at a time.
 	DataDir string
-	// ClusterID is the only cluster this node may be of. Empty: whichever it is
-	// bootstrapped into or joins first; the log remembers it.
+	// ClusterID restricts this node to the cluster with that ID. If it is empty, the node
+	// belongs to the first cluster that it bootstraps or joins, and stores that ID with its
+	// log.
 	ClusterID string
-	// Peers are the addresses of other voters for the time before the state has them:
-	// before the first start has registered its nodes. Optional.
+	// Peers optionally lists the addresses of other voters. They are needed until those
+	// voters have registered and the state contains their addresses.
 	Peers []Voter
-	// BootstrapExpect is how many voters Bootstrap wants, all with the same list;
-	// 0 takes any number.
+	// BootstrapExpect is the number of voters that Bootstrap requires. Zero allows any
+	// number.
 	BootstrapExpect int
 
-	// HeartbeatTimeout is how long a follower hears nothing before it asks for
-	// an election. Default 500ms. Shorter replaces a lost leader sooner and a
-	// slow one wrongly. Across regions use 1s.
+	// HeartbeatTimeout is how long a follower waits without contact from the leader before
+	// it starts an election. A shorter timeout replaces a failed leader sooner, but may
+	// also replace a leader that is merely slow. The default is 500ms. Use 1s for a cluster
+	// that spans regions.
 	HeartbeatTimeout time.Duration
-	// ElectionTimeout is how long a candidate waits for votes. Default 500ms.
+	// ElectionTimeout is how long a candidate waits for votes. The default is 500ms.
 	ElectionTimeout time.Duration
-	// LeaseTimeout is how long a leader hears of no majority before it steps
-	// down. Default 250ms; at most HeartbeatTimeout.
+	// LeaseTimeout is how long a leader may be out of contact with a majority before it
+	// steps down. It must not exceed HeartbeatTimeout. The default is 250ms.
 	LeaseTimeout time.Duration
-	// CommitTimeout is how late followers learn of a commit when nothing else
-	// is sent. Default 50ms.
+	// CommitTimeout is how long the leader waits before it notifies followers of a commit
+	// if there are no new entries to send. The default is 50ms.
 	CommitTimeout time.Duration
-	// TransportTimeout bounds one exchange between voters. Default 3s; snapshots
-	// get as much again for each 256 KiB.
+	// TransportTimeout is the timeout for one RPC between voters. Snapshot transfers get
+	// this much time for every 256 KiB. The default is 3s.
 	TransportTimeout time.Duration
-	// RequestTimeout bounds a request whose context has no deadline. Default 10s.
+	// RequestTimeout is the timeout for a request whose context has no deadline. The
+	// default is 10s.
 	RequestTimeout time.Duration
 
-	// SnapshotInterval is how often the log is looked at, and SnapshotThreshold
-	// how many entries make a snapshot worth it. Defaults 60s and 2048.
+	// SnapshotInterval is how often raft checks whether to take a snapshot.
+	// SnapshotThreshold is the number of new entries that triggers a snapshot. The defaults
+	// are 60s and 2048.
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
-	// TrailingLogs stay after a snapshot, so that a member that was away for a
-	// while need not take the whole state. Default 4096.
+	// TrailingLogs is the number of entries retained after a snapshot, so that a member
+	// that was briefly offline does not need the whole snapshot. The default is 4096.
 	TrailingLogs uint64
 
-	// Autopilot chooses the voters. See AutopilotConfig.
+	// Autopilot configures the automatic selection of voters and standbys.
 	Autopilot AutopilotConfig
 }
 
-// Voter is a member of the first configuration, or where to find one.
+// Voter is the ID and address of a voter.
 type Voter struct {
 	ID   string `json:"id"`
-	Addr string `json:"addr"` // host:port of its peer port
+	Addr string `json:"addr"` // host:port of the voter's peer port
 }
 
-// DefaultConfig is a node of a cluster within one region; NodeID and DataDir
-// have to be set.
+// DefaultConfig returns a configuration for a cluster within one region. The caller must
+// set NodeID and DataDir.
 func DefaultConfig() Config {
 	return Config{
 		HeartbeatTimeout:  DefaultHeartbeatTimeout,
@@ -105,13 +110,13 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that describes the first invalid field.
 func (c Config) Validate() error {
 	if err := checkID("NodeID", c.NodeID); err != nil {
 		return err
 	}
 	if c.DataDir == "" {
-		return fmt.Errorf("placement: DataDir is empty: want a directory")
+		return fmt.Errorf("placement: DataDir must be set")
 	}
 	if c.ClusterID != "" {
 		if err := checkID("ClusterID", c.ClusterID); err != nil {
@@ -122,7 +127,7 @@ func (c Config) Validate() error {
 		return err
 	}
 	if c.BootstrapExpect < 0 || c.BootstrapExpect > MaxVoters {
-		return fmt.Errorf("placement: BootstrapExpect %d: want 0 to %d", c.BootstrapExpect, MaxVoters)
+		return fmt.Errorf("placement: invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxVoters)
 	}
 	for _, v := range c.Peers {
 		if err := checkVoter(v); err != nil {
@@ -146,28 +151,28 @@ func (c Config) validateTimes() error {
 		{"SnapshotInterval", c.SnapshotInterval, 10 * time.Millisecond, 24 * time.Hour},
 	} {
 		if d.value < d.least || d.value > d.max {
-			return fmt.Errorf("placement: %s %v: want %v to %v", d.field, d.value, d.least, d.max)
+			return fmt.Errorf("placement: invalid %s %v: must be between %v and %v", d.field, d.value, d.least, d.max)
 		}
 	}
-	const mostLogs = 1 << 20 // of about 200 bytes each
+	const mostLogs = 1 << 20 // entries are about 200 bytes each
 	if c.SnapshotThreshold < 1 || c.SnapshotThreshold > mostLogs {
-		return fmt.Errorf("placement: SnapshotThreshold %d: want 1 to %d", c.SnapshotThreshold, mostLogs)
+		return fmt.Errorf("placement: invalid SnapshotThreshold %d: must be between 1 and %d", c.SnapshotThreshold, mostLogs)
 	}
 	if c.TrailingLogs > mostLogs {
-		return fmt.Errorf("placement: TrailingLogs %d: want 0 to %d", c.TrailingLogs, mostLogs)
+		return fmt.Errorf("placement: invalid TrailingLogs %d: must be between 0 and %d", c.TrailingLogs, mostLogs)
 	}
 	return nil
 }
 
 func checkID(field, id string) error {
 	if len(id) > maxNodeID || !names.IsToken(id) {
-		return fmt.Errorf("placement: %s %q: want 1 to %d letters, digits, _ and -", field, names.Clip(id), maxNodeID)
+		return fmt.Errorf("placement: invalid %s %q: must be 1 to %d letters, digits, underscores or hyphens", field, names.Clip(id), maxNodeID)
 	}
 	return nil
 }
 
 func checkVoter(v Voter) error {
-	if err := checkID("id of a voter", v.ID); err != nil {
+	if err := checkID("voter ID", v.ID); err != nil {
 		return err
 	}
 	return checkAddr(v.ID, v.Addr)

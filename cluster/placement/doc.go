@@ -1,57 +1,67 @@
-// Package placement runs the Raft group in which the voters agree on the ring, and
-// keeps the last ring on every node. It is the only package that imports
-// hashicorp/raft. The rules of the ring are in cluster/ring.
+// Package placement runs the Raft group in which the voters agree on the placement ring,
+// and keeps the latest ring available on every node. It is the only package that imports
+// hashicorp/raft. The state machine's rules are in cluster/ring.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Group: this node's part of the Raft group. Voter: a node with a vote in it.
-//     Standby: a node in it without a vote, which can replace a voter.
-//   - Term, index: Raft's. Version: the ring's. They are never compared.
-//   - View: a state with its ring, as this node has applied it.
-//   - Follower: the last ring that a node has heard of, from its own Group or from
-//     other nodes. All code that places sessions reads it.
-//   - Established: a leader that has applied everything committed before its term.
-//   - Checkpoint: the snapshot made at a start, with which a voter that comes back
-//     alone has the last ring at once.
+//   - Group: this node's member of the Raft group.
+//   - Voter: a member that takes part in elections and commits.
+//   - Standby: a non-voting member that replicates the log and can replace a voter.
+//   - Term and index: Raft's counters. They are unrelated to the ring's version.
+//   - View: a cluster state and its ring, as applied by this node.
+//   - Follower: the holder of the newest ring that a node has received, either from its own
+//     Group or from another node. All code that places sessions reads the ring from the
+//     Follower.
+//   - Established leader: a leader that has applied every entry committed before its term.
+//   - Checkpoint: a snapshot written at startup, which lets a voter serve the last ring
+//     immediately even if it restarts alone.
 //
 // # Errors
 //
-// Each request has one of three outcomes: an answer of the rules; an error that
-// promises that nothing was done (*NotLeaderError, ErrNoLeader, ErrBusy,
-// ErrConflict, ErrClosed); or ErrUnknownOutcome, with the idempotency key that
-// makes it safe to ask again.
+// Every request has one of three outcomes:
+//
+//   - A result from the state machine, which may be a rejection.
+//   - An error that guarantees that nothing was changed: *NotLeaderError, ErrNoLeader,
+//     ErrBusy, ErrConflict or ErrClosed.
+//   - ErrUnknownOutcome, which carries the idempotency key that makes a retry safe.
 //
 // # Goroutines
 //
-// A Group has up to four, and one for each new connection and for each request
-// under way. Close joins all of them.
+// A Group runs up to four long-lived goroutines, plus one for each new connection and each
+// request in progress. Close waits for all of them.
 //
-//   - leaderLoop follows changes of leadership, and reports them to OnLeader.
-//   - electLoop starts the first election where raft would wait for long.
-//   - autopilotLoop checks the voters and standbys while this node leads, and owns
-//     how long each has been healthy.
-//   - acceptLoop accepts connections; a goroutine reads the first bytes of each.
+//   - leaderLoop tracks leadership changes and reports them to OnLeader.
+//   - electLoop speeds up the first election if the Raft timeouts are long.
+//   - autopilotLoop checks the voters and standbys while this node is the leader, and
+//     tracks how long each member has been healthy.
+//   - acceptLoop accepts connections and starts a goroutine that reads each connection's
+//     greeting.
 //
-// raft has its own. One of them applies commands, and alone writes the view. They
-// end with Close. A Follower has saveLoop, which alone writes the file.
+// The raft library also runs goroutines until Close. One of them applies commands and is
+// the only writer of the view. A Follower runs saveLoop, which is the only writer of the
+// ring file.
 //
-// # Queues and their overflows
+// # Limits
 //
-//	commands           maxBatch           ErrBusy when the caller's time is up; Counters.Refused
-//	one command        maxCommandBytes    refused as invalid
-//	new connections    maxGreeting        closed; Counters.StreamsRefused
-//	accepted streams   maxAccepted        the connection's goroutine waits
-//	leader events      1                  dropped: an event only says "look again"
-//	ring to save       1                  dropped: saveLoop saves the newest
-//	addresses          maxHints           forgotten: the node's record has them
-//	log after a snapshot  Config.TrailingLogs  a node further behind gets the snapshot
-//	backup to restore  maxRestoreBytes    refused
+//	resource              limit                behavior at the limit
+//	pending commands      maxBatch             ErrBusy at the caller's deadline; counted in Counters.Refused
+//	command size          maxCommandBytes      the command is rejected as invalid
+//	new connections       maxGreeting          the connection is closed; counted in Counters.StreamsRefused
+//	accepted connections  maxAccepted          the connection's goroutine waits
+//	leadership events     1                    dropped, because an event only triggers a check
+//	rings to save         1                    dropped, because saveLoop saves the newest ring
+//	address hints         maxHints             dropped; the node's record must provide the address
+//	log after a snapshot  Config.TrailingLogs  a member that is further behind receives the snapshot
+//	backup size           maxRestoreBytes      the backup is rejected
 //
-// # What it refuses to do
+// # Guarantees
 //
-//   - Wait for Raft to read: without a quorum the ring stays as it is.
-//   - Forward commands to the leader; cluster/admin does.
-//   - Start on a damaged log, on that of another cluster, or beside another process.
-//   - Skip a command that it does not know: the node halts.
-//   - Remove a voter that may only be slow before another one has replaced it.
+//   - Reading the view never waits for Raft. Without a quorum, the last ring stays in use.
+//   - A Group does not start if its log is damaged, belongs to another cluster, or is open
+//     in another process.
+//   - A node halts on an unknown command instead of skipping it.
+//   - An unresponsive voter is not removed until another voter has replaced it.
+//
+// The package does not forward commands to the leader. cluster/admin and cluster/membership
+// do that.
 package placement

@@ -8,17 +8,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Voters that start together would wait for HeartbeatTimeout, and up to twice that,
-// before one of them stands for election. Where that is long, the first one of them
-// asks another at once.
+// Voters that start together normally wait between one and two HeartbeatTimeouts before the
+// first election. If that timeout is long, the voter with the lowest ID triggers an
+// election right away.
 const (
-	// longTimeout is the least HeartbeatTimeout that is worth it.
+	// longTimeout is the shortest HeartbeatTimeout for which an early election is
+	// triggered.
 	longTimeout = time.Second
-	// electEvery is the pause between two tries.
+	// electEvery is the interval between attempts to trigger an election.
 	electEvery = 200 * time.Millisecond
 )
 
-// electLoop has a first leader elected, until this member knows one.
+// electLoop triggers elections until this member sees a leader.
 func (g *Group) electLoop() {
 	ticker := time.NewTicker(electEvery)
 	defer ticker.Stop()
@@ -31,17 +32,17 @@ func (g *Group) electLoop() {
 		if _, known := g.Leader(); known {
 			return
 		}
-		if candidate := g.candidate(try); candidate != "" {
+		if candidate := g.chooseCandidate(try); candidate != "" {
 			try++
 			g.nominate(candidate)
 		}
 	}
 }
 
-// candidate is the voter that this member is to nominate; "" while it is for
-// another member to do, or a leader may be there: more than half of the voters
-// have to say that they know none.
-func (g *Group) candidate(try int) string {
+// chooseCandidate returns the voter that this member should nominate. It returns "" if
+// another member is responsible for the nomination or if a leader may exist. A majority of
+// the voters must report that they have no leader.
+func (g *Group) chooseCandidate(try int) string {
 	var voters, others []string
 	for _, s := range g.servers() {
 		if s.Voter {
@@ -52,32 +53,33 @@ func (g *Group) candidate(try int) string {
 		}
 	}
 	if len(voters) == len(others) {
-		return "" // no voter itself, or none of them is known yet
+		return "" // this node is not a voter, or has no configuration yet
 	}
-	there := []status{g.status()}
-	for _, answer := range g.askAll(g.ctx, others, electEvery) {
-		there = append(there, answer)
+	reachable := []status{g.status()}
+	for _, answer := range g.requestStatuses(g.ctx, others, electEvery) {
+		reachable = append(reachable, answer)
 	}
-	if 2*len(there) <= len(voters) || slices.ContainsFunc(there, func(s status) bool { return s.Leader != "" }) {
+	if 2*len(reachable) <= len(voters) || slices.ContainsFunc(reachable, func(s status) bool { return s.Leader != "" }) {
 		return ""
 	}
-	// One that has not founded the cluster yet may vote. As a candidate without
-	// members it would wait for votes that never come, and could not found it.
-	there = slices.DeleteFunc(there, func(s status) bool { return s.LastIndex == 0 })
-	slices.SortFunc(there, func(a, b status) int { return cmp.Compare(a.Node, b.Node) })
-	if len(there) == 0 || there[0].Node != g.cfg.NodeID {
+	// A node that has not bootstrapped yet can vote but must not be a candidate. It has no
+	// configuration, so it would wait for votes forever and could no longer bootstrap.
+	reachable = slices.DeleteFunc(reachable, func(s status) bool { return s.LastIndex == 0 })
+	slices.SortFunc(reachable, func(a, b status) int { return cmp.Compare(a.Node, b.Node) })
+	if len(reachable) == 0 || reachable[0].Node != g.cfg.NodeID {
 		return ""
 	}
-	// The longest log wins, mostly: the next try takes the next one.
-	slices.SortStableFunc(there, func(a, b status) int { return cmp.Compare(b.LastIndex, a.LastIndex) })
-	return there[try%len(there)].Node
+	// The voter with the longest log is the most likely to win. Each retry nominates the
+	// next voter.
+	slices.SortStableFunc(reachable, func(a, b status) int { return cmp.Compare(b.LastIndex, a.LastIndex) })
+	return reachable[try%len(reachable)].Node
 }
 
-// nominate has a voter stand for election, as when leadership is handed over.
+// nominate asks a voter to start an election, using the same RPC as a leadership transfer.
 func (g *Group) nominate(id string) {
-	address := raft.ServerAddress(id) // see streams
+	address := raft.ServerAddress(id) // a server's Raft address is its node ID; see streams
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.cfg.NodeID),
-		Addr: g.wire.EncodePeer(raft.ServerID(g.cfg.NodeID), raft.ServerAddress(g.cfg.NodeID))}
-	err := g.wire.TimeoutNow(raft.ServerID(id), address, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
-	g.log.Debug("a first leader was nominated", "member", id, "err", err)
+		Addr: g.transport.EncodePeer(raft.ServerID(g.cfg.NodeID), raft.ServerAddress(g.cfg.NodeID))}
+	err := g.transport.TimeoutNow(raft.ServerID(id), address, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
+	g.log.Debug("nominated a voter for the first election", "member", id, "err", err)
 }

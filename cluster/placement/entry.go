@@ -10,17 +10,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An entry's value in the store, big endian:
+// A log entry is stored in the following big-endian format, with sizes in bytes:
 //
-//	1  format, entryFormat
-//	1  raft.LogType
-//	8  term
-//	8  when the leader appended it, Unix nanoseconds; 0 is unknown
-//	4  length of the extensions, then the extensions
-//	.. the data
-//	4  CRC-32C of the key and all before it
+//	1   format (entryFormat)
+//	1   raft.LogType
+//	8   term
+//	8   time when the leader appended the entry, in Unix nanoseconds; 0 if unknown
+//	4   length of the extensions, followed by the extensions
+//	..  data
+//	4   CRC-32C of the key and all preceding bytes
 //
-// bbolt checks its meta pages only: the sum finds damage in the others.
+// The checksum is necessary because bbolt only verifies its meta pages.
 const (
 	entryFormat = 1
 	entryHead   = 1 + 1 + 8 + 8 + 4
@@ -51,21 +51,22 @@ func entryCRC(key, value []byte) uint32 {
 	return crc32.Update(crc32.Update(0, castagnoli, key), castagnoli, value)
 }
 
-// decodeEntry fills entry with copies: key and value are bbolt's memory.
+// decodeEntry decodes a stored entry. It copies the data, because key and value point into
+// bbolt's memory.
 func decodeEntry(key, value []byte, entry *raft.Log) error {
 	if len(key) != indexBytes || len(value) < entryHead+entrySum {
-		return fmt.Errorf("%d bytes of key, %d of value: too short", len(key), len(value))
+		return fmt.Errorf("entry too short: %d-byte key, %d-byte value", len(key), len(value))
 	}
 	body, sum := value[:len(value)-entrySum], binary.BigEndian.Uint32(value[len(value)-entrySum:])
 	if got := entryCRC(key, body); got != sum {
-		return fmt.Errorf("checksum %08x, want %08x", got, sum)
+		return fmt.Errorf("checksum mismatch (computed %08x, stored %08x)", got, sum)
 	}
 	if body[0] != entryFormat {
-		return fmt.Errorf("format %d, want %d: written by a newer program", body[0], entryFormat)
+		return fmt.Errorf("unsupported format %d (expected %d); the entry was written by a newer version", body[0], entryFormat)
 	}
 	extensions, rest := binary.BigEndian.Uint32(body[entryHead-4:]), body[entryHead:]
 	if uint64(extensions) > uint64(len(rest)) {
-		return errors.New("its extensions are longer than it is")
+		return errors.New("extension length exceeds the entry size")
 	}
 	*entry = raft.Log{
 		Index:      binary.BigEndian.Uint64(key),

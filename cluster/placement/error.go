@@ -5,71 +5,73 @@ import (
 	"fmt"
 )
 
-// Errors that callers distinguish with errors.Is. Each text has what to do.
+// Errors that callers can test for with errors.Is.
 var (
-	// ErrNoLeader is a request while no leader is known, or while leadership is
-	// being handed over. Nothing was done: ask again in a second.
-	ErrNoLeader = errors.New("placement: no leader: nothing was done, ask again in a second; if it lasts, see whether a majority of the voters is up")
-	// ErrUnknownOutcome is a command that may or may not be carried out: the
-	// leader was lost, or time was up, while it was under way. The error is an
-	// *UnknownOutcomeError with the key to ask again with.
+	// ErrNoLeader is returned if there is no known leader or a leadership transfer is in
+	// progress. Nothing was changed, and the caller can retry shortly.
+	ErrNoLeader = errors.New("placement: no leader; nothing was changed, retry in a second; if this persists, check that a majority of the voters is running")
+	// ErrUnknownOutcome means that a command may or may not have been applied, because
+	// leadership was lost or the deadline passed while it was in progress. Propose returns
+	// it as an *UnknownOutcomeError, which contains the idempotency key for a retry.
 	ErrUnknownOutcome = errors.New("placement: outcome unknown")
-	// ErrBusy is a command that found the queue full until its time was up.
-	// Nothing was done.
-	ErrBusy = errors.New("placement: too many commands wait: nothing was done, ask again")
-	// ErrConflict is a change of members that was meant for an earlier
-	// configuration. Nothing was done: read Servers and decide again.
-	ErrConflict = errors.New("placement: the members have changed: read them again and decide anew")
-	// ErrClosed is a request to a Group that is closed or being closed. Nothing
-	// was done.
+	// ErrBusy is returned if the command queue stayed full until the deadline. Nothing was
+	// changed.
+	ErrBusy = errors.New("placement: too many pending commands; nothing was changed, retry later")
+	// ErrConflict is returned if a membership change was based on an outdated Raft
+	// configuration. Nothing was changed. The caller should call Servers again before
+	// retrying.
+	ErrConflict = errors.New("placement: the Raft membership has changed; read the current members and retry")
+	// ErrClosed is returned if the Group is closed or closing. Nothing was changed.
 	ErrClosed = errors.New("placement: closed")
-	// ErrHasState is a bootstrap where there is a log already. Nothing was done.
-	ErrHasState = errors.New("placement: this node has a log already: to start afresh, stop it and move its raft directory away")
-	// ErrNoState is a recovery or inspection of a directory without a log.
-	ErrNoState = errors.New("placement: no log here: want the raft directory of a voter")
-	// ErrLocked is a log that another process has open.
-	ErrLocked = errors.New("placement: the log is in use: stop the node first")
-	// ErrOtherCluster is state of a cluster that is not ours.
-	ErrOtherCluster = errors.New("placement: of another cluster")
+	// ErrHasState is returned by Bootstrap if the node already has a Raft log. Nothing was
+	// changed.
+	ErrHasState = errors.New("placement: this node already has a Raft log; to start over, stop the node and move its raft directory away")
+	// ErrNoState is returned by Recover and Inspect if the directory contains no Raft log.
+	ErrNoState = errors.New("placement: no Raft log found; specify the raft directory of a voter")
+	// ErrLocked is returned if another process has the Raft log open.
+	ErrLocked = errors.New("placement: the Raft log is in use; stop the node first")
+	// ErrOtherCluster is returned for a log, snapshot, ring or connection that belongs to a
+	// different cluster.
+	ErrOtherCluster = errors.New("placement: cluster ID mismatch")
 )
 
-// NotLeaderError is a request that only the leader can serve. Nothing was
-// done: send it to Leader.
+// NotLeaderError is returned if a request that requires the leader is made on another node.
+// Nothing was changed, and the caller should send the request to Leader.
 type NotLeaderError struct {
-	Leader string // node id
+	Leader string // node ID of the leader
 }
 
-// Error names the leader.
+// Error returns a message that names the leader.
 func (e *NotLeaderError) Error() string {
-	return fmt.Sprintf("placement: not the leader: nothing was done, ask %s", e.Leader)
+	return fmt.Sprintf("placement: this node is not the leader; nothing was changed, send the request to %s", e.Leader)
 }
 
-// UnknownOutcomeError is an ErrUnknownOutcome. The same command with the
-// IdempotencyKey is safe to propose again, here or to the next leader: if it
-// was carried out, the answer is that of the first time.
+// UnknownOutcomeError is an ErrUnknownOutcome with the command's idempotency key. It is
+// safe to propose the same command with that key again, on this node or on the next leader.
+// If the first attempt was applied, the retry returns its result.
 type UnknownOutcomeError struct {
 	IdempotencyKey []byte
 	Cause          error
 }
 
-// Error returns why, and how to go on.
+// Error returns a message with the cause and the idempotency key.
 func (e *UnknownOutcomeError) Error() string {
-	return fmt.Sprintf("%v: propose it again with idempotency key %x: %v", ErrUnknownOutcome, e.IdempotencyKey, e.Cause)
+	return fmt.Sprintf("%v: retry with idempotency key %x: %v", ErrUnknownOutcome, e.IdempotencyKey, e.Cause)
 }
 
-// Is makes it an ErrUnknownOutcome.
+// Is reports whether target is ErrUnknownOutcome.
 func (e *UnknownOutcomeError) Is(target error) bool { return target == ErrUnknownOutcome }
 
-// Unwrap is what happened.
+// Unwrap returns the cause.
 func (e *UnknownOutcomeError) Unwrap() error { return e.Cause }
 
-// CorruptError is a file that was damaged outside of this program.
+// CorruptError reports a damaged file in the Raft directory.
 type CorruptError struct {
 	Path   string
 	Reason string
 }
 
-// Error names the file, what is wrong, and the way out.
+// Error returns a message that names the file, the damage and the remedy.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("placement: %s is damaged: %s: move it away; a voter comes back by joining again", e.Path, e.Reason)
+	return fmt.Sprintf("placement: %s is damaged: %s; move it away and let the voter join the cluster again", e.Path, e.Reason)
 }

@@ -190,7 +190,7 @@ func TestRestore(t *testing.T) {
 		t.Fatalf("restore: %v", err)
 	}
 	for _, g := range c.running() {
-		testkit.Eventually(t, "a newer state", func() bool { return newer(g.View().State, before) })
+		testkit.Eventually(t, "a newer state", func() bool { return isNewer(g.View().State, before) })
 		weightAt(t, g, "n1", 42)
 		after := g.View().State
 		if after.GetVersion() <= before.GetVersion() || after.GetClusterId() != before.GetClusterId() {

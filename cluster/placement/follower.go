@@ -13,50 +13,51 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// FollowerConfig tunes a Follower.
+// FollowerConfig configures a Follower.
 type FollowerConfig struct {
-	// Path is the file with the last ring; its directory is made when missing.
-	// Empty keeps it in memory only.
+	// Path is the file that stores the latest ring. Its directory is created if necessary.
+	// If Path is empty, the ring is kept only in memory.
 	Path string
-	// NodeID is the sender that Update names.
+	// NodeID identifies this node as the sender of the updates that Update returns.
 	NodeID string
-	// ClusterID is the only cluster that is followed. Empty: that of the file,
-	// or else of the first update.
+	// ClusterID restricts the Follower to one cluster. If it is empty, the Follower uses
+	// the cluster ID in the file or, if there is no file, in the first update.
 	ClusterID string
-	// Logger gets its lines. Default: discards them.
+	// Logger receives log messages. By default, they are discarded.
 	Logger *slog.Logger
-	// Conditions gets them instead, where several parts share one.
+	// Conditions, if set, is a shared log that is used instead of Logger.
 	Conditions *conditions.Log
 }
 
-// Follower has the last ring that this node has heard of, which all code on the node
-// uses. It only ever moves on, is on disk for a start without any other node, and never
-// waits for one.
+// Follower holds the newest ring that this node has received. All code on the node reads
+// the ring from it. A Follower never goes back to an older ring and never waits for another
+// node. It saves the ring to disk so that the node can start while all other nodes are
+// unreachable.
 //
-// Its methods may be called from any goroutine. After Close they answer from memory.
+// A Follower is safe for concurrent use. After Close, it continues to return the last ring.
 type Follower struct {
 	// Immutable after OpenFollower.
-	cfg  FollowerConfig
-	log  *conditions.Log
-	loop sync.WaitGroup
-	dirt chan struct{} // capacity 1: the file is behind; closed by Close
+	cfg   FollowerConfig
+	log   *conditions.Log
+	loop  sync.WaitGroup
+	dirty chan struct{} // capacity 1; signals that the file is outdated; closed by Close
 
 	view     atomic.Pointer[ring.View] // never nil; written with mu held
 	rejected atomic.Uint64
 	saveErrs atomic.Uint64
 
 	mu      sync.Mutex
-	cluster string        // guarded by mu; "" until one is followed
-	changed chan struct{} // guarded by mu; closed, and replaced, by a change
+	cluster string        // guarded by mu; "" until the cluster ID is known
+	changed chan struct{} // guarded by mu; closed and replaced on every change
 	closed  bool          // guarded by mu
 }
 
-// OpenFollower reads the last ring from disk and starts saveLoop. A damaged
-// file is set aside, with an error line. A file of another cluster than
-// ClusterID is ErrOtherCluster.
+// OpenFollower loads the last ring from disk and starts saveLoop. If the file is damaged,
+// OpenFollower renames it, logs an error and starts without a ring. It returns
+// ErrOtherCluster if the file does not match cfg.ClusterID.
 func OpenFollower(cfg FollowerConfig) (*Follower, error) {
-	log, _ := conditions.Of(cfg.Conditions, cfg.Logger) // its events need no end
-	f := &Follower{cfg: cfg, log: log, dirt: make(chan struct{}, 1), cluster: cfg.ClusterID, changed: make(chan struct{})}
+	log, _ := conditions.Of(cfg.Conditions, cfg.Logger) // the Follower only logs events, which need no cleanup
+	f := &Follower{cfg: cfg, log: log, dirty: make(chan struct{}, 1), cluster: cfg.ClusterID, changed: make(chan struct{})}
 	state, err := f.load()
 	if err != nil {
 		return nil, err
@@ -68,34 +69,36 @@ func OpenFollower(cfg FollowerConfig) (*Follower, error) {
 	return f, nil
 }
 
-// Offer takes an update if it is of our cluster, newer than what we have and
-// not damaged: its ring_hash is that of the ring that we make of it. It reports whether the ring's state changed, at once: the file
-// follows. What is not taken is counted; what should not happen is a line.
+// Offer installs an update if it belongs to this cluster, is newer than the current ring
+// and passes ring.Check. It reports whether the state changed. The new ring takes effect
+// immediately and is saved to disk in the background. Invalid updates are counted and
+// logged.
 func (f *Follower) Offer(u *clusterv1.RingUpdate) (changed bool) {
 	state := u.GetState()
 	if state == nil {
-		return false // we were up to date
+		return false // the sender had nothing newer
 	}
-	next, err := f.judge(u)
+	next, err := f.validateUpdate(u)
 	if err != nil {
 		f.rejected.Add(1)
-		f.log.Error("the ring of another node was refused", "peer", u.GetFrom(), "cluster", u.GetClusterId(), "ring_version", state.GetVersion(), "err", err)
+		f.log.Error("rejected a ring update from another node", "peer", u.GetFrom(), "cluster", u.GetClusterId(), "ring_version", state.GetVersion(), "err", err)
 		return false
 	}
-	return next != nil && f.take(next)
+	return next != nil && f.install(next)
 }
 
-// judge builds the view of an update that may be followed; nil if it is not
-// newer. It holds no lock: building the ring takes milliseconds.
-func (f *Follower) judge(u *clusterv1.RingUpdate) (*ring.View, error) {
+// validateUpdate validates an update and builds its view. It returns nil if the update is
+// not newer than the current view. No lock is held, because building the ring can take
+// milliseconds.
+func (f *Follower) validateUpdate(u *clusterv1.RingUpdate) (*ring.View, error) {
 	state := u.GetState()
 	if id := state.GetClusterId(); id == "" || id != u.GetClusterId() {
-		return nil, fmt.Errorf("%w: the update says %q, its state %q: want one name", ErrOtherCluster, u.GetClusterId(), id)
+		return nil, fmt.Errorf("%w: the update is for cluster %q, but its state is for cluster %q", ErrOtherCluster, u.GetClusterId(), id)
 	}
 	if ours := f.ClusterID(); ours != "" && ours != state.GetClusterId() {
-		return nil, fmt.Errorf("%w: we follow %q", ErrOtherCluster, ours)
+		return nil, fmt.Errorf("%w: this node belongs to cluster %q", ErrOtherCluster, ours)
 	}
-	if !newer(state, f.View().State) {
+	if !isNewer(state, f.View().State) {
 		return nil, nil
 	}
 	if err := ring.Check(state); err != nil {
@@ -104,19 +107,20 @@ func (f *Follower) judge(u *clusterv1.RingUpdate) (*ring.View, error) {
 	return f.View().Next(state), nil
 }
 
-// newer orders states: by term and index in which they changed, and by ring
-// version for one that was restored from a backup.
-func newer(a, b *clusterv1.State) bool {
+// isNewer reports whether state a is newer than state b. It compares the term, then the
+// modify index, and then the ring version. The version matters for a state that was
+// restored from a backup.
+func isNewer(a, b *clusterv1.State) bool {
 	return cmp.Or(cmp.Compare(a.GetTerm(), b.GetTerm()), cmp.Compare(a.GetModifyIndex(), b.GetModifyIndex()),
 		cmp.Compare(a.GetVersion(), b.GetVersion())) > 0
 }
 
-// take makes next the view, unless another update was faster.
-func (f *Follower) take(next *ring.View) bool {
+// install makes next the current view, unless a newer update was installed concurrently.
+func (f *Follower) install(next *ring.View) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	id := next.State.GetClusterId()
-	if f.closed || !newer(next.State, f.view.Load().State) || f.cluster != "" && f.cluster != id {
+	if f.closed || !isNewer(next.State, f.view.Load().State) || f.cluster != "" && f.cluster != id {
 		return false
 	}
 	f.cluster = id
@@ -124,32 +128,33 @@ func (f *Follower) take(next *ring.View) bool {
 	close(f.changed)
 	f.changed = make(chan struct{})
 	select {
-	case f.dirt <- struct{}{}:
-	default: // the loop has not saved the one before either: it will save this
+	case f.dirty <- struct{}{}:
+	default: // a save is already pending and will write the newest view
 	}
 	return true
 }
 
-// View is the last ring. It never blocks and is never nil; before the first
-// ring it is empty.
+// View returns the newest ring. It never blocks and never returns nil. The view is empty
+// until the first ring arrives.
 func (f *Follower) View() *ring.View { return f.view.Load() }
 
-// ClusterID is the cluster that is followed, or "" before the first ring.
+// ClusterID returns the ID of the cluster, or "" if it is not known yet.
 func (f *Follower) ClusterID() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.cluster
 }
 
-// Changed is closed by the next change. Take it before View, or a change
-// between the two is missed.
+// Changed returns a channel that is closed on the next change. Call it before View, so that
+// no change between the two calls is missed.
 func (f *Follower) Changed() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.changed
 }
 
-// Wait blocks until the state is newer than modifyIndex, and returns it.
+// Wait blocks until the state's modify index is greater than modifyIndex, and returns that
+// view.
 func (f *Follower) Wait(ctx context.Context, modifyIndex uint64) (*ring.View, error) {
 	for {
 		changed := f.Changed()
@@ -164,8 +169,8 @@ func (f *Follower) Wait(ctx context.Context, modifyIndex uint64) (*ring.View, er
 	}
 }
 
-// Update is what we have for a node that has the state of index from; without
-// a state if that is not older. from 0 always gets it.
+// Update returns a ring update for a node whose state has the modify index from. The update
+// omits the state if that node is up to date. If from is 0, the state is always included.
 func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 	u := UpdateOf(f.View(), f.cfg.NodeID)
 	if from != 0 && u.GetModifyIndex() <= from {
@@ -174,8 +179,8 @@ func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 	return u
 }
 
-// UpdateOf returns the update that brings v to other nodes, without what only
-// voters need. from is the node that sends it.
+// UpdateOf returns a ring update that carries v to other nodes, without the data that only
+// voters need. from is the ID of the sending node.
 func UpdateOf(v *ring.View, from string) *clusterv1.RingUpdate {
 	u := &clusterv1.RingUpdate{ClusterId: v.State.GetClusterId(), Term: v.State.GetTerm(), ModifyIndex: v.State.GetModifyIndex(), From: from}
 	if u.ClusterId != "" {
@@ -184,20 +189,19 @@ func UpdateOf(v *ring.View, from string) *clusterv1.RingUpdate {
 	return u
 }
 
-// Rejected counts updates that should not have come: of another cluster,
-// damaged, or with another hash than ours.
+// Rejected returns the number of updates that were rejected because they were damaged, had
+// a mismatched ring hash, or belonged to another cluster.
 func (f *Follower) Rejected() uint64 { return f.rejected.Load() }
 
-// SaveErrors counts how often the file could not be written.
+// SaveErrors returns the number of failed attempts to save the ring.
 func (f *Follower) SaveErrors() uint64 { return f.saveErrs.Load() }
 
-// Close writes the last ring to disk and ends saveLoop. No update is taken
-// any more.
+// Close saves the latest ring and stops saveLoop. Later updates are ignored.
 func (f *Follower) Close() {
 	f.mu.Lock()
 	if !f.closed {
 		f.closed = true
-		close(f.dirt)
+		close(f.dirty)
 	}
 	f.mu.Unlock()
 	f.loop.Wait()

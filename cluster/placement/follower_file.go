@@ -12,11 +12,11 @@ import (
 	"hawser/proto/textfile"
 )
 
-// damagedSuffix is what a file that cannot be read is renamed with, so that a
-// human can look at it. An older one is overwritten.
+// damagedSuffix is appended to the name of an unreadable ring file, which is kept for
+// inspection. Any earlier damaged file is overwritten.
 const damagedSuffix = ".damaged"
 
-// load reads the file; nil without one.
+// load reads the ring file. It returns nil if there is no file.
 func (f *Follower) load() (*clusterv1.State, error) {
 	if f.cfg.Path == "" {
 		return nil, nil
@@ -26,50 +26,50 @@ func (f *Follower) load() (*clusterv1.State, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("placement: read the last ring: %w", err)
+		return nil, fmt.Errorf("placement: read the saved ring: %w", err)
 	}
 	state, err := ring.ReadSnapshot(bytes.NewReader(b))
 	if err != nil {
-		return nil, f.setAside(err)
+		return nil, f.quarantine(err)
 	}
 	if id := state.GetClusterId(); f.cluster != "" && id != f.cluster {
-		return nil, fmt.Errorf("%w: %s has the ring of %q, the configuration says %q: correct it, or move the file away",
+		return nil, fmt.Errorf("%w: %s contains the ring of cluster %q, but the configured cluster is %q; correct the configuration or move the file away",
 			ErrOtherCluster, f.cfg.Path, id, f.cluster)
 	}
 	f.cluster = state.GetClusterId()
 	return state, nil
 }
 
-// setAside renames a damaged file: a start without a ring is better than none,
-// as the voters send the ring soon.
-func (f *Follower) setAside(cause error) error {
+// quarantine renames a damaged ring file so that the node can start without it. The voters
+// will send the ring again.
+func (f *Follower) quarantine(cause error) error {
 	aside := f.cfg.Path + damagedSuffix
-	f.log.Error("the last ring on disk is damaged: starting without one", "path", f.cfg.Path, "kept_as", aside, "err", cause)
+	f.log.Error("the saved ring is damaged; starting without a ring", "path", f.cfg.Path, "kept_as", aside, "err", cause)
 	if err := os.Rename(f.cfg.Path, aside); err != nil {
-		return fmt.Errorf("placement: set the damaged ring aside: %w", err)
+		return fmt.Errorf("placement: rename the damaged ring file: %w", err)
 	}
 	return nil
 }
 
-// saveLoop writes the view whenever it is newer than the file, until Close.
+// saveLoop writes each new view to the ring file until the Follower is closed.
 func (f *Follower) saveLoop() {
 	var saved *ring.View
-	for range f.dirt {
+	for range f.dirty {
 		v := f.View()
 		if v == saved {
 			continue
 		}
 		if err := saveRing(f.cfg.Path, v.State); err != nil {
 			f.saveErrs.Add(1)
-			f.log.Error("the ring cannot be saved: a start without voters would use an older one", "path", f.cfg.Path, "err", err)
+			f.log.Error("cannot save the ring; a restart while the voters are unreachable would use an outdated ring", "path", f.cfg.Path, "err", err)
 			continue
 		}
 		saved = v
 	}
 }
 
-// saveRing replaces the file in one step: after a crash it is the old one or
-// the new one, whole.
+// saveRing replaces the ring file atomically, so a crash leaves either the old or the new
+// file.
 func saveRing(path string, state *clusterv1.State) error {
 	var text bytes.Buffer
 	err := ring.WriteSnapshot(&text, state)

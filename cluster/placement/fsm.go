@@ -16,19 +16,19 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// fsm is the ring as raft sees it. raft calls its methods one at a time; view
-// and applied may be read from any goroutine.
+// fsm is the Raft state machine for the ring. raft never calls its methods concurrently.
+// The view and applied fields may be read from any goroutine.
 type fsm struct {
 	// Immutable.
-	wanted  string                       // Config.ClusterID
-	onView  func(*ring.View)             // may be nil; called in order
-	learned func(clusterID string) error // may be nil; called when the id is new
+	expectedCluster string                       // Config.ClusterID
+	onView          func(*ring.View)             // called with each new view, in order; may be nil
+	onClusterID     func(clusterID string) error // called when the cluster ID changes; may be nil
 
 	view    atomic.Pointer[ring.View] // never nil
-	applied atomic.Uint64             // index of the last command or configuration seen
+	applied atomic.Uint64             // index of the last applied command or configuration
 
 	mu      sync.Mutex
-	changed chan struct{} // guarded by mu; closed, and replaced, when applied grows
+	changed chan struct{} // guarded by mu; closed and replaced whenever applied advances
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -39,14 +39,13 @@ func newFSM() *fsm {
 	return f
 }
 
-// Apply is ApplyBatch of one.
+// Apply applies a single log entry.
 func (f *fsm) Apply(entry *raft.Log) any { return f.ApplyBatch([]*raft.Log{entry})[0] }
 
-// ApplyBatch carries out committed commands; the answers are *clusterv1.Result.
+// ApplyBatch applies committed entries and returns a *clusterv1.Result for each command.
 //
-// It panics on what it cannot read, and ring.Apply on what this program does not know:
-// a voter that skipped it would disagree with the others for ever, which no check would
-// find.
+// It panics if a command cannot be decoded or is not supported by this version. A voter
+// that skipped the command would silently diverge from the other voters.
 func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	answers := make([]any, len(entries))
 	before := f.view.Load().State
@@ -66,23 +65,22 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	return answers
 }
 
-// decodeCommand reads a command of the log, or halts.
+// decodeCommand decodes the command in a log entry. It panics if the entry is malformed.
 func decodeCommand(entry *raft.Log) *clusterv1.Command {
 	command := &clusterv1.Command{}
 	if err := proto.Unmarshal(entry.Data, command); err != nil {
-		panic(fmt.Sprintf("placement: command at index %d of term %d cannot be read: %v: this node's log differs from the others': "+
-			"move its raft directory away and let it join again", entry.Index, entry.Term, err))
+		panic(fmt.Sprintf("placement: cannot decode the command at index %d, term %d: %v; this node's Raft log differs from the other voters' logs; ", entry.Index, entry.Term, err))
 	}
 	return command
 }
 
-// publish makes state the view.
+// publish installs state as the current view and notifies the callbacks.
 func (f *fsm) publish(state *clusterv1.State) {
 	before := f.view.Load()
 	after := before.Next(state)
-	if id := state.GetClusterId(); id != before.State.GetClusterId() && f.learned != nil {
-		if err := f.learned(id); err != nil {
-			panic(fmt.Sprintf("placement: cannot write down that this is cluster %s: %v", id, err))
+	if id := state.GetClusterId(); id != before.State.GetClusterId() && f.onClusterID != nil {
+		if err := f.onClusterID(id); err != nil {
+			panic(fmt.Sprintf("placement: cannot save cluster ID %s: %v", id, err))
 		}
 	}
 	f.view.Store(after)
@@ -91,7 +89,7 @@ func (f *fsm) publish(state *clusterv1.State) {
 	}
 }
 
-// advance records that everything up to index was seen.
+// advance records that all entries up to index have been applied, and wakes any waiters.
 func (f *fsm) advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,8 +98,9 @@ func (f *fsm) advance(index uint64) {
 	f.changed = make(chan struct{})
 }
 
-// until blocks until holds is true of the view; it is asked after each batch.
-func (f *fsm) until(ctx context.Context, holds func(*ring.View) bool) error {
+// waitUntil blocks until holds returns true for the current view or ctx is done. It calls
+// holds again after each batch.
+func (f *fsm) waitUntil(ctx context.Context, holds func(*ring.View) bool) error {
 	for {
 		f.mu.Lock()
 		changed := f.changed
@@ -117,28 +116,28 @@ func (f *fsm) until(ctx context.Context, holds func(*ring.View) bool) error {
 	}
 }
 
-// Snapshot keeps a pointer: states never change.
+// Snapshot returns the current state. No copy is needed because states are immutable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return fsmSnapshot{f.view.Load().State}, nil }
 
-// Restore replaces the state with that of a snapshot. A damaged one, or one
-// of another cluster, changes nothing.
+// Restore replaces the state with a snapshot. It changes nothing if the snapshot is damaged
+// or belongs to another cluster.
 func (f *fsm) Restore(from io.ReadCloser) error {
 	state, err := ring.ReadSnapshot(from)
 	if err != nil {
 		return fmt.Errorf("placement: read snapshot: %w", err)
 	}
-	if id := state.GetClusterId(); f.wanted != "" && id != "" && id != f.wanted {
-		return fmt.Errorf("%w: the snapshot is of %q, we are of %q", ErrOtherCluster, id, f.wanted)
+	if id := state.GetClusterId(); f.expectedCluster != "" && id != "" && id != f.expectedCluster {
+		return fmt.Errorf("%w: the snapshot belongs to cluster %q, but this node belongs to cluster %q", ErrOtherCluster, id, f.expectedCluster)
 	}
 	f.publish(state)
 	f.advance(state.GetModifyIndex())
 	return nil
 }
 
-// fsmSnapshot is a state to be written.
+// fsmSnapshot implements raft.FSMSnapshot for a state.
 type fsmSnapshot struct{ state *clusterv1.State }
 
-// Persist writes the snapshot; see ring.WriteSnapshot.
+// Persist writes the state to sink with ring.WriteSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := ring.WriteSnapshot(sink, s.state); err != nil {
 		return errors.Join(fmt.Errorf("placement: write snapshot: %w", err), sink.Cancel())
@@ -149,10 +148,10 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// Release has nothing to do.
+// Release implements raft.FSMSnapshot and does nothing.
 func (fsmSnapshot) Release() {}
 
-// snapshotBytes is a state as ring.WriteSnapshot writes it.
+// snapshotBytes encodes a state with ring.WriteSnapshot.
 func snapshotBytes(state *clusterv1.State) ([]byte, error) {
 	var b bytes.Buffer
 	if err := ring.WriteSnapshot(&b, state); err != nil {

@@ -19,81 +19,82 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Deps are what a Group works with. Layer is required.
+// Deps holds the dependencies of a Group. Only Layer is required.
 type Deps struct {
-	// Layer reaches the other voters. Close closes it.
+	// Layer provides connections to the other voters. Group.Close closes it.
 	Layer Layer
-	// Now stamps commands. Default time.Now. raft itself and timers use package
-	// time.
+	// Now provides the timestamps of commands. The default is time.Now. Timers and the raft
+	// library always use the real clock.
 	Now func() time.Time
-	// Rand draws cluster ids and idempotency keys. Default crypto/rand.
+	// Rand is the source of cluster IDs and idempotency keys. The default is crypto/rand.
 	Rand io.Reader
-	// Logger gets our lines and raft's. Default: discards them.
+	// Logger receives the log messages of this package and of the raft library. By default,
+	// they are discarded.
 	Logger *slog.Logger
-	// Conditions gets them instead, where several parts share one.
+	// Conditions, if set, is a shared log that is used instead of Logger.
 	Conditions *conditions.Log
-	// OnView gets each new view in order, on raft's goroutine: it must return at
-	// once. Optional.
+	// OnView, if set, is called with each new view, in order. It runs on raft's goroutine
+	// and must not block.
 	OnView func(*ring.View)
-	// OnLeader is called when leadership, ours or another's, has changed. leading true
-	// comes after everything that was ever committed has reached View. The calls come
-	// in order on one goroutine, and may block that for a moment. Optional.
+	// OnLeader, if set, is called when the leader changes. It is called with leading set to
+	// true only after View includes every previously committed entry. Calls are made in
+	// order on one goroutine and may block briefly.
 	OnLeader func(leading bool, leader string)
 }
 
-// Group is this node's part of the voters: a voter, or a member that follows
-// and may become one. Its methods may be called from any goroutine.
+// Group is this node's member of the Raft group. The member is either a voter or a standby
+// that may become a voter. A Group is safe for concurrent use.
 type Group struct {
 	// Immutable after Open.
-	cfg     Config
-	deps    Deps
-	log     *conditions.Log
-	endLog  func()
-	fsm     *fsm
-	store   *store
-	snaps   *raft.FileSnapshotStore
-	streams *streams
-	wire    *raft.NetworkTransport
-	beats   beats // wire, as raft gets it
-	raft    *raft.Raft
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	loops   sync.WaitGroup // leaderLoop, autopilotLoop, electLoop
+	cfg        Config
+	deps       Deps
+	log        *conditions.Log
+	endLog     func()
+	fsm        *fsm
+	store      *store
+	snaps      *raft.FileSnapshotStore
+	streams    *streams
+	transport  *raft.NetworkTransport
+	heartbeats heartbeatTransport // wraps transport for raft
+	raft       *raft.Raft
+	ctx        context.Context // canceled by Close
+	cancel     context.CancelFunc
+	loops      sync.WaitGroup // leaderLoop, autopilotLoop, electLoop
 
-	unable    *conditions.Condition // to lead, though elected
-	unchanged *conditions.Condition // the members, though autopilot wants it
+	leadershipFailure *conditions.Condition // elected, but unable to establish leadership
+	autopilotFailure  *conditions.Condition // autopilot cannot apply a membership change
 
-	birth       atomic.Uint64 // digest of Bootstrap's list; 0 before
-	named       atomic.Bool   // the log has the cluster's id
-	leading     atomic.Bool   // we lead and have caught up
-	barrierTerm atomic.Uint64 // term in which all that was committed before is applied
-	leaders     atomic.Uint64 // changes of leader seen
-	autopilot   autopilotState
-	proposals   proposals
+	bootstrapDigest atomic.Uint64 // digest of the voter list passed to Bootstrap; 0 until then
+	hasClusterID    atomic.Bool   // the cluster ID is stored with the log
+	leading         atomic.Bool   // this node is the established leader
+	barrierTerm     atomic.Uint64 // latest term in which a barrier has been applied
+	leaderChanges   atomic.Uint64 // number of leader changes observed
+	autopilot       autopilotState
+	proposals       proposals
 
 	mu     sync.Mutex
-	hints  map[string]string // guarded by mu: addresses the state may not have; at most maxHints
-	cid    string            // guarded by mu: cluster id; "" while unknown
-	closed bool              // guarded by mu: no more calls
-	calls  sync.WaitGroup    // requests under way; Add only while not closed
+	hints  map[string]string // guarded by mu; peer addresses that may be missing from the state
+	cid    string            // guarded by mu; the cluster ID, or "" if unknown
+	closed bool              // guarded by mu; new requests are rejected
+	calls  sync.WaitGroup    // requests in progress; new requests may Add only while closed is false
 }
 
-// maxHints bounds the addresses that are remembered beside the state.
+// maxHints limits the number of peer addresses kept outside the state.
 const maxHints = 1024
 
-// Open starts the member with what is on its disk. A new one does nothing
-// until Bootstrap, or until the leader adds it. It fails with ErrLocked, a
-// *CorruptError, or ErrOtherCluster, and then has closed deps.Layer.
+// Open starts a member from the data in cfg.DataDir. A new member stays idle until
+// Bootstrap is called or the leader adds it. If the data cannot be used, Open closes
+// deps.Layer and returns an error such as ErrLocked, ErrOtherCluster or a *CorruptError.
 func Open(ctx context.Context, cfg Config, deps Deps) (*Group, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if deps.Layer == nil {
-		return nil, errors.New("placement: Deps.Layer is nil: want where voters reach each other")
+		return nil, errors.New("placement: Deps.Layer is required")
 	}
 	g := newGroup(ctx, cfg, deps)
 	if err := g.open(); err != nil {
-		return nil, errors.Join(err, g.abandon())
+		return nil, errors.Join(err, g.closePartial())
 	}
 	g.loops.Go(g.leaderLoop)
 	g.loops.Go(g.autopilotLoop)
@@ -116,48 +117,48 @@ func newGroup(ctx context.Context, cfg Config, deps Deps) *Group {
 	log, endLog := conditions.Of(deps.Conditions, deps.Logger)
 	g := &Group{cfg: cfg, deps: deps, log: log.With("node", cfg.NodeID), endLog: endLog, fsm: newFSM(),
 		hints: make(map[string]string), cid: cfg.ClusterID}
-	g.unable = g.log.New(conditions.Kind{Began: "this node was elected, and cannot lead yet", Grace: conditions.DefaultGrace})
-	g.unchanged = g.log.New(conditions.Kind{Began: "autopilot cannot change voters and standbys", Grace: 3 * conditions.DefaultGrace})
+	g.leadershipFailure = g.log.New(conditions.Kind{Began: "this node was elected Raft leader but cannot establish leadership yet", Grace: conditions.DefaultGrace})
+	g.autopilotFailure = g.log.New(conditions.Kind{Began: "autopilot cannot change the Raft membership", Grace: 3 * conditions.DefaultGrace})
 	g.autopilot.turn = make(chan struct{}, 1)
 	for _, v := range cfg.Peers {
 		g.hints[v.ID] = v.Addr
 	}
-	g.fsm.wanted, g.fsm.onView, g.fsm.learned = cfg.ClusterID, deps.OnView, g.learn
+	g.fsm.expectedCluster, g.fsm.onView, g.fsm.onClusterID = cfg.ClusterID, deps.OnView, g.saveClusterID
 	g.ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	g.streams = newStreams(deps.Layer, cfg.NodeID, g.log)
-	g.streams.resolve, g.streams.cluster, g.streams.status = g.resolve, g.clusterID, g.status
+	g.streams.resolve, g.streams.cluster, g.streams.status = g.resolveAddrs, g.clusterID, g.status
 	return g
 }
 
-// open reads the disk and starts raft.
+// open opens the log and the snapshots, and starts raft.
 func (g *Group) open() error {
 	var err error
 	if g.store, g.snaps, err = openDir(g.cfg.DataDir, newRaftLog(g.log)); err != nil {
 		return err
 	}
-	if err := g.recall(); err != nil {
+	if err := g.loadClusterID(); err != nil {
 		return err
 	}
 	if err := checkpoint(g.cfg.DataDir, g.store, g.snaps); err != nil {
 		return err
 	}
 	logger := newRaftLog(g.log)
-	g.wire = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	g.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.streams, Logger: logger, MaxPool: 3, Timeout: g.cfg.TransportTimeout,
-		MaxRPCsInFlight: 1, // more can lock up the replication to a follower, see DESIGN.md
+		MaxRPCsInFlight: 1, // pipelining can stall replication permanently; see cluster/DESIGN.md
 	})
-	g.beats = beats{g.wire, g.cfg.LeaseTimeout, new(receivedBeats)}
-	if g.raft, err = raft.NewRaft(g.cfg.raft(logger), g.fsm, g.store, g.store, g.snaps, g.beats); err != nil {
+	g.heartbeats = heartbeatTransport{g.transport, g.cfg.LeaseTimeout, new(heartbeatGate)}
+	if g.raft, err = raft.NewRaft(g.cfg.raft(logger), g.fsm, g.store, g.store, g.snaps, g.heartbeats); err != nil {
 		return fmt.Errorf("placement: start raft in %s: %w", g.cfg.DataDir, err)
 	}
-	g.streams.start() // not before: a status needs raft
+	g.streams.start() // must come after NewRaft, because status requests use raft
 	return nil
 }
 
-// openDir opens what a data directory holds.
+// openDir opens the log and the snapshot store in dir, creating them if necessary.
 func openDir(dir string, logger *raftLog) (*store, *raft.FileSnapshotStore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, nil, fmt.Errorf("placement: make DataDir: %w", err)
+		return nil, nil, fmt.Errorf("placement: create the Raft directory: %w", err)
 	}
 	log, err := openStore(filepath.Join(dir, logFile))
 	if err != nil {
@@ -170,28 +171,28 @@ func openDir(dir string, logger *raftLog) (*store, *raft.FileSnapshotStore, erro
 	return log, snaps, nil
 }
 
-// logFile is the name of the log within DataDir. raft calls the directory of
-// the snapshots "snapshots".
+// logFile is the name of the log file in DataDir. raft stores snapshots in the "snapshots"
+// subdirectory.
 const logFile = "raft.db"
 
-// raft is the configuration for hashicorp/raft.
+// raft converts c to a configuration for hashicorp/raft.
 func (c Config) raft(logger *raftLog) *raft.Config {
 	r := raft.DefaultConfig()
 	r.LocalID = raft.ServerID(c.NodeID)
 	r.HeartbeatTimeout, r.ElectionTimeout = c.HeartbeatTimeout, c.ElectionTimeout
 	r.LeaderLeaseTimeout, r.CommitTimeout = c.LeaseTimeout, c.CommitTimeout
 	r.MaxAppendEntries = maxBatch
-	r.BatchApplyCh = true // 4 times the commands per second when they come at once
+	r.BatchApplyCh = true // increases throughput for concurrent commands
 	r.SnapshotInterval, r.SnapshotThreshold, r.TrailingLogs = c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs
-	r.ShutdownOnRemove = false // Close is how we stop
+	r.ShutdownOnRemove = false // only Close stops the member
 	r.NoLegacyTelemetry = true
-	r.RestoreCommittedLogs = true // one voter of three, alone, serves the last ring
+	r.RestoreCommittedLogs = true // lets a voter that restarts alone serve the last ring
 	r.Logger = logger
 	return r
 }
 
-// recall reads the cluster's id from the log.
-func (g *Group) recall() error {
+// loadClusterID reads the stored cluster ID and checks it against the configuration.
+func (g *Group) loadClusterID() error {
 	id, err := g.store.Get(clusterKey)
 	if errors.Is(err, errNotFound) {
 		return nil
@@ -200,24 +201,24 @@ func (g *Group) recall() error {
 		return err
 	}
 	if g.cfg.ClusterID != "" && string(id) != g.cfg.ClusterID {
-		return fmt.Errorf("%w: %s is of cluster %q, the configuration says %q: correct it, or move the directory away",
+		return fmt.Errorf("%w: %s belongs to cluster %q, but the configured cluster is %q; correct the configuration or move the directory away",
 			ErrOtherCluster, g.cfg.DataDir, id, g.cfg.ClusterID)
 	}
 	g.cid = string(id)
-	g.named.Store(true)
+	g.hasClusterID.Store(true)
 	return nil
 }
 
-// learn keeps the cluster id. It runs on raft's goroutine.
-func (g *Group) learn(id string) error {
+// saveClusterID records the cluster ID in memory and on disk. It runs on raft's goroutine.
+func (g *Group) saveClusterID(id string) error {
 	g.mu.Lock()
 	g.cid = id
 	g.mu.Unlock()
 	if g.cfg.ClusterID != "" && id != g.cfg.ClusterID {
-		g.log.Error("the log of the voters is of another cluster than the configuration says", "cluster", id, "want", g.cfg.ClusterID)
+		g.log.Error("the cluster ID in the Raft log does not match the configured cluster ID", "cluster", id, "want", g.cfg.ClusterID)
 	}
-	if g.named.Swap(true) {
-		return nil // recalled
+	if g.hasClusterID.Swap(true) {
+		return nil // already stored
 	}
 	return g.store.Set(clusterKey, []byte(id))
 }
@@ -228,48 +229,49 @@ func (g *Group) clusterID() string {
 	return g.cid
 }
 
-// resolve returns where a voter may be: the address in its record, then that of
-// Config.Peers or AddVoter. The second is for when all came back with other addresses,
-// and there is no quorum to correct the records.
-func (g *Group) resolve(id string) (addrs []string, err error) {
+// resolveAddrs returns the addresses to try for a voter. The address in the voter's record
+// comes first, followed by the address from Config.Peers or AddVoter. The second address is
+// needed if all voters restart with new addresses, because there is then no quorum to
+// update the records.
+func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 	record := g.fsm.view.Load().Node(id).GetPeerAddr()
 	g.mu.Lock()
-	told := g.hints[id]
+	hinted := g.hints[id]
 	g.mu.Unlock()
 	if record != "" {
 		addrs = append(addrs, record)
 	}
-	if told != "" && told != record {
-		addrs = append(addrs, told)
+	if hinted != "" && hinted != record {
+		addrs = append(addrs, hinted)
 	}
 	if len(addrs) == 0 {
-		return nil, fmt.Errorf("placement: no address of voter %s: register it, or list it in Config.Peers", id)
+		return nil, fmt.Errorf("placement: no address is known for voter %s; register the node or list it in Config.Peers", id)
 	}
 	return addrs, nil
 }
 
-// hint remembers an address that the state may not have yet.
-func (g *Group) hint(id, addr string) {
+// addHint records a peer address that may not be in the state yet.
+func (g *Group) addHint(id, addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // overflow: the record has to have it
+	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // at the limit, only the node's record provides its address
 		g.hints[id] = addr
 	}
 }
 
-// View is the last state that this member applied. It never blocks and is
-// never nil. While there is no quorum it stays as it is.
+// View returns the last state that this member applied. It never blocks and never returns
+// nil. Without a quorum, the view does not change.
 func (g *Group) View() *ring.View { return g.fsm.view.Load() }
 
-// ClusterID is the cluster's name, or "" before it is known.
+// ClusterID returns the cluster ID, or "" if it is not known yet.
 func (g *Group) ClusterID() string { return g.clusterID() }
 
-// abandon closes what open had opened.
-func (g *Group) abandon() error {
+// closePartial releases the resources of a Group that failed to open.
+func (g *Group) closePartial() error {
 	g.endLog()
 	g.cancel()
-	if g.wire != nil {
-		_ = g.wire.Close() // it closes streams, and hides the error
+	if g.transport != nil {
+		_ = g.transport.Close() // also closes streams, but discards that error
 	}
 	err := g.streams.Close()
 	if g.store != nil {
@@ -278,10 +280,9 @@ func (g *Group) abandon() error {
 	return err
 }
 
-// Close stops taking requests, waits for those under way, and stops. Until ctx
-// ends it waits for them; then it stops anyway, and gives raft stopTimeout. A
-// leader that is to hand over first calls TransferLeadership before. The second
-// call does nothing.
+// Close rejects new requests, waits for requests in progress until ctx is done, and then
+// stops the member. It waits up to stopTimeout for raft to shut down. To hand over
+// leadership, call TransferLeadership before Close. Calls after the first have no effect.
 func (g *Group) Close(ctx context.Context) error {
 	g.mu.Lock()
 	again := g.closed
@@ -295,29 +296,29 @@ func (g *Group) Close(ctx context.Context) error {
 	g.loops.Wait()
 	g.waitCalls(ctx)
 	stopped := g.raft.Shutdown()
-	err := g.wire.Close() // and with it streams: ends exchanges that raft waits for
+	err := g.transport.Close() // also closes streams, which aborts the RPCs that raft is waiting for
 	ended := make(chan error, 1)
-	go func() { // joined below, unless raft hangs
-		g.beats.received.close()
+	go func() { // the select below waits for this goroutine unless raft hangs
+		g.heartbeats.received.close()
 		ended <- stopped.Error()
 	}()
 	select {
 	case stopErr := <-ended:
 		return errors.Join(err, stopErr, g.store.Close())
 	case <-time.After(stopTimeout):
-		return errors.Join(err, fmt.Errorf("placement: raft has not ended after %v: its log stays open until the process ends", stopTimeout))
+		return errors.Join(err, fmt.Errorf("placement: raft did not shut down within %v; its log stays open until the process exits", stopTimeout))
 	}
 }
 
-// stopTimeout bounds the end of raft, which takes milliseconds once its
-// connections are closed.
+// stopTimeout limits the wait for raft to shut down. Shutdown normally takes milliseconds
+// once the connections are closed.
 const stopTimeout = 10 * time.Second
 
-// waitCalls waits for requests under way: raft answers each while it runs, and
-// forgets some when it stops.
+// waitCalls waits for requests in progress. It must be called before raft is shut down,
+// because raft never completes some requests after that.
 func (g *Group) waitCalls(ctx context.Context) {
 	done := make(chan struct{})
-	go func() { // ends when raft answers; it does, as a leader without quorum steps down
+	go func() { // always exits, because a leader without a quorum steps down and fails its requests
 		defer close(done)
 		g.calls.Wait()
 	}()

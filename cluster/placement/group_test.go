@@ -62,7 +62,7 @@ func TestGroupOfThree(t *testing.T) {
 func TestNoPipeline(t *testing.T) {
 	c := newTestCluster(t, nil)
 	leader := c.bootstrap("n1", "n2", "n3")
-	if _, err := leader.wire.AppendEntriesPipeline("n2", "n2"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+	if _, err := leader.transport.AppendEntriesPipeline("n2", "n2"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("got %v, want raft told to send one request at a time", err)
 	}
 }
@@ -93,7 +93,7 @@ func TestCloseWhileRaftHangs(t *testing.T) {
 	}()
 	<-hanging
 	cancel()
-	if err := g.Close(ctx); err == nil || !strings.Contains(err.Error(), "raft has not ended") {
+	if err := g.Close(ctx); err == nil || !strings.Contains(err.Error(), "raft did not shut down") {
 		t.Errorf("got %v, want to be told that raft hangs", err)
 	}
 	close(release)
@@ -106,9 +106,9 @@ func TestCloseDuringHeartbeat(t *testing.T) {
 	t.Parallel() // it waits for stopTimeout
 	c := newTestCluster(t, nil)
 	sender, g := c.start("n1"), c.start("n2")
-	sender.hint("n2", c.net.addr("n2"))
+	sender.addHint("n2", c.net.addr("n2"))
 	handling, release, wrote := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	g.beats.SetHeartbeatHandler(func(raft.RPC) {
+	g.heartbeats.SetHeartbeatHandler(func(raft.RPC) {
 		close(handling)
 		<-release
 		wrote <- g.store.SetUint64([]byte("CurrentTerm"), 2)
@@ -117,10 +117,10 @@ func TestCloseDuringHeartbeat(t *testing.T) {
 	go func() {
 		defer close(sent)
 		beat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{Addr: []byte("n1")}, Term: 2}
-		_ = sender.wire.AppendEntries("n2", "n2", beat, new(raft.AppendEntriesResponse)) // has no answer
+		_ = sender.transport.AppendEntries("n2", "n2", beat, new(raft.AppendEntriesResponse)) // has no answer
 	}()
 	<-handling
-	if err := g.Close(t.Context()); err == nil || !strings.Contains(err.Error(), "raft has not ended") {
+	if err := g.Close(t.Context()); err == nil || !strings.Contains(err.Error(), "raft did not shut down") {
 		t.Errorf("got %v, want to be told that raft hangs", err)
 	}
 	close(release)

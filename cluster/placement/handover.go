@@ -15,17 +15,18 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// ErrNoSuccessor is returned by HandOver if no other node can lead.
+// ErrNoSuccessor is returned by HandOver if no other node can become the leader.
 var ErrNoSuccessor = errors.New("placement: no other node can become the leader")
 
 // handOverPoll is how often HandOver checks the progress of the next leader.
 const handOverPoll = 20 * time.Millisecond
 
-// HandOver makes another node the leader and returns its id. Unlike TransferLeadership, it
-// first gives that node a vote if no suitable voter exists. Autopilot is paused meanwhile,
-// because it would take the vote away again. A dry run only chooses the node.
+// HandOver makes another node the leader and returns that node's ID. Unlike
+// TransferLeadership, it first promotes the node if there is no suitable voter. Autopilot
+// is paused during the handover, because it would undo the promotion. If dry is true,
+// HandOver only chooses the node.
 //
-// HandOver blocks until this node follows the new leader or ctx ends. It returns
+// HandOver blocks until this node follows the new leader or ctx is done. It returns
 // ErrNoSuccessor or one of the errors of Propose.
 func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err error) {
 	if !g.autopilot.acquire(ctx) {
@@ -39,7 +40,7 @@ func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err erro
 	if err != nil {
 		return "", err
 	}
-	members, reasons := g.look(ctx, servers)
+	members, reasons := g.checkMembers(ctx, servers)
 	members = slices.DeleteFunc(members, func(m member) bool { return reasons[m.ID] == reasonSilent })
 	next, found := chooseSuccessor(members, g.View())
 	switch {
@@ -54,24 +55,25 @@ func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err erro
 		}
 	}
 	if err := g.TransferLeadership(ctx, next.ID); err != nil {
-		return "", fmt.Errorf("%w: %w", ErrBusy, err) // the transfer may be repeated
+		return "", fmt.Errorf("%w: %w", ErrBusy, err) // the transfer is safe to retry
 	}
 	err = ticks.Await(ctx, handOverPoll, func() bool {
 		leader, _ = g.Leader()
-		// A new leader takes commands once it has committed an entry of its own term.
+		// A new leader accepts commands once it has committed an entry in its own term.
 		return leader != "" && leader != g.cfg.NodeID && g.hasCommittedInTerm()
 	})
 	return leader, err
 }
 
-// hasCommittedInTerm reports whether this node knows a committed entry of the current term.
+// hasCommittedInTerm reports whether this node has a committed entry from the current term.
 func (g *Group) hasCommittedInTerm() bool {
 	var entry raft.Log
 	return g.store.GetLog(g.raft.CommitIndex(), &entry) == nil && entry.Term == g.raft.CurrentTerm()
 }
 
-// chooseSuccessor returns the node that can lead soonest. It prefers healthy nodes, then
-// voters, then standbys, then active nodes. A standby may still be catching up.
+// chooseSuccessor returns the node that can become the leader soonest. In order of
+// priority, it prefers healthy nodes, voters, standbys and active nodes. The chosen standby
+// may still be catching up.
 func chooseSuccessor(members []member, view *ring.View) (next member, found bool) {
 	able := slices.DeleteFunc(slices.Clone(members), func(m member) bool {
 		return m.Leader || m.Voter && !m.Healthy || !m.Eligible || view.Node(m.ID) == nil
@@ -86,8 +88,8 @@ func chooseSuccessor(members []member, view *ring.View) (next member, found bool
 	}), true
 }
 
-// promoteWhenCurrent gives a node a vote once it follows the log. If a node that cannot
-// follow became the second voter, the cluster would lose its quorum.
+// promoteWhenCurrent promotes a node to voter once it has caught up with the log. Making an
+// unreachable node the second voter would cost the cluster its quorum.
 func (g *Group) promoteWhenCurrent(ctx context.Context, m member) error {
 	if !m.Member {
 		if err := g.AddNonvoter(ctx, m.ID, "", 0); err != nil {
@@ -96,8 +98,8 @@ func (g *Group) promoteWhenCurrent(ctx context.Context, m member) error {
 		m.Member = true
 	}
 	if err := ticks.Await(ctx, handOverPoll, func() bool {
-		answer, err := g.streams.ask(ctx, m.ID, g.cfg.TransportTimeout)
-		return g.judge(m, answer, err == nil) == ""
+		answer, err := g.streams.requestStatus(ctx, m.ID, g.cfg.TransportTimeout)
+		return g.unhealthyReason(m, answer, err == nil) == ""
 	}); err != nil {
 		return err
 	}

@@ -12,24 +12,24 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Report is the content of a data directory, for operators that have to choose among
-// the remaining voters: the one with the highest LastTerm, then LastIndex, has
-// everything that any of them has.
+// Report describes the contents of a Raft directory. Operators use it to choose which
+// surviving voter to recover. The voter with the highest LastTerm, and then the highest
+// LastIndex, has the most complete log.
 type Report struct {
 	Dir         string           `json:"dir"`
 	ClusterID   string           `json:"cluster_id"`
-	Term        uint64           `json:"term"`         // Raft term it was in
-	VotedFor    string           `json:"voted_for"`    // in the term of its last vote
-	FirstIndex  uint64           `json:"first_index"`  // of the log; 0 is empty
-	LastIndex   uint64           `json:"last_index"`   // of the log, or of the newest snapshot if that is higher
-	LastTerm    uint64           `json:"last_term"`    // of the entry LastIndex
-	CommitIndex uint64           `json:"commit_index"` // known to be committed; the tail after it may be or not
-	Servers     []Server         `json:"servers"`      // the newest configuration, committed or not
+	Term        uint64           `json:"term"`         // the voter's current Raft term
+	VotedFor    string           `json:"voted_for"`    // the candidate that received its last vote
+	FirstIndex  uint64           `json:"first_index"`  // first index in the log; 0 if the log is empty
+	LastIndex   uint64           `json:"last_index"`   // last index in the log or in the newest snapshot
+	LastTerm    uint64           `json:"last_term"`    // term of the entry at LastIndex
+	CommitIndex uint64           `json:"commit_index"` // highest index known to be committed
+	Servers     []Server         `json:"servers"`      // the newest configuration, which may be uncommitted
 	Snapshots   []SnapshotReport `json:"snapshots"`    // newest first
-	State       StateReport      `json:"state"`        // with everything up to CommitIndex
+	State       StateReport      `json:"state"`        // the state at CommitIndex
 }
 
-// SnapshotReport is one snapshot on disk.
+// SnapshotReport describes a snapshot on disk.
 type SnapshotReport struct {
 	ID    string `json:"id"`
 	Index uint64 `json:"index"`
@@ -37,7 +37,7 @@ type SnapshotReport struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// StateReport is the ring in short.
+// StateReport summarizes a cluster state.
 type StateReport struct {
 	Version     uint64 `json:"version"`
 	ModifyIndex uint64 `json:"modify_index"`
@@ -47,14 +47,15 @@ type StateReport struct {
 	Frozen      bool   `json:"frozen"`
 }
 
-// raft's own keys in the stable store (raft 1.8.0, raft.go).
+// Keys that raft uses in the stable store (raft 1.8.0, raft.go).
 var (
 	keyCurrentTerm = []byte("CurrentTerm")
 	keyLastVote    = []byte("LastVoteCand")
 )
 
-// Inspect reads the data directory of a voter that does not run. It changes
-// nothing. ErrNoState, ErrLocked and *CorruptError are its errors.
+// Inspect reads the Raft directory of a stopped voter without modifying it. It returns
+// ErrNoState if there is no log, ErrLocked if the log is in use, and a *CorruptError if the
+// data is damaged.
 func Inspect(dir string) (*Report, error) {
 	d, err := readDir(dir)
 	if err != nil {
@@ -64,7 +65,7 @@ func Inspect(dir string) (*Report, error) {
 	return report, errors.Join(err, d.log.Close())
 }
 
-func (d *offline) report() (*Report, error) {
+func (d *offlineDir) report() (*Report, error) {
 	r := &Report{Dir: d.dir}
 	var errs [4]error
 	r.FirstIndex, errs[0] = d.log.FirstIndex()
@@ -76,7 +77,7 @@ func (d *offline) report() (*Report, error) {
 			return nil, err
 		}
 	}
-	vote, _ := d.log.Get(keyLastVote) // none yet is fine
+	vote, _ := d.log.Get(keyLastVote) // missing if the voter has never voted
 	id, _ := d.log.Get(clusterKey)
 	r.VotedFor, r.ClusterID = string(vote), string(id)
 	for _, meta := range d.list {
@@ -85,14 +86,14 @@ func (d *offline) report() (*Report, error) {
 	return r, d.replay(r)
 }
 
-// replay fills in what the entries hold: last term, servers and state.
-func (d *offline) replay(r *Report) error {
-	h, err := d.historyTo(r.CommitIndex)
+// replay replays the log to fill in the last term, the servers and the state of r.
+func (d *offlineDir) replay(r *Report) error {
+	h, err := d.replayTo(r.CommitIndex)
 	if err != nil {
 		return err
 	}
 	r.LastTerm = h.term
-	if r.LastIndex < h.index { // all of the log is in a snapshot
+	if r.LastIndex < h.index { // the snapshot covers the whole log
 		r.LastIndex = h.index
 	}
 	for index := h.index + 1; index <= r.LastIndex; index++ {

@@ -13,29 +13,29 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Leader is the node that this member takes for the leader; ok false while it
-// knows none.
+// Leader returns the ID of the current leader as seen by this member. ok is false if no
+// leader is known.
 func (g *Group) Leader() (id string, ok bool) {
 	_, leader := g.raft.LeaderWithID()
 	return string(leader), leader != ""
 }
 
-// IsLeader reports whether this node leads and View has everything that was
-// committed before it did. It may still be true for LeaseTimeout after another
-// one was elected.
+// IsLeader reports whether this node is the leader and has applied all entries committed
+// before its term. It may remain true for up to LeaseTimeout after another node has been
+// elected.
 func (g *Group) IsLeader() bool { return g.leading.Load() && g.raft.State() == raft.Leader }
 
-// LeaderChanges counts how often the leader changed, as seen from here.
-func (g *Group) LeaderChanges() uint64 { return g.leaders.Load() }
+// LeaderChanges returns the number of leader changes that this node has observed.
+func (g *Group) LeaderChanges() uint64 { return g.leaderChanges.Load() }
 
-// establishTimeout bounds what a new leader does before it counts as one. It
-// tries again while it leads.
+// establishTimeout limits one attempt to establish leadership. The node keeps retrying for
+// as long as it is the Raft leader.
 const establishTimeout = 5 * time.Second
 
-// leaderLoop follows leadership until Close: it establishes ours, calls OnLeader, and
-// writes the lines that date an incident.
+// leaderLoop tracks leadership until the Group is closed. It establishes this node's
+// leadership after an election, logs each change and calls OnLeader.
 func (g *Group) leaderLoop() {
-	// Capacity 1 and dropping is enough: an event only says "look again".
+	// An event only triggers a check of the current state, so extra events can be dropped.
 	events := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(events, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -46,55 +46,56 @@ func (g *Group) leaderLoop() {
 	})
 	g.raft.RegisterObserver(observer)
 	defer g.raft.DeregisterObserver(observer)
-	var told leadership
+	var previous leadership
 	for {
-		told = g.follow(told)
-		if !g.sleepUntil(events, told.retry) {
+		previous = g.updateLeadership(previous)
+		if !g.waitForEvent(events, previous.retry) {
 			break
 		}
 	}
-	if told.leading {
+	if previous.leading {
 		g.resign()
 	}
 }
 
-// leadership is what OnLeader last got.
+// leadership is the leadership state that was last reported to OnLeader.
 type leadership struct {
 	leading bool
 	leader  string
 	term    uint64
-	retry   bool // establishing failed: look again soon without an event
+	retry   bool // establishing leadership failed and must be retried
 }
 
-// follow reports what changed since the last call of OnLeader.
-func (g *Group) follow(told leadership) leadership {
+// updateLeadership handles any change since the previously reported state, and returns the
+// new state.
+func (g *Group) updateLeadership(previous leadership) leadership {
 	now := leadership{leading: g.raft.State() == raft.Leader, term: g.raft.CurrentTerm()}
 	now.leader, _ = g.Leader()
-	if now.leading == told.leading && now.leader == told.leader && (!now.leading || now.term == told.term) && !told.retry {
-		return told
+	if now.leading == previous.leading && now.leader == previous.leader && (!now.leading || now.term == previous.term) && !previous.retry {
+		return previous
 	}
-	if told.leading && (!now.leading || now.term != told.term) {
+	if previous.leading && (!now.leading || now.term != previous.term) {
 		g.resign()
 	}
 	if now.leading {
 		now.leader = g.cfg.NodeID
-		if err := g.establish(now.term); err != nil {
+		if err := g.establishLeadership(now.term); err != nil {
 			if g.ctx.Err() == nil && g.raft.State() == raft.Leader {
-				g.unable.Report(err, "term", now.term)
+				g.leadershipFailure.Report(err, "term", now.term)
 			}
-			return leadership{leader: told.leader, term: now.term, retry: true}
+			return leadership{leader: previous.leader, term: now.term, retry: true}
 		}
 	}
-	g.tell(now)
+	g.announceLeadership(now)
 	return now
 }
 
-// establish catches up with what was committed before us, and names the
-// cluster if that has not been done.
-func (g *Group) establish(term uint64) error {
+// establishLeadership applies all entries from earlier terms. If the cluster has no ID yet,
+// it also proposes the bootstrap command.
+func (g *Group) establishLeadership(term uint64) error {
 	ctx, cancel := context.WithTimeout(g.ctx, establishTimeout)
 	defer cancel()
-	ctx, end, err := g.begin(ctx)
+	ctx, end, err := g.beginRequest(ctx)
 	if err != nil {
 		return err
 	}
@@ -103,22 +104,22 @@ func (g *Group) establish(term uint64) error {
 		return err
 	}
 	if g.View().State.GetClusterId() == "" {
-		if err := g.nameCluster(ctx); err != nil {
+		if err := g.proposeBootstrap(ctx); err != nil {
 			return err
 		}
 	}
 	g.leading.Store(true)
-	g.pace(max(g.cfg.HeartbeatTimeout, 2*g.cfg.LeaseTimeout))
+	g.setHeartbeatTimeout(max(g.cfg.HeartbeatTimeout, 2*g.cfg.LeaseTimeout))
 	return nil
 }
 
-// nameCluster proposes the first command of the log.
-func (g *Group) nameCluster(ctx context.Context) error {
+// proposeBootstrap proposes the first command of the log, which sets the cluster ID.
+func (g *Group) proposeBootstrap(ctx context.Context) error {
 	id := g.cfg.ClusterID
 	if id == "" {
 		var drawn [8]byte
 		if _, err := io.ReadFull(g.deps.Rand, drawn[:]); err != nil {
-			return fmt.Errorf("placement: draw a cluster id: %w", err)
+			return fmt.Errorf("placement: generate cluster ID: %w", err)
 		}
 		id = hex.EncodeToString(drawn[:])
 	}
@@ -129,48 +130,51 @@ func (g *Group) nameCluster(ctx context.Context) error {
 		return err
 	}
 	if code := result.GetCode(); code != clusterv1.Code_CODE_OK && code != clusterv1.Code_CODE_UNCHANGED && g.View().State.GetClusterId() == "" {
-		return fmt.Errorf("placement: name the cluster %q: %v: %s", id, code, result.GetMessage())
+		return fmt.Errorf("placement: set cluster ID %q: %v: %s", id, code, result.GetMessage())
 	}
 	return nil
 }
 
 func (g *Group) resign() {
 	g.leading.Store(false)
-	g.pace(g.cfg.HeartbeatTimeout)
+	g.setHeartbeatTimeout(g.cfg.HeartbeatTimeout)
 }
 
-// pace sets raft's HeartbeatTimeout. To a follower it is how long it waits for a
-// leader. A leader sends each follower a heartbeat after a tenth to a fifth of it,
-// and each wakes two idle processes, so a leader has a longer one: they are a fifth to
-// two fifths of LeaseTimeout apart, and what beats adds.
-func (g *Group) pace(timeout time.Duration) {
+// setHeartbeatTimeout changes raft's HeartbeatTimeout. On a follower, this is how long to
+// wait for the leader. On the leader, it sets the heartbeat interval, which is 10% to 20%
+// of the timeout.
+//
+// Every heartbeat wakes two idle processes, so the leader uses a longer timeout than
+// followers do. Its heartbeats are then 20% to 40% of LeaseTimeout apart, plus the delay
+// that heartbeatTransport adds.
+func (g *Group) setHeartbeatTimeout(timeout time.Duration) {
 	c := g.raft.ReloadableConfig()
 	c.HeartbeatTimeout, c.ElectionTimeout = timeout, max(g.cfg.ElectionTimeout, timeout)
 	if err := g.raft.ReloadConfig(c); err != nil {
-		g.log.Error("raft refuses its timeouts", "err", err)
+		g.log.Error("cannot update the Raft timeouts", "err", err)
 	}
 }
 
-// tell writes the line and calls OnLeader.
-func (g *Group) tell(now leadership) {
-	g.leaders.Add(1)
-	g.unable.Report(nil)
+// announceLeadership logs a leadership change and calls OnLeader.
+func (g *Group) announceLeadership(now leadership) {
+	g.leaderChanges.Add(1)
+	g.leadershipFailure.Report(nil)
 	switch {
 	case now.leading:
-		g.log.Info("this node leads the voters", "term", now.term)
+		g.log.Info("this node is now the Raft leader", "term", now.term)
 	case now.leader == "":
-		g.log.Info("no leader: the ring stays as it is", "term", now.term) // an election takes a moment
+		g.log.Info("no Raft leader; keeping the current ring", "term", now.term) // not a warning, because this is normal during an election
 	default:
-		g.log.Info("this node follows a leader", "leader", now.leader, "term", now.term)
+		g.log.Info("following a Raft leader", "leader", now.leader, "term", now.term)
 	}
 	if g.deps.OnLeader != nil {
 		g.deps.OnLeader(now.leading, now.leader)
 	}
 }
 
-// sleepUntil waits for an event, or a moment when there is something to try
-// again. false: the Group is being closed.
-func (g *Group) sleepUntil(events <-chan raft.Observation, retry bool) bool {
+// waitForEvent waits for a leadership event or, if retry is true, for at most
+// HeartbeatTimeout. It returns false if the Group is closing.
+func (g *Group) waitForEvent(events <-chan raft.Observation, retry bool) bool {
 	var again <-chan time.Time
 	if retry {
 		timer := time.NewTimer(g.cfg.HeartbeatTimeout)

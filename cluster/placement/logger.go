@@ -15,11 +15,11 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// ordinary are lines of raft 1.8.0 at level warn or error that need no action. Some
-// come with every start and every connection that ends. The others mean that another
-// voter is away, or leads: the Group and the failure detector log that once, where raft
-// logs it several times a second.
-var ordinary = map[string]bool{
+// routineMessages lists the warnings and errors of raft 1.8.0 that require no action. Some
+// occur at every start or whenever a connection closes. The rest mean that another voter is
+// unreachable or has become the leader. raft logs those several times per second, whereas
+// the Group and the failure detector log them once.
+var routineMessages = map[string]bool{
 	"Election timeout reached, restarting election":    true,
 	"appendEntries rejected, sending older logs":       true,
 	"clearing log suffix":                              true,
@@ -52,16 +52,17 @@ var ordinary = map[string]bool{
 	"unable to get address for server, using fallback address":                                                       true,
 }
 
-// isOrdinary also knows the refusals to vote, of which each election has some.
-func isOrdinary(msg string, args []any) bool {
-	return ordinary[msg] || strings.HasPrefix(msg, "rejecting vote request since") || strings.HasPrefix(msg, "rejecting pre-vote request since") ||
-		msg == "failed to get log" && missing(args)
+// isRoutine reports whether a raft log message requires no action. This includes rejected
+// votes, which occur in most elections.
+func isRoutine(msg string, args []any) bool {
+	return routineMessages[msg] || strings.HasPrefix(msg, "rejecting vote request since") || strings.HasPrefix(msg, "rejecting pre-vote request since") ||
+		msg == "failed to get log" && isLogNotFound(args)
 }
 
-// raftLog writes raft's lines to the node's log. Raft's Info lines are Debug here: the
-// changes of leader and of members that date an incident are written by the Group
-// itself. Warnings and errors that are not ordinary keep their level, and are events,
-// so that repeated ones are logged once.
+// raftLog adapts the node's log to the hclog.Logger interface that raft uses. It lowers
+// raft's Info messages to Debug, because the Group logs leader and membership changes
+// itself. Warnings and errors keep their level unless they are routine, and repeated
+// messages are logged only once.
 type raftLog struct {
 	// Immutable.
 	out     *conditions.Log
@@ -73,10 +74,10 @@ var _ hclog.Logger = (*raftLog)(nil)
 
 func newRaftLog(out *conditions.Log) *raftLog { return &raftLog{out: out, name: "raft"} }
 
-// Log writes one line.
+// Log writes a message at the given level.
 func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 	at := slogLevel(level)
-	if isOrdinary(msg, args) {
+	if isRoutine(msg, args) {
 		at = slog.LevelDebug
 	}
 	if !l.out.Enabled(at) {
@@ -90,18 +91,17 @@ func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// missing reports whether an entry was not in the log. That is how raft finds
-// out that it has to send a follower a snapshot, or that it leads no more and
-// the new leader replaced what it was sending. Where an entry has to be there,
-// raft ends by itself.
-func missing(args []any) bool {
+// isLogNotFound reports whether args contains raft.ErrLogNotFound. raft gets this error in
+// normal operation when a follower needs a snapshot, or when a new leader has overwritten
+// the entries being sent. If a required entry is missing, raft panics by itself.
+func isLogNotFound(args []any) bool {
 	return slices.ContainsFunc(args, func(arg any) bool {
 		err, ok := arg.(error)
 		return ok && errors.Is(err, raft.ErrLogNotFound)
 	})
 }
 
-// slogLevel lowers raft's Info, see raftLog.
+// slogLevel converts an hclog level to a slog level, mapping Info to Debug.
 func slogLevel(level hclog.Level) slog.Level {
 	switch level {
 	case hclog.Error:
@@ -115,7 +115,7 @@ func slogLevel(level hclog.Level) slog.Level {
 	}
 }
 
-// attributes turns hclog's alternating keys and values into slog's.
+// attributes converts hclog's alternating keys and values to slog attributes.
 func attributes(args []any) (attrs []any) {
 	for i := 0; i+1 < len(args); i += 2 {
 		key, value := fmt.Sprint(args[i]), args[i+1]
@@ -133,75 +133,75 @@ func attributes(args []any) (attrs []any) {
 	return attrs
 }
 
-// Trace and the next four write a line at their level.
+// Trace logs a message below slog's Debug level.
 func (l *raftLog) Trace(msg string, args ...any) { l.Log(hclog.Trace, msg, args...) }
 
-// Debug is for what helps to find a fault of ours.
+// Debug logs a message at the Debug level.
 func (l *raftLog) Debug(msg string, args ...any) { l.Log(hclog.Debug, msg, args...) }
 
-// Info is lowered to slog's Debug.
+// Info logs a message at the Debug level (see raftLog).
 func (l *raftLog) Info(msg string, args ...any) { l.Log(hclog.Info, msg, args...) }
 
-// Warn is an event.
+// Warn logs a warning, suppressing repeats.
 func (l *raftLog) Warn(msg string, args ...any) { l.Log(hclog.Warn, msg, args...) }
 
-// Error is an event.
+// Error logs an error, suppressing repeats.
 func (l *raftLog) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-// IsTrace and the next four report whether a line would be written.
+// IsTrace reports whether Trace messages are logged.
 func (l *raftLog) IsTrace() bool { return l.enabled(hclog.Trace) }
 
-// IsDebug is about Debug.
+// IsDebug reports whether Debug messages are logged.
 func (l *raftLog) IsDebug() bool { return l.enabled(hclog.Debug) }
 
-// IsInfo is about Info.
+// IsInfo reports whether Info messages are logged.
 func (l *raftLog) IsInfo() bool { return l.enabled(hclog.Info) }
 
-// IsWarn is about Warn.
+// IsWarn reports whether Warn messages are logged.
 func (l *raftLog) IsWarn() bool { return l.enabled(hclog.Warn) }
 
-// IsError is about Error.
+// IsError reports whether Error messages are logged.
 func (l *raftLog) IsError() bool { return l.enabled(hclog.Error) }
 
 func (l *raftLog) enabled(level hclog.Level) bool {
 	return l.out.Enabled(slogLevel(level))
 }
 
-// ImpliedArgs are those of With.
+// ImpliedArgs returns the arguments that were added by With.
 func (l *raftLog) ImpliedArgs() []any { return l.implied }
 
-// With adds arguments to each line.
+// With returns a logger that adds args to every message.
 func (l *raftLog) With(args ...any) hclog.Logger {
 	with := *l
 	with.implied = append(append([]any{}, l.implied...), args...)
 	return &with
 }
 
-// Name is in front of each line.
+// Name returns the logger's name, which prefixes every message.
 func (l *raftLog) Name() string { return l.name }
 
-// Named adds to the name.
+// Named returns a logger with name appended to the current name.
 func (l *raftLog) Named(name string) hclog.Logger { return l.ResetNamed(l.name + "." + name) }
 
-// ResetNamed replaces the name.
+// ResetNamed returns a logger with the given name.
 func (l *raftLog) ResetNamed(name string) hclog.Logger {
 	named := *l
 	named.name = name
 	return &named
 }
 
-// SetLevel does nothing: slog's handler decides.
+// SetLevel does nothing, because the slog handler controls the level.
 func (l *raftLog) SetLevel(hclog.Level) {}
 
-// GetLevel is unknown here: slog's handler decides.
+// GetLevel returns hclog.NoLevel, because the slog handler controls the level.
 func (l *raftLog) GetLevel() hclog.Level { return hclog.NoLevel }
 
-// StandardLogger writes lines at Debug.
+// StandardLogger returns a standard logger that logs at the Debug level.
 func (l *raftLog) StandardLogger(options *hclog.StandardLoggerOptions) *log.Logger {
 	return log.New(l.StandardWriter(options), "", 0)
 }
 
-// StandardWriter takes each write for a line.
+// StandardWriter returns a writer that logs each write as a Debug message.
 func (l *raftLog) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return lineWriter{l} }
 
 type lineWriter struct{ log *raftLog }

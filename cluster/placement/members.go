@@ -13,28 +13,29 @@ import (
 // Server is a member of the Raft configuration.
 type Server struct {
 	ID    string `json:"id"`
-	Addr  string `json:"addr"` // host:port of its peer port; "" if unknown here
+	Addr  string `json:"addr"` // host:port of the server's peer port; "" if unknown
 	Voter bool   `json:"voter"`
 }
 
-// Servers are the members by id, and the index of the configuration for
-// prevIndex of a change. They may not be committed yet.
+// Servers returns the members of the latest Raft configuration, sorted by ID. That
+// configuration may not be committed yet. Pass index as prevIndex to make a membership
+// change conditional.
 func (g *Group) Servers() (servers []Server, index uint64, err error) {
 	for {
 		if index, err = g.membersIndex(); err != nil {
 			return nil, 0, err
 		}
 		servers = g.servers()
-		// A change in between makes the index too low, and so a change with it a
-		// conflict that is none: look again.
+		// If the configuration changed between the two reads, index is stale and would
+		// cause a spurious conflict. Read both again.
 		if after, err := g.membersIndex(); err != nil || after == index {
 			return servers, index, err
 		}
 	}
 }
 
-// membersIndex is where the newest configuration was decided: in the log, or
-// in the snapshot that took its place.
+// membersIndex returns the log index of the newest configuration. If that entry has been
+// compacted, the index comes from the newest snapshot.
 func (g *Group) membersIndex() (uint64, error) {
 	index, err := g.store.membersIndex()
 	if err != nil || index > 0 {
@@ -42,7 +43,7 @@ func (g *Group) membersIndex() (uint64, error) {
 	}
 	list, err := g.snaps.List()
 	if err != nil {
-		return 0, fmt.Errorf("placement: read members: %w", err)
+		return 0, fmt.Errorf("placement: read the Raft configuration: %w", err)
 	}
 	if len(list) == 0 {
 		return 0, nil
@@ -51,9 +52,9 @@ func (g *Group) membersIndex() (uint64, error) {
 }
 
 func (g *Group) servers() (servers []Server) {
-	for _, s := range g.raft.GetConfiguration().Configuration().Servers { // answers from memory, without error
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers { // served from memory; never fails
 		server := Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter}
-		if addrs, err := g.resolve(server.ID); err == nil {
+		if addrs, err := g.resolveAddrs(server.ID); err == nil {
 			server.Addr = addrs[0]
 		}
 		servers = append(servers, server)
@@ -62,76 +63,77 @@ func (g *Group) servers() (servers []Server) {
 	return servers
 }
 
-// AddVoter adds a member with a vote, or gives one to a member. addr is where
-// it is while its record does not say; it may be empty if that does. prevIndex
-// is that of Servers, or 0 for any; a stale one is ErrConflict. Other errors
-// are those of Propose; after ErrUnknownOutcome see Servers.
+// AddVoter adds a node as a voter, or promotes an existing member. addr is the node's peer
+// address, and may be empty if the node's record has one.
+//
+// prevIndex is the index that Servers returned, or 0 for an unconditional change. If it is
+// stale, AddVoter returns ErrConflict. It can also return the errors of Propose. After
+// ErrUnknownOutcome, call Servers to see whether the change was applied.
 func (g *Group) AddVoter(ctx context.Context, id, addr string, prevIndex uint64) error {
-	return g.add(ctx, id, addr, func(enqueue time.Duration) raft.Future {
+	return g.addServer(ctx, id, addr, func(enqueue time.Duration) raft.Future {
 		return g.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), prevIndex, enqueue)
 	})
 }
 
-// AddNonvoter adds a member that follows the log without a vote; a voter keeps
-// its vote. Otherwise as AddVoter.
+// AddNonvoter adds a node that replicates the log without voting. An existing voter remains
+// a voter. The arguments and errors are the same as for AddVoter.
 func (g *Group) AddNonvoter(ctx context.Context, id, addr string, prevIndex uint64) error {
-	return g.add(ctx, id, addr, func(enqueue time.Duration) raft.Future {
+	return g.addServer(ctx, id, addr, func(enqueue time.Duration) raft.Future {
 		return g.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), prevIndex, enqueue)
 	})
 }
 
-// Demote takes a member's vote; it goes on following. prevIndex and errors as
-// with AddVoter.
+// Demote turns a voter into a non-voting member. prevIndex and the errors are the same as
+// for AddVoter.
 func (g *Group) Demote(ctx context.Context, id string, prevIndex uint64) error {
-	return g.change(ctx, "demote", id, func(enqueue time.Duration) raft.Future {
+	return g.changeMembers(ctx, "demote", id, func(enqueue time.Duration) raft.Future {
 		return g.raft.DemoteVoter(raft.ServerID(id), prevIndex, enqueue)
 	})
 }
 
-// Remove takes a member out. The node, if it still runs, keeps its log and
-// does not vote. A leader that removes itself goes on until that is committed.
-// prevIndex and errors as with AddVoter.
+// Remove removes a member from the Raft configuration. If the node is still running, it
+// keeps its log but no longer votes. A leader that removes itself stays the leader until
+// the change is committed. prevIndex and the errors are the same as for AddVoter.
 func (g *Group) Remove(ctx context.Context, id string, prevIndex uint64) error {
-	return g.change(ctx, "remove", id, func(enqueue time.Duration) raft.Future {
+	return g.changeMembers(ctx, "remove", id, func(enqueue time.Duration) raft.Future {
 		return g.raft.RemoveServer(raft.ServerID(id), prevIndex, enqueue)
 	})
 }
 
-// add checks that the member can be reached by address before it counts.
-func (g *Group) add(ctx context.Context, id, addr string, ask func(time.Duration) raft.Future) error {
-	if err := checkID("id of a member", id); err != nil {
+// addServer checks that the new member has a known address, and then adds it.
+func (g *Group) addServer(ctx context.Context, id, addr string, submit func(time.Duration) raft.Future) error {
+	if err := checkID("member ID", id); err != nil {
 		return err
 	}
 	if addr != "" {
 		if err := checkAddr(id, addr); err != nil {
 			return err
 		}
-		g.hint(id, addr)
+		g.addHint(id, addr)
 	}
-	if _, err := g.resolve(id); err != nil {
+	if _, err := g.resolveAddrs(id); err != nil {
 		return err
 	}
-	return g.change(ctx, "add", id, ask)
+	return g.changeMembers(ctx, "add", id, submit)
 }
 
-// change has raft change its configuration and waits until it is committed.
-func (g *Group) change(ctx context.Context, what, id string, ask func(time.Duration) raft.Future) error {
-	ctx, end, err := g.begin(ctx)
+// changeMembers submits a configuration change and waits until it is committed.
+func (g *Group) changeMembers(ctx context.Context, what, id string, submit func(time.Duration) raft.Future) error {
+	ctx, end, err := g.beginRequest(ctx)
 	if err != nil {
 		return err
 	}
 	defer end()
-	if err := g.explain(g.await(ctx, ask)); err != nil {
+	if err := g.translateError(g.awaitFuture(ctx, submit)); err != nil {
 		return err
 	}
-	g.log.Info("voters and standbys have changed", "change", what, "member", id)
+	g.log.Info("Raft membership changed", "change", what, "member", id)
 	return nil
 }
 
-// TransferLeadership hands leadership to a voter, or to the one that is
-// furthest along when to is "". It returns when that one has been asked to
-// stand for election, and the errors of Propose. Commands meanwhile are
-// ErrNoLeader.
+// TransferLeadership transfers leadership to the given voter, or to the most up-to-date
+// voter if to is "". It returns once that voter has been asked to start an election, and
+// can return the errors of Propose. During the transfer, commands fail with ErrNoLeader.
 func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	if !g.IsLeader() {
 		return g.notLeader()
@@ -142,19 +144,19 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	if err := g.checkTarget(to); err != nil {
 		return err
 	}
-	ctx, end, err := g.begin(ctx)
+	ctx, end, err := g.beginRequest(ctx)
 	if err != nil {
 		return err
 	}
 	defer end()
-	err = g.await(ctx, func(time.Duration) raft.Future {
+	err = g.awaitFuture(ctx, func(time.Duration) raft.Future {
 		if to == "" {
 			return g.raft.LeadershipTransfer()
 		}
 		return g.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to))
 	})
 	if err != nil {
-		return fmt.Errorf("placement: hand leadership to %q: %w", to, err)
+		return fmt.Errorf("placement: transfer leadership to %q: %w", to, err)
 	}
 	return nil
 }
@@ -164,7 +166,7 @@ func (g *Group) checkTarget(to string) error {
 		return nil
 	}
 	if !slices.ContainsFunc(g.servers(), func(s Server) bool { return s.ID == to && s.Voter }) {
-		return fmt.Errorf("placement: hand leadership to %q: it is no voter: want one of Servers", to)
+		return fmt.Errorf("placement: cannot transfer leadership to %q: the node is not a voter", to)
 	}
 	return nil
 }

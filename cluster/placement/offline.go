@@ -15,16 +15,16 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// offline is a data directory without a running raft.
-type offline struct {
+// offlineDir provides access to a Raft directory while raft is not running.
+type offlineDir struct {
 	dir   string
 	log   *store
-	snaps *raft.FileSnapshotStore // nil if there never was one
+	snaps *raft.FileSnapshotStore // nil if there is no snapshots directory
 	list  []*raft.SnapshotMeta    // newest first
 }
 
-// readDir opens a directory for reading; ErrNoState if there is no log.
-func readDir(dir string) (*offline, error) {
+// readDir opens a Raft directory read-only. It returns ErrNoState if there is no log.
+func readDir(dir string) (*offlineDir, error) {
 	log, err := readStore(filepath.Join(dir, logFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s", ErrNoState, dir)
@@ -32,9 +32,9 @@ func readDir(dir string) (*offline, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &offline{dir: dir, log: log}
+	d := &offlineDir{dir: dir, log: log}
 	if _, err := os.Stat(filepath.Join(dir, "snapshots")); err != nil {
-		return d, nil // and do not make it
+		return d, nil // opening the snapshot store would create the directory
 	}
 	if err := d.openSnapshots(); err != nil {
 		return nil, errors.Join(err, log.Close())
@@ -42,7 +42,7 @@ func readDir(dir string) (*offline, error) {
 	return d, nil
 }
 
-func (d *offline) openSnapshots() (err error) {
+func (d *offlineDir) openSnapshots() (err error) {
 	quiet := newRaftLog(conditions.NewLog(slog.New(slog.DiscardHandler)))
 	if d.snaps, err = raft.NewFileSnapshotStoreWithLogger(d.dir, keepSnapshots, quiet); err == nil {
 		d.list, err = d.snaps.List()
@@ -53,19 +53,19 @@ func (d *offline) openSnapshots() (err error) {
 	return nil
 }
 
-// history is what a log comes to at an index.
-type history struct {
+// replayState is the result of replaying the log up to an index.
+type replayState struct {
 	index, term  uint64
 	state        *clusterv1.State
 	members      raft.Configuration
-	membersIndex uint64 // where members was decided
-	snapshot     uint64 // index of the snapshot it began with; 0 without
+	membersIndex uint64 // log index of the configuration in members
+	snapshot     uint64 // index of the snapshot that the replay started from; 0 if none
 }
 
-// historyTo replays the newest snapshot and the log up to index, or to the
-// snapshot if that is beyond it.
-func (d *offline) historyTo(index uint64) (*history, error) {
-	h, err := d.base()
+// replayTo loads the newest snapshot and replays the log up to index. If the snapshot is
+// already past index, the result is the snapshot's state.
+func (d *offlineDir) replayTo(index uint64) (*replayState, error) {
+	h, err := d.loadSnapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -81,16 +81,17 @@ func (d *offline) historyTo(index uint64) (*history, error) {
 	return h, nil
 }
 
-func (d *offline) entry(index uint64) (*raft.Log, error) {
+func (d *offlineDir) entry(index uint64) (*raft.Log, error) {
 	entry := &raft.Log{}
 	if err := d.log.GetLog(index, entry); err != nil {
-		return nil, fmt.Errorf("placement: entry %d of %s: %w", index, d.dir, err)
+		return nil, fmt.Errorf("placement: read entry %d in %s: %w", index, d.dir, err)
 	}
 	return entry, nil
 }
 
-// apply takes one committed entry. What would halt a voter is an error here.
-func (h *history) apply(entry *raft.Log) (err error) {
+// apply applies one committed entry. It returns an error in the cases where a running voter
+// would panic.
+func (h *replayState) apply(entry *raft.Log) (err error) {
 	defer func() {
 		if halt := recover(); halt != nil {
 			err = fmt.Errorf("%v", halt)
@@ -106,8 +107,9 @@ func (h *history) apply(entry *raft.Log) (err error) {
 	return nil
 }
 
-// base is the newest snapshot that can be read, or an empty state.
-func (d *offline) base() (*history, error) {
+// loadSnapshot returns the newest readable snapshot, or an empty state if there are no
+// snapshots.
+func (d *offlineDir) loadSnapshot() (*replayState, error) {
 	for _, meta := range d.list {
 		_, from, err := d.snaps.Open(meta.ID)
 		if err != nil {
@@ -115,26 +117,27 @@ func (d *offline) base() (*history, error) {
 		}
 		state, err := ring.ReadSnapshot(from)
 		if err = errors.Join(err, from.Close()); err == nil {
-			return &history{index: meta.Index, term: meta.Term, state: state, members: meta.Configuration,
+			return &replayState{index: meta.Index, term: meta.Term, state: state, members: meta.Configuration,
 				membersIndex: meta.ConfigurationIndex, snapshot: meta.Index}, nil
 		}
 	}
 	if len(d.list) > 0 {
 		return nil, &CorruptError{Path: filepath.Join(d.dir, "snapshots"), Reason: "none of the snapshots can be read"}
 	}
-	return &history{state: &clusterv1.State{}}, nil
+	return &replayState{state: &clusterv1.State{}}, nil
 }
 
-// checkpoint makes a snapshot of everything that this member knows to be committed, so
-// that View has it as soon as the member starts, alone or not.
+// checkpoint writes a snapshot at the commit index. View then has the last committed state
+// as soon as the member starts, even without a quorum.
 //
-// raft.Config.RestoreCommittedLogs is meant for that, and in raft 1.8.0 has two faults.
-// It does not take over the configurations that it replays: the voter then has no
-// members and stands for no election, and three that restart at once never elect a
-// leader (NewRaft scans from lastApplied+1). And with more than 128 batches it never
-// returns, as no goroutine reads the channel yet. With a snapshot at the commit index
-// it has nothing left to replay. The option stays on, as only then raft stages the
-// commit index.
+// raft.Config.RestoreCommittedLogs is meant to do this, but it has two bugs in raft 1.8.0.
+// First, it ignores the configurations that it replays, because NewRaft scans from
+// lastApplied+1. The voter then has no members and never starts an election, so three
+// voters that restart together never elect a leader. Second, it blocks forever if there are
+// more than 128 batches, because no goroutine is reading the channel yet.
+//
+// A snapshot at the commit index leaves nothing to replay, which avoids both bugs. The
+// option stays enabled because raft does not store the commit index without it.
 func checkpoint(dir string, log *store, snaps *raft.FileSnapshotStore) error {
 	committed, err := log.GetCommitIndex()
 	if err != nil {
@@ -144,15 +147,15 @@ func checkpoint(dir string, log *store, snaps *raft.FileSnapshotStore) error {
 	if err != nil {
 		return fmt.Errorf("placement: list snapshots in %s: %w", dir, err)
 	}
-	d := &offline{dir: dir, log: log, snaps: snaps, list: list}
-	h, err := d.historyTo(committed)
+	d := &offlineDir{dir: dir, log: log, snaps: snaps, list: list}
+	h, err := d.replayTo(committed)
 	if err != nil {
 		return err
 	}
 	if h.index == h.snapshot {
 		return nil
 	}
-	_, nowhere := raft.NewInmemTransport("") // only names addresses
+	_, nowhere := raft.NewInmemTransport("") // only used to encode addresses
 	sink, err := snaps.Create(raft.SnapshotVersionMax, h.index, h.term, h.members, h.membersIndex, nowhere)
 	if err != nil {
 		return fmt.Errorf("placement: checkpoint in %s: %w", dir, err)

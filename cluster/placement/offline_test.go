@@ -115,7 +115,7 @@ func TestUnknownCommand(t *testing.T) {
 	}
 
 	defer func() {
-		if fault, ok := recover().(string); !ok || !strings.Contains(fault, "index 7 of term 3") || !strings.Contains(fault, "join again") {
+		if fault, ok := recover().(string); !ok || !strings.Contains(fault, "index 7, term 3") || !strings.Contains(fault, "join again") {
 			t.Errorf("got %v, want a panic that says where and what to do", fault)
 		}
 	}()
@@ -133,7 +133,7 @@ func TestHistoryErrors(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Inspect(dir); err == nil || !strings.Contains(err.Error(), "cannot be read") {
+	if _, err := Inspect(dir); err == nil || !strings.Contains(err.Error(), "cannot decode") {
 		t.Fatalf("got %v, want why", err)
 	}
 }

@@ -47,7 +47,7 @@ func TestConfig(t *testing.T) {
 	} {
 		bad := good
 		change(&bad)
-		if err := bad.Validate(); err == nil || !strings.Contains(err.Error(), field) || !strings.Contains(err.Error(), "want") {
+		if err := bad.Validate(); err == nil || !strings.Contains(err.Error(), field) || !strings.Contains(err.Error(), "must ") {
 			t.Errorf("%s: got %v, want an error that names it and its range", field, err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestBootstrapDiffers(t *testing.T) {
 	errs := make(chan error, 2)
 	go func() { errs <- a.Bootstrap(testContext(t), c.voters("n1", "n2")) }()
 	go func() { errs <- b.Bootstrap(testContext(t), c.voters("n1", "n2", "n3")) }()
-	if err := <-errs; err == nil || !strings.Contains(err.Error(), "another list") {
+	if err := <-errs; err == nil || !strings.Contains(err.Error(), "different list") {
 		t.Fatalf("got %v, want which voter has another list", err)
 	}
 	if has, err := raft.HasExistingState(a.store, a.store, a.snaps); err != nil || has {
@@ -163,11 +163,11 @@ func TestWrongNode(t *testing.T) {
 	c := newTestCluster(t, nil)
 	a := c.start("n1")
 	c.start("n2")
-	a.hint("n3", c.net.addr("n2"))
-	if _, err := a.streams.ask(testContext(t), "n3", time.Second); err == nil || !strings.Contains(err.Error(), "two nodes, one address") {
+	a.addHint("n3", c.net.addr("n2"))
+	if _, err := a.streams.requestStatus(testContext(t), "n3", time.Second); err == nil || !strings.Contains(err.Error(), "two nodes have the same address") {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := a.streams.ask(testContext(t), "n4", time.Second); err == nil || !strings.Contains(err.Error(), "no address") {
+	if _, err := a.streams.requestStatus(testContext(t), "n4", time.Second); err == nil || !strings.Contains(err.Error(), "no address") {
 		t.Fatalf("got %v", err)
 	}
 }

@@ -15,27 +15,28 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// keyBytes is the length of an idempotency key that we draw.
+// keyBytes is the length of a generated idempotency key.
 const keyBytes = 16
 
-// proposals counts commands.
+// proposals counts proposed commands by outcome.
 type proposals struct {
-	decided atomic.Uint64 // answered with a result
-	refused atomic.Uint64 // answered with an error: nothing was done
-	unknown atomic.Uint64 // answered with ErrUnknownOutcome
+	decided atomic.Uint64 // returned a result
+	refused atomic.Uint64 // failed without changing anything
+	unknown atomic.Uint64 // failed with ErrUnknownOutcome
 }
 
-// Propose has the voters agree on a command and returns the answer of the
-// rules, which may be a refusal: see Result.Code. Only the leader can.
+// Propose commits a command through Raft and returns the state machine's result, which may
+// be a rejection (see Result.Code). It must be called on the leader.
 //
-// It works on a copy: the time is stamped, an empty actor is this node, an
-// empty idempotency key is drawn. Errors are *NotLeaderError, ErrNoLeader,
-// ErrBusy and ErrClosed, after which nothing was done; and an
-// *UnknownOutcomeError, after which the same command with the key in it may be
-// proposed again, here or at the next leader.
+// Propose works on a copy of the command. It sets the time, uses this node as the default
+// actor, and generates an idempotency key if there is none.
 //
-// It blocks until the command is committed, or ctx ends, or RequestTimeout is
-// over when ctx has no deadline.
+// After *NotLeaderError, ErrNoLeader, ErrBusy or ErrClosed, nothing was changed. After an
+// *UnknownOutcomeError, the command can be retried with the key in the error, on this node
+// or on the next leader.
+//
+// Propose blocks until the command is committed or ctx is done. If ctx has no deadline,
+// RequestTimeout applies.
 func (g *Group) Propose(ctx context.Context, command *clusterv1.Command) (*clusterv1.Result, error) {
 	result, err := g.propose(ctx, command)
 	switch {
@@ -50,12 +51,12 @@ func (g *Group) Propose(ctx context.Context, command *clusterv1.Command) (*clust
 }
 
 func (g *Group) propose(ctx context.Context, command *clusterv1.Command) (*clusterv1.Result, error) {
-	ctx, end, err := g.begin(ctx)
+	ctx, end, err := g.beginRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	stamped, err := g.stamp(command)
+	stamped, err := g.prepareCommand(command)
 	if err != nil {
 		return nil, err
 	}
@@ -67,15 +68,15 @@ func (g *Group) propose(ctx context.Context, command *clusterv1.Command) (*clust
 		return nil, fmt.Errorf("placement: encode command: %w", err)
 	}
 	if len(data) > maxCommandBytes {
-		return g.refuse(clusterv1.Code_CODE_INVALID, fmt.Sprintf("the command has %d bytes: want at most %d", len(data), maxCommandBytes)), nil
+		return g.rejection(clusterv1.Code_CODE_INVALID, fmt.Sprintf("the command is too large: %d bytes (maximum %d)", len(data), maxCommandBytes)), nil
 	}
 	return g.commit(ctx, data, stamped.GetIdempotencyKey())
 }
 
-// commit has raft commit the encoded command.
+// commit submits an encoded command to raft and waits for its result.
 func (g *Group) commit(ctx context.Context, data, key []byte) (*clusterv1.Result, error) {
 	answer := make(chan *clusterv1.Result, 1)
-	err := g.explain(g.await(ctx, func(enqueue time.Duration) raft.Future {
+	err := g.translateError(g.awaitFuture(ctx, func(enqueue time.Duration) raft.Future {
 		future := g.raft.Apply(data, enqueue)
 		if future.Error() == nil {
 			answer <- future.Response().(*clusterv1.Result)
@@ -91,8 +92,9 @@ func (g *Group) commit(ctx context.Context, data, key []byte) (*clusterv1.Result
 	return <-answer, nil
 }
 
-// stamp copies a command and fills in what the leader knows.
-func (g *Group) stamp(command *clusterv1.Command) (*clusterv1.Command, error) {
+// prepareCommand copies a command and fills in its time, command set, actor and idempotency
+// key.
+func (g *Group) prepareCommand(command *clusterv1.Command) (*clusterv1.Command, error) {
 	stamped := proto.Clone(command).(*clusterv1.Command)
 	stamped.TimeMs = g.deps.Now().UnixMilli()
 	stamped.CommandSet = max(stamped.GetCommandSet(), 1)
@@ -102,27 +104,26 @@ func (g *Group) stamp(command *clusterv1.Command) (*clusterv1.Command, error) {
 	if len(stamped.GetIdempotencyKey()) == 0 {
 		stamped.IdempotencyKey = make([]byte, keyBytes)
 		if _, err := io.ReadFull(g.deps.Rand, stamped.IdempotencyKey); err != nil {
-			return nil, fmt.Errorf("placement: draw an idempotency key: %w", err)
+			return nil, fmt.Errorf("placement: generate idempotency key: %w", err)
 		}
 	}
 	return stamped, nil
 }
 
-// precheck refuses what must not get into the log: voters that do not know a
-// command halt on it.
+// precheck rejects commands that must not enter the log, because a voter halts on a command
+// that it does not support.
 func (g *Group) precheck(command *clusterv1.Command) *clusterv1.Result {
 	agreed := max(g.View().State.GetCommandSet(), 1)
 	if wants := command.GetCommandSet(); wants > agreed {
-		return g.refuse(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command needs command set %d and the cluster is at %d: upgrade "+
-			"every voter, then raise the command set", wants, agreed))
+		return g.rejection(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command requires command set %d, but the cluster uses %d; upgrade ", wants, agreed))
 	}
 	if !ring.Known(command) {
-		return g.refuse(clusterv1.Code_CODE_INVALID, "the command is empty, or of a newer release than the leader: want one that it knows")
+		return g.rejection(clusterv1.Code_CODE_INVALID, "the command is empty or is not supported by the leader's version")
 	}
 	return nil
 }
 
-func (g *Group) refuse(code clusterv1.Code, message string) *clusterv1.Result {
+func (g *Group) rejection(code clusterv1.Code, message string) *clusterv1.Result {
 	state := g.View().State
 	return &clusterv1.Result{Code: code, Message: message, ModifyIndex: state.GetModifyIndex(), Version: state.GetVersion()}
 }

@@ -11,22 +11,22 @@ import (
 	"hawser/cluster/ring"
 )
 
-// Consistency is how fresh a read must be.
+// Consistency specifies how up to date a read must be.
 type Consistency uint8
 
-// Consistencies of Read.
+// Consistency levels for Read.
 const (
-	// Stale is what this member knows; it answers without a quorum too.
+	// Stale reads this member's local state. It works without a quorum.
 	Stale Consistency = iota
-	// Leader is what the leader knows. In a partition two may think they lead,
-	// for as long as Config.LeaseTimeout.
+	// Leader reads the leader's state. During a partition, two nodes may both act as the
+	// leader for up to Config.LeaseTimeout.
 	Leader
-	// Linearizable has seen every command that was answered before the read was
-	// asked for. It costs as much as a change.
+	// Linearizable reads a state that includes every command that completed before the read
+	// started. It costs as much as a write.
 	Linearizable
 )
 
-// String is the name in the admin API.
+// String returns the level's name in the admin API.
 func (c Consistency) String() string {
 	switch c {
 	case Stale:
@@ -40,17 +40,17 @@ func (c Consistency) String() string {
 	}
 }
 
-// ReadInfo is how fresh a read is.
+// ReadInfo describes how up to date a read is.
 type ReadInfo struct {
-	Leader string        // known to this member; "" is none
-	Term   uint64        // Raft term this member is in
-	Index  uint64        // last entry that View has seen
-	Age    time.Duration // since this member heard from the leader: 0 on the leader, negative if never
+	Leader string        // the leader as seen by this member; "" if none
+	Term   uint64        // this member's current Raft term
+	Index  uint64        // index of the last applied entry
+	Age    time.Duration // time since the last contact with the leader; 0 on the leader, negative if never
 }
 
-// Read is the state with the given freshness. Leader and Linearizable fail
-// elsewhere with *NotLeaderError or ErrNoLeader; Linearizable also with
-// context errors when no majority answers in time.
+// Read returns the state at the given consistency level. Leader and Linearizable reads fail
+// with *NotLeaderError or ErrNoLeader unless this node is the leader. A Linearizable read
+// returns a context error if a majority does not respond in time.
 func (g *Group) Read(ctx context.Context, c Consistency) (*ring.View, ReadInfo, error) {
 	switch c {
 	case Stale:
@@ -63,9 +63,9 @@ func (g *Group) Read(ctx context.Context, c Consistency) (*ring.View, ReadInfo, 
 			return nil, ReadInfo{}, err
 		}
 	default:
-		return nil, ReadInfo{}, fmt.Errorf("placement: %v: want stale, leader or linearizable", c)
+		return nil, ReadInfo{}, fmt.Errorf("placement: invalid %v: must be stale, leader or linearizable", c)
 	}
-	info := g.readInfo() // before the view: it may be older, never newer
+	info := g.readInfo() // read first, so that info is never newer than the view
 	return g.View(), info, nil
 }
 
@@ -74,7 +74,8 @@ func (g *Group) readInfo() ReadInfo {
 	return ReadInfo{Leader: leader, Term: g.raft.CurrentTerm(), Index: g.fsm.applied.Load(), Age: g.lastContact()}
 }
 
-// lastContact is the time since the leader spoke: 0 if that is us, -1 if never.
+// lastContact returns the time since the last contact with the leader. It returns 0 on the
+// leader, and -1 if there has been no contact.
 func (g *Group) lastContact() time.Duration {
 	if g.raft.State() == raft.Leader {
 		return 0
@@ -86,12 +87,14 @@ func (g *Group) lastContact() time.Duration {
 	return max(time.Since(last), 0)
 }
 
-// linearize returns when View has everything that was committed when it was called. It
-// commits an entry for that, as a change does. raft's VerifyLeader costs less, and takes
-// answers that followers gave before the question: a leader that was frozen finds them when
-// it goes on, though another one has led meanwhile.
+// linearize waits until View includes every entry that was committed before the call. It
+// does so by committing a barrier entry.
+//
+// raft's VerifyLeader is cheaper but unsafe, because it accepts responses that followers
+// sent before the call. A leader that resumes after a pause can find such responses even
+// though another node has been the leader in the meantime.
 func (g *Group) linearize(ctx context.Context) error {
-	ctx, end, err := g.begin(ctx)
+	ctx, end, err := g.beginRequest(ctx)
 	if err != nil {
 		return err
 	}
@@ -102,16 +105,16 @@ func (g *Group) linearize(ctx context.Context) error {
 	return g.catchUp(ctx)
 }
 
-// catchUp commits an entry, and returns when View has all before it.
+// catchUp commits a barrier entry and waits until all earlier entries have been applied.
 func (g *Group) catchUp(ctx context.Context) error {
-	if err := g.await(ctx, func(enqueue time.Duration) raft.Future { return g.raft.Barrier(enqueue) }); err != nil {
+	if err := g.awaitFuture(ctx, func(enqueue time.Duration) raft.Future { return g.raft.Barrier(enqueue) }); err != nil {
 		return g.readError(err)
 	}
 	return nil
 }
 
-// barrier commits an entry in this term, once: before it, a new leader does
-// not know how far its predecessor committed.
+// barrier commits one barrier entry per term. Until then, a new leader cannot tell which
+// entries its predecessor committed.
 func (g *Group) barrier(ctx context.Context, term uint64) error {
 	if g.barrierTerm.Load() == term {
 		return nil
@@ -126,7 +129,8 @@ func (g *Group) barrier(ctx context.Context, term uint64) error {
 	return nil
 }
 
-// readError is explain for what changes nothing.
+// readError is like translateError, but for reads. It never returns ErrUnknownOutcome,
+// because a read changes nothing.
 func (g *Group) readError(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -134,7 +138,7 @@ func (g *Group) readError(err error) error {
 	case errors.Is(err, raft.ErrLeadershipLost):
 		return g.notLeader()
 	}
-	if err := g.explain(err); !errors.Is(err, ErrUnknownOutcome) {
+	if err := g.translateError(err); !errors.Is(err, ErrUnknownOutcome) {
 		return err
 	}
 	return fmt.Errorf("placement: read: %w", err)

@@ -11,15 +11,16 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Recover gives the log of a voter that does not run new members, for when a
-// majority of the old ones is lost for good. Every entry of this log counts as
-// committed from then on, also those that were not: so recover the voter that
-// Inspect shows to be furthest along, on it alone; remove the data directories
-// of all others, and have them join again. peers are usually that one voter.
+// Recover rewrites the Raft configuration of a stopped voter after a majority of the voters
+// has been permanently lost. peers is the new configuration and usually contains only that
+// voter. nodeID is the ID of the voter that owns dir, and must be in peers.
 //
-// It refuses a directory without a log (ErrNoState), one in use (ErrLocked)
-// and a damaged one (*CorruptError), and then has changed nothing. nodeID is
-// the node that the directory is of; it must be among the peers.
+// Every entry in the log is treated as committed, including entries that were not. Run
+// Recover only on the voter that Inspect shows to be the most up to date. Then delete the
+// data directories of all other voters and let them join again.
+//
+// Recover changes nothing if the directory has no log (ErrNoState), is in use (ErrLocked)
+// or is damaged (*CorruptError).
 func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -28,7 +29,7 @@ func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	if d, err := readDir(dir); err != nil { // openDir would make an empty one
+	if d, err := readDir(dir); err != nil { // check first, because openDir would create an empty log
 		return err
 	} else if err := d.log.Close(); err != nil {
 		return err
@@ -40,12 +41,12 @@ func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	}
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.DataDir = nodeID, dir
-	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(nodeID)) // names addresses only
+	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(nodeID)) // only used to encode addresses
 	err = raft.RecoverCluster(cfg.raft(logger), newFSM(), entries, entries, snaps, nowhere, configuration)
 	if err = errors.Join(err, entries.Close()); err != nil {
 		return fmt.Errorf("placement: recover %s: %w", dir, err)
 	}
-	log.Warn("the log of the voters was recovered: all other voters must start with an empty directory", "path", filepath.Clean(dir), "voters", len(peers))
+	log.Warn("Raft log recovered; all other voters must start with an empty data directory", "path", filepath.Clean(dir), "voters", len(peers))
 	return nil
 }
 
@@ -53,14 +54,14 @@ func recoveredMembers(nodeID string, peers []Voter) (raft.Configuration, error) 
 	var configuration raft.Configuration
 	self := false
 	for _, v := range peers {
-		if err := checkID("id of a peer", v.ID); err != nil {
+		if err := checkID("peer ID", v.ID); err != nil {
 			return configuration, err
 		}
 		configuration.Servers = append(configuration.Servers, server(v.ID))
 		self = self || v.ID == nodeID
 	}
 	if !self {
-		return configuration, fmt.Errorf("placement: recover without this node %q among the peers: want it there", nodeID)
+		return configuration, fmt.Errorf("placement: cannot recover: the peers must include this node (%q)", nodeID)
 	}
 	return configuration, nil
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// begin bounds a request's context and counts the request, so that Close
-// waits for it. The caller calls end.
-func (g *Group) begin(ctx context.Context) (bounded context.Context, end func(), err error) {
+// beginRequest registers a request so that Close waits for it, and applies RequestTimeout
+// if ctx has no deadline. The caller must call end when the request is finished.
+func (g *Group) beginRequest(ctx context.Context) (bounded context.Context, end func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -26,29 +26,30 @@ func (g *Group) begin(ctx context.Context) (bounded context.Context, end func(),
 	return bounded, func() { cancel(); g.calls.Done() }, nil
 }
 
-// await runs ask on a goroutine, as a raft.Future cannot be given up, and
-// waits for its answer or ctx. Only within begin and end.
-func (g *Group) await(ctx context.Context, ask func(enqueue time.Duration) raft.Future) error {
+// awaitFuture calls submit and waits until the returned future completes or ctx is done. It
+// uses a separate goroutine because a raft.Future cannot be canceled. It must be called
+// between beginRequest and end.
+func (g *Group) awaitFuture(ctx context.Context, submit func(enqueue time.Duration) raft.Future) error {
 	deadline, _ := ctx.Deadline()
 	enqueue := max(time.Until(deadline), time.Millisecond)
 	done := make(chan error, 1)
-	g.calls.Add(1) // not below 1: the request itself is counted
+	g.calls.Add(1) // safe during Close, because the calling request keeps the counter above zero
 	go func() {
 		defer g.calls.Done()
-		done <- ask(enqueue).Error()
+		done <- submit(enqueue).Error()
 	}()
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("placement: gave up waiting: %w", context.Cause(ctx))
+		return fmt.Errorf("placement: stopped waiting for Raft: %w", context.Cause(ctx))
 	}
 }
 
-// explain turns raft's error of a request into one of ours. Those with which
-// raft promises that nothing was done are ErrNoLeader, *NotLeaderError,
-// ErrBusy, ErrClosed and ErrConflict; all others leave the outcome unknown.
-func (g *Group) explain(err error) error {
+// translateError converts an error from raft to an error of this package. If raft
+// guarantees that nothing was changed, the result is ErrNoLeader, *NotLeaderError, ErrBusy
+// or ErrConflict. Any other error becomes ErrUnknownOutcome.
+func (g *Group) translateError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -56,14 +57,14 @@ func (g *Group) explain(err error) error {
 		return g.notLeader()
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return ErrBusy
-	case strings.HasPrefix(err.Error(), "configuration changed since"): // raft 1.8.0, configuration.go; it has no type
+	case strings.HasPrefix(err.Error(), "configuration changed since"): // raft 1.8.0 has no sentinel for this error (configuration.go)
 		return fmt.Errorf("%w: %v", ErrConflict, err)
 	default:
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
 }
 
-// notLeader is the error of a request that only the leader can serve.
+// notLeader returns the error for a request that requires the leader.
 func (g *Group) notLeader() error {
 	if leader, ok := g.Leader(); ok && leader != g.cfg.NodeID {
 		return &NotLeaderError{Leader: leader}

@@ -7,26 +7,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Counters are the numbers of a Group for metrics.
+// Counters holds the metrics of a Group.
 type Counters struct {
-	Leading        bool   // this node leads, see IsLeader
-	Term           uint64 // Raft term
-	LastIndex      uint64 // of the log
-	CommitIndex    uint64 // known to be committed
-	AppliedIndex   uint64 // seen by View
-	Voters         int    // in the configuration
-	LeaderChanges  uint64 // seen since Open
-	Decided        uint64 // commands answered with a result
-	Refused        uint64 // commands answered with an error, nothing done
-	Unknown        uint64 // commands answered with ErrUnknownOutcome
-	StreamsRefused uint64 // connections of strangers, or above the bounds
+	Leading        bool   // see IsLeader
+	Term           uint64 // current Raft term
+	LastIndex      uint64 // last index in the log
+	CommitIndex    uint64 // highest index known to be committed
+	AppliedIndex   uint64 // highest index applied to View
+	Voters         int    // number of voters in the configuration
+	LeaderChanges  uint64 // leader changes observed since Open
+	Decided        uint64 // commands that returned a result
+	Refused        uint64 // commands that failed without changing anything
+	Unknown        uint64 // commands that failed with ErrUnknownOutcome
+	StreamsRefused uint64 // connections rejected for a bad greeting or at the limit
 }
 
-// Counters reads them. They are not of one instant.
+// Counters returns the Group's metrics. The values are not read atomically as a set.
 func (g *Group) Counters() Counters {
 	c := Counters{
 		Leading: g.IsLeader(), Term: g.raft.CurrentTerm(), LastIndex: g.raft.LastIndex(), CommitIndex: g.raft.CommitIndex(),
-		AppliedIndex: g.fsm.applied.Load(), LeaderChanges: g.leaders.Load(), Decided: g.proposals.decided.Load(),
+		AppliedIndex: g.fsm.applied.Load(), LeaderChanges: g.leaderChanges.Load(), Decided: g.proposals.decided.Load(),
 		Refused: g.proposals.refused.Load(), Unknown: g.proposals.unknown.Load(), StreamsRefused: g.streams.refused.Load(),
 	}
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
@@ -37,7 +37,7 @@ func (g *Group) Counters() Counters {
 	return c
 }
 
-// Stats are figures for people: raft's, and ours.
+// Stats returns the statistics of raft and of the Group as text for display.
 func (g *Group) Stats() map[string]string {
 	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	c := g.Counters()

@@ -12,39 +12,40 @@ import (
 	"hawser/cluster/ring"
 )
 
-// maxStatusBytes bounds what is read of an answer.
+// maxStatusBytes limits the size of a status response.
 const maxStatusBytes = 4096
 
-// status is a member's answer to another one: one line of JSON. Bootstrap and autopilot
-// ask for it.
+// status is a member's response to a status request, encoded as one line of JSON.
+// Bootstrap, autopilot and the first election use it.
 type status struct {
 	Node        string `json:"node"`
-	Cluster     string `json:"cluster,omitempty"` // "" while unknown
-	Named       bool   `json:"named,omitempty"`   // its log has the cluster's id: the cluster exists
-	Birth       uint64 `json:"birth,omitempty"`   // of its list of first voters; 0 while it has none
-	Term        uint64 `json:"term"`              // it is in
-	LastIndex   uint64 `json:"last_index"`        // of its log
-	LastContact int64  `json:"last_contact_ms"`   // since its leader spoke; 0 for the leader, -1 for never
-	Leader      string `json:"leader,omitempty"`  // it follows
-	CommandSet  uint32 `json:"command_set"`       // the highest it knows
+	Cluster     string `json:"cluster,omitempty"` // cluster ID; "" if unknown
+	Named       bool   `json:"named,omitempty"`   // the member has stored a cluster ID, so the cluster exists
+	Birth       uint64 `json:"birth,omitempty"`   // digest of its list of initial voters; 0 if it has none
+	Term        uint64 `json:"term"`              // its current Raft term
+	LastIndex   uint64 `json:"last_index"`        // last index in its log
+	LastContact int64  `json:"last_contact_ms"`   // milliseconds since contact with the leader; 0 on the leader, -1 if never
+	Leader      string `json:"leader,omitempty"`  // the leader that it follows
+	CommandSet  uint32 `json:"command_set"`       // highest command set that it supports
 }
 
-// answer writes our status and closes the connection.
-func (s *streams) answer(conn net.Conn) {
+// serveStatus writes this member's status and closes the connection.
+func (s *streams) serveStatus(conn net.Conn) {
 	defer conn.Close()
 	line, err := json.Marshal(s.status())
 	if err != nil {
-		s.log.Error("a voter was not told the status of this node", "err", err)
+		s.log.Error("cannot encode the Raft status response", "err", err)
 		return
 	}
 	if err := conn.SetDeadline(time.Now().Add(greetTimeout)); err != nil {
 		return
 	}
-	_ = writeAll(conn, append(line, '\n')) // the caller notices what is missing
+	_ = writeAll(conn, append(line, '\n')) // the requester detects an incomplete response
 }
 
-// ask is the status of a node. It blocks until ctx ends, at most timeout.
-func (s *streams) ask(ctx context.Context, id string, timeout time.Duration) (status, error) {
+// requestStatus fetches the status of a node. It gives up after timeout or when ctx is
+// done.
+func (s *streams) requestStatus(ctx context.Context, id string, timeout time.Duration) (status, error) {
 	conn, err := s.dial(id, kindStatus, timeout)
 	if err != nil {
 		return status{}, err
@@ -52,7 +53,7 @@ func (s *streams) ask(ctx context.Context, id string, timeout time.Duration) (st
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
-		return status{}, fmt.Errorf("placement: ask %s: %w", id, err)
+		return status{}, fmt.Errorf("placement: request status of %s: %w", id, err)
 	}
 	line, err := bufio.NewReaderSize(conn, maxStatusBytes).ReadSlice('\n')
 	if err != nil {
@@ -63,12 +64,12 @@ func (s *streams) ask(ctx context.Context, id string, timeout time.Duration) (st
 		return status{}, fmt.Errorf("placement: status of %s: %w", id, err)
 	}
 	if answer.Node != id {
-		return status{}, fmt.Errorf("placement: %s is at the address of %s: two nodes, one address", answer.Node, id)
+		return status{}, fmt.Errorf("placement: node %s responded at the address of node %s; two nodes have the same address", answer.Node, id)
 	}
 	return answer, nil
 }
 
-// status is ours.
+// status returns this member's status.
 func (g *Group) status() status {
 	leader, _ := g.Leader()
 	contact := int64(-1)
@@ -76,21 +77,22 @@ func (g *Group) status() status {
 		contact = age.Milliseconds()
 	}
 	return status{
-		Node: g.cfg.NodeID, Cluster: g.clusterID(), Named: g.named.Load(), Birth: g.birth.Load(), Term: g.raft.CurrentTerm(),
+		Node: g.cfg.NodeID, Cluster: g.clusterID(), Named: g.hasClusterID.Load(), Birth: g.bootstrapDigest.Load(), Term: g.raft.CurrentTerm(),
 		LastIndex: g.raft.LastIndex(), LastContact: contact, Leader: leader, CommandSet: ring.CommandSet,
 	}
 }
 
-// askAll asks nodes at once; an answer is missing where none came in time.
-func (g *Group) askAll(ctx context.Context, ids []string, timeout time.Duration) map[string]status {
+// requestStatuses fetches the status of several nodes concurrently. Nodes that do not
+// respond in time are missing from the result.
+func (g *Group) requestStatuses(ctx context.Context, ids []string, timeout time.Duration) map[string]status {
 	var asking sync.WaitGroup
 	var mu sync.Mutex
 	answers := make(map[string]status, len(ids))
 	for _, id := range ids {
 		asking.Go(func() {
-			answer, err := g.streams.ask(ctx, id, timeout)
+			answer, err := g.streams.requestStatus(ctx, id, timeout)
 			if err != nil {
-				g.log.Debug("a voter does not tell its status", "member", id, "err", err)
+				g.log.Debug("Raft status request failed", "member", id, "err", err)
 				return
 			}
 			mu.Lock()

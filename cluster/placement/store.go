@@ -16,39 +16,38 @@ import (
 
 // Buckets and keys of the store.
 var (
-	logBucket    = []byte("log")    // index, 8 bytes big endian → entry, see entry.go
-	stableBucket = []byte("stable") // raft's votes and term, and our own facts
+	logBucket    = []byte("log")    // maps an 8-byte big-endian index to an entry; see entry.go
+	stableBucket = []byte("stable") // raft's term and vote, and the keys below
 	commitKey    = []byte("hawser.commit")
-	clusterKey   = []byte("hawser.cluster") // id, once the log has it
+	clusterKey   = []byte("hawser.cluster") // the cluster ID, once it is known
 )
 
-// errNotFound is what raft expects of a StableStore for a key that is not
-// there: it compares the text (raft 1.8.0, api.go HasExistingState).
+// errNotFound is returned for a missing key in the stable store. Its text must not change,
+// because raft compares it (raft 1.8.0, HasExistingState in api.go).
 var errNotFound = errors.New("not found")
 
-// lockWait is how long opening waits for another process to let go of the file.
-// Long enough for a restart that overlaps, short enough for an error that names
-// the cause.
+// lockWait is how long to wait for another process to release the log file. It is long
+// enough for an overlapping restart, and short enough to report the conflict promptly.
 const lockWait = time.Second
 
-// store keeps raft's log, its votes and how far the log was committed, in one
-// bbolt file. Every write is a transaction with fsync: what it returned from
-// is there after kill -9 and after a power cut.
+// store keeps the Raft log, the current term and vote, and the commit index in one bbolt
+// file. Every write is a transaction with fsync, so completed writes survive kill -9 and
+// power loss.
 //
-// It is ours because raft-boltdb 2.3.1 does not build with raft 1.8, and
-// because it must be a raft.CommitTrackingLogStore: then one voter of three,
-// restarted alone, serves the last ring. For the same reason it must not be
-// wrapped in raft.LogCache, which hides that interface.
+// hawser has its own store for two reasons. raft-boltdb 2.3.1 does not build with raft 1.8.
+// The store must also implement raft.CommitTrackingLogStore, so that a voter that restarts
+// alone can serve the last ring. Do not wrap it in raft.LogCache, which hides that
+// interface.
 //
-// Its methods may be called from any goroutine.
+// A store is safe for concurrent use.
 type store struct {
 	// Immutable after openStore.
 	path string
 	db   *bbolt.DB
 
-	staged  atomic.Uint64            // commit index that the next StoreLogs writes along
-	changes atomic.Uint64            // counts writes that may have changed membersIndex
-	members atomic.Pointer[lastSeen] // what membersIndex found last; nil before
+	staged  atomic.Uint64               // commit index to write with the next StoreLogs
+	changes atomic.Uint64               // number of writes that may have changed membersIndex
+	members atomic.Pointer[cachedIndex] // cached result of membersIndex; nil until the first call
 }
 
 var (
@@ -57,14 +56,14 @@ var (
 	_ raft.CommitTrackingLogStore = (*store)(nil)
 )
 
-// lastSeen is a membersIndex, good while changes is the same.
-type lastSeen struct{ changes, index uint64 }
+// cachedIndex is a result of membersIndex. It is valid while store.changes equals changes.
+type cachedIndex struct{ changes, index uint64 }
 
-// openStore opens or makes the file. It fails with ErrLocked while another
-// process has it open and with a *CorruptError when it is damaged.
+// openStore opens or creates the log file. It returns ErrLocked if another process has the
+// file open, and a *CorruptError if the file is damaged.
 func openStore(path string) (*store, error) {
-	// Read all of it first: for writing, bbolt looks for free pages on a goroutine of
-	// its own, where the panic of a damaged page cannot be recovered.
+	// Verify the whole file read-only first. In write mode, bbolt scans for free pages on
+	// its own goroutine, where a panic caused by a damaged page cannot be recovered.
 	switch s, err := readStore(path); {
 	case err == nil:
 		if err := s.Close(); err != nil {
@@ -84,8 +83,8 @@ func openStore(path string) (*store, error) {
 	return s, nil
 }
 
-// readStore opens the file for reading, after it read all of it. A file that
-// is not there, or is empty, is an fs.ErrNotExist.
+// readStore opens the log file read-only and verifies all of it. It returns fs.ErrNotExist
+// if the file is missing or empty.
 func readStore(path string) (*store, error) {
 	db, err := openFile(path, true)
 	if err != nil {
@@ -98,8 +97,8 @@ func readStore(path string) (*store, error) {
 	return s, nil
 }
 
-// prepare makes the buckets, and the file's name durable: bbolt syncs only
-// what is in it.
+// prepare creates the buckets and syncs the directory, because bbolt only syncs the file's
+// contents.
 func (s *store) prepare() error {
 	err := s.db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{logBucket, stableBucket} {
@@ -115,11 +114,11 @@ func (s *store) prepare() error {
 	return syncDir(filepath.Dir(s.path))
 }
 
-// verify reads every page and decodes every entry of the log. A file without
-// our buckets was made and never used: an fs.ErrNotExist.
+// verify reads every page and decodes every log entry. It returns fs.ErrNotExist if the
+// buckets are missing, which means that the file was created but never used.
 func (s *store) verify(tx *bbolt.Tx) error {
 	if tx.Bucket(logBucket) == nil || tx.Bucket(stableBucket) == nil {
-		return fmt.Errorf("placement: open the log: %s was never used: %w", s.path, fs.ErrNotExist)
+		return fmt.Errorf("placement: open the Raft log: %s was never used: %w", s.path, fs.ErrNotExist)
 	}
 	return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
 		return bucket.ForEach(func(key, value []byte) error {
@@ -139,7 +138,7 @@ func (s *store) decode(key, value []byte, entry *raft.Log) error {
 	return nil
 }
 
-// Close lets go of the file.
+// Close closes the file and releases its lock.
 func (s *store) Close() error {
 	if err := s.db.Close(); err != nil {
 		return fmt.Errorf("placement: close %s: %w", s.path, err)
@@ -147,13 +146,13 @@ func (s *store) Close() error {
 	return nil
 }
 
-// FirstIndex is the lowest index in the log, 0 when it is empty.
-func (s *store) FirstIndex() (uint64, error) { return s.edge((*bbolt.Cursor).First) }
+// FirstIndex returns the lowest index in the log, or 0 if the log is empty.
+func (s *store) FirstIndex() (uint64, error) { return s.boundaryIndex((*bbolt.Cursor).First) }
 
-// LastIndex is the highest index in the log, 0 when it is empty.
-func (s *store) LastIndex() (uint64, error) { return s.edge((*bbolt.Cursor).Last) }
+// LastIndex returns the highest index in the log, or 0 if the log is empty.
+func (s *store) LastIndex() (uint64, error) { return s.boundaryIndex((*bbolt.Cursor).Last) }
 
-func (s *store) edge(end func(*bbolt.Cursor) (key, value []byte)) (index uint64, err error) {
+func (s *store) boundaryIndex(end func(*bbolt.Cursor) (key, value []byte)) (index uint64, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		if key, _ := end(tx.Bucket(logBucket).Cursor()); key != nil {
 			index = binary.BigEndian.Uint64(key)
@@ -163,7 +162,8 @@ func (s *store) edge(end func(*bbolt.Cursor) (key, value []byte)) (index uint64,
 	return index, err
 }
 
-// GetLog reads one entry; raft.ErrLogNotFound when it is not there.
+// GetLog reads the entry at index. It returns raft.ErrLogNotFound if there is no such
+// entry.
 func (s *store) GetLog(index uint64, entry *raft.Log) error {
 	return s.db.View(func(tx *bbolt.Tx) error {
 		key := indexKey(index)
@@ -178,8 +178,8 @@ func (s *store) GetLog(index uint64, entry *raft.Log) error {
 // StoreLog appends or replaces one entry.
 func (s *store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends or replaces entries, and writes the staged commit index,
-// all in one transaction.
+// StoreLogs appends or replaces entries and writes the staged commit index in the same
+// transaction.
 func (s *store) StoreLogs(entries []*raft.Log) error {
 	staged := s.staged.Load()
 	for _, entry := range entries {
@@ -190,7 +190,7 @@ func (s *store) StoreLogs(entries []*raft.Log) error {
 	}
 	return s.db.Update(func(tx *bbolt.Tx) error {
 		logs := tx.Bucket(logBucket)
-		logs.FillPercent = 0.9 // keys only grow: leave little room in full pages
+		logs.FillPercent = 0.9 // keys are appended in order, so pages can be nearly full
 		for _, entry := range entries {
 			if err := logs.Put(indexKey(entry.Index), encodeEntry(entry)); err != nil {
 				return err
@@ -203,7 +203,7 @@ func (s *store) StoreLogs(entries []*raft.Log) error {
 	})
 }
 
-// DeleteRange takes away the entries from min to max, both included.
+// DeleteRange deletes the entries from min to max, inclusive.
 func (s *store) DeleteRange(min, max uint64) error {
 	defer s.changes.Add(1)
 	return s.db.Update(func(tx *bbolt.Tx) error {
@@ -217,8 +217,8 @@ func (s *store) DeleteRange(min, max uint64) error {
 	})
 }
 
-// keysBetween lists keys before any is deleted: a bbolt cursor may skip one
-// after a deletion.
+// keysBetween returns the keys from min to max, inclusive. Keys are collected before any
+// are deleted, because a bbolt cursor may skip a key after a deletion.
 func keysBetween(logs *bbolt.Bucket, min, max uint64) (keys [][]byte) {
 	cursor := logs.Cursor()
 	for key, _ := cursor.Seek(indexKey(min)); key != nil; key, _ = cursor.Next() {
@@ -230,15 +230,15 @@ func keysBetween(logs *bbolt.Bucket, min, max uint64) (keys [][]byte) {
 	return keys
 }
 
-// StageCommitIndex remembers index for the next StoreLogs. Written by itself
-// it could be ahead of the entries after a crash.
+// StageCommitIndex saves index for the next StoreLogs to write. If it were written
+// separately, a crash could leave it ahead of the stored entries.
 func (s *store) StageCommitIndex(index uint64) error {
 	s.staged.Store(index)
 	return nil
 }
 
-// GetCommitIndex is how far the log is known to be committed: the last index
-// that was staged before the last StoreLogs. 0 when nothing is known.
+// GetCommitIndex returns the commit index that the last StoreLogs wrote, or 0 if there is
+// none.
 func (s *store) GetCommitIndex() (uint64, error) {
 	committed, err := s.GetUint64(commitKey)
 	if errors.Is(err, errNotFound) {
@@ -254,11 +254,11 @@ func (s *store) GetCommitIndex() (uint64, error) {
 	return min(committed, last), nil
 }
 
-// membersIndex is the index of the last configuration in the log; 0 if there is
-// none. raft 1.8.0 has it and does not return it: the Index of its
-// GetConfiguration is always 0.
+// membersIndex returns the index of the last configuration entry in the log, or 0 if there
+// is none. The log must be searched because GetConfiguration in raft 1.8.0 always returns
+// index 0.
 func (s *store) membersIndex() (index uint64, err error) {
-	changes := s.changes.Load() // first: what is found may be newer, never older
+	changes := s.changes.Load() // load first, so that a concurrent write invalidates the cached result
 	if last := s.members.Load(); last != nil && last.changes == changes {
 		return last.index, nil
 	}
@@ -279,39 +279,39 @@ func (s *store) membersIndex() (index uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	s.members.Store(&lastSeen{changes, index})
+	s.members.Store(&cachedIndex{changes, index})
 	return index, nil
 }
 
-// Set keeps a value of raft's.
+// Set stores a value in the stable store.
 func (s *store) Set(key, value []byte) error {
 	return s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
 }
 
-// Get reads a value; the error of a missing one reads "not found".
+// Get returns a value from the stable store, or errNotFound if the key is missing.
 func (s *store) Get(key []byte) (value []byte, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		held := tx.Bucket(stableBucket).Get(key)
 		if held == nil {
 			return errNotFound
 		}
-		value = append([]byte{}, held...) // bbolt's memory ends with the transaction
+		value = append([]byte{}, held...) // bbolt's memory is only valid during the transaction
 		return nil
 	})
 	return value, err
 }
 
-// SetUint64 keeps a number of raft's.
+// SetUint64 stores a number in the stable store.
 func (s *store) SetUint64(key []byte, value uint64) error { return s.Set(key, indexKey(value)) }
 
-// GetUint64 reads a number; the error of a missing one reads "not found".
+// GetUint64 returns a number from the stable store, or errNotFound if the key is missing.
 func (s *store) GetUint64(key []byte) (uint64, error) {
 	value, err := s.Get(key)
 	if err != nil {
 		return 0, err
 	}
 	if len(value) != indexBytes {
-		return 0, &CorruptError{Path: s.path, Reason: fmt.Sprintf("%s has %d bytes: want %d", key, len(value), indexBytes)}
+		return 0, &CorruptError{Path: s.path, Reason: fmt.Sprintf("%s has %d bytes, expected %d", key, len(value), indexBytes)}
 	}
 	return binary.BigEndian.Uint64(value), nil
 }

@@ -14,7 +14,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// openFile opens a bbolt file after it looked whether all of it is there.
+// openFile opens a bbolt file after checking that it is not truncated.
 func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	if err := checkLength(path, readOnly); err != nil {
 		return nil, err
@@ -23,7 +23,7 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 		db, err = bbolt.Open(path, 0o600, &bbolt.Options{
 			Timeout:        lockWait,
 			ReadOnly:       readOnly,
-			NoFreelistSync: true, // less to write; found again by a scan at the start
+			NoFreelistSync: true, // reduces writes; the freelist is rebuilt at startup
 			FreelistType:   bbolt.FreelistMapType,
 		})
 		return err
@@ -39,10 +39,10 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	return db, nil
 }
 
-// bbolt's meta page (bbolt 1.5.0, internal/common/meta.go): after a page
-// header of 16 bytes, in the machine's byte order, magic, version, page size
-// and flags of 4 bytes, then 8 bytes each: root, sequence, freelist, the first
-// page beyond the end, transaction, and an FNV-1a sum of what is before it.
+// Layout of bbolt's meta page (bbolt 1.5.0, internal/common/meta.go). The fields follow a
+// 16-byte page header and use the machine's byte order. The magic, version, page size and
+// flags have 4 bytes each. The root, sequence, freelist, page count, transaction ID and
+// FNV-1a checksum have 8 bytes each.
 const (
 	metaAt       = 16
 	metaPageSize = 8
@@ -53,44 +53,44 @@ const (
 	metaMagic    = 0xED0CDAED
 )
 
-// checkLength refuses a file that ends before the pages that its meta page
-// counts: bbolt maps the file, and reading beyond its end is a SIGBUS. An
-// empty file is as good as none: bbolt takes it for a new one.
+// checkLength rejects a file that is shorter than its meta page claims. bbolt maps the file
+// into memory, so reading past its end would raise SIGBUS. An empty file is treated as
+// missing, because bbolt initializes it as a new database.
 func checkLength(path string, mustExist bool) error {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) && !mustExist {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("placement: open the log: %w", err)
+		return fmt.Errorf("placement: open the Raft log: %w", err)
 	}
 	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
-		return fmt.Errorf("placement: size of %s: %w", path, err)
+		return fmt.Errorf("placement: stat %s: %w", path, err)
 	}
 	switch {
 	case info.Size() == 0 && mustExist:
-		return fmt.Errorf("placement: open the log: %s is empty: %w", path, fs.ErrNotExist)
+		return fmt.Errorf("placement: open the Raft log: %s is empty: %w", path, fs.ErrNotExist)
 	case info.Size() == 0:
 		return nil
 	}
-	want := wantLength(file)
+	want := requiredLength(file)
 	if want == 0 {
-		return &CorruptError{Path: path, Reason: "it has no valid meta page"}
+		return &CorruptError{Path: path, Reason: "no valid meta page"}
 	}
 	if info.Size() < want {
-		return &CorruptError{Path: path, Reason: fmt.Sprintf("it is cut off: %d bytes, want at least %d", info.Size(), want)}
+		return &CorruptError{Path: path, Reason: fmt.Sprintf("the file is truncated (%d bytes, expected at least %d)", info.Size(), want)}
 	}
 	return nil
 }
 
-// wantLength is the least size of the file by its newest valid meta page, or 0
-// without one. The second page is at the page size, which the first has;
-// without the first, common sizes are tried.
-func wantLength(file io.ReaderAt) int64 {
+// requiredLength returns the minimum file size according to the newest valid meta page, or
+// 0 if neither meta page is valid. The offset of the second meta page is the page size,
+// which is stored in the first. If the first page is invalid, common page sizes are tried.
+func requiredLength(file io.ReaderAt) int64 {
 	var newest, want uint64
-	look := func(at int64) (pageSize uint32) {
+	readMeta := func(at int64) (pageSize uint32) {
 		var meta [metaBytes]byte
 		if _, err := file.ReadAt(meta[:], at+metaAt); err != nil {
 			return 0
@@ -107,20 +107,20 @@ func wantLength(file io.ReaderAt) int64 {
 		}
 		return pageSize
 	}
-	if size := look(0); size > 0 {
-		look(int64(size))
+	if size := readMeta(0); size > 0 {
+		readMeta(int64(size))
 		return int64(want)
 	}
 	for size := int64(1 << 10); size <= 1<<16; size <<= 1 {
-		if look(size) > 0 {
+		if readMeta(size) > 0 {
 			break
 		}
 	}
 	return int64(want)
 }
 
-// guardFaults runs read and turns what bbolt does with a damaged page, a
-// panic or a fault in mapped memory, into a *CorruptError.
+// guardFaults calls read and converts a panic or memory fault to a *CorruptError. bbolt
+// fails in those ways when a page is damaged.
 func guardFaults(path string, read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -131,7 +131,7 @@ func guardFaults(path string, read func() error) (err error) {
 	return read()
 }
 
-// syncDir makes the names in a directory durable.
+// syncDir flushes a directory's entries to disk.
 func syncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {

@@ -16,48 +16,48 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Layer connects voters: the peer port's "raft" protocol. Its connections are of nodes
-// that proved their identity, except in tests.
+// Layer provides connections between voters. In production it is the "raft" protocol of the
+// peer port, which authenticates the remote node.
 type Layer interface {
 	net.Listener
-	// Dial opens a connection to a node that is thought to be at addr.
+	// Dial connects to the given node, which is expected to be at addr.
 	Dial(node, addr string, timeout time.Duration) (net.Conn, error)
 }
 
-// Bounds of streams.
+// Limits for incoming connections.
 const (
-	greetTimeout = 5 * time.Second // for the first bytes of a connection
-	maxGreeting  = 64              // connections that have not sent them yet
-	maxAccepted  = 16              // connections that raft has not taken yet
+	greetTimeout = 5 * time.Second // time allowed for sending the greeting
+	maxGreeting  = 64              // connections that have not sent the greeting yet
+	maxAccepted  = 16              // connections waiting for raft to accept them
 )
 
-// The first bytes of a connection: greetMagic, its kind, and the caller's cluster id,
-// with its length in front. So the log of another cluster cannot mix with this one,
-// even where certificates are shared or the port is plaintext.
+// Every connection starts with a greeting that consists of greetMagic, the connection kind,
+// and the caller's length-prefixed cluster ID. The ID keeps the logs of two clusters apart,
+// even if they share certificates or use plaintext.
 const (
 	greetMagic = "HWR1"
-	kindRaft   = 'R' // raft's own protocol follows
-	kindStatus = 'S' // one status is answered, see status.go
+	kindRaft   = 'R' // the Raft protocol follows
+	kindStatus = 'S' // a status request; see status.go
 )
 
-// streams is raft's StreamLayer on a Layer, and answers status questions. A
-// server's address is its node id: where that is, is looked up at each dial,
-// so that a voter that comes back with another address is found again.
+// streams implements raft.StreamLayer on top of a Layer and also serves status requests. A
+// server's Raft address is its node ID. The network address is resolved on every dial, so a
+// voter can restart with a new address.
 type streams struct {
 	// Immutable after newStreams.
 	layer    Layer
 	local    string
 	log      *conditions.Log
-	resolve  func(id string) (addrs []string, err error) // never empty without an error
-	cluster  func() string                               // "" while unknown
+	resolve  func(id string) (addrs []string, err error) // returns at least one address or an error
+	cluster  func() string                               // returns the cluster ID, or "" if unknown
 	status   func() status
 	accepted chan net.Conn // capacity maxAccepted; never closed
-	greeting chan struct{} // capacity maxGreeting; a slot each; never closed
+	greeting chan struct{} // semaphore with capacity maxGreeting; never closed
 	ctx      context.Context
 	cancel   context.CancelFunc
 	loops    sync.WaitGroup
 
-	refused atomic.Uint64 // connections of strangers and above the bounds
+	refused atomic.Uint64 // connections rejected for a bad greeting or at the limit
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed
@@ -65,15 +65,15 @@ type streams struct {
 
 var _ raft.StreamLayer = (*streams)(nil)
 
-// stream is a connection that Close of streams closes too.
+// stream is a tracked connection, which is closed when its streams is closed.
 type stream struct {
 	net.Conn
 	owner *streams
 }
 
-// Close closes it once and forgets it.
+// Close closes the connection and stops tracking it.
 func (s *stream) Close() error {
-	s.owner.forget(s)
+	s.owner.untrack(s)
 	return s.Conn.Close()
 }
 
@@ -85,16 +85,17 @@ func newStreams(layer Layer, local string, log *conditions.Log) *streams {
 	return s
 }
 
-// start runs acceptLoop until Close. resolve, cluster and status must be set.
+// start starts acceptLoop, which runs until Close. The resolve, cluster and status fields
+// must be set first.
 func (s *streams) start() { s.loops.Go(s.acceptLoop) }
 
-// acceptLoop takes connections and greets each on a goroutine of its own, at
-// most maxGreeting.
+// acceptLoop accepts connections and reads each greeting on a separate goroutine. At most
+// maxGreeting greetings are read at a time.
 func (s *streams) acceptLoop() {
 	for {
 		conn, err := s.layer.Accept()
 		if err != nil {
-			if !s.pause(err) {
+			if !s.backOff(err) {
 				return
 			}
 			continue
@@ -103,22 +104,22 @@ func (s *streams) acceptLoop() {
 		case s.greeting <- struct{}{}:
 			s.loops.Go(func() {
 				defer func() { <-s.greeting }()
-				s.greet(conn)
+				s.handleConn(conn)
 			})
-		default: // overflow: refused, and counted
+		default: // too many pending greetings
 			s.refused.Add(1)
 			_ = conn.Close()
 		}
 	}
 }
 
-// pause waits a moment after a failed accept, as when files ran out; false
-// when there will be no more.
-func (s *streams) pause(err error) bool {
+// backOff waits briefly after a temporary accept error, such as running out of file
+// descriptors. It returns false if the listener is closed.
+func (s *streams) backOff(err error) bool {
 	if s.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 		return false
 	}
-	s.log.Warn("a connection of another voter cannot be accepted, trying on", "err", err)
+	s.log.Warn("cannot accept a Raft connection; retrying", "err", err)
 	timer := time.NewTimer(100 * time.Millisecond)
 	defer timer.Stop()
 	select {
@@ -129,33 +130,34 @@ func (s *streams) pause(err error) bool {
 	}
 }
 
-// greet reads the first bytes and hands the connection on.
-func (s *streams) greet(raw net.Conn) {
-	conn, ok := s.keep(raw)
+// handleConn reads the greeting, and then serves a status request or passes the connection
+// to raft.
+func (s *streams) handleConn(raw net.Conn) {
+	conn, ok := s.track(raw)
 	if !ok {
 		return
 	}
 	kind, err := s.readGreeting(conn)
 	switch {
 	case err != nil:
-		s.refuse(conn, err)
+		s.reject(conn, err)
 	case kind == kindStatus:
-		s.answer(conn)
+		s.serveStatus(conn)
 	default:
-		s.hand(conn)
+		s.enqueue(conn)
 	}
 }
 
-func (s *streams) refuse(conn net.Conn, err error) {
+func (s *streams) reject(conn net.Conn, err error) {
 	if s.ctx.Err() == nil && !errors.Is(err, io.EOF) {
 		s.refused.Add(1)
-		s.log.Warn("a connection of another voter was refused", "remote", conn.RemoteAddr().String(), "err", err)
+		s.log.Warn("rejected a Raft connection", "remote", conn.RemoteAddr().String(), "err", err)
 	}
 	_ = conn.Close()
 }
 
-// hand gives the connection to raft.
-func (s *streams) hand(conn net.Conn) {
+// enqueue queues a connection for Accept.
+func (s *streams) enqueue(conn net.Conn) {
 	select {
 	case s.accepted <- conn:
 	case <-s.ctx.Done():
@@ -173,19 +175,20 @@ func (s *streams) readGreeting(conn net.Conn) (kind byte, err error) {
 	}
 	kind = head[len(greetMagic)]
 	if string(head[:len(greetMagic)]) != greetMagic || kind != kindRaft && kind != kindStatus {
-		return 0, fmt.Errorf("placement: it begins with %q: want another voter's stream", head)
+		return 0, fmt.Errorf("placement: invalid Raft greeting %q", head)
 	}
 	cluster := make([]byte, head[len(head)-1])
 	if _, err := io.ReadFull(conn, cluster); err != nil {
 		return 0, err
 	}
 	if ours := s.cluster(); ours != "" && len(cluster) > 0 && ours != string(cluster) {
-		return 0, fmt.Errorf("%w: it says %q, we are of %q", ErrOtherCluster, cluster, ours)
+		return 0, fmt.Errorf("%w: the peer belongs to cluster %q, but this node belongs to cluster %q", ErrOtherCluster, cluster, ours)
 	}
 	return kind, conn.SetDeadline(time.Time{})
 }
 
-// Accept gives raft the next connection. It blocks until Close.
+// Accept returns the next Raft connection. It blocks until a connection arrives or Close is
+// called.
 func (s *streams) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.accepted:
@@ -195,12 +198,12 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial opens a connection to the server whose address is its node id.
+// Dial connects to a server. The Raft address id is the server's node ID.
 func (s *streams) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return s.dial(string(id), kindRaft, timeout)
 }
 
-// dial tries the addresses of a node in turn.
+// dial tries each known address of a node until a connection succeeds.
 func (s *streams) dial(id string, kind byte, timeout time.Duration) (net.Conn, error) {
 	addrs, err := s.resolve(id)
 	if err != nil {
@@ -220,9 +223,9 @@ func (s *streams) dial(id string, kind byte, timeout time.Duration) (net.Conn, e
 func (s *streams) dialAddr(id, addr string, kind byte, timeout time.Duration) (net.Conn, error) {
 	raw, err := s.layer.Dial(id, addr, timeout)
 	if err != nil {
-		return nil, fmt.Errorf("placement: reach voter %s at %s: %w", id, addr, err)
+		return nil, fmt.Errorf("placement: connect to voter %s at %s: %w", id, addr, err)
 	}
-	conn, ok := s.keep(raw)
+	conn, ok := s.track(raw)
 	if !ok {
 		return nil, net.ErrClosed
 	}
@@ -231,7 +234,7 @@ func (s *streams) dialAddr(id, addr string, kind byte, timeout time.Duration) (n
 	err = errors.Join(conn.SetDeadline(time.Now().Add(timeout)), writeAll(conn, append(greeting, cluster...)), conn.SetDeadline(time.Time{}))
 	if err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("placement: greet voter %s at %s: %w", id, addr, err)
+		return nil, fmt.Errorf("placement: send greeting to voter %s at %s: %w", id, addr, err)
 	}
 	return conn, nil
 }
@@ -241,8 +244,9 @@ func writeAll(w io.Writer, b []byte) error {
 	return err
 }
 
-// keep remembers a connection for Close; false, and closed, when that was.
-func (s *streams) keep(raw net.Conn) (net.Conn, bool) {
+// track registers a connection so that Close closes it. If Close has already been called,
+// track closes the connection and returns false.
+func (s *streams) track(raw net.Conn) (net.Conn, bool) {
 	conn := &stream{raw, s}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -254,14 +258,14 @@ func (s *streams) keep(raw net.Conn) (net.Conn, bool) {
 	return conn, true
 }
 
-func (s *streams) forget(conn net.Conn) {
+func (s *streams) untrack(conn net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.open, conn)
 }
 
-// Close ends the Layer and every connection, and waits for the goroutines.
-// raft's transport would leave connections open that wait for a request.
+// Close closes the Layer and all connections, and waits for the goroutines to exit. raft's
+// transport would leave idle connections open.
 func (s *streams) Close() error {
 	s.cancel()
 	s.mu.Lock()
@@ -269,7 +273,7 @@ func (s *streams) Close() error {
 	s.open = nil
 	s.mu.Unlock()
 	if open == nil {
-		return nil // closed before
+		return nil // already closed
 	}
 	err := s.layer.Close()
 	for conn := range open {
@@ -279,23 +283,23 @@ func (s *streams) Close() error {
 	return err
 }
 
-// Addr is our node id: see streams.
+// Addr returns this node's ID, which serves as its Raft address.
 func (s *streams) Addr() net.Addr { return idAddr(s.local) }
 
-// idAddr is a node id as a net.Addr.
+// idAddr is a net.Addr that holds a node ID.
 type idAddr string
 
-// Network is not one of net's.
+// Network returns "node".
 func (idAddr) Network() string { return "node" }
 
-// String is the node id.
+// String returns the node ID.
 func (a idAddr) String() string { return string(a) }
 
-// checkAddr wants host:port.
+// checkAddr checks that addr has the form host:port.
 func checkAddr(id, addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" || port == "" || strings.ContainsAny(addr, " \t\n") {
-		return fmt.Errorf("placement: address %q of %s: want host:port", addr, id)
+		return fmt.Errorf("placement: invalid address %q for node %s: must have the form host:port", addr, id)
 	}
 	return nil
 }

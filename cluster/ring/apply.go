@@ -10,93 +10,94 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// HaltError is what Apply panics with when this program cannot know what the other
-// voters do with a command. The node must stop: a voter that guesses has another ring
-// than the rest, which no check would find.
+// HaltError is the panic value of Apply when a log entry requires a newer version of
+// hawser. The node must stop. If it continued, its ring could silently diverge from the
+// ring of the other voters.
 type HaltError struct {
-	Index  uint64 // of the log
+	Index  uint64 // index of the Raft log entry
 	Reason string
 }
 
-// Error says what to do.
+// Error describes the unsupported entry and tells the operator to upgrade the node.
 func (e *HaltError) Error() string {
-	return fmt.Sprintf("ring: log entry %d: %s: start a newer hawser on this node; its data is kept", e.Index, e.Reason)
+	return fmt.Sprintf("ring: log entry %d: %s; start a newer hawser on this node (its data is preserved)", e.Index, e.Reason)
 }
 
-// Known reports whether this program understands c. The leader asks before it
-// proposes; Apply halts on what is not known.
+// Known reports whether this version of hawser supports c. The leader calls it before
+// proposing a command, because Apply halts on unknown commands.
 func Known(c *clusterv1.Command) bool {
-	return c.GetCommandSet() <= CommandSet && bodies(c) != nil
+	return c.GetCommandSet() <= CommandSet && handlerFor(c) != nil
 }
 
-// Apply returns the state after command c, and the answer to its caller. It changes
-// neither s nor c, and depends on its arguments alone. A nil s is the state before the
-// first command. index and term are those of the log entry and only grow.
+// Apply returns the state that results from command c, and the result for the command's
+// sender. It is a pure function and modifies neither s nor c. A nil s represents the state
+// before the first command. index and term come from the log entry and must never decrease.
 //
-// A refused command leaves the state as it was, but for the answer that its idempotency
-// key remembers. The new state shares with s what did not change, so neither may be
-// modified.
+// A rejected command leaves the state unchanged, except that its result is cached under its
+// idempotency key. The new state shares unchanged data with s, so the caller must not
+// modify either state.
 //
-// It panics with a *HaltError when c is not Known although the state's command set
-// allows it.
+// Apply panics with a *HaltError if the cluster's command set allows c but this version
+// does not support it.
 func Apply(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clusterv1.State, *clusterv1.Result) {
 	if s == nil {
 		s = &clusterv1.State{}
 	}
-	if o := admit(s, c); !o.ok() {
+	if o := checkEnvelope(s, c); !o.ok() {
 		return s, o.result(s)
 	}
 	key := c.GetIdempotencyKey()
-	if first := answered(s, key); first != nil {
+	if first := cachedResult(s, key); first != nil {
 		return s, first
 	}
-	after, o := run(s, index, term, c)
+	after, o := applyCommand(s, index, term, c)
 	r := o.result(after)
-	return remember(after, key, r), r
+	return cacheResult(after, key, r), r
 }
 
-// admit judges what is not worth remembering: commands for another cluster,
-// and malformed ones.
-func admit(s *clusterv1.State, c *clusterv1.Command) outcome {
-	asked := c.GetClusterId()
-	if asked != "" && s.GetClusterId() != "" && asked != s.GetClusterId() {
-		return forbidden("this is cluster %s and the command is for %s: check which address was asked", s.GetClusterId(), quote(asked))
+// checkEnvelope rejects malformed commands and commands for another cluster. These
+// rejections are not cached under an idempotency key.
+func checkEnvelope(s *clusterv1.State, c *clusterv1.Command) outcome {
+	requested := c.GetClusterId()
+	if requested != "" && s.GetClusterId() != "" && requested != s.GetClusterId() {
+		return forbidden("wrong cluster: this is cluster %s, but the command is for cluster %s; check the address", s.GetClusterId(), quote(requested))
 	}
 	if n := len(c.GetIdempotencyKey()); n > MaxIdempotencyKeyBytes {
-		return invalid("idempotency key has %d bytes: want at most %d", n, MaxIdempotencyKeyBytes)
+		return invalid("idempotency key is too long: %d bytes (maximum %d)", n, MaxIdempotencyKeyBytes)
 	}
 	if s.GetClusterId() == "" && c.GetBootstrap() == nil {
-		return conflict("the cluster has no name yet: its first command is bootstrap")
+		return conflict("the cluster has not been bootstrapped yet")
 	}
 	return done
 }
 
-// run applies c to a copy of s.
-func run(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clusterv1.State, outcome) {
+// applyCommand applies c to a copy of s.
+func applyCommand(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clusterv1.State, outcome) {
 	if s.GetClusterId() != "" && c.GetCommandSet() > s.GetCommandSet() {
-		// Old and new programs say this alike, whatever the body is.
-		return s, unsupported("it needs command set %d and the cluster is at %d: upgrade every voter, then raise the command set", c.GetCommandSet(), s.GetCommandSet())
+		// This check comes before the body is examined, so that old and new versions reject
+		// the command alike.
+		return s, unsupported("the command requires command set %d, but the cluster uses %d; upgrade every voter, then raise the command set", c.GetCommandSet(), s.GetCommandSet())
 	}
-	apply := bodies(c)
+	apply := handlerFor(c)
 	if apply == nil || c.GetCommandSet() > CommandSet {
-		panic(&HaltError{index, fmt.Sprintf("a command of set %d that this program, which has %d, does not understand", c.GetCommandSet(), CommandSet)})
+		panic(&HaltError{index, fmt.Sprintf("unsupported command from command set %d (this version supports up to %d)", c.GetCommandSet(), CommandSet)})
 	}
-	if o := condition(s, c); !o.ok() {
+	if o := checkPrecondition(s, c); !o.ok() {
 		return s, o
 	}
 	ch := newChange(s, index, term, c)
 	if o := apply(ch); !o.ok() {
 		return s, o
 	}
-	if o := ch.check(); !o.ok() {
+	if o := ch.checkPointLimit(); !o.ok() {
 		return s, o
 	}
 	return ch.commit(), done
 }
 
-// bodies is the table of contents of this package: what each command does. nil
-// is a command that this program does not know.
-func bodies(c *clusterv1.Command) func(*change) outcome {
+// handlerFor returns the function that applies c, or nil if this version does not support
+// c.
+func handlerFor(c *clusterv1.Command) func(*change) outcome {
 	switch b := c.GetBody().(type) {
 	case *clusterv1.Command_Bootstrap:
 		return func(ch *change) outcome { return ch.bootstrap(b.Bootstrap) }
@@ -140,8 +141,9 @@ func bodies(c *clusterv1.Command) func(*change) outcome {
 	return nil
 }
 
-// Subject is the node that a command is about, and the one whose modify_index
-// if_modify_index is compared with; "" is the state as a whole.
+// Subject returns the ID of the node that a command targets. The command's if_modify_index
+// is compared with that node's modify_index. The result is "" for commands that target the
+// state as a whole.
 func Subject(c *clusterv1.Command) string {
 	switch b := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
@@ -160,8 +162,8 @@ func Subject(c *clusterv1.Command) string {
 	return ""
 }
 
-// condition is the compare of compare-and-set.
-func condition(s *clusterv1.State, c *clusterv1.Command) outcome {
+// checkPrecondition checks the command's if_modify_index, which implements compare-and-set.
+func checkPrecondition(s *clusterv1.State, c *clusterv1.Command) outcome {
 	want := c.GetIfModifyIndex()
 	if want == 0 {
 		return done
@@ -169,22 +171,22 @@ func condition(s *clusterv1.State, c *clusterv1.Command) outcome {
 	subject := Subject(c)
 	if subject == "" {
 		if got := s.GetModifyIndex(); got != want {
-			return conflict("the state is at modify_index %d, not %d: read it again and decide anew", got, want)
+			return conflict("the cluster state has changed: modify_index is %d, expected %d; read the current state and retry", got, want)
 		}
 		return done
 	}
 	n := nodeOf(s, subject)
 	if n == nil {
-		return conflict("node %s is not there, and the command is for its modify_index %d", quote(subject), want)
+		return conflict("node %s does not exist, but the command expects it to have modify_index %d", quote(subject), want)
 	}
 	if got := n.GetModifyIndex(); got != want {
-		return conflict("node %s is at modify_index %d, not %d: read it again and decide anew", subject, got, want)
+		return conflict("node %s has changed: modify_index is %d, expected %d; read the current state and retry", subject, got, want)
 	}
 	return done
 }
 
-// answered is the first answer to a key, or nil.
-func answered(s *clusterv1.State, key []byte) *clusterv1.Result {
+// cachedResult returns the result that is cached under an idempotency key, or nil.
+func cachedResult(s *clusterv1.State, key []byte) *clusterv1.Result {
 	if len(key) == 0 {
 		return nil
 	}
@@ -193,17 +195,17 @@ func answered(s *clusterv1.State, key []byte) *clusterv1.Result {
 	if i < 0 {
 		return nil
 	}
-	return proto.CloneOf(all[i].GetResult()) // the caller may keep and change its own
+	return proto.CloneOf(all[i].GetResult()) // the caller may modify the copy
 }
 
-// remember adds an answer; the oldest one goes when there are too many. Refusals are
-// remembered as well: a caller that did not get the first answer must not get another
-// one.
-func remember(s *clusterv1.State, key []byte, r *clusterv1.Result) *clusterv1.State {
+// cacheResult stores r under an idempotency key and evicts the oldest result if the cache
+// is full. Rejections are cached too, so that a retry always gets the same result as the
+// first attempt.
+func cacheResult(s *clusterv1.State, key []byte, r *clusterv1.Result) *clusterv1.State {
 	if len(key) == 0 {
 		return s
 	}
-	after := share(s)
+	after := shallowCopy(s)
 	kept := s.GetAnswered()
 	kept = kept[max(0, len(kept)-(MaxAnswers-1)):]
 	answer := &clusterv1.Answered{Key: bytes.Clone(key), Result: proto.CloneOf(r)}

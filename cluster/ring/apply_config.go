@@ -9,18 +9,18 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// bootstrap names the cluster. A second one with the same name is a repeat, as
-// each of the first voters may propose it.
+// bootstrap sets the cluster ID and the initial settings. Repeating it with the same ID has
+// no effect, because any of the initial voters may propose it.
 func (ch *change) bootstrap(b *clusterv1.Bootstrap) outcome {
 	id := b.GetClusterId()
 	if have := ch.state.GetClusterId(); have != "" {
 		if have == id {
 			return unchanged
 		}
-		return forbidden("this cluster is %s already, not %s: a node of another cluster has to be wiped before it joins", have, quote(id))
+		return forbidden("this cluster already has the ID %s, not %s; wipe the data directory of a node from another cluster before it joins", have, quote(id))
 	}
 	config, health := withRingDefaults(b.GetConfig()), withHealthDefaults(b.GetHealth())
-	if o := first(checkID("cluster_id", id), checkRingConfig(config), checkHealthPolicy(health)); !o.ok() {
+	if o := firstFailure(checkID("cluster_id", id), checkRingConfig(config), checkHealthPolicy(health)); !o.ok() {
 		return o
 	}
 	ch.state.ClusterId, ch.state.Config, ch.state.Health, ch.state.CommandSet = id, config, health, 1
@@ -35,15 +35,16 @@ func withRingDefaults(c *clusterv1.RingConfig) *clusterv1.RingConfig {
 	}
 }
 
-// DefaultHealthPolicy is the policy of a cluster that was given none.
+// DefaultHealthPolicy returns the health policy that a cluster uses if none is configured.
 func DefaultHealthPolicy() *clusterv1.HealthPolicy {
 	p := withHealthDefaults(nil)
 	p.Jitter = true
 	return p
 }
 
-// withHealthDefaults fills what is 0. jitter cannot say that it was left out,
-// so it is on only when there is no policy at all.
+// withHealthDefaults returns a copy of p with zero values replaced by defaults. An omitted
+// jitter field is indistinguishable from false, so jitter defaults to true only if p is
+// nil.
 func withHealthDefaults(p *clusterv1.HealthPolicy) *clusterv1.HealthPolicy {
 	return &clusterv1.HealthPolicy{
 		SuspectAfter:     cmp.Or(p.GetSuspectAfter(), DefaultSuspectAfter),
@@ -55,8 +56,8 @@ func withHealthDefaults(p *clusterv1.HealthPolicy) *clusterv1.HealthPolicy {
 	}
 }
 
-// setRingConfig replaces how points are made. Another points_per_weight_100
-// adds or takes points of all nodes, so it moves keys between all of them.
+// setRingConfig replaces the ring configuration. Changing points_per_weight_100 adds or
+// removes points on every node, so keys move between all nodes.
 func (ch *change) setRingConfig(c *clusterv1.RingConfig) outcome {
 	config := withRingDefaults(c)
 	if o := checkRingConfig(config); !o.ok() {
@@ -70,7 +71,7 @@ func (ch *change) setRingConfig(c *clusterv1.RingConfig) outcome {
 }
 
 func checkRingConfig(c *clusterv1.RingConfig) outcome {
-	return first(
+	return firstFailure(
 		checkRange("points_per_weight_100", c.GetPointsPerWeight_100(), 1, MaxPointsPerWeight100),
 		checkRange("max_points", c.GetMaxPoints(), 1, MaxPointsLimit),
 		checkRange("bounded_load_percent", c.GetBoundedLoadPercent(), MinBoundedLoadPercent, MaxBoundedLoadPercent),
@@ -81,7 +82,7 @@ func maxPoints(s *clusterv1.State) uint64 {
 	return uint64(cmp.Or(s.GetConfig().GetMaxPoints(), DefaultMaxPoints))
 }
 
-// setHealthPolicy replaces what the leader does with what it sees.
+// setHealthPolicy replaces the policy for health scoring and failure detection.
 func (ch *change) setHealthPolicy(p *clusterv1.HealthPolicy) outcome {
 	policy := withHealthDefaults(p)
 	if o := checkHealthPolicy(policy); !o.ok() {
@@ -95,23 +96,23 @@ func (ch *change) setHealthPolicy(p *clusterv1.HealthPolicy) outcome {
 }
 
 func checkHealthPolicy(p *clusterv1.HealthPolicy) outcome {
-	return first(
+	return firstFailure(
 		checkRange("suspect_after", p.GetSuspectAfter(), 1, 100),
 		checkRange("heartbeat_ms", p.GetHeartbeatMs(), 10, 60_000),
 		checkRange("step_up_ms", p.GetStepUpMs(), 100, 3_600_000),
-		checkRange("deadband_permille", p.GetDeadbandPermille(), 1, 120), // steps are 250 apart: two deadbands must fit between
+		checkRange("deadband_permille", p.GetDeadbandPermille(), 1, 120), // two deadbands must fit between levels, which are 250 apart
 		checkRange("freeze_permille", p.GetFreezePermille(), 1, 1000),
 	)
 }
 
 func checkRange(what string, got, least, most uint32) outcome {
 	if got < least || got > most {
-		return invalid("%s %d: want %d to %d", what, got, least, most)
+		return invalid("invalid %s %d: must be between %d and %d", what, got, least, most)
 	}
 	return done
 }
 
-// setPin places a key by hand, or takes the pin away.
+// setPin pins a session key to a node. If p names no node, it removes the pin.
 func (ch *change) setPin(p *clusterv1.Pin) outcome {
 	if o := checkPinKey(p.GetKey()); !o.ok() {
 		return o
@@ -125,19 +126,19 @@ func (ch *change) setPin(p *clusterv1.Pin) outcome {
 		ch.state.Pins = slices.Delete(slices.Clone(pins), i, i+1)
 		return done
 	case ch.node(p.GetNode()) == nil:
-		return noNode(p.GetNode())
+		return nodeNotFound(p.GetNode())
 	case found:
 		ch.state.Pins = slices.Clone(pins)
 		ch.state.Pins[i] = proto.CloneOf(p)
 		return done
 	case len(pins) >= MaxPins:
-		return invalid("there are %d pins, which is the most: pins are for exceptions, weights for the rest", len(pins))
+		return invalid("the limit of %d pins has been reached; use pins for exceptions and weights to distribute load", len(pins))
 	}
 	ch.state.Pins = slices.Insert(slices.Clone(pins), i, proto.CloneOf(p))
 	return done
 }
 
-// freeze stops or allows what changes the ring by itself.
+// freeze disables or enables automatic changes to the ring.
 func (ch *change) freeze(b *clusterv1.Freeze) outcome {
 	if o := checkText("reason", b.GetReason()); !o.ok() {
 		return o
@@ -153,23 +154,23 @@ func (ch *change) freeze(b *clusterv1.Freeze) outcome {
 	return done
 }
 
-// setCommandSet raises what commands are allowed. Every node that may be
-// behind a record must understand them, as any of them may become a voter.
+// setCommandSet raises the cluster's command set. Every running node must support the new
+// set, because any node may become a voter.
 func (ch *change) setCommandSet(set uint32) outcome {
 	have := ch.state.GetCommandSet()
 	if set == have {
 		return unchanged
 	}
 	if set < have {
-		return conflict("the cluster is at command set %d and its log may hold commands of it: it cannot go back to %d", have, set)
+		return conflict("cannot lower the command set from %d to %d: the log may already contain newer commands", have, set)
 	}
 	for _, n := range ch.state.GetNodes() {
 		if IsUp(n) && n.GetCommandSet() < set {
-			return unsupported("node %s understands command set %d only: upgrade it before raising to %d", n.GetId(), n.GetCommandSet(), set)
+			return unsupported("node %s only supports command set %d; upgrade it before raising the command set to %d", n.GetId(), n.GetCommandSet(), set)
 		}
 	}
 	if set > CommandSet {
-		panic(&HaltError{ch.index, "every node was said to understand a higher command set, and this program does not"})
+		panic(&HaltError{ch.index, "the cluster was raised to a command set that this version does not support"})
 	}
 	ch.state.CommandSet = set
 	return done

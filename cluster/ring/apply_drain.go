@@ -8,14 +8,15 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// startDrain takes a node out of the ring. The node sees it in its own record and moves
-// its sessions, also after a change of leader.
+// startDrain marks a node as draining, which removes its points from the ring. The node
+// reads the drain from its own record and moves its sessions, so a drain survives a change
+// of leader.
 func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 	n := ch.node(b.GetId())
 	if n == nil {
-		return noNode(b.GetId())
+		return nodeNotFound(b.GetId())
 	}
-	if o := first(ch.checkDrain(b.GetDrain()), checkText("reason", b.GetReason())); !o.ok() {
+	if o := firstFailure(ch.checkDrain(b.GetDrain()), checkText("reason", b.GetReason())); !o.ok() {
 		return o
 	}
 	switch n.GetState() {
@@ -23,27 +24,27 @@ func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 	case clusterv1.NodeState_NODE_STATE_DRAINING:
 		return ch.changeDrain(n, b)
 	default:
-		return conflict("node %s is down or has left: it has no session to move", n.GetId())
+		return conflict("cannot drain node %s: it is down or has left the cluster", n.GetId())
 	}
-	edited := ch.edit(n.GetId())
-	ch.move(edited, clusterv1.NodeState_NODE_STATE_DRAINING, b.GetReason())
+	edited := ch.editNode(n.GetId())
+	ch.setState(edited, clusterv1.NodeState_NODE_STATE_DRAINING, b.GetReason())
 	edited.Drain = proto.CloneOf(b.GetDrain())
 	if !slices.ContainsFunc(ch.state.GetNodes(), Placeable) {
-		return conflict("no other node would take the sessions of %s: add one or give one a weight, or just stop it, which tells its clients to come back", n.GetId())
+		return conflict("cannot drain node %s: no other node can accept its sessions; add a node or raise another node's weight, or stop this node, which tells its clients to reconnect later", n.GetId())
 	}
-	ch.settleTransfers(n.GetId())
+	ch.closeTransfers(n.GetId())
 	return done
 }
 
-// changeDrain gives a drain under way another rate or deadline.
+// changeDrain updates the rate or deadline of a drain in progress.
 func (ch *change) changeDrain(n *clusterv1.Node, b *clusterv1.StartDrain) outcome {
 	if under := n.GetDrain().GetId(); under != b.GetDrain().GetId() {
-		return conflict("node %s is draining already, by drain %s: cancel that one first, or change it by its id", n.GetId(), under)
+		return conflict("node %s is already draining (drain %s); cancel that drain first, or update it by its ID", n.GetId(), under)
 	}
 	if proto.Equal(n.GetDrain(), b.GetDrain()) {
 		return unchanged
 	}
-	ch.edit(n.GetId()).Drain = proto.CloneOf(b.GetDrain())
+	ch.editNode(n.GetId()).Drain = proto.CloneOf(b.GetDrain())
 	return done
 }
 
@@ -52,25 +53,26 @@ func (ch *change) checkDrain(d *clusterv1.Drain) outcome {
 		return o
 	}
 	if d.GetRate() > MaxRate {
-		return invalid("rate %d: want 0 (2 percent a second, at least 50) to %d sessions per second", d.GetRate(), MaxRate)
+		return invalid("invalid rate %d: must be at most %d sessions per second, or 0 for the default (2 percent per second, at least 50)", d.GetRate(), MaxRate)
 	}
 	if at := d.GetDeadlineMs(); at != 0 && at <= ch.now {
-		return invalid("deadline_ms %d is in the past (now %d): want a later one, or 0 for none", at, ch.now)
+		return invalid("deadline_ms %d is in the past (current time %d); use a later time, or 0 for no deadline", at, ch.now)
 	}
 	return done
 }
 
-// cancelDrain puts a draining node back. What it has moved stays moved.
+// cancelDrain returns a draining node to the ring. Sessions that have already moved do not
+// move back.
 func (ch *change) cancelDrain(b *clusterv1.CancelDrain) outcome {
 	n := ch.node(b.GetId())
 	switch {
 	case n == nil:
-		return noNode(b.GetId())
+		return nodeNotFound(b.GetId())
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE:
 		return unchanged
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING:
-		return conflict("node %s is not draining: a node that is down or has left comes back by starting", n.GetId())
+		return conflict("node %s is not draining; if it is down or has left, start it to bring it back", n.GetId())
 	}
-	ch.move(ch.edit(n.GetId()), clusterv1.NodeState_NODE_STATE_ACTIVE, "drain cancelled")
+	ch.setState(ch.editNode(n.GetId()), clusterv1.NodeState_NODE_STATE_ACTIVE, "drain cancelled")
 	return done
 }

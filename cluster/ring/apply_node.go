@@ -9,29 +9,30 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// registerNode adds a record, or renews the one of a node that started again.
+// registerNode adds a record for a new node, or updates the record of a node that has
+// restarted.
 func (ch *change) registerNode(b *clusterv1.RegisterNode) outcome {
-	asked := b.GetNode()
-	if o := checkNode(asked); !o.ok() {
+	requested := b.GetNode()
+	if o := checkNode(requested); !o.ok() {
 		return o
 	}
-	if asked.GetIncarnation() == 0 {
-		return invalid("node %s has incarnation 0: want the number of its starts, from 1", asked.GetId())
+	if requested.GetIncarnation() == 0 {
+		return invalid("node %s has incarnation 0: the incarnation must be at least 1", requested.GetId())
 	}
-	if have := ch.state.GetCommandSet(); asked.GetCommandSet() < have {
-		return unsupported("node %s understands command set %d and the cluster is at %d: upgrade its program", asked.GetId(), asked.GetCommandSet(), have)
+	if have := ch.state.GetCommandSet(); requested.GetCommandSet() < have {
+		return unsupported("node %s supports command set %d, but the cluster uses %d; upgrade the node", requested.GetId(), requested.GetCommandSet(), have)
 	}
-	if old := ch.node(asked.GetId()); old != nil {
-		return ch.renew(old, asked, b.GetJoining())
+	if old := ch.node(requested.GetId()); old != nil {
+		return ch.renewNode(old, requested, b.GetJoining())
 	}
 	if n := len(ch.state.GetNodes()); n >= MaxNodes {
-		return invalid("the cluster has %d nodes, which is the most: remove those that left", n)
+		return invalid("the limit of %d nodes has been reached; remove nodes that have left the cluster", n)
 	}
-	return ch.join(b)
+	return ch.addNode(b)
 }
 
-// join admits a node that has no record.
-func (ch *change) join(b *clusterv1.RegisterNode) outcome {
+// addNode creates the record of a new node and consumes its join token, if any.
+func (ch *change) addNode(b *clusterv1.RegisterNode) outcome {
 	n := proto.CloneOf(b.GetNode())
 	n.VoterBarred = false
 	if id := b.GetJoinToken(); id != "" {
@@ -43,36 +44,38 @@ func (ch *change) join(b *clusterv1.RegisterNode) outcome {
 	}
 	n.VoterEligible = n.GetVoterEligible() && !n.GetVoterBarred()
 	n.JoinedMs = ch.now
-	ch.enter(n, b.GetJoining())
+	ch.startNode(n, b.GetJoining())
 	return done
 }
 
-// enter puts a node that starts into the ring, or before its door.
-func (ch *change) enter(n *clusterv1.Node, joining bool) {
+// startNode stores the record of a starting node in the active state, or in the joining
+// state if joining is true.
+func (ch *change) startNode(n *clusterv1.Node, joining bool) {
 	n.HealthPermille = cmp.Or(n.GetHealthPermille(), HealthyPermille)
 	to := clusterv1.NodeState_NODE_STATE_ACTIVE
 	if joining {
 		to = clusterv1.NodeState_NODE_STATE_JOINING
 	}
-	ch.move(n, to, n.GetReason())
-	ch.put(n)
-	ch.settleTransfers(n.GetId())
+	ch.setState(n, to, n.GetReason())
+	ch.putNode(n)
+	ch.closeTransfers(n.GetId())
 }
 
-// renew judges a start of a node that has a record. Only a higher incarnation
-// is surely a later start; anything else is another machine with this id or a
-// message that came late, except the machine itself saying the same again.
-func (ch *change) renew(old, asked *clusterv1.Node, joining bool) outcome {
-	same := asked.GetIncarnation() == old.GetIncarnation() && asked.GetPeerAddr() == old.GetPeerAddr() && IsUp(old)
-	if !same && asked.GetIncarnation() <= old.GetIncarnation() {
-		return twoMachines(old, asked)
+// renewNode handles the registration of a node that already has a record. A higher
+// incarnation is a restart. The same incarnation from the same address is a retry. Any
+// other registration is rejected, because it is either delayed or comes from a second
+// machine with the same ID.
+func (ch *change) renewNode(old, requested *clusterv1.Node, joining bool) outcome {
+	same := requested.GetIncarnation() == old.GetIncarnation() && requested.GetPeerAddr() == old.GetPeerAddr() && IsUp(old)
+	if !same && requested.GetIncarnation() <= old.GetIncarnation() {
+		return incarnationConflict(old, requested)
 	}
-	n := proto.CloneOf(asked)
+	n := proto.CloneOf(requested)
 	n.Weight, n.JoinedMs = old.GetWeight(), old.GetJoinedMs()
 	n.VoterBarred = old.GetVoterBarred()
 	n.VoterEligible = n.GetVoterEligible() && !n.GetVoterBarred()
 	if !same {
-		ch.enter(n, joining)
+		ch.startNode(n, joining)
 		return done
 	}
 	n.State, n.StateSinceMs, n.Reason, n.Drain = old.GetState(), old.GetStateSinceMs(), old.GetReason(), old.GetDrain()
@@ -80,20 +83,21 @@ func (ch *change) renew(old, asked *clusterv1.Node, joining bool) outcome {
 	if proto.Equal(n, old) {
 		return unchanged
 	}
-	ch.put(n)
+	ch.putNode(n)
 	return done
 }
 
-func twoMachines(old, asked *clusterv1.Node) outcome {
+func incarnationConflict(old, requested *clusterv1.Node) outcome {
 	id, have := old.GetId(), old.GetIncarnation()
 	if IsUp(old) {
-		return conflict("node %s is there with incarnation %d at %s, and this is incarnation %d at %s: two machines with one id; give one another id, or remove the old one first",
-			id, have, old.GetPeerAddr(), asked.GetIncarnation(), asked.GetPeerAddr())
+		return conflict("node %s is already registered with incarnation %d at %s; rejecting incarnation %d at %s because two machines use the same node ID; change the ID of one machine, or remove the old node first",
+			id, have, old.GetPeerAddr(), requested.GetIncarnation(), requested.GetPeerAddr())
 	}
-	return conflict("node %s was here with incarnation %d: register with a higher one than that, not %d", id, have, asked.GetIncarnation())
+	return conflict("node %s was last registered with incarnation %d and must register with a higher incarnation, not %d", id, have, requested.GetIncarnation())
 }
 
-// IsUp reports whether a running node may be behind a record.
+// IsUp reports whether n is joining, active or draining, which are the states of a running
+// node.
 func IsUp(n *clusterv1.Node) bool {
 	switch n.GetState() {
 	case clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING:
@@ -102,68 +106,69 @@ func IsUp(n *clusterv1.Node) bool {
 	return false
 }
 
-// setNodeState moves a member on: into the ring, down, or away.
+// setNodeState marks a node as active, down or left.
 func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 	n := ch.node(b.GetId())
 	if n == nil {
-		return noNode(b.GetId())
+		return nodeNotFound(b.GetId())
 	}
 	if o := checkText("reason", b.GetReason()); !o.ok() {
 		return o
 	}
 	if n.GetIncarnation() != b.GetIncarnation() {
-		return conflict("node %s is at incarnation %d and this was decided about %d: it has started again since", n.GetId(), n.GetIncarnation(), b.GetIncarnation())
+		return conflict("node %s has restarted: its incarnation is %d, but the command is for incarnation %d", n.GetId(), n.GetIncarnation(), b.GetIncarnation())
 	}
 	if n.GetState() == b.GetState() {
 		return unchanged
 	}
-	if o := stateChange(n, b.GetState()); !o.ok() {
+	if o := checkTransition(n, b.GetState()); !o.ok() {
 		return o
 	}
 	if ch.automatic && ch.state.GetFrozen() && b.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
-		return ch.isFrozen() // that a node has left is no decision
+		return ch.frozenConflict() // a freeze does not prevent a node from leaving
 	}
-	ch.move(ch.edit(n.GetId()), b.GetState(), b.GetReason())
-	if ch.automatic && b.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && ch.emptied() {
-		return conflict("node %s is the last one that takes sessions: its eviction would not help", n.GetId())
+	ch.setState(ch.editNode(n.GetId()), b.GetState(), b.GetReason())
+	if ch.automatic && b.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && ch.emptiedRing() {
+		return conflict("cannot evict node %s: it is the last node that accepts sessions", n.GetId())
 	}
-	ch.settleTransfers(n.GetId())
+	ch.closeTransfers(n.GetId())
 	return done
 }
 
-// stateChange has the arrows of SetNodeState. Into and out of DRAINING lead
-// StartDrain and CancelDrain, and back from LEFT only a new start.
-func stateChange(n *clusterv1.Node, to clusterv1.NodeState) outcome {
+// checkTransition checks whether SetNodeState may move n to the given state. StartDrain and
+// CancelDrain switch between ACTIVE and DRAINING. A node in LEFT can only return by
+// registering again.
+func checkTransition(n *clusterv1.Node, to clusterv1.NodeState) outcome {
 	from := n.GetState()
 	switch to {
 	case clusterv1.NodeState_NODE_STATE_ACTIVE:
 		if from == clusterv1.NodeState_NODE_STATE_DRAINING {
-			return conflict("node %s is draining: cancel its drain instead", n.GetId())
+			return conflict("node %s is draining; cancel the drain to make it active", n.GetId())
 		}
 		if from == clusterv1.NodeState_NODE_STATE_LEFT {
-			return conflict("node %s has left: start it again", n.GetId())
+			return conflict("node %s has left the cluster; start it again to make it active", n.GetId())
 		}
 		return done
 	case clusterv1.NodeState_NODE_STATE_DOWN:
 		if from == clusterv1.NodeState_NODE_STATE_LEFT {
-			return conflict("node %s has left on purpose: it cannot go down", n.GetId())
+			return conflict("cannot mark node %s as down: it has already left the cluster", n.GetId())
 		}
 		return done
 	case clusterv1.NodeState_NODE_STATE_LEFT:
 		return done
 	}
-	return invalid("state %d: want ACTIVE, DOWN or LEFT; a drain is started with its own command", to)
+	return invalid("invalid state %d: must be ACTIVE, DOWN or LEFT; use the drain command to start a drain", to)
 }
 
-func (ch *change) isFrozen() outcome {
-	return conflict("the ring is frozen (%s): only people change it until it is unfrozen", ch.state.GetFrozenReason())
+func (ch *change) frozenConflict() outcome {
+	return conflict("the ring is frozen (%s); only operators can change it until it is unfrozen", ch.state.GetFrozenReason())
 }
 
-// setWeight changes a weight. Sessions that live stay where they are.
+// setWeight changes a node's weight. Existing sessions stay on their nodes.
 func (ch *change) setWeight(b *clusterv1.SetWeight) outcome {
 	n := ch.node(b.GetId())
 	if n == nil {
-		return noNode(b.GetId())
+		return nodeNotFound(b.GetId())
 	}
 	if o := checkWeight(b.GetWeight()); !o.ok() {
 		return o
@@ -171,23 +176,23 @@ func (ch *change) setWeight(b *clusterv1.SetWeight) outcome {
 	if n.GetWeight() == b.GetWeight() {
 		return unchanged
 	}
-	ch.edit(n.GetId()).Weight = b.GetWeight()
-	if ch.emptied() {
-		return conflict("node %s is the last one that takes sessions: give another one a weight first", n.GetId())
+	ch.editNode(n.GetId()).Weight = b.GetWeight()
+	if ch.emptiedRing() {
+		return conflict("node %s is the last node that accepts sessions; raise another node's weight first", n.GetId())
 	}
 	return done
 }
 
-// setHealth changes the health of some nodes at once. What was seen of a node
-// that is gone or has started again since is ignored; a bad value refuses all.
+// setHealth changes the health of several nodes atomically. Entries for nodes that have
+// been removed or restarted are ignored. One invalid value rejects the whole command.
 func (ch *change) setHealth(b *clusterv1.SetHealth) outcome {
 	for _, h := range b.GetNodes() {
-		if o := first(checkHealth(h.GetHealthPermille()), checkText("reason", h.GetReason())); !o.ok() {
+		if o := firstFailure(checkHealth(h.GetHealthPermille()), checkText("reason", h.GetReason())); !o.ok() {
 			return o
 		}
 	}
 	if ch.automatic && ch.state.GetFrozen() {
-		return ch.isFrozen()
+		return ch.frozenConflict()
 	}
 	changed := false
 	for _, h := range b.GetNodes() {
@@ -195,34 +200,34 @@ func (ch *change) setHealth(b *clusterv1.SetHealth) outcome {
 		if n == nil || n.GetIncarnation() != h.GetIncarnation() || n.GetHealthPermille() == h.GetHealthPermille() {
 			continue
 		}
-		edited := ch.edit(h.GetId())
+		edited := ch.editNode(h.GetId())
 		edited.HealthPermille, edited.Reason = h.GetHealthPermille(), h.GetReason()
 		changed = true
 	}
 	if !changed {
 		return unchanged
 	}
-	if ch.emptied() {
-		return conflict("no node would take sessions any more: the best of a bad lot still serves")
+	if ch.emptiedRing() {
+		return conflict("the health change would leave no node that accepts sessions")
 	}
 	return done
 }
 
-// removeNode forgets a member, with its pins.
+// removeNode deletes a node's record and all pins to that node.
 func (ch *change) removeNode(b *clusterv1.RemoveNode) outcome {
 	n := ch.node(b.GetId())
 	if n == nil {
-		return noNode(b.GetId())
+		return nodeNotFound(b.GetId())
 	}
 	serving := n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 	if serving && !b.GetForce() {
-		return conflict("node %s still has sessions: drain it first, or remove it by force", n.GetId())
+		return conflict("node %s still has sessions; drain it first, or remove it by force", n.GetId())
 	}
-	ch.drop(n.GetId())
+	ch.deleteNode(n.GetId())
 	if pins := ch.state.GetPins(); slices.ContainsFunc(pins, pinnedTo(n.GetId())) {
 		ch.state.Pins = slices.DeleteFunc(slices.Clone(pins), pinnedTo(n.GetId()))
 	}
-	ch.settleTransfers(n.GetId())
+	ch.closeTransfers(n.GetId())
 	return done
 }
 

@@ -16,33 +16,36 @@ const (
 	finished  = clusterv1.RebalanceState_REBALANCE_STATE_DONE
 )
 
-// startRebalance accepts a plan. The nodes that give sessions see it in the state and
-// move them, also after a change of leader.
-func (ch *change) startRebalance(asked *clusterv1.Rebalance) outcome {
+// startRebalance validates and stores a rebalance plan. The source nodes read the plan from
+// the state and move their sessions, so a rebalance survives a change of leader.
+func (ch *change) startRebalance(requested *clusterv1.Rebalance) outcome {
 	last := ch.state.GetRebalance()
-	if underWay(last) {
-		return conflict("rebalance %s is under way: cancel it first, or wait for its end", last.GetId())
+	if inProgress(last) {
+		return conflict("rebalance %s is in progress; cancel it or wait for it to finish", last.GetId())
 	}
-	if o := first(checkID("rebalance", asked.GetId()), checkText("reason", asked.GetReason())); !o.ok() {
+	if o := firstFailure(checkID("rebalance", requested.GetId()), checkText("reason", requested.GetReason())); !o.ok() {
 		return o
 	}
-	if last.GetId() == asked.GetId() {
-		return conflict("the last rebalance was %s too: choose another id", asked.GetId())
+	if last.GetId() == requested.GetId() {
+		return conflict("the previous rebalance already used the ID %s; choose a different ID", requested.GetId())
 	}
-	if rate := asked.GetRate(); rate == 0 || rate > MaxRate {
-		return invalid("rate %d: want 1 to %d sessions per second", rate, MaxRate)
+	if rate := requested.GetRate(); rate == 0 || rate > MaxRate {
+		return invalid("invalid rate %d: must be between 1 and %d sessions per second", rate, MaxRate)
 	}
-	plan := clonePlan(asked.GetTransfers())
+	plan := clonePlan(requested.GetTransfers())
 	if o := ch.checkPlan(plan); !o.ok() {
 		return o
 	}
-	ch.state.Rebalance = &clusterv1.Rebalance{Id: asked.GetId(), State: running, Rate: asked.GetRate(), Transfers: plan, StartedMs: ch.now, Reason: asked.GetReason()}
+	ch.state.Rebalance = &clusterv1.Rebalance{Id: requested.GetId(), State: running, Rate: requested.GetRate(), Transfers: plan, StartedMs: ch.now, Reason: requested.GetReason()}
 	return done
 }
 
-func underWay(r *clusterv1.Rebalance) bool { return r.GetState() == running || r.GetState() == paused }
+func inProgress(r *clusterv1.Rebalance) bool {
+	return r.GetState() == running || r.GetState() == paused
+}
 
-// clonePlan sorts by from, then to; nothing has been moved yet.
+// clonePlan copies the transfers with their progress reset, sorted by source and then by
+// destination.
 func clonePlan(transfers []*clusterv1.Transfer) []*clusterv1.Transfer {
 	plan := make([]*clusterv1.Transfer, len(transfers))
 	for i, t := range transfers {
@@ -58,11 +61,11 @@ func compareTransfers(a, b *clusterv1.Transfer) int {
 
 func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 	if len(plan) == 0 || len(plan) > MaxTransfers {
-		return invalid("the plan has %d transfers: want 1 to %d", len(plan), MaxTransfers)
+		return invalid("the plan has %d transfers: must have between 1 and %d", len(plan), MaxTransfers)
 	}
 	for i, t := range plan {
 		if i > 0 && compareTransfers(plan[i-1], t) == 0 {
-			return invalid("the plan has two transfers from %s to %s: want one with the sum", quote(t.GetFrom()), quote(t.GetTo()))
+			return invalid("the plan has two transfers from %s to %s; combine them into one", quote(t.GetFrom()), quote(t.GetTo()))
 		}
 		if o := ch.checkTransfer(t); !o.ok() {
 			return o
@@ -73,49 +76,49 @@ func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 
 func (ch *change) checkTransfer(t *clusterv1.Transfer) outcome {
 	if t.GetSessions() == 0 || t.GetFrom() == t.GetTo() {
-		return invalid("transfer of %d sessions from %s to %s: want at least 1, between two nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
+		return invalid("invalid transfer of %d sessions from %s to %s: must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
 	}
 	from, to := ch.node(t.GetFrom()), ch.node(t.GetTo())
 	if from == nil {
-		return noNode(t.GetFrom())
+		return nodeNotFound(t.GetFrom())
 	}
 	if to == nil {
-		return noNode(t.GetTo())
+		return nodeNotFound(t.GetTo())
 	}
 	if from.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
-		return conflict("node %s is not active: it cannot give sessions by a rebalance; plan again", from.GetId())
+		return conflict("source node %s is not active; create a new rebalance plan", from.GetId())
 	}
 	if !Placeable(to) {
-		return conflict("node %s takes no sessions now: plan again", to.GetId())
+		return conflict("destination node %s is not accepting sessions; create a new rebalance plan", to.GetId())
 	}
 	return done
 }
 
-// setRebalance pauses, resumes or cancels.
+// setRebalance pauses, resumes or cancels the current rebalance.
 func (ch *change) setRebalance(b *clusterv1.SetRebalance) outcome {
 	r := ch.state.GetRebalance()
 	if r == nil || r.GetId() != b.GetId() {
-		return noRebalance(b.GetId())
+		return rebalanceNotFound(b.GetId())
 	}
 	to := b.GetState()
 	if to != running && to != paused && to != cancelled {
-		return invalid("state %d: want RUNNING, PAUSED or CANCELLED; it is done when all transfers are", to)
+		return invalid("invalid state %d: must be RUNNING, PAUSED or CANCELLED; a rebalance finishes automatically when all transfers are complete", to)
 	}
 	if r.GetState() == to {
 		return unchanged
 	}
-	if !underWay(r) {
-		return conflict("rebalance %s is over: start a new one", r.GetId())
+	if !inProgress(r) {
+		return conflict("rebalance %s has already ended; start a new rebalance", r.GetId())
 	}
 	ch.editRebalance().State = to
 	return done
 }
 
-func noRebalance(id string) outcome {
-	return notFound("there is no rebalance %s: only the last one is kept", quote(id))
+func rebalanceNotFound(id string) outcome {
+	return notFound("rebalance %s not found; only the most recent rebalance is retained", quote(id))
 }
 
-// editRebalance is the rebalance to write into. It is not nil.
+// editRebalance returns a writable copy of the current rebalance, which must exist.
 func (ch *change) editRebalance() *clusterv1.Rebalance {
 	if r := ch.state.GetRebalance(); r == ch.before.GetRebalance() {
 		ch.state.Rebalance = proto.CloneOf(r)
@@ -123,36 +126,36 @@ func (ch *change) editRebalance() *clusterv1.Rebalance {
 	return ch.state.Rebalance
 }
 
-// reportRebalance applies a node's report about its transfers. Numbers never go back,
-// so reports may come late and twice.
+// reportRebalance applies a node's progress report. The number of moved sessions never
+// decreases, so delayed and duplicate reports are harmless.
 func (ch *change) reportRebalance(b *clusterv1.ReportRebalance) outcome {
 	r := ch.state.GetRebalance()
 	if r == nil || r.GetId() != b.GetId() {
-		return noRebalance(b.GetId())
+		return rebalanceNotFound(b.GetId())
 	}
-	if !underWay(r) {
+	if !inProgress(r) {
 		return unchanged
 	}
 	r = ch.editRebalance()
 	changed := false
-	for _, said := range b.GetTransfers() {
-		i, found := slices.BinarySearchFunc(r.GetTransfers(), said, compareTransfers)
+	for _, reported := range b.GetTransfers() {
+		i, found := slices.BinarySearchFunc(r.GetTransfers(), reported, compareTransfers)
 		if !found {
-			return notFound("rebalance %s has no transfer from %s to %s", r.GetId(), quote(said.GetFrom()), quote(said.GetTo()))
+			return notFound("rebalance %s has no transfer from %s to %s", r.GetId(), quote(reported.GetFrom()), quote(reported.GetTo()))
 		}
-		changed = report(r.GetTransfers()[i], said) || changed
+		changed = applyProgress(r.GetTransfers()[i], reported) || changed
 	}
 	if !changed {
 		return unchanged
 	}
-	finish(r)
+	finishIfComplete(r)
 	return done
 }
 
-// report applies one report and returns whether it changed anything.
-func report(t, said *clusterv1.Transfer) bool {
-	sessions := min(t.GetSessions(), max(said.GetSessions(), said.GetMoved(), t.GetMoved()))
-	moved := min(sessions, max(t.GetMoved(), said.GetMoved()))
+// applyProgress updates t from a reported transfer and reports whether t changed.
+func applyProgress(t, reported *clusterv1.Transfer) bool {
+	sessions := min(t.GetSessions(), max(reported.GetSessions(), reported.GetMoved(), t.GetMoved()))
+	moved := min(sessions, max(t.GetMoved(), reported.GetMoved()))
 	if sessions == t.GetSessions() && moved == t.GetMoved() {
 		return false
 	}
@@ -160,19 +163,19 @@ func report(t, said *clusterv1.Transfer) bool {
 	return true
 }
 
-// finish ends a rebalance whose transfers are all done.
-func finish(r *clusterv1.Rebalance) {
+// finishIfComplete marks r as done if all of its transfers are complete.
+func finishIfComplete(r *clusterv1.Rebalance) {
 	if !slices.ContainsFunc(r.GetTransfers(), func(t *clusterv1.Transfer) bool { return t.GetMoved() < t.GetSessions() }) {
 		r.State = finished
 	}
 }
 
-// settleTransfers ends the transfers of a node that cannot take part any more,
-// or the rebalance would wait for it for ever: its sessions are lost to the
-// plan, or move by its drain.
-func (ch *change) settleTransfers(id string) {
+// closeTransfers ends the open transfers to and from a node that is no longer active.
+// Otherwise the rebalance would wait for that node forever. If the node is draining, the
+// drain moves its remaining sessions.
+func (ch *change) closeTransfers(id string) {
 	r := ch.state.GetRebalance()
-	if !underWay(r) || ch.node(id).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
+	if !inProgress(r) || ch.node(id).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
 		return
 	}
 	open := func(t *clusterv1.Transfer) bool {
@@ -187,5 +190,5 @@ func (ch *change) settleTransfers(id string) {
 			t.Sessions = t.GetMoved()
 		}
 	}
-	finish(r)
+	finishIfComplete(r)
 }

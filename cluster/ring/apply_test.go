@@ -62,7 +62,7 @@ func TestRegister(t *testing.T) {
 	} {
 		bad := node("n2")
 		change(bad)
-		if r := w.refused(invalidCode, &clusterv1.RegisterNode{Node: bad}); !strings.Contains(r.GetMessage(), "want") {
+		if r := w.refused(invalidCode, &clusterv1.RegisterNode{Node: bad}); !strings.Contains(r.GetMessage(), "must ") {
 			t.Errorf("%s: got %q, want what is wanted", what, r.GetMessage())
 		}
 	}
@@ -375,7 +375,7 @@ func TestConfig(t *testing.T) {
 		"deadband_permille": {DeadbandPermille: 121},
 		"freeze_permille":   {FreezePermille: 1001},
 	} {
-		if r := w.refused(invalidCode, &clusterv1.SetHealthPolicy{Health: p}); !strings.HasPrefix(r.GetMessage(), what) {
+		if r := w.refused(invalidCode, &clusterv1.SetHealthPolicy{Health: p}); !strings.HasPrefix(r.GetMessage(), "invalid "+what) {
 			t.Errorf("got %q, want %s named", r.GetMessage(), what)
 		}
 	}
@@ -683,7 +683,7 @@ func TestShareCopiesAllFields(t *testing.T) {
 		}
 	}
 	m.SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 999, protowire.VarintType), 7))
-	if got := share(full); !proto.Equal(got, full) {
+	if got := shallowCopy(full); !proto.Equal(got, full) {
 		t.Errorf("got %v, want %v", got, full)
 	}
 }

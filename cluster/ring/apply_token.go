@@ -8,51 +8,51 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// putJoinToken adds a token, and forgets those that expired.
+// putJoinToken adds a join token and discards expired tokens.
 func (ch *change) putJoinToken(t *clusterv1.JoinToken) outcome {
 	if o := checkID("join token", t.GetId()); !o.ok() {
 		return o
 	}
 	if n := len(t.GetHash()); n != JoinTokenHashBytes {
-		return invalid("hash of join token %s has %d bytes: want the %d of SHA-256", t.GetId(), n, JoinTokenHashBytes)
+		return invalid("the hash of join token %s has %d bytes: must be a %d-byte SHA-256 hash", t.GetId(), n, JoinTokenHashBytes)
 	}
 	if t.GetExpiresMs() <= ch.now {
-		return invalid("join token %s expires at %d, which is past (now %d)", t.GetId(), t.GetExpiresMs(), ch.now)
+		return invalid("the expiry time of join token %s is in the past: %d (current time %d)", t.GetId(), t.GetExpiresMs(), ch.now)
 	}
 	if i := findToken(ch.state, t.GetId()); i >= 0 {
 		if proto.Equal(ch.state.GetJoinTokens()[i], t) {
 			return unchanged
 		}
-		return conflict("there is a join token %s already: delete it first, or choose another id", t.GetId())
+		return conflict("join token %s already exists; delete it first, or choose a different ID", t.GetId())
 	}
 	kept := slices.DeleteFunc(slices.Clone(ch.state.GetJoinTokens()), func(t *clusterv1.JoinToken) bool { return t.GetExpiresMs() <= ch.now })
 	if len(kept) >= MaxJoinTokens {
-		return invalid("there are %d join tokens, which is the most: delete some", len(kept))
+		return invalid("the limit of %d join tokens has been reached; delete unused tokens", len(kept))
 	}
 	ch.state.JoinTokens = append(kept, proto.CloneOf(t))
 	return done
 }
 
-// deleteJoinToken takes one away.
+// deleteJoinToken removes a join token.
 func (ch *change) deleteJoinToken(id string) outcome {
 	i := findToken(ch.state, id)
 	if i < 0 {
-		return notFound("there is no join token %s: it was used up, or deleted", quote(id))
+		return notFound("join token %s not found: it may have been used up or deleted", quote(id))
 	}
 	ch.state.JoinTokens = slices.Delete(slices.Clone(ch.state.GetJoinTokens()), i, i+1)
 	return done
 }
 
-// useToken counts one use. The last one takes the token away, as 0 uses left
-// would be without limit.
+// useToken consumes one use of a join token. The last use deletes the token, because a
+// uses_left of 0 means unlimited.
 func (ch *change) useToken(id string) (*clusterv1.JoinToken, outcome) {
 	i := findToken(ch.state, id)
 	if i < 0 {
-		return nil, forbidden("there is no join token %s: it was used up, or deleted; ask for a new one", quote(id))
+		return nil, forbidden("join token %s not found: it may have been used up or deleted; create a new token", quote(id))
 	}
 	t := ch.state.GetJoinTokens()[i]
 	if t.GetExpiresMs() <= ch.now {
-		return nil, forbidden("join token %s expired at %d: ask for a new one", t.GetId(), t.GetExpiresMs())
+		return nil, forbidden("join token %s expired at %d; create a new token", t.GetId(), t.GetExpiresMs())
 	}
 	switch t.GetUsesLeft() {
 	case 0:

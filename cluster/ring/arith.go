@@ -7,12 +7,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// All arithmetic of this package is on integers. Go may fuse a multiplication
-// with an addition of floats on some machines and not on others, and then two
-// voters would not agree about a point.
+// This package uses only integer arithmetic. Go fuses floating-point multiplication and
+// addition on some architectures but not on others, which could make two voters compute
+// different rings.
 
-// ceilMulDiv is a × b / c rounded up, in 128 bits; the largest number when it
-// does not fit. c is not 0.
+// ceilMulDiv returns a × b / c rounded up, using a 128-bit intermediate product. It returns
+// the maximum uint64 on overflow. c must not be 0.
 func ceilMulDiv(a, b, c uint64) uint64 {
 	high, low := bits.Mul64(a, b)
 	if high >= c {
@@ -25,8 +25,8 @@ func ceilMulDiv(a, b, c uint64) uint64 {
 	return quotient
 }
 
-// mulDiv is a × b / c rounded down, in 128 bits; the largest number when it
-// does not fit. c is not 0.
+// mulDiv returns a × b / c rounded down, using a 128-bit intermediate product. It returns
+// the maximum uint64 on overflow. c must not be 0.
 func mulDiv(a, b, c uint64) uint64 {
 	high, low := bits.Mul64(a, b)
 	if high >= c {

@@ -8,28 +8,28 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// change is one command being applied. Lists and records of the state are
-// shared with the one before until edited, so a command costs what it changes.
+// change holds the working state while one command is applied. Lists and records are copied
+// on write, so a command only copies the data that it modifies.
 type change struct {
-	// Of the log entry.
+	// The index and term of the log entry.
 	index     uint64
 	term      uint64
-	now       int64 // Unix milliseconds of the leader that proposed it
-	automatic bool  // a loop of the leader asks, not a person
+	now       int64 // the proposing leader's time, in Unix milliseconds
+	automatic bool  // issued by a control loop rather than an operator
 
-	before *clusterv1.State // never changed
-	state  *clusterv1.State // what will be; its lists belong to before until cloned
-	owned  bool             // state.Nodes was cloned
+	before      *clusterv1.State // the previous state; read-only
+	state       *clusterv1.State // the new state; shares its lists with before until they are cloned
+	nodesCloned bool             // whether state.Nodes has been cloned
 }
 
 func newChange(s *clusterv1.State, index, term uint64, c *clusterv1.Command) *change {
-	return &change{index: index, term: term, now: c.GetTimeMs(), automatic: c.GetAutomatic(), before: s, state: share(s)}
+	return &change{index: index, term: term, now: c.GetTimeMs(), automatic: c.GetAutomatic(), before: s, state: shallowCopy(s)}
 }
 
-// share returns a new State with the fields of s. A test counts them, so that a new
-// field is not forgotten here. Fields of a newer release are kept, as this node may
-// send the state to the next one.
-func share(s *clusterv1.State) *clusterv1.State {
+// shallowCopy returns a shallow copy of s. A test counts the fields of State to catch any
+// that are missing here. Unknown fields from newer releases are preserved, because this
+// node may forward the state to other nodes.
+func shallowCopy(s *clusterv1.State) *clusterv1.State {
 	shared := &clusterv1.State{
 		ClusterId: s.GetClusterId(), Version: s.GetVersion(), ModifyIndex: s.GetModifyIndex(), Term: s.GetTerm(),
 		CommandSet: s.GetCommandSet(), Config: s.GetConfig(), Health: s.GetHealth(), Nodes: s.GetNodes(), Pins: s.GetPins(),
@@ -42,38 +42,38 @@ func share(s *clusterv1.State) *clusterv1.State {
 	return shared
 }
 
-// Public is s without what only voters need: join tokens and remembered
-// answers. Feeds and the admin endpoint carry it.
+// Public returns a shallow copy of s without the join tokens and cached results, which only
+// voters need. The ring feed and the admin API use this form.
 func Public(s *clusterv1.State) *clusterv1.State {
-	p := share(s)
+	p := shallowCopy(s)
 	p.JoinTokens, p.Answered = nil, nil
 	return p
 }
 
-// ownNodes makes the list of nodes this change's.
-func (ch *change) ownNodes() {
-	if !ch.owned {
-		ch.state.Nodes, ch.owned = slices.Clone(ch.state.GetNodes()), true
+// cloneNodesOnce makes the node list writable by cloning it on the first call.
+func (ch *change) cloneNodesOnce() {
+	if !ch.nodesCloned {
+		ch.state.Nodes, ch.nodesCloned = slices.Clone(ch.state.GetNodes()), true
 	}
 }
 
-// edit is the record of a node to write into, or nil.
-func (ch *change) edit(id string) *clusterv1.Node {
+// editNode returns a writable copy of a node's record, or nil if the node does not exist.
+func (ch *change) editNode(id string) *clusterv1.Node {
 	i, found := findNode(ch.state, id)
 	if !found {
 		return nil
 	}
-	ch.ownNodes()
+	ch.cloneNodesOnce()
 	n := proto.CloneOf(ch.state.Nodes[i])
 	n.ModifyIndex = ch.index
 	ch.state.Nodes[i] = n
 	return n
 }
 
-// put adds a record or replaces one.
-func (ch *change) put(n *clusterv1.Node) {
+// putNode adds or replaces a node's record.
+func (ch *change) putNode(n *clusterv1.Node) {
 	n.ModifyIndex = ch.index
-	ch.ownNodes()
+	ch.cloneNodesOnce()
 	i, found := findNode(ch.state, n.GetId())
 	if found {
 		ch.state.Nodes[i] = n
@@ -82,38 +82,39 @@ func (ch *change) put(n *clusterv1.Node) {
 	ch.state.Nodes = slices.Insert(ch.state.Nodes, i, n)
 }
 
-// drop forgets a record.
-func (ch *change) drop(id string) {
-	ch.ownNodes()
+// deleteNode removes a node's record.
+func (ch *change) deleteNode(id string) {
+	ch.cloneNodesOnce()
 	if i, found := findNode(ch.state, id); found {
 		ch.state.Nodes = slices.Delete(ch.state.Nodes, i, i+1)
 	}
 }
 
-// move puts a record of this change into another state. Its drain ends with
-// DRAINING.
-func (ch *change) move(n *clusterv1.Node, to clusterv1.NodeState, reason string) {
+// setState changes the state of a writable node record. It clears the node's drain unless
+// the new state is DRAINING.
+func (ch *change) setState(n *clusterv1.Node, to clusterv1.NodeState, reason string) {
 	n.State, n.StateSinceMs, n.Reason = to, ch.now, reason
 	if to != clusterv1.NodeState_NODE_STATE_DRAINING {
 		n.Drain = nil
 	}
 }
 
-// node is a record as it is by now; not to write into.
+// node returns a node's current record, which the caller must not modify.
 func (ch *change) node(id string) *clusterv1.Node { return nodeOf(ch.state, id) }
 
-// check judges what any command could break: the bound of points. Every state
-// keeps it, so a command that breaks it is to blame.
-func (ch *change) check() outcome {
-	if after, most := potential(ch.state), maxPoints(ch.state); after > most {
-		return invalid("the ring would have %d points and max_points is %d: lower the weights or points_per_weight_100 (which moves sessions of all nodes), or raise max_points (24 bytes each on every node)", after, most)
+// checkPointLimit rejects the change if the ring could exceed max_points. It runs after
+// every command, so the previous state is always within the limit.
+func (ch *change) checkPointLimit() outcome {
+	if after, most := potentialPoints(ch.state), maxPoints(ch.state); after > most {
+		return invalid("the ring would have %d points, which exceeds max_points (%d); lower the weights, lower points_per_weight_100 (this remaps sessions on all nodes), or raise max_points (each point uses 24 bytes on every node)", after, most)
 	}
 	return done
 }
 
-// potential is how many points there are when all nodes are up and healthy:
-// a bound that only holds while some are ill would break when they recover.
-func potential(s *clusterv1.State) uint64 {
+// potentialPoints returns the number of points that the ring would have if all nodes were
+// up and healthy. Limiting only the current points would let the ring exceed the limit when
+// nodes recover.
+func potentialPoints(s *clusterv1.State) uint64 {
 	sum := uint64(0)
 	for _, n := range s.GetNodes() {
 		if n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
@@ -123,12 +124,13 @@ func potential(s *clusterv1.State) uint64 {
 	return sum
 }
 
-// emptied reports whether this change took the last node that takes sessions.
-func (ch *change) emptied() bool {
+// emptiedRing reports whether this change removed the last node that accepts sessions.
+func (ch *change) emptiedRing() bool {
 	return slices.ContainsFunc(ch.before.GetNodes(), Placeable) && !slices.ContainsFunc(ch.state.GetNodes(), Placeable)
 }
 
-// commit stamps the state.
+// commit updates the state's modify index, term, ring hash and version, and returns the
+// state.
 func (ch *change) commit() *clusterv1.State {
 	s := ch.state
 	s.ModifyIndex, s.Term = ch.index, ch.term

@@ -9,76 +9,76 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Check reports why s cannot be followed: a list that is not sorted, a value
-// that no Apply allows, or a ring that this program would make in another way.
-// It is for what comes from outside: a snapshot, a feed, a file. It builds the
-// ring, so it costs as much as NewView; see Follow for both in one.
+// Check validates a state that comes from a snapshot, a file or another node. It returns an
+// error if a list is unsorted, a value is out of range, or the ring hash does not match the
+// ring that this version builds. Check builds the ring, so it costs as much as NewView.
+// View.NextChecked validates a state and returns its view in one step.
 func Check(s *clusterv1.State) error {
 	_, err := NewView(nil).Follow(s)
 	return err
 }
 
-// Follow is Next for a state from outside: it checks s as Check does, and
-// builds at most one ring. v is still good when there is an error.
+// Follow validates s like Check and returns its view like Next, building at most one ring.
+// If it returns an error, v remains valid.
 func (v *View) Follow(s *clusterv1.State) (*View, error) {
 	if err := checkState(s); err != nil {
 		return nil, err
 	}
 	next := v.Next(s)
 	if got, want := next.Ring.Hash(), s.GetRingHash(); got != want && s.GetClusterId() != "" {
-		return nil, fmt.Errorf("ring: state of version %d has ring_hash %016x and its nodes make %016x: it is damaged, or of a program that places keys in another way", s.GetVersion(), want, got)
+		return nil, fmt.Errorf("ring: state version %d has ring_hash %016x, but its nodes hash to %016x: the state is damaged or was written by an incompatible version", s.GetVersion(), want, got)
 	}
 	return next, nil
 }
 
-// checkState is all that can be said without building the ring, and that it
+// checkState performs the checks that do not require the ring, and verifies that the ring
 // can be built.
 func checkState(s *clusterv1.State) error {
 	if got := s.GetCommandSet(); got > CommandSet {
-		return fmt.Errorf("ring: state of command set %d, and this program understands %d: start a newer hawser", got, CommandSet)
+		return fmt.Errorf("ring: the state uses command set %d, but this version supports up to %d; start a newer hawser", got, CommandSet)
 	}
 	if s.GetClusterId() == "" {
 		if len(s.GetNodes())+len(s.GetPins()) > 0 {
-			return errors.New("ring: state without cluster_id has nodes or pins: it was cut short")
+			return errors.New("ring: the state has nodes or pins but no cluster_id; it may be truncated")
 		}
 		return nil
 	}
-	if o := first(checkID("cluster_id", s.GetClusterId()), checkRingConfig(withRingDefaults(s.GetConfig()))); !o.ok() {
-		return fmt.Errorf("ring: state: %s", o.message)
+	if o := firstFailure(checkID("cluster_id", s.GetClusterId()), checkRingConfig(withRingDefaults(s.GetConfig()))); !o.ok() {
+		return fmt.Errorf("ring: invalid state: %s", o.message)
 	}
 	if err := checkLists(s); err != nil {
 		return err
 	}
-	if got, most := potential(s), maxPoints(s); got > most {
-		return fmt.Errorf("ring: state has %d points and allows %d: it was changed by hand", got, most)
+	if got, most := potentialPoints(s), maxPoints(s); got > most {
+		return fmt.Errorf("ring: the state has %d points, which exceeds its max_points (%d); it may have been edited manually", got, most)
 	}
 	return nil
 }
 
-// checkLists judges nodes, pins and transfers.
+// checkLists validates the nodes, pins and transfers of s.
 func checkLists(s *clusterv1.State) error {
 	if n := len(s.GetNodes()); n > MaxNodes {
-		return fmt.Errorf("ring: state has %d nodes: want at most %d", n, MaxNodes)
+		return fmt.Errorf("ring: the state has too many nodes: %d (maximum %d)", n, MaxNodes)
 	}
 	for _, n := range s.GetNodes() {
 		if o := checkNode(n); !o.ok() {
-			return fmt.Errorf("ring: state: %s", o.message)
+			return fmt.Errorf("ring: invalid state: %s", o.message)
 		}
 	}
 	for _, p := range s.GetPins() {
 		if o := checkPinKey(p.GetKey()); !o.ok() {
-			return fmt.Errorf("ring: state: %s", o.message)
+			return fmt.Errorf("ring: invalid state: %s", o.message)
 		}
 	}
 	if !ascending(s.GetNodes(), func(a, b *clusterv1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) }) ||
 		!ascending(s.GetPins(), func(a, b *clusterv1.Pin) int { return cmp.Compare(a.GetKey(), b.GetKey()) }) ||
 		!ascending(s.GetRebalance().GetTransfers(), compareTransfers) {
-		return errors.New("ring: state has a list that is not sorted: it was changed by hand")
+		return errors.New("ring: a list in the state is not sorted; it may have been edited manually")
 	}
 	return nil
 }
 
-// ascending is sorted without equals.
+// ascending reports whether list is sorted and has no duplicates.
 func ascending[T any](list []T, compare func(a, b T) int) bool {
 	if len(list) == 0 {
 		return true

@@ -23,14 +23,14 @@ func TestFollow(t *testing.T) {
 		t.Errorf("got %v, %v, want the new state with the ring that was there", frozen, err)
 	}
 	for want, damage := range map[string]func(s *clusterv1.State){
-		"ring_hash":   func(s *clusterv1.State) { s.Nodes[0].Weight = 99 },
-		"command set": func(s *clusterv1.State) { s.CommandSet = CommandSet + 1 },
-		"cluster_id":  func(s *clusterv1.State) { s.ClusterId = "a b" },
-		"most":        func(s *clusterv1.State) { s.Nodes = make([]*clusterv1.Node, MaxNodes+1) },
-		"node \"\"":   func(s *clusterv1.State) { s.Nodes[0] = nil },
-		"pin key":     func(s *clusterv1.State) { s.Pins = []*clusterv1.Pin{{Key: "x"}} },
-		"not sorted":  func(s *clusterv1.State) { s.Pins = []*clusterv1.Pin{{Key: "b/x"}, {Key: "a/x"}} },
-		"max_points":  func(s *clusterv1.State) { s.Config.MaxPoints = 5_000_000 },
+		"ring_hash":      func(s *clusterv1.State) { s.Nodes[0].Weight = 99 },
+		"command set":    func(s *clusterv1.State) { s.CommandSet = CommandSet + 1 },
+		"cluster_id":     func(s *clusterv1.State) { s.ClusterId = "a b" },
+		"too many nodes": func(s *clusterv1.State) { s.Nodes = make([]*clusterv1.Node, MaxNodes+1) },
+		"node \"\"":      func(s *clusterv1.State) { s.Nodes[0] = nil },
+		"pin key":        func(s *clusterv1.State) { s.Pins = []*clusterv1.Pin{{Key: "x"}} },
+		"not sorted":     func(s *clusterv1.State) { s.Pins = []*clusterv1.Pin{{Key: "b/x"}, {Key: "a/x"}} },
+		"max_points":     func(s *clusterv1.State) { s.Config.MaxPoints = 5_000_000 },
 	} {
 		bad := proto.CloneOf(w.state)
 		damage(bad)

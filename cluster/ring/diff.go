@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Move is how much of the ring changes hands between two nodes. From is "" when
-// the ring was empty, To when it is.
+// Move is the part of the ring that passes from one node to another. From is "" if the old
+// ring was empty, and To is "" if the new ring is empty.
 type Move struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
-	Share uint64 `json:"-"` // hashes of 2^64, as in Ring.Share
+	Share uint64 `json:"-"` // number of hashes out of 2^64, as in Ring.Share
 	PPM   uint32 `json:"ppm"`
 }
 
-// Diff returns what moves from before to after: one Move for each pair of nodes, sorted
-// by From, then To. No Move means that every key stays.
+// Diff returns the ownership changes between two rings, with one Move for each pair of
+// nodes, sorted by From and then To. An empty result means that no key changes its owner.
 func Diff(before, after *Ring) []Move {
 	if before.Len() == 0 && after.Len() == 0 {
 		return nil
@@ -30,14 +30,14 @@ func Diff(before, after *Ring) []Move {
 	}
 	moves := make([]Move, 0, len(sums))
 	for pair, share := range sums {
-		share = whole(share)
+		share = fixOverflow(share)
 		moves = append(moves, Move{pair[0], pair[1], share, PPM(share)})
 	}
 	slices.SortFunc(moves, func(a, b Move) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
 	return moves
 }
 
-// Moved is the sum of moves: how much of the ring changes hands.
+// Moved returns the total share of the ring that changes its owner in moves.
 func Moved(moves []Move) uint64 {
 	sum := uint64(0)
 	for _, m := range moves {
@@ -46,25 +46,26 @@ func Moved(moves []Move) uint64 {
 	if len(moves) == 0 {
 		return 0
 	}
-	return whole(sum)
+	return fixOverflow(sum)
 }
 
-// whole mends a sum of arcs that is all of the ring: 2^64, which is 0 in 64
-// bits. No arc is empty, so no other sum is.
-func whole(sum uint64) uint64 {
+// fixOverflow corrects a sum of arcs that covers the whole ring. That sum is 2^64, which
+// wraps to 0. Arcs are never empty, so no other sum can be 0.
+func fixOverflow(sum uint64) uint64 {
 	if sum == 0 {
 		return wholeRing
 	}
 	return sum
 }
 
-// arc is the hashes up to end. In both rings one node owns all of them.
+// arc is a range of hashes, up to and including end, that has a single owner in each of two
+// rings.
 type arc struct {
 	end   uint64
 	share uint64
 }
 
-// arcs cuts the ring at the points of both.
+// arcs splits the hash space at every point of a and b, and yields the resulting arcs.
 func arcs(a, b *Ring) func(yield func(arc) bool) {
 	ends := make([]uint64, 0, a.Len()+b.Len())
 	for _, r := range []*Ring{a, b} {

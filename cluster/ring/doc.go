@@ -1,45 +1,50 @@
-// Package ring computes which node a session belongs to. It applies the commands
-// of the Raft log to the cluster's state, and makes the ring from that state. The
-// same log gives the same bytes on every machine.
+// Package ring computes which node a session belongs to. It applies the commands in the
+// Raft log to the cluster state and builds a consistent-hash ring, the placement ring, from
+// that state. The computation is deterministic, so the same log produces the same ring on
+// every machine.
 //
-// # Vocabulary
+// # Terms
 //
-//   - State: what the log has decided (proto/cluster/v1). Apply returns the next
-//     state for a Command, and leaves the old one as it was.
-//   - Ring: the sorted points of all placeable nodes. A point owns the hashes
-//     above its predecessor, up to its own.
-//   - View: a State with its Ring; immutable, shared by all readers.
-//   - Placeable: active, with a weight and a health above 0.
-//   - Owner: the node of the first point at or after a key's hash. The home, the
-//     node that really serves a session, is not known here.
-//   - Version: counts changes of points and pins. modify_index is the log entry
-//     that last changed anything. Term is Raft's, incarnation a node's.
-//   - Bound: how many sessions a node takes before new ones go to the next node.
+//   - State: the result of applying the Raft log (see proto/cluster/v1). Apply returns a
+//     new state and never modifies the previous state.
+//   - Ring: the sorted hash points of all placeable nodes. A point owns the hashes after
+//     the previous point, up to and including its own hash.
+//   - View: an immutable State and its Ring, shared by all readers.
+//   - Placeable node: an active node whose weight and health are both above 0.
+//   - Owner: the node that has the first point at or after a key's hash. The node that
+//     actually serves a session (its home node) can be different and is not tracked by this
+//     package.
+//   - Version: a counter that increases whenever points or pins change. In contrast,
+//     modify_index is the index of the last log entry that changed any part of the state.
+//   - Incarnation: a number that increases every time a node starts or registers again.
+//   - Load bound: the number of sessions at which a node is full and new sessions go to the
+//     next node on the ring.
 //
-// # Use
+// # Usage
 //
-// The voters call Known before a command is proposed, Apply for each entry of the
-// log, and WriteSnapshot and ReadSnapshot. Readers call Check for a state that came
-// from another node, NewView or View.Next, and then View.Place for a session,
-// View.Explain for operators, and Diff and PlanRebalance for the effect of a change.
+// Voters call Known before proposing a command and Apply for each log entry. They store the
+// state with WriteSnapshot and load it with ReadSnapshot.
 //
-// # Goroutines
+// Readers validate a state from another node with Check, and build a view with NewView or
+// View.Next. View.Place selects the node for a session, and View.Explain describes that
+// choice for operators. Diff shows the effect of a change, and PlanRebalance computes the
+// moves that even out the load.
 //
-// None, and no lock. States, Rings and Views never change once made, so any number
-// of goroutines may read them.
+// A change to the ring only affects where new sessions are placed. This package never moves
+// a session. Drains and rebalances are records in the state that the affected nodes carry
+// out.
 //
-// # Limits
+// # Determinism
 //
-// limits.go has them, with the defaults. A command beyond a limit is refused, with
-// a message that says what to do.
+// Every voter must compute the same state, so the package uses no clocks, random numbers,
+// floating-point arithmetic or map iteration order.
 //
-// # What it refuses to do
+// Commands are atomic. A command is rejected as a whole if it exceeds a limit in limits.go,
+// is meant for another cluster, or fails its precondition. Apply panics with a HaltError on
+// an unknown command, because a voter that skipped it would diverge from the other voters.
 //
-//   - Use clocks, randomness, floats or the order of maps: voters would differ.
-//   - Apply a part of a command. One that is out of range, for another cluster, or
-//     for a state that has changed is refused as a whole.
-//   - Skip a command that it does not know: Apply panics with HaltError, as the
-//     voter would have another ring than the rest.
-//   - Move sessions: a changed ring places new ones. Drains and rebalances are
-//     records that nodes act on.
+// # Concurrency
+//
+// The package has no goroutines or locks. States, Rings and Views are immutable and safe
+// for concurrent reads.
 package ring

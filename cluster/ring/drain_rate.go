@@ -2,17 +2,18 @@ package ring
 
 import clusterv1 "hawser/proto/cluster/v1"
 
-// MinDrainRate is the least that a drain without a rate moves, in sessions per
-// second: a node with few clients is empty at once.
+// MinDrainRate is the lower bound of the default drain rate, in sessions per second. It
+// lets a node with few clients drain quickly.
 const MinDrainRate = 50
 
-// DrainRate returns how many sessions a second a drain moves that began with so many:
-// the rate of the drain, else 2 % of them, at least MinDrainRate. So a drain without a
-// rate takes 50 s, whatever the size of the node. It changes no state: nodes use it,
-// and estimates of the time left.
+// DrainRate returns the rate of a drain, in sessions per second, given the number of
+// sessions when the drain started. If the drain specifies no rate, the result is 2% of the
+// sessions, but at least MinDrainRate. A default drain therefore takes about 50 seconds at
+// most, regardless of the node's size. Apply does not call DrainRate. It is used to pace
+// drains and to estimate their remaining time.
 func DrainRate(d *clusterv1.Drain, sessions int) int {
-	if told := d.GetRate(); told != 0 {
-		return int(told)
+	if configured := d.GetRate(); configured != 0 {
+		return int(configured)
 	}
 	return max(MinDrainRate, sessions/50)
 }

@@ -43,6 +43,6 @@ func Example() {
 	// version 3: n2, by owner
 	// n1 gives 86 permille of the ring to n3
 	// n2 gives 94 permille of the ring to n3
-	// It lives on n2, which is draining and will move it to n3.
-	// weight 20000: want 0 (takes no new session) to 10000; 100 is nominal
+	// The session is on n2, which is draining and will move it to n3.
+	// invalid weight 20000: must be between 0 (no new sessions) and 10000; the default is 100
 }

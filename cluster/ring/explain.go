@@ -8,38 +8,37 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// MaxCandidates is how many nodes an Explanation lists in the order of the
-// ring. Beyond it come only the home and the pinned node.
+// MaxCandidates is the number of nodes that an Explanation lists in ring order. The chosen
+// node, the pinned node and the home node are appended if they are not among those nodes.
 const MaxCandidates = 8
 
-// Explanation is all that is known about where a session belongs and why:
-// `hawser explain session` prints it, and the admin endpoint answers with it.
-// Numbers of 64 bits are hexadecimal text, as JSON readers round larger ones
-// than 2^53.
+// Explanation describes which node a session belongs to and why. The admin API returns it,
+// and `hawser explain session` prints it. 64-bit hashes are hexadecimal strings, because
+// many JSON parsers round integers above 2^53.
 type Explanation struct {
 	Tenant  string `json:"tenant"`
 	Session string `json:"session"`
-	Key     string `json:"key"`  // tenant/session
-	Hash    string `json:"hash"` // of the key
+	Key     string `json:"key"`  // The placement key, in the form tenant/session.
+	Hash    string `json:"hash"` // The hash of the key.
 
 	Version     uint64 `json:"ring_version"`
 	ModifyIndex uint64 `json:"modify_index"`
 	RingHash    string `json:"ring_hash"`
 	Frozen      bool   `json:"frozen"`
 
-	Point string `json:"point"`          // the one that decides about the hash
-	Owner string `json:"owner"`          // by the ring alone
-	Pin   string `json:"pin,omitempty"`  // the node that the key is pinned to
-	Node  string `json:"node"`           // the node that would get it now
-	Home  string `json:"home,omitempty"` // where it lives; empty when nowhere
+	Point string `json:"point"`          // The first ring point at or after the key's hash.
+	Owner string `json:"owner"`          // The node that owns the key on the ring, ignoring pins and load.
+	Pin   string `json:"pin,omitempty"`  // The node that the key is pinned to, if any.
+	Node  string `json:"node"`           // The node that would be chosen for the session now.
+	Home  string `json:"home,omitempty"` // The node that currently serves the session, if any.
 
 	Reason Reason `json:"reason"`
-	Why    string `json:"why"` // one sentence
+	Why    string `json:"why"` // A human-readable explanation of the placement.
 
-	Candidates []Candidate `json:"candidates"` // in the order in which they are asked
+	Candidates []Candidate `json:"candidates"` // The candidate nodes, in the order in which they are considered.
 }
 
-// Candidate is one node of an Explanation.
+// Candidate describes one node that was considered for a session.
 type Candidate struct {
 	Node           string `json:"node"`
 	Zone           string `json:"zone,omitempty"`
@@ -47,16 +46,17 @@ type Candidate struct {
 	Weight         uint32 `json:"weight"`
 	HealthPermille uint32 `json:"health_permille"`
 	Points         int    `json:"points"`
-	SharePPM       uint32 `json:"share_ppm"` // of the ring, in millionths
+	SharePPM       uint32 `json:"share_ppm"` // The node's share of the ring, in parts per million.
 	Sessions       int    `json:"sessions"`
-	Bound          uint64 `json:"bound,omitempty"`        // bounded load; 0 when loads are not known
-	MaxSessions    int    `json:"max_sessions,omitempty"` // hard limit; 0 is none
+	Bound          uint64 `json:"bound,omitempty"`        // The session count at which the node counts as full; 0 if loads are unknown.
+	MaxSessions    int    `json:"max_sessions,omitempty"` // The node's hard limit on sessions; 0 means no limit.
 	Chosen         bool   `json:"chosen"`
-	Verdict        string `json:"verdict"` // one sentence
+	Verdict        string `json:"verdict"` // A human-readable explanation of why the node was or was not chosen.
 }
 
-// Explain returns where a session belongs by this view, and why. home is the node that
-// serves it, "" when none does or it is unknown. load may be nil.
+// Explain describes which node a session belongs to in this view, and why. home is the node
+// that currently serves the session, or "" if there is no such node or it is unknown. load
+// may be nil.
 func (v *View) Explain(tenant, session string, load Load, home string) *Explanation {
 	hash := Key(tenant, session)
 	p := v.Place(tenant, session, load)
@@ -65,8 +65,8 @@ func (v *View) Explain(tenant, session string, load Load, home string) *Explanat
 		Version: p.Version, ModifyIndex: v.State.GetModifyIndex(), RingHash: hex(v.Ring.Hash()), Frozen: v.State.GetFrozen(),
 		Point: hex(p.Point), Owner: p.Owner, Pin: v.Pin(KeyText(tenant, session)), Node: p.Node, Home: home,
 	}
-	e.Reason, e.Why = v.why(p, home)
-	b := v.newBound(load)
+	e.Reason, e.Why = v.explainReason(p, home)
+	b := v.newLoadChecker(load)
 	for _, node := range v.candidates(hash, e) {
 		e.Candidates = append(e.Candidates, v.candidate(node, e, b))
 	}
@@ -75,41 +75,42 @@ func (v *View) Explain(tenant, session string, load Load, home string) *Explanat
 
 func hex(n uint64) string { return fmt.Sprintf("%016x", n) }
 
-// why is the reason and its sentence: of the home when the session lives
-// elsewhere than it would be placed, else of the placement.
-func (v *View) why(p Placement, home string) (Reason, string) {
+// explainReason returns the reason code and its description. If the session is on a node
+// that would not be chosen now, they explain its current location. Otherwise they explain
+// the placement.
+func (v *View) explainReason(p Placement, home string) (Reason, string) {
 	if home == "" || home == p.Node {
-		return p.Reason, p.sentence()
+		return p.Reason, p.describe()
 	}
 	n := v.Node(home)
 	switch {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && p.Node == "":
-		return ReasonDraining, fmt.Sprintf("It lives on %s, which is draining, and no node would take it.", home)
+		return ReasonDraining, fmt.Sprintf("The session is on %s, which is draining, but no other node can accept it.", home)
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING:
-		return ReasonDraining, fmt.Sprintf("It lives on %s, which is draining and will move it to %s.", home, p.Node)
+		return ReasonDraining, fmt.Sprintf("The session is on %s, which is draining and will move it to %s.", home, p.Node)
 	case !IsUp(n):
-		return ReasonLost, fmt.Sprintf("Its home %s is gone; when its client comes back it is placed on %s.", home, cmp.Or(p.Node, "no node, as none takes sessions"))
+		return ReasonLost, fmt.Sprintf("The session's home node %s is gone. When the client reconnects, the session will be placed on %s.", home, cmp.Or(p.Node, "the first node that accepts sessions again"))
 	}
-	return ReasonSticky, fmt.Sprintf("It lives on %s, which its client reached; by its key alone it would be on %s. A live session moves by a drain, a rebalance or its client.", home, cmp.Or(p.Node, "no node"))
+	return ReasonSticky, fmt.Sprintf("The session is on %s because its client connected to that node. The ring assigns its key to %s. A live session moves only during a drain or rebalance, or when its client reconnects.", home, cmp.Or(p.Node, "no node"))
 }
 
-// sentence is why a new session would be placed so.
-func (p Placement) sentence() string {
+// describe explains the placement of a new session in human-readable form.
+func (p Placement) describe() string {
 	switch p.Reason {
 	case ReasonPin:
-		return fmt.Sprintf("The key is pinned to %s; the ring was not asked.", p.Node)
+		return fmt.Sprintf("The key is pinned to %s, which overrides the ring.", p.Node)
 	case ReasonOwner:
-		return fmt.Sprintf("%s has the first point at or after the key and is not full.", p.Node)
+		return fmt.Sprintf("%s has the first point at or after the key's hash and is not full.", p.Node)
 	case ReasonBoundedLoad:
-		return fmt.Sprintf("The owner %s is full; %s is the next node of the ring that is not.", p.Owner, p.Node)
+		return fmt.Sprintf("The owner %s is full, so the session goes to %s, the next node on the ring with spare capacity.", p.Owner, p.Node)
 	case ReasonAllFull:
-		return fmt.Sprintf("Every node is full, so the owner %s is to judge.", p.Owner)
+		return fmt.Sprintf("Every node is full, so the session goes to the owner %s, which may reject it.", p.Owner)
 	}
-	return "No node takes sessions: none is active with a weight and a health above 0."
+	return "No node accepts sessions, because no active node has both weight and health above 0."
 }
 
-// candidates is the first nodes of the ring after hash, then the pinned node
-// and the home if they are not among them.
+// candidates returns the first nodes on the ring after hash, followed by the chosen, pinned
+// and home nodes if they are not already listed.
 func (v *View) candidates(hash uint64, e *Explanation) []string {
 	nodes := v.Ring.Owners(hash, MaxCandidates)
 	for _, extra := range []string{e.Node, e.Pin, e.Home} {
@@ -120,7 +121,7 @@ func (v *View) candidates(hash uint64, e *Explanation) []string {
 	return nodes
 }
 
-func (v *View) candidate(node string, e *Explanation, b *bound) Candidate {
+func (v *View) candidate(node string, e *Explanation, b *loadChecker) Candidate {
 	n := v.Node(node)
 	c := Candidate{
 		Node: node, Zone: n.GetZone(), State: StateName(n.GetState()), Weight: n.GetWeight(), HealthPermille: n.GetHealthPermille(),
@@ -135,46 +136,47 @@ func (v *View) candidate(node string, e *Explanation, b *bound) Candidate {
 			c.Bound = b.limit(node)
 		}
 	}
-	c.Verdict = v.verdict(c, e, b)
+	c.Verdict = v.describeCandidate(c, e, b)
 	return c
 }
 
-// verdict is the sentence of one candidate.
-func (v *View) verdict(c Candidate, e *Explanation, b *bound) string {
+// describeCandidate explains why a candidate was or was not chosen.
+func (v *View) describeCandidate(c Candidate, e *Explanation, b *loadChecker) string {
 	n := v.Node(c.Node)
 	switch {
 	case n == nil:
-		return "It is not a member."
+		return "Not a member of the cluster."
 	case c.Chosen && e.Pin == c.Node:
-		return "Chosen: the key is pinned to it."
+		return "Chosen: the key is pinned to this node."
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE:
-		return fmt.Sprintf("Out of the ring: it is %s.", c.State)
+		return fmt.Sprintf("Not in the ring: the node's state is %s.", c.State)
 	case c.Weight == 0:
-		return "Out of the ring: its weight is 0."
+		return "Not in the ring: the node's weight is 0."
 	case c.HealthPermille == 0:
-		return "Out of the ring: its health is 0."
+		return "Not in the ring: the node's health is 0."
 	}
-	switch full := b.judge(c.Node); {
+	switch full := b.classify(c.Node); {
 	case full == overMax:
-		return chosenOr(c, fmt.Sprintf("Full: it has %d of at most %d sessions.", c.Sessions, c.MaxSessions))
+		return prefixIfChosen(c, fmt.Sprintf("Full: the node has %d sessions, and its limit is %d.", c.Sessions, c.MaxSessions))
 	case full == overBound:
-		return chosenOr(c, fmt.Sprintf("Full: its %d sessions reach its bound of %d, %d percent of its weighted share.", c.Sessions, c.Bound, boundedPercent(v.State)))
+		return prefixIfChosen(c, fmt.Sprintf("Full: with %d sessions, the node has reached its load bound of %d (%d percent of its weighted share).", c.Sessions, c.Bound, boundedPercent(v.State)))
 	case c.Chosen && c.Node == e.Owner:
-		return "Chosen: it has the first point at or after the key."
+		return "Chosen: this node has the first point at or after the key's hash."
 	case c.Chosen:
-		return "Chosen: the first after the owner that is not full."
+		return "Chosen: this is the first node after the owner that is not full."
 	}
-	return "Possible: it comes later on the ring."
+	return "Eligible, but not the first choice for this key."
 }
 
-func chosenOr(c Candidate, sentence string) string {
+func prefixIfChosen(c Candidate, sentence string) string {
 	if c.Chosen {
-		return "Chosen all the same, as no node is better. " + sentence
+		return "Chosen because no better node is available. " + sentence
 	}
 	return sentence
 }
 
-// StateName is how people write a state: active, draining, down…
+// StateName returns the lowercase display name of a node state, such as "active" or
+// "draining".
 func StateName(s clusterv1.NodeState) string {
 	switch s {
 	case clusterv1.NodeState_NODE_STATE_JOINING:

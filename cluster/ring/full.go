@@ -1,11 +1,11 @@
 package ring
 
-// Full reports whether a node takes no new session: it is above its bounded
-// load or at its hard limit, or it has no points at all. Place then looks
-// further along the ring. load may be nil: then only the points count.
+// Full reports whether a node cannot accept a new session because it has reached its load
+// bound or hard limit, or is not in the ring. Place skips such nodes. If load is nil, only
+// nodes that are not in the ring are full.
 func (v *View) Full(node string, load Load) bool {
 	if !Placeable(v.Node(node)) {
 		return true
 	}
-	return v.newBound(load).judge(node) != notFull
+	return v.newLoadChecker(load).classify(node) != notFull
 }

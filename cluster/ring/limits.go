@@ -1,15 +1,14 @@
 package ring
 
-// CommandSet is the highest command set that this program understands. A
-// release that adds a command, or changes what one does, raises it.
+// CommandSet is the highest command set that this version supports. It must be incremented
+// by any release that adds a command or changes a command's behavior.
 //
-//	1  all of the first release
-//	2  SetTicketKeys
+//	1 all commands of the first release
+//	2 SetTicketKeys
 const CommandSet = 2
 
-// Limits of values in the state. They are part of the log's meaning: two
-// programs that differ in one would not agree. So a change of one needs a new
-// command set.
+// Limits on the values in the state. They determine which log entries are accepted, so
+// voters with different limits would diverge. Changing a limit requires a new command set.
 const (
 	MaxWeight       = 10_000
 	NominalWeight   = 100
@@ -17,35 +16,34 @@ const (
 
 	MaxNodes      = 10_000
 	MaxPins       = 65_536
-	MaxJoinTokens = 1024 // expired ones are forgotten first
+	MaxJoinTokens = 1024 // expired tokens are discarded before the limit is checked
 	MaxTransfers  = 20_000
-	MaxAnswers    = 1024 // of commands with an idempotency key; the oldest is forgotten
+	MaxAnswers    = 1024 // results cached by idempotency key; the oldest is evicted first
 	MaxTicketKeys = 8
 
 	MaxPointsPerWeight100 = 10_000
-	MaxPointsLimit        = 4_000_000 // for RingConfig.max_points: 96 MB on every node
+	MaxPointsLimit        = 4_000_000 // upper limit of RingConfig.max_points; uses 96 MB on every node
 	MinBoundedLoadPercent = 101
 	MaxBoundedLoadPercent = 1000
 	MaxRate               = 1_000_000 // sessions per second
 
-	MaxKeyBytes            = 256 // of a pin: tenant 64, slash, session
+	MaxKeyBytes            = 256 // length of a pin key (tenant/session)
 	MaxURLBytes            = 512
-	MaxAddrBytes           = 320 // a name of 253 bytes, colon, port, and room for a zone
-	MaxTextBytes           = 256 // zone, program, reason
+	MaxAddrBytes           = 320 // a 253-byte host name, a port and an IPv6 zone
+	MaxTextBytes           = 256 // applies to zone, program and reason
 	MaxIdempotencyKeyBytes = 64
 	JoinTokenHashBytes     = 32 // SHA-256
 	MaxWrappedKeyBytes     = 256
 )
 
-// Defaults of RingConfig, taken for a value of 0. As with limits, a change
-// needs a new command set.
+// Defaults for zero values in RingConfig. Changing a default requires a new command set.
 const (
 	DefaultPointsPerWeight100 = 160
 	DefaultMaxPoints          = 1_000_000
 	DefaultBoundedLoadPercent = 125
 )
 
-// Defaults of HealthPolicy, taken for a value of 0.
+// Defaults for zero values in HealthPolicy.
 const (
 	DefaultSuspectAfter     = 3
 	DefaultHeartbeatMS      = 1000

@@ -7,8 +7,8 @@ import (
 	"hawser/proto/names"
 )
 
-// outcome is how a command ends, before it is known at which version. Its text
-// is for people; no decision hangs on it, so releases may word it better.
+// outcome is the result of a command before the state's version is attached. The message is
+// only for display. No decision depends on it, so its wording may differ between releases.
 type outcome struct {
 	code    clusterv1.Code
 	message string
@@ -17,7 +17,7 @@ type outcome struct {
 // done is the only outcome that changes the state.
 var done = outcome{code: clusterv1.Code_CODE_OK}
 
-// unchanged is a command that asks for what is so already.
+// unchanged is the outcome of a command whose effect is already in place.
 var unchanged = outcome{code: clusterv1.Code_CODE_UNCHANGED}
 
 func (o outcome) ok() bool { return o.code == clusterv1.Code_CODE_OK }
@@ -26,7 +26,8 @@ func (o outcome) result(s *clusterv1.State) *clusterv1.Result {
 	return &clusterv1.Result{Code: o.code, Message: o.message, ModifyIndex: s.GetModifyIndex(), Version: s.GetVersion()}
 }
 
-// IsDone reports whether a command did what it asks for, or found it done.
+// IsDone reports whether a command succeeded, including the case where there was nothing to
+// change.
 func IsDone(r *clusterv1.Result) bool { return r.GetCode() <= clusterv1.Code_CODE_UNCHANGED }
 
 func invalid(format string, args ...any) outcome {
@@ -49,10 +50,10 @@ func unsupported(format string, args ...any) outcome {
 	return outcome{clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf(format, args...)}
 }
 
-// noNode is the outcome of all commands that name a node in vain.
-func noNode(id string) outcome {
-	return notFound("there is no node %s: list the nodes for the ids there are", quote(id))
+// nodeNotFound returns the outcome of a command that refers to an unknown node.
+func nodeNotFound(id string) outcome {
+	return notFound("node %s not found; list the cluster's nodes to see the valid IDs", quote(id))
 }
 
-// quote makes text of a caller safe to print.
+// quote truncates and quotes untrusted text so that it is safe to print.
 func quote(s string) string { return fmt.Sprintf("%q", names.Clip(s)) }

@@ -1,7 +1,8 @@
 package ring
 
-// Percent is a node's part of new sessions as load balancers want it: its points, in
-// percent of those of the node with the most. A node with any points has 1 at least.
+// Percent returns a node's weight for a load balancer: its number of points as a percentage
+// of the highest number of points of any node. The result is at least 1 for a node that has
+// any points.
 func (r *Ring) Percent(id string) int {
 	points, most := r.Points(id), 0
 	for _, other := range r.Nodes() {

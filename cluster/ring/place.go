@@ -6,65 +6,69 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Key is where a session stands on the ring: XXH64, seed 0, of
-// "tenant/session". A balancer in front that hashes a header with this text
-// agrees with the ring key by key.
+// Key returns a session's position on the ring, which is the XXH64 hash (seed 0) of
+// "tenant/session". A load balancer that hashes a header with the same text computes the
+// same position.
 func Key(tenant, session string) uint64 {
-	var room [128]byte // on the stack; a longer key goes to the heap
+	var room [128]byte // avoids a heap allocation unless the key is longer
 	text := append(append(append(room[:0], tenant...), '/'), session...)
 	return xxhash.Sum64(text)
 }
 
-// KeyText is the text that Key hashes, and the key of a Pin.
+// KeyText returns the text that Key hashes. Pins use the same text as their key.
 func KeyText(tenant, session string) string { return tenant + "/" + session }
 
-// Load returns how many sessions a node has, and how many it takes at most (0: no
-// limit). It is called for placeable nodes; unknown ones are (0, 0). Its numbers may be
-// some seconds old.
+// Load is a function that returns a node's session count and session limit (0 means no
+// limit). It is called for placeable nodes and returns (0, 0) for an unknown node. The
+// counts may be a few seconds old.
 type Load func(node string) (sessions, max int)
 
-// Reason is why a session is placed where it is.
+// Reason identifies why a session is placed on a node.
 type Reason string
 
-// The reasons of Place, and those that Explain adds for a session that lives.
+// Placement reasons. Only Explain returns the last three, which apply to existing sessions.
 const (
-	// ReasonPin: an operator pinned this key.
+	// ReasonPin means that an operator pinned the key to the node.
 	ReasonPin Reason = "pin"
-	// ReasonOwner: the first point at or after the key.
+	// ReasonOwner means that the node has the first point at or after the key's hash.
 	ReasonOwner Reason = "owner"
-	// ReasonBoundedLoad: the owner is full, so it is the next node that is not.
+	// ReasonBoundedLoad means that the owner is full and the next node with spare capacity
+	// was chosen.
 	ReasonBoundedLoad Reason = "bounded_load"
-	// ReasonAllFull: every node is full, so the owner is to judge.
+	// ReasonAllFull means that every node is full. The session goes to the owner, which may
+	// reject it.
 	ReasonAllFull Reason = "all_full"
-	// ReasonEmpty: no node takes sessions. Node is "".
+	// ReasonEmpty means that no node accepts sessions. Node is "".
 	ReasonEmpty Reason = "empty"
-	// ReasonSticky: it lives on a node that would not get it today. Live
-	// sessions move by drain or rebalance only.
+	// ReasonSticky means that the session is on a node that would not be chosen now. The
+	// cluster moves live sessions only during a drain or rebalance.
 	ReasonSticky Reason = "sticky"
-	// ReasonDraining: its home is draining and will move it.
+	// ReasonDraining means that the session's home node is draining and will move the
+	// session.
 	ReasonDraining Reason = "draining"
-	// ReasonLost: its home is gone; it is placed when its client is back.
+	// ReasonLost means that the session's home node is gone. The session is placed again
+	// when its client reconnects.
 	ReasonLost Reason = "lost"
 )
 
-// Placement is the answer to where a session belongs.
+// Placement is the result of choosing a node for a session.
 type Placement struct {
-	Node       string // "" when the ring is empty and no pin holds
+	Node       string // the chosen node; "" if the ring is empty and no pin applies
 	Reason     Reason
-	Owner      string   // by the ring alone
-	Point      uint64   // hash of the point that decided
+	Owner      string   // the key's owner on the ring, ignoring pins and load
+	Point      uint64   // hash of the first point at or after the key
 	Version    uint64   // ring version
-	Candidates []string // the nodes that were tried, in order; Node is the last unless all were full
+	Candidates []string // the nodes that were considered, in order
 }
 
-// BoundedLoadFloor is how many sessions a node may have whatever its share:
-// with a handful of sessions in the cluster a quarter above the share is one
-// or two, and nearly every key would be diverted.
+// BoundedLoadFloor is the lowest possible load bound, in sessions. Without it, a cluster
+// with only a few sessions would have bounds of one or two sessions, and most keys would be
+// diverted from their owners.
 const BoundedLoadFloor = 64
 
-// Place returns where a session belongs: its pin if the pinned node is up, else the
-// owner, else, while the owner is full, the next node of the ring that is not. load may
-// be nil: then no node is full.
+// Place chooses the node for a session. A pin takes precedence if the pinned node is
+// available. Otherwise Place chooses the key's owner or, if the owner is full, the next
+// node on the ring that is not full. If load is nil, no node is considered full.
 func (v *View) Place(tenant, session string, load Load) Placement {
 	hash := Key(tenant, session)
 	p := Placement{Reason: ReasonEmpty, Point: v.Ring.pointAt(hash), Version: v.State.GetVersion()}
@@ -81,15 +85,16 @@ func (v *View) Place(tenant, session string, load Load) Placement {
 		p.Candidates = []string{p.Owner}
 		return p
 	}
-	v.bound(&p, hash, load)
+	v.applyLoadBound(&p, hash, load)
 	return p
 }
 
-// Pinned returns the node that a session is pinned to, if that node can take it, else
-// "". Its weight does not matter, as an operator ordered the pin.
+// Pinned returns the node that a session is pinned to, or "" if there is no pin or the node
+// is inactive or has health 0. The node's weight is ignored, because a pin is an explicit
+// operator decision.
 func (v *View) Pinned(tenant, session string) string {
 	if len(v.State.GetPins()) == 0 {
-		return "" // saves making the key
+		return "" // avoid allocating the key
 	}
 	n := v.Node(v.Pin(KeyText(tenant, session)))
 	if n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetHealthPermille() == 0 {
@@ -98,17 +103,16 @@ func (v *View) Pinned(tenant, session string) string {
 	return n.GetId()
 }
 
-// bound moves p on from a full owner. A hard limit weighs more than the
-// bounded load: when no node is below both, the first below its hard limit
-// gets the session.
-func (v *View) bound(p *Placement, hash uint64, load Load) {
-	b := v.newBound(load)
+// applyLoadBound updates p to skip full nodes. Hard limits take priority over load bounds.
+// If no node is below both, the first node below its hard limit gets the session.
+func (v *View) applyLoadBound(p *Placement, hash uint64, load Load) {
+	b := v.newLoadChecker(load)
 	soft := ""
 	for node := range v.Ring.Walk(hash) {
 		p.Candidates = append(p.Candidates, node)
-		full := b.judge(node)
+		full := b.classify(node)
 		if full == notFull {
-			p.settle(node)
+			p.choose(node)
 			return
 		}
 		if full == overBound && soft == "" {
@@ -116,41 +120,41 @@ func (v *View) bound(p *Placement, hash uint64, load Load) {
 		}
 	}
 	if soft != "" {
-		p.settle(soft)
+		p.choose(soft)
 		return
 	}
 	p.Reason = ReasonAllFull
 }
 
-func (p *Placement) settle(node string) {
+func (p *Placement) choose(node string) {
 	p.Node = node
 	if node != p.Owner {
 		p.Reason = ReasonBoundedLoad
 	}
 }
 
-// fullness is how full a node is.
+// fullness classifies a node's load.
 type fullness int
 
 const (
 	notFull   fullness = iota
-	overBound          // above its bounded load
+	overBound          // at or above its load bound
 	overMax            // at its hard limit
 )
 
-// bound judges nodes. The sum over all nodes is made when it is first needed,
-// which at few sessions and no limit it never is.
-type bound struct {
+// loadChecker determines whether nodes are full. It computes the cluster's session total
+// lazily, because nodes below BoundedLoadFloor do not need it.
+type loadChecker struct {
 	view     *View
 	load     Load
-	sessions uint64 // of all placeable nodes
+	sessions uint64 // total across all placeable nodes
 	summed   bool
 }
 
-func (v *View) newBound(load Load) *bound { return &bound{view: v, load: load} }
+func (v *View) newLoadChecker(load Load) *loadChecker { return &loadChecker{view: v, load: load} }
 
-// judge returns how full a node is; without loads none is.
-func (b *bound) judge(node string) fullness {
+// classify returns the fullness of a node. If no loads are available, it returns notFull.
+func (b *loadChecker) classify(node string) fullness {
 	if b.load == nil {
 		return notFull
 	}
@@ -165,30 +169,30 @@ func (b *bound) judge(node string) fullness {
 	return notFull
 }
 
-// hardLimit returns the smaller limit of the node's own report and its record; 0 is
-// none.
-func hardLimit(said int, n *clusterv1.Node) int {
+// hardLimit returns the lower of the session limit that a node reported and the limit in
+// its record. Zero means no limit.
+func hardLimit(reported int, n *clusterv1.Node) int {
 	recorded := int(n.GetMaxSessions())
-	if said <= 0 || recorded > 0 && recorded < said {
+	if reported <= 0 || recorded > 0 && recorded < reported {
 		return recorded
 	}
-	return said
+	return reported
 }
 
-// limit is the bounded load of a node, rounded up: with one session more in
-// the cluster, percent of the share that its weight gives it.
-func (b *bound) limit(node string) uint64 {
-	b.sum()
+// limit returns a node's load bound, rounded up. The bound is bounded_load_percent of the
+// node's weighted share of all sessions, including the session being placed.
+func (b *loadChecker) limit(node string) uint64 {
+	b.sumSessions()
 	n := b.view.Node(node)
 	percent := uint64(boundedPercent(b.view.State))
 	if b.view.total == 0 {
 		return BoundedLoadFloor
 	}
-	limit := ceilMulDiv((b.sessions+1)*percent, effective(n), 100*b.view.total)
+	limit := ceilMulDiv((b.sessions+1)*percent, effectiveWeight(n), 100*b.view.total)
 	return max(BoundedLoadFloor, limit)
 }
 
-func (b *bound) sum() {
+func (b *loadChecker) sumSessions() {
 	if b.summed {
 		return
 	}

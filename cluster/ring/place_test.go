@@ -175,7 +175,7 @@ func TestExplain(t *testing.T) {
 	}{
 		{"nowhere", nil, "", "n1", ReasonOwner, "first point"},
 		{"at home", nil, "n1", "n1", ReasonOwner, "first point"},
-		{"elsewhere", nil, second, "n1", ReasonSticky, "A live session moves by a drain, a rebalance or its client"},
+		{"elsewhere", nil, second, "n1", ReasonSticky, "A live session moves only during a drain or rebalance, or when its client reconnects"},
 		{"owner full", busy, second, second, ReasonBoundedLoad, "The owner n1 is full"},
 		{"home is gone", nil, "n9", "n1", ReasonLost, "n9 is gone"},
 	} {
@@ -203,7 +203,7 @@ func TestExplain(t *testing.T) {
 	if e.Reason != ReasonDraining || !strings.Contains(e.Why, "will move it to "+second) {
 		t.Errorf("got %+v, want it draining to %s", e, second)
 	}
-	if last := e.Candidates[len(e.Candidates)-1]; last.Node != "n1" || last.State != "draining" || !strings.Contains(last.Verdict, "Out of the ring") {
+	if last := e.Candidates[len(e.Candidates)-1]; last.Node != "n1" || last.State != "draining" || !strings.Contains(last.Verdict, "Not in the ring") {
 		t.Errorf("got %+v, want the home among the candidates", last)
 	}
 }

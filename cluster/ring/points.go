@@ -13,38 +13,40 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Ring is the sorted points of all nodes that take sessions. It never changes;
-// any number of goroutines may read it.
+// Ring holds the sorted hash points of all nodes that accept sessions. It is immutable and
+// safe for concurrent use.
 type Ring struct {
 	points []point
-	nodes  []string // sorted; point.node counts in it
-	counts []int    // points of each node
-	shares []uint64 // hashes of each node, see Share
+	nodes  []string // sorted node IDs, indexed by point.node
+	counts []int    // number of points per node
+	shares []uint64 // number of hashes per node; see Share
 	hash   uint64
 
-	// first[h>>shift] is the first point whose hash is not below all hashes
-	// with these top bits. Points are spread evenly, so a search that starts
-	// there ends after one or two, at any number of nodes.
+	// first is a lookup table indexed by the top bits of a hash. first[h>>shift] is the
+	// index of the first point whose top bits are not less than those of h. Points are
+	// evenly distributed, so a search from there takes one or two steps for any number of
+	// nodes.
 	first []uint32
 	shift uint
 }
 
-// point is one place on the ring. 16 bytes with its padding; the index adds 4 to 8.
+// point is a position on the ring. It uses 16 bytes including padding, plus 4 to 8 bytes in
+// the lookup table.
 type point struct {
 	hash uint64
 	node uint32
 }
 
-// slot is what makes the points of one node.
+// slot holds the inputs that determine one node's points.
 type slot struct {
 	node   string
 	points int
 }
 
-// PointsOf is how many points a node of this weight and health has: 0 exactly
-// when one of them is 0, else round(per100 × weight/100 × health/1000) and at
-// least 1, so that a small weight is not silently none. Integers only: the
-// product of the three limits is below 2^37.
+// PointsOf returns the number of points for a node with the given weight and health, which
+// is round(per100 × weight/100 × health/1000). The result is at least 1 unless an argument
+// is 0, so a small weight never rounds down to no points. The product cannot overflow,
+// because the limits keep it below 2^37.
 func PointsOf(per100, weight, healthPermille uint32) int {
 	product := uint64(per100) * uint64(weight) * uint64(healthPermille)
 	if product == 0 {
@@ -54,14 +56,14 @@ func PointsOf(per100, weight, healthPermille uint32) int {
 	return int(max(1, (product+whole/2)/whole))
 }
 
-// Placeable reports whether n takes new sessions: it is ACTIVE, and neither
-// its weight nor its health is 0.
+// Placeable reports whether n accepts new sessions, meaning that it is active and has
+// nonzero weight and health.
 func Placeable(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetWeight() > 0 && n.GetHealthPermille() > 0
 }
 
-// layout is what the ring is made of: nothing else in the state can change a
-// point.
+// layout returns the slots of all placeable nodes in s. The ring depends on nothing else in
+// the state.
 func layout(s *clusterv1.State) []slot {
 	var slots []slot
 	for _, n := range s.GetNodes() {
@@ -76,7 +78,7 @@ func perWeight(s *clusterv1.State) uint32 {
 	return cmp.Or(s.GetConfig().GetPointsPerWeight_100(), DefaultPointsPerWeight100)
 }
 
-// newRing places the points of slots, which are sorted by node.
+// newRing builds a ring from slots, which must be sorted by node ID.
 func newRing(slots []slot) *Ring {
 	total := 0
 	for _, s := range slots {
@@ -89,15 +91,14 @@ func newRing(slots []slot) *Ring {
 	}
 	slices.SortFunc(r.points, comparePoints)
 	r.buildIndex()
-	r.measure()
+	r.computeShares()
 	r.hash = r.digest()
 	return r
 }
 
-// appendPoints adds XXH64("<node>_<i>") for each i, as the ring_hash policies of Envoy
-// and gRPC do for hash_key <node>. The first points of a node are the same at any
-// weight, so that a change adds or removes its own last ones and leaves other nodes'
-// points alone.
+// appendPoints appends the points of a slot. Point i is XXH64("<node>_<i>"), which matches
+// the ring_hash policies of Envoy and gRPC with the node ID as hash_key. A weight change
+// only adds or removes the node's last points and does not affect other nodes.
 func appendPoints(points []point, s slot, node uint32) []point {
 	name := append([]byte(s.node), '_')
 	prefix := len(name)
@@ -108,13 +109,13 @@ func appendPoints(points []point, s slot, node uint32) []point {
 	return points
 }
 
-// comparePoints orders by hash. Of equal ones the lower node id comes first
-// and owns what leads there; Envoy and gRPC leave that case to their sort.
+// comparePoints orders points by hash. If two hashes collide, the lower node ID sorts first
+// and owns the arc. Envoy and gRPC do not define the order in that case.
 func comparePoints(a, b point) int {
 	return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.node, b.node))
 }
 
-// buildIndex makes one or two entries for each point, 4 bytes each.
+// buildIndex builds the lookup table, which has one or two 4-byte entries per point.
 func (r *Ring) buildIndex() {
 	width := bits.Len(uint(len(r.points)))
 	r.shift = 64 - uint(width)
@@ -128,36 +129,36 @@ func (r *Ring) buildIndex() {
 	}
 }
 
-// measure adds up what each node owns: a point owns the hashes above its
-// predecessor's up to its own.
-func (r *Ring) measure() {
+// computeShares counts the hashes that each node owns. A point owns the hashes after the
+// previous point, up to and including its own hash.
+func (r *Ring) computeShares() {
 	r.shares = make([]uint64, len(r.nodes))
 	if len(r.nodes) == 1 {
 		r.shares[0] = wholeRing
 		return
 	}
 	for i, p := range r.points {
-		r.shares[p.node] += p.hash - r.points[r.before(i)].hash
+		r.shares[p.node] += p.hash - r.points[r.previousIndex(i)].hash
 	}
 }
 
-func (r *Ring) before(i int) int { return (i + len(r.points) - 1) % len(r.points) }
+func (r *Ring) previousIndex(i int) int { return (i + len(r.points) - 1) % len(r.points) }
 
-// digest is the XXH64 of the sorted points: each as 8 bytes big endian, then
-// the node id.
+// digest returns the XXH64 hash of the sorted points. Each point is encoded as its 8-byte
+// big-endian hash followed by the node ID.
 func (r *Ring) digest() uint64 {
 	d := xxhash.New()
 	var record []byte
 	for _, p := range r.points {
 		record = binary.BigEndian.AppendUint64(record[:0], p.hash)
 		record = append(record, r.nodes[p.node]...)
-		_, _ = d.Write(record) // a digest takes everything
+		_, _ = d.Write(record) // writing to a hash never fails
 	}
 	return d.Sum64()
 }
 
-// Owner is the node of the first point at or after hash, wrapping around. ok
-// is false when the ring is empty.
+// Owner returns the node that has the first point at or after hash, wrapping around at the
+// end of the ring. ok is false if the ring is empty.
 func (r *Ring) Owner(hash uint64) (node string, ok bool) {
 	if len(r.points) == 0 {
 		return "", false
@@ -165,8 +166,7 @@ func (r *Ring) Owner(hash uint64) (node string, ok bool) {
 	return r.nodes[r.points[r.search(hash)].node], true
 }
 
-// search is the index of the first point at or after hash. The ring is not
-// empty.
+// search returns the index of the first point at or after hash. The ring must not be empty.
 func (r *Ring) search(hash uint64) int {
 	i := int(r.first[hash>>r.shift])
 	for i < len(r.points) && r.points[i].hash < hash {
@@ -178,8 +178,8 @@ func (r *Ring) search(hash uint64) int {
 	return i
 }
 
-// Walk yields each node once, in the order in which its first point comes after hash:
-// the owner, then the owner if that one were missing, and so on.
+// Walk yields each node once, in ring order starting at hash. The first node is the owner.
+// Each later node would be the owner if all earlier nodes were removed.
 func (r *Ring) Walk(hash uint64) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if len(r.points) == 0 {
@@ -200,7 +200,8 @@ func (r *Ring) Walk(hash uint64) iter.Seq[string] {
 	}
 }
 
-// Owners is the first n nodes of Walk, or all when there are fewer.
+// Owners returns the first n nodes that Walk yields, or all nodes if there are fewer than
+// n.
 func (r *Ring) Owners(hash uint64, n int) []string {
 	var owners []string
 	for node := range r.Walk(hash) {
@@ -212,18 +213,20 @@ func (r *Ring) Owners(hash uint64, n int) []string {
 	return owners
 }
 
-// Hash names the ring: nodes with the same Hash place every key alike.
+// Hash returns a fingerprint of the ring. Rings with the same fingerprint assign every key
+// to the same owner.
 func (r *Ring) Hash() uint64 { return r.hash }
 
-// Len is how many points there are.
+// Len returns the number of points in the ring.
 func (r *Ring) Len() int { return len(r.points) }
 
-// Nodes returns the nodes with points, sorted. The caller must not change it.
+// Nodes returns the sorted IDs of the nodes in the ring. The caller must not modify the
+// slice.
 func (r *Ring) Nodes() []string { return r.nodes }
 
-// Points is how many points a node has; 0 for a node that is not in the ring.
-// It is also the node's weight for a balancer with the same ring: see
-// cluster/DESIGN.md.
+// Points returns a node's number of points, or 0 if the node is not in the ring. A load
+// balancer that mirrors the ring must use this number as the node's weight (see
+// cluster/DESIGN.md).
 func (r *Ring) Points(node string) int {
 	if i, found := slices.BinarySearch(r.nodes, node); found {
 		return r.counts[i]
@@ -231,9 +234,9 @@ func (r *Ring) Points(node string) int {
 	return 0
 }
 
-// Share is how many of the 2^64 hashes a node owns. The only node of a ring
-// owns all, which is one more than the type holds: it gets 2^64-1. 0 for a
-// node that is not in the ring. See Permille.
+// Share returns how many of the 2^64 hashes a node owns, or 0 if the node is not in the
+// ring. For the only node in a ring it returns 2^64-1, because 2^64 does not fit in a
+// uint64. Permille and PPM convert a share to a fraction.
 func (r *Ring) Share(node string) uint64 {
 	if i, found := slices.BinarySearch(r.nodes, node); found {
 		return r.shares[i]
@@ -241,8 +244,7 @@ func (r *Ring) Share(node string) uint64 {
 	return 0
 }
 
-// pointAt is the hash of the point that decides about hash; 0 when the ring is
-// empty.
+// pointAt returns the hash of the first point at or after hash, or 0 if the ring is empty.
 func (r *Ring) pointAt(hash uint64) uint64 {
 	if len(r.points) == 0 {
 		return 0
@@ -250,17 +252,17 @@ func (r *Ring) pointAt(hash uint64) uint64 {
 	return r.points[r.search(hash)].hash
 }
 
-// wholeRing stands for 2^64.
+// wholeRing is the share that represents all 2^64 hashes.
 const wholeRing = 1<<64 - 1
 
-// Permille is a share in thousandths of the ring, rounded.
-func Permille(share uint64) uint32 { return parts(share, 1000) }
+// Permille converts a share to thousandths of the ring, rounded to the nearest integer.
+func Permille(share uint64) uint32 { return scaleShare(share, 1000) }
 
-// PPM is a share in millionths of the ring, rounded.
-func PPM(share uint64) uint32 { return parts(share, 1_000_000) }
+// PPM converts a share to millionths of the ring, rounded to the nearest integer.
+func PPM(share uint64) uint32 { return scaleShare(share, 1_000_000) }
 
-// parts is share × whole / 2^64, rounded, in 128 bits.
-func parts(share, whole uint64) uint32 {
+// scaleShare returns share × whole / 2^64, rounded to the nearest integer.
+func scaleShare(share, whole uint64) uint32 {
 	high, low := bits.Mul64(share, whole)
 	return uint32(high + low>>63)
 }

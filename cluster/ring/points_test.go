@@ -164,7 +164,7 @@ func TestPointsOfEqualHash(t *testing.T) {
 	r := &Ring{points: []point{{9, 1}, {5, 2}, {5, 0}, {5, 1}}, nodes: []string{"a", "b", "c"}}
 	slices.SortFunc(r.points, comparePoints)
 	r.buildIndex()
-	r.measure()
+	r.computeShares()
 	for hash, want := range map[uint64]string{5: "a", 4: "a", 6: "b", 10: "a"} {
 		if got, _ := r.Owner(hash); got != want {
 			t.Errorf("owner of %d: got %s, want %s", hash, got, want)

@@ -8,77 +8,77 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TolerancePermille is how far from its weighted share a node may be after a
-// rebalance: 5 %.
+// TolerancePermille is the maximum deviation (5%) of a node's session count from its
+// weighted share after a rebalance.
 const TolerancePermille = 50
 
-// extraPermille is how many more sessions than the fewest possible a plan may
-// move to end closer to the shares: 5 %. Ending exactly at the tolerance would
-// leave it with the next few connects.
+// extraPermille allows a plan to make 5% more moves than the minimum in order to get closer
+// to the ideal shares. A plan that stopped exactly at the tolerance would be out of balance
+// again after a few new connections.
 const extraPermille = 50
 
-// PlanRebalance returns how many sessions each node gives to which other node, so that
-// every active node ends within TolerancePermille of its share of weight × health. It
-// moves at most 5 % more sessions than that needs. Where 5 % is less than one session,
-// the whole numbers around the share will do. nil means that there is nothing to move.
+// PlanRebalance returns the transfers that bring every active node within TolerancePermille
+// of its share, which is proportional to weight × health. The plan makes at most 5% more
+// moves than necessary. If the tolerance is less than one session, the share may be rounded
+// up or down. The result is nil if no sessions need to move.
 //
-// Nodes that are draining, down or unknown take no part; an active node of weight 0
-// gives all it has. sessions are counts by node, the same that Load has.
+// sessions maps node IDs to session counts. Nodes that are draining, down or unknown are
+// ignored. An active node with weight 0 gives up all of its sessions.
 func PlanRebalance(v *View, sessions map[string]int) []*clusterv1.Transfer {
 	p := newPlan(v, sessions)
 	if p.weights == 0 {
 		return nil
 	}
-	fewest := p.moves(TolerancePermille)
+	fewest := p.minMoves(TolerancePermille)
 	if fewest == 0 {
 		return nil
 	}
 	budget := fewest + fewest*extraPermille/1000
-	// Moves only shrink as the tolerance grows.
-	tolerance := sort.Search(TolerancePermille, func(t int) bool { return p.moves(uint64(t)) <= budget })
+	// Binary search works because the number of moves never increases with the tolerance.
+	tolerance := sort.Search(TolerancePermille, func(t int) bool { return p.minMoves(uint64(t)) <= budget })
 	p.distribute(uint64(tolerance))
-	return p.pair()
+	return p.buildTransfers()
 }
 
-// plan is a rebalance in the making.
+// plan holds the working state of PlanRebalance.
 type plan struct {
-	nodes   []holding
-	total   uint64 // sessions of all nodes
-	weights uint64 // of all nodes
+	nodes   []planNode
+	total   uint64 // total sessions on all nodes
+	weights uint64 // total effective weight of all nodes
 }
 
-// holding is one node of a plan.
-type holding struct {
-	node   string
-	weight uint64 // × health
-	have   uint64 // sessions
-	change int64  // what the plan adds, or takes when negative
+// planNode is one node in a plan.
+type planNode struct {
+	node     string
+	weight   uint64 // weight × health
+	sessions uint64 // current number of sessions
+	change   int64  // sessions that the node gains, or loses if negative
 }
 
-// newPlan returns a plan with the nodes that take part.
+// newPlan returns an empty plan for the active nodes in v.
 func newPlan(v *View, sessions map[string]int) *plan {
 	p := &plan{weights: v.total}
 	for _, n := range v.State.GetNodes() {
 		if n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
 			have := uint64(max(0, sessions[n.GetId()]))
-			p.nodes = append(p.nodes, holding{node: n.GetId(), weight: effective(n), have: have})
+			p.nodes = append(p.nodes, planNode{node: n.GetId(), weight: effectiveWeight(n), sessions: have})
 			p.total += have
 		}
 	}
 	return p
 }
 
-// band is what a node may end with. It always holds the whole numbers around
-// the share, so a plan exists at any tolerance.
-func (p *plan) band(h *holding, tolerance uint64) (least, most uint64) {
+// targetRange returns the range of session counts that is acceptable for a node. The range
+// always includes the node's share rounded down and up, so a plan exists for any tolerance.
+func (p *plan) targetRange(h *planNode, tolerance uint64) (least, most uint64) {
 	least = ceilMulDiv(p.total*(1000-tolerance), h.weight, 1000*p.weights)
 	most = mulDiv(p.total*(1000+tolerance), h.weight, 1000*p.weights)
 	return min(least, mulDiv(p.total, h.weight, p.weights)), max(most, ceilMulDiv(p.total, h.weight, p.weights))
 }
 
-// moves is the fewest moves after which all are within tolerance: what
-// is too much somewhere has to go, and what is too little has to come.
-func (p *plan) moves(tolerance uint64) uint64 {
+// minMoves returns the minimum number of moves that brings all nodes within the tolerance.
+// It is the larger of the total surplus and the total deficit.
+func (p *plan) minMoves(tolerance uint64) uint64 {
 	give, take := p.excess(tolerance)
 	return max(give, take)
 }
@@ -86,54 +86,55 @@ func (p *plan) moves(tolerance uint64) uint64 {
 func (p *plan) excess(tolerance uint64) (give, take uint64) {
 	for i := range p.nodes {
 		h := &p.nodes[i]
-		least, most := p.band(h, tolerance)
-		if h.have > most {
-			give += h.have - most
+		least, most := p.targetRange(h, tolerance)
+		if h.sessions > most {
+			give += h.sessions - most
 		}
-		if h.have < least {
-			take += least - h.have
+		if h.sessions < least {
+			take += least - h.sessions
 		}
 	}
 	return give, take
 }
 
-// distribute sets what each node gives and takes: first what the bands force,
-// then the other side of it, from or to those with the most room.
+// distribute sets the change for each node. It first brings every node into its target
+// range. It then balances gains and losses using the nodes with the most headroom.
 func (p *plan) distribute(tolerance uint64) {
 	give, take := p.excess(tolerance)
 	for i := range p.nodes {
 		h := &p.nodes[i]
-		least, most := p.band(h, tolerance)
+		least, most := p.targetRange(h, tolerance)
 		switch {
-		case h.have > most:
-			h.change = -int64(h.have - most)
-		case h.have < least:
-			h.change = int64(least - h.have)
+		case h.sessions > most:
+			h.change = -int64(h.sessions - most)
+		case h.sessions < least:
+			h.change = int64(least - h.sessions)
 		}
 	}
 	if give > take {
-		p.spread(give-take, 1, func(h *holding) uint64 {
-			_, most := p.band(h, tolerance)
-			return room(int64(most), int64(h.have)+h.change)
+		p.spread(give-take, 1, func(h *planNode) uint64 {
+			_, most := p.targetRange(h, tolerance)
+			return headroom(int64(most), int64(h.sessions)+h.change)
 		})
 		return
 	}
-	p.spread(take-give, -1, func(h *holding) uint64 {
-		least, _ := p.band(h, tolerance)
-		return room(int64(h.have)+h.change, int64(least))
+	p.spread(take-give, -1, func(h *planNode) uint64 {
+		least, _ := p.targetRange(h, tolerance)
+		return headroom(int64(h.sessions)+h.change, int64(least))
 	})
 }
 
-func room(high, low int64) uint64 { return uint64(max(0, high-low)) }
+func headroom(high, low int64) uint64 { return uint64(max(0, high-low)) }
 
-// spread gives amount to the nodes with the most room first. There is enough
-// room, as the bands hold the shares.
-func (p *plan) spread(amount uint64, sign int64, space func(*holding) uint64) {
-	order := make([]*holding, len(p.nodes))
+// spread divides amount among the nodes, starting with the node that has the most headroom.
+// The total headroom is always sufficient, because every target range includes the node's
+// share.
+func (p *plan) spread(amount uint64, sign int64, space func(*planNode) uint64) {
+	order := make([]*planNode, len(p.nodes))
 	for i := range p.nodes {
 		order[i] = &p.nodes[i]
 	}
-	slices.SortStableFunc(order, func(a, b *holding) int { return cmp.Compare(space(b), space(a)) })
+	slices.SortStableFunc(order, func(a, b *planNode) int { return cmp.Compare(space(b), space(a)) })
 	for _, h := range order {
 		part := min(amount, space(h))
 		h.change += sign * int64(part)
@@ -141,12 +142,12 @@ func (p *plan) spread(amount uint64, sign int64, space func(*holding) uint64) {
 	}
 }
 
-// pair matches givers and takers, the largest of each first: at most one
-// transfer fewer than there are nodes.
-func (p *plan) pair() []*clusterv1.Transfer {
+// buildTransfers matches source nodes with destination nodes, largest changes first. It
+// produces fewer transfers than there are nodes.
+func (p *plan) buildTransfers() []*clusterv1.Transfer {
 	var transfers []*clusterv1.Transfer
 	all := p.nodes
-	slices.SortStableFunc(all, func(a, b holding) int { return cmp.Compare(a.change, b.change) })
+	slices.SortStableFunc(all, func(a, b planNode) int { return cmp.Compare(a.change, b.change) })
 	for i, j := 0, len(all)-1; i < j && all[i].change < 0 && all[j].change > 0; {
 		giver, taker := &all[i], &all[j]
 		n := min(-giver.change, taker.change)

@@ -62,7 +62,7 @@ func TestPlanRebalanceProperty(t *testing.T) {
 		needGive, needTake := 0.0, 0.0
 		for _, n := range w.state.GetNodes() {
 			id := n.GetId()
-			share := float64(total) * float64(effective(n)) / float64(v.total)
+			share := float64(total) * float64(effectiveWeight(n)) / float64(v.total)
 			slack := max(share*0.05, 1)
 			if off := math.Abs(float64(after[id]) - share); off > slack {
 				t.Fatalf("%s ends with %d of a share of %.1f; sessions %v, plan %v", id, after[id], share, sessions, plan)

@@ -10,14 +10,16 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Restore returns the state of a running cluster with the settings of a backup: the ring
-// configuration, the health policy, the freeze, the join tokens, and the weights and pins of
-// the nodes that are members now. absent lists the nodes that only the backup has.
+// Restore returns the state of a running cluster combined with the settings from a backup.
+// It restores the ring configuration, the health policy, the freeze, the join tokens, and
+// the weights and pins of current members. absent lists the nodes that exist only in the
+// backup.
 //
-// Everything that describes running processes stays as it is in now. A record in the backup
-// describes a process of the past, or another machine with the same id.
+// All information about running processes comes from the current state. A node record in
+// the backup may describe a process that has exited, or a different machine with the same
+// ID.
 func Restore(now, backup *clusterv1.State) (restored *clusterv1.State, absent []string, err error) {
-	s := share(now)
+	s := shallowCopy(now)
 	s.Config, s.Health, s.JoinTokens = backup.GetConfig(), backup.GetHealth(), backup.GetJoinTokens()
 	s.Frozen, s.FrozenReason = backup.GetFrozen(), backup.GetFrozenReason()
 	s.Pins = slices.DeleteFunc(slices.Clone(backup.GetPins()), func(p *clusterv1.Pin) bool { return nodeOf(now, p.GetNode()) == nil })
@@ -34,10 +36,10 @@ func Restore(now, backup *clusterv1.State) (restored *clusterv1.State, absent []
 		}
 	}
 	if slices.ContainsFunc(now.GetNodes(), Placeable) && !slices.ContainsFunc(s.GetNodes(), Placeable) {
-		return nil, nil, errors.New("every node that takes sessions now has weight 0 in the backup: add another node first")
+		return nil, nil, errors.New("every node that currently accepts sessions has weight 0 in the backup; add another node first")
 	}
-	if points, most := potential(s), maxPoints(s); points > most {
-		return nil, nil, fmt.Errorf("the ring would have %d points and max_points is %d in the backup: lower the weights of the new nodes first", points, most)
+	if points, most := potentialPoints(s), maxPoints(s); points > most {
+		return nil, nil, fmt.Errorf("the ring would have %d points, which exceeds the backup's max_points (%d); lower the weights of the new nodes first", points, most)
 	}
 	s.RingHash = newRing(layout(s)).Hash()
 	return s, absent, nil

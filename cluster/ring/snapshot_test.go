@@ -105,10 +105,10 @@ func TestSnapshotDamaged(t *testing.T) {
 }
 
 // sealed is a snapshot of these records with a right checksum.
-func sealed(t *testing.T, write func(r *recorder)) []byte {
+func sealed(t *testing.T, write func(r *recordWriter)) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if err := writeSealed(&b, write); err != nil {
+	if err := writeWithChecksum(&b, write); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
@@ -133,17 +133,21 @@ func TestSnapshotOfAnotherRelease(t *testing.T) {
 		file []byte
 		want string
 	}{
-		"another file":    {[]byte("PK\x03\x04 and so on"), "another file"},
-		"newer format":    {sealed(t, func(r *recorder) { r.record(kindHeader, header(2, 1)) }), "newer hawser"},
-		"newer commands":  {sealed(t, func(r *recorder) { r.record(kindHeader, header(1, CommandSet+1)) }), "newer hawser"},
-		"no header":       {sealed(t, func(r *recorder) { r.record(kindBase, state) }), "no header"},
-		"no base":         {sealed(t, func(r *recorder) { r.record(kindHeader, header(1, 1)); r.record(kindNode, node("n1")) }), "no base"},
-		"unknown record":  {sealed(t, func(r *recorder) { r.record(kindHeader, header(1, 1)); r.record(kindBase, state); r.record(99, state) }), "kind 99"},
+		"another file":   {[]byte("PK\x03\x04 and so on"), "not a snapshot"},
+		"newer format":   {sealed(t, func(r *recordWriter) { r.writeRecord(kindHeader, header(2, 1)) }), "newer hawser"},
+		"newer commands": {sealed(t, func(r *recordWriter) { r.writeRecord(kindHeader, header(1, CommandSet+1)) }), "newer hawser"},
+		"no header":      {sealed(t, func(r *recordWriter) { r.writeRecord(kindBase, state) }), "missing header"},
+		"no base":        {sealed(t, func(r *recordWriter) { r.writeRecord(kindHeader, header(1, 1)); r.writeRecord(kindNode, node("n1")) }), "missing base"},
+		"unknown record": {sealed(t, func(r *recordWriter) {
+			r.writeRecord(kindHeader, header(1, 1))
+			r.writeRecord(kindBase, state)
+			r.writeRecord(99, state)
+		}), "kind 99"},
 		"another ring":    {snapshot(t, changed), "ring_hash"},
 		"unsorted nodes":  {snapshot(t, unsorted), "not sorted"},
 		"weight too high": {snapshot(t, heavy), "weight 4000000000"},
-		"too many points": {snapshot(t, dense), "1000000 points and allows 1000"},
-		"no cluster":      {snapshot(t, &clusterv1.State{Nodes: []*clusterv1.Node{node("n1")}}), "cut short"},
+		"too many points": {snapshot(t, dense), "1000000 points, which exceeds its max_points (1000)"},
+		"no cluster":      {snapshot(t, &clusterv1.State{Nodes: []*clusterv1.Node{node("n1")}}), "truncated"},
 	} {
 		if _, err := ReadSnapshot(bytes.NewReader(c.file)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want it to say %q", what, err, c.want)
@@ -186,7 +190,7 @@ func TestLengthIsNotTrusted(t *testing.T) {
 		t.Errorf("got %v allocations", allocated)
 	}
 	file = append([]byte(magic), byte(kindHeader), 0xff, 0xff, 0xff, 0xff, 0x7f)
-	if _, err := ReadSnapshot(bytes.NewReader(file)); err == nil || !strings.Contains(err.Error(), "at most") {
+	if _, err := ReadSnapshot(bytes.NewReader(file)); err == nil || !strings.Contains(err.Error(), "record too large") {
 		t.Errorf("got %v, want the limit", err)
 	}
 }

@@ -7,34 +7,33 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// View is a state with its ring. Neither ever changes: keep it, share it, and
-// compare pointers to see whether there is a newer one.
+// View is a cluster state together with its ring. A View is immutable, so it can be
+// retained and shared freely. Compare pointers to detect a new view.
 type View struct {
 	State *clusterv1.State
 	Ring  *Ring
 
-	total uint64 // weight × health of all placeable nodes
+	total uint64 // sum of weight × health over all placeable nodes
 }
 
-// NewView builds the ring of s, which must be of Apply or have passed Check,
-// and must not be changed afterwards. nil is the state before the first
+// NewView returns a view of s and builds its ring. s must come from Apply or have passed
+// Check, and must not be modified afterward. A nil s represents the state before the first
 // command.
-func NewView(s *clusterv1.State) *View { return build(s, nil) }
+func NewView(s *clusterv1.State) *View { return buildView(s, nil) }
 
-// Next is NewView(s), and takes v's ring over when s has the same, which a
-// command that moves no key does not change.
-func (v *View) Next(s *clusterv1.State) *View { return build(s, v) }
+// Next is like NewView, but reuses v's ring if s has the same points.
+func (v *View) Next(s *clusterv1.State) *View { return buildView(s, v) }
 
-func build(s *clusterv1.State, before *View) *View {
+func buildView(s *clusterv1.State, before *View) *View {
 	if s == nil {
 		s = &clusterv1.State{}
 	}
 	v := &View{State: s}
 	for _, n := range s.GetNodes() {
-		v.total += effective(n)
+		v.total += effectiveWeight(n)
 	}
 	slots := layout(s)
-	if before != nil && before.Ring.is(slots) {
+	if before != nil && before.Ring.builtFrom(slots) {
 		v.Ring = before.Ring
 	} else {
 		v.Ring = newRing(slots)
@@ -42,30 +41,32 @@ func build(s *clusterv1.State, before *View) *View {
 	return v
 }
 
-// is reports whether r was made of slots.
-func (r *Ring) is(slots []slot) bool {
+// builtFrom reports whether r has exactly the points that slots describe.
+func (r *Ring) builtFrom(slots []slot) bool {
 	return slices.EqualFunc(slots, r.nodes, func(s slot, node string) bool { return s.node == node && s.points == r.Points(node) })
 }
 
-// effective is the weight that counts: 0 when the node takes nothing.
-func effective(n *clusterv1.Node) uint64 {
+// effectiveWeight returns a node's weight × health, or 0 if the node does not accept
+// sessions.
+func effectiveWeight(n *clusterv1.Node) uint64 {
 	if !Placeable(n) {
 		return 0
 	}
 	return uint64(n.GetWeight()) * uint64(n.GetHealthPermille())
 }
 
-// Weight is the weight × health of a node, 0 when it takes nothing, and that of all
-// nodes together.
-func (v *View) Weight(node string) (own, all uint64) { return effective(v.Node(node)), v.total }
+// Weight returns a node's effective weight (weight × health) and the total effective weight
+// of all nodes. A node that does not accept sessions has an effective weight of 0.
+func (v *View) Weight(node string) (own, all uint64) { return effectiveWeight(v.Node(node)), v.total }
 
-// BoundedLoadPercent is how much of its weighted share a node takes at most.
+// BoundedLoadPercent returns the load bound as a percentage of a node's weighted share of
+// sessions.
 func (v *View) BoundedLoadPercent() uint32 { return boundedPercent(v.State) }
 
-// Node is the record of a member, or nil.
+// Node returns the record of a cluster member, or nil if there is no such member.
 func (v *View) Node(id string) *clusterv1.Node { return nodeOf(v.State, id) }
 
-// NodeIDs are the ids of the members that any of the views has, sorted.
+// NodeIDs returns the sorted IDs of all nodes that appear in any of the views.
 func NodeIDs(views ...*View) (ids []string) {
 	for _, v := range views {
 		for _, n := range v.State.GetNodes() {
@@ -76,7 +77,7 @@ func NodeIDs(views ...*View) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// nodeOf finds a record in the sorted list.
+// nodeOf returns a node's record in s, or nil.
 func nodeOf(s *clusterv1.State, id string) *clusterv1.Node {
 	if i, found := findNode(s, id); found {
 		return s.GetNodes()[i]
@@ -84,12 +85,13 @@ func nodeOf(s *clusterv1.State, id string) *clusterv1.Node {
 	return nil
 }
 
-// findNode is where a record is, or would be inserted.
+// findNode returns the index at which a node's record is or would be inserted, and whether
+// the record exists.
 func findNode(s *clusterv1.State, id string) (int, bool) {
 	return slices.BinarySearchFunc(s.GetNodes(), id, func(n *clusterv1.Node, id string) int { return cmp.Compare(n.GetId(), id) })
 }
 
-// Pin is the node that a key was pinned to, or "".
+// Pin returns the node that a key is pinned to, or "" if the key is not pinned.
 func (v *View) Pin(key string) string {
 	if i, found := findPin(v.State, key); found {
 		return v.State.GetPins()[i].GetNode()
@@ -97,14 +99,15 @@ func (v *View) Pin(key string) string {
 	return ""
 }
 
-// findPin is where a pin is, or would be inserted.
+// findPin returns the index at which a pin is or would be inserted, and whether the pin
+// exists.
 func findPin(s *clusterv1.State, key string) (int, bool) {
 	return slices.BinarySearchFunc(s.GetPins(), key, func(p *clusterv1.Pin, key string) int { return cmp.Compare(p.GetKey(), key) })
 }
 
-// OwnersSpread returns n nodes in the order of the ring, of distinct zones as long as
-// there are any, and then the rest. The first is the owner. A node without a zone
-// counts as a zone of its own, as it is unknown what it fails with.
+// OwnersSpread returns up to n nodes in ring order, starting with the owner and preferring
+// distinct zones. It repeats a zone only after every zone has been used. A node without a
+// zone is treated as a separate zone, because its failure domain is unknown.
 func (v *View) OwnersSpread(hash uint64, n int) []string {
 	var picked, rest []string
 	zones := map[string]bool{}

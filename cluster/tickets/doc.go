@@ -1,29 +1,31 @@
-// Package tickets keeps the keys of TLS session tickets that the nodes of a cluster
-// share, so that a client resumes its TLS session at any of them.
+// Package tickets manages the TLS session ticket keys that all nodes of a cluster share, so
+// that a client can resume its TLS session on any node.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Ticket: what TLS gives a client, to resume with (RFC 8446 §4.6.1). It is sealed
-//     with a key that only servers have.
-//   - Wrapped: encrypted with a key made of auth.resume_secret. The Raft log, its
-//     snapshots, backups and feeds have keys only wrapped.
-//   - Sealing: the key for new tickets. Others only open the tickets that they sealed, or
-//     are next.
-//   - Generation: counts the changes. Each node reports in its heartbeat by which it goes.
+//   - Ticket: an encrypted token that lets a client resume a TLS session (RFC 8446 §4.6.1).
+//   - Sealing key: the key that encrypts new tickets. All other keys only decrypt tickets.
+//   - Wrapped key: a ticket key encrypted with a key derived from auth.resume_secret. The
+//     Raft log, snapshots, backups and ring updates contain only wrapped keys.
+//   - Generation: a counter that increases whenever the set of keys changes. Each node
+//     reports its current generation in its heartbeats.
 //
 // # Rotation
 //
-// The leader makes the next key, which first only opens. Once each node that is up has it,
-// or after FollowWait, it seals. The one before opens tickets for another Keep. So what any
-// node seals, all can open. A revocation leaves one new key, and no older ticket is good.
+// The leader generates the next key and distributes it for decryption only. It becomes the
+// sealing key once every running node has it, or after FollowWait. The previous key
+// continues to decrypt tickets for the duration of Keep. As a result, every node can
+// decrypt the tickets of every other node.
 //
-// A node that learns of no new keys goes on with those it has; it never waits for others.
+// A revocation replaces all keys with one new key, which invalidates all existing tickets.
+// A node that receives no updates keeps using its current keys and never waits for other
+// nodes.
 //
-// # Goroutines
+// At most ring.MaxTicketKeys keys are retained. Beyond that, the oldest key is discarded,
+// and clients with tickets from that key must do a full handshake.
 //
-// That of Keeper.Run, which is its caller's. Other methods may be called from any goroutine.
+// # Concurrency
 //
-// # Limits and their overflows
-//
-//	keys  ring.MaxTicketKeys  the oldest goes, and clients with its tickets do a full handshake
+// The package starts no goroutines. Keeper.Run runs on the caller's goroutine, and the
+// other methods may be called from any goroutine.
 package tickets

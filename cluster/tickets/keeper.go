@@ -15,58 +15,60 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// lookEvery is how often the leader looks whether the nodes have the next key.
-const lookEvery = 5 * time.Second
+// checkInterval is how often the leader checks whether a key change is due.
+const checkInterval = 5 * time.Second
 
-// ErrUnderWay is returned for a rotation during another.
-var ErrUnderWay = errors.New("the next key is on its way to the nodes, and seals tickets within a minute or so")
+// ErrUnderWay is returned if a rotation is requested while another rotation is in progress.
+var ErrUnderWay = errors.New("a key rotation is already in progress; the new key will be in use within about a minute")
 
-// Deps are what a Keeper works with. All are required. Functions answer from memory, but
-// for Propose.
+// Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.
 type Deps struct {
-	// Secret is the same on every node.
+	// Secret is used to wrap the keys, and must be the same on every node.
 	Secret string
-	// View is the ring of this node, and Changed is closed by its next change.
+	// View returns this node's current ring. Changed returns a channel that is closed on
+	// the next change.
 	View    func() *ring.View
 	Changed func() <-chan struct{}
-	// Leads reports whether this node leads.
+	// Leads reports whether this node is the leader.
 	Leads func() bool
-	// Propose has a command agreed on, at the leader.
+	// Propose commits a command. It is only called on the leader.
 	Propose func(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error)
-	// Fleet is what the leader knows of each node.
+	// Fleet returns the leader's status of every node.
 	Fleet func() []health.Status
-	// Use takes the keys for the TLS of this node. The first seals.
+	// Use installs the keys in this node's TLS configuration. The first key encrypts new
+	// tickets.
 	Use func(keys [][32]byte)
 	Log *conditions.Log
 }
 
-// Keeper has this node go by the keys of its cluster, and renews them where it leads.
+// Keeper installs the cluster's ticket keys on this node, and rotates them while this node
+// is the leader.
 type Keeper struct {
 	// Immutable after New.
-	deps    Deps
-	vault   vault
-	foreign *conditions.Condition // keys that this node cannot unwrap
-	waiting *conditions.Condition // nodes that are too old
+	deps          Deps
+	vault         vault
+	unwrapFailure *conditions.Condition // some keys cannot be unwrapped on this node
+	upgradeNeeded *conditions.Condition // some nodes must be upgraded before keys can be shared
 
-	generation atomic.Uint64 // that Use got last
+	generation atomic.Uint64 // generation of the keys last passed to Use
 
-	used *clusterv1.TicketKeys // owned by Run; that were looked at last
+	used *clusterv1.TicketKeys // owned by Run; the keys seen at the last check
 }
 
-// New returns a Keeper that does nothing before Run.
+// New returns a Keeper. It does nothing until Run is called.
 func New(d Deps) (*Keeper, error) {
 	v, err := newVault(d.Secret)
 	if err != nil {
 		return nil, fmt.Errorf("tickets: %w", err)
 	}
 	return &Keeper{deps: d, vault: v,
-		foreign: d.Log.New(conditions.Kind{Began: "TLS sessions of other nodes cannot be resumed here: give all nodes the same auth.resume_secret", Grace: conditions.DefaultGrace}),
-		waiting: d.Log.New(conditions.Kind{Began: "TLS session tickets are not shared yet: a node has to be upgraded first", Grace: conditions.DefaultGrace}),
+		unwrapFailure: d.Log.New(conditions.Kind{Began: "cannot resume TLS sessions from other nodes; set the same auth.resume_secret on all nodes", Grace: conditions.DefaultGrace}),
+		upgradeNeeded: d.Log.New(conditions.Kind{Began: "TLS session tickets are not shared yet; a node must be upgraded first", Grace: conditions.DefaultGrace}),
 	}, nil
 }
 
-// Generation is that of the keys which this node goes by; 0: none of the cluster's. A nil
-// Keeper has none.
+// Generation returns the generation of the keys that this node uses. It returns 0 if the
+// node has none of the cluster's keys or k is nil.
 func (k *Keeper) Generation() uint64 {
 	if k == nil {
 		return 0
@@ -74,15 +76,16 @@ func (k *Keeper) Generation() uint64 {
 	return k.generation.Load()
 }
 
-// Run follows the cluster's keys, until ctx ends.
+// Run keeps this node's keys up to date and, on the leader, rotates them. It returns when
+// ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
-	ticker := ticks.New(lookEvery)
+	ticker := ticks.New(checkInterval)
 	defer ticker.Stop()
 	for {
 		changed := k.deps.Changed()
-		k.follow()
+		k.installKeys()
 		if k.deps.Leads() {
-			k.lead(ctx, time.Now())
+			k.proposeDue(ctx, time.Now())
 		}
 		select {
 		case <-ctx.Done():
@@ -93,9 +96,9 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// follow takes over the keys that this node can unwrap. With none it goes on with those
-// that it has.
-func (k *Keeper) follow() {
+// installKeys installs the cluster's keys that this node can unwrap. If it can unwrap none,
+// the current keys stay in use.
+func (k *Keeper) installKeys() {
 	state := k.deps.View().State
 	if state.GetTicketKeys() == k.used {
 		return
@@ -104,66 +107,68 @@ func (k *Keeper) follow() {
 	var keys [][keyBytes]byte
 	var foreign error
 	for _, one := range k.used.GetKeys() {
-		key, err := k.vault.open(state.GetClusterId(), one)
+		key, err := k.vault.unwrap(state.GetClusterId(), one)
 		if err != nil {
 			foreign = err
 			continue
 		}
 		keys = append(keys, key)
 	}
-	k.foreign.Report(foreign)
+	k.unwrapFailure.Report(foreign)
 	if len(keys) > 0 {
 		k.deps.Use(keys)
 		k.generation.Store(k.used.GetGeneration())
 	}
 }
 
-// lead proposes what is due.
-func (k *Keeper) lead(ctx context.Context, now time.Time) {
+// proposeDue proposes the next key change, if one is due. It is called on the leader.
+func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
 	state := k.deps.View().State
 	if state.GetClusterId() == "" {
 		return
 	}
 	if state.GetCommandSet() < ring.TicketSet {
-		k.raise(ctx, state)
+		k.raiseCommandSet(ctx, state)
 		return
 	}
-	keys := k.vault.due(state, now, len(k.Behind(state)) == 0)
+	keys := k.vault.nextKeySet(state, now, len(k.Behind(state)) == 0)
 	if keys == nil {
 		return
 	}
-	if k.propose(ctx, command(keys)) {
-		k.deps.Log.Info("keys of TLS session tickets changed", "generation", keys.GetGeneration(), "sealing", keys.GetKeys()[0].GetId(), "keys", len(keys.GetKeys()))
+	if k.propose(ctx, setKeysCommand(keys)) {
+		k.deps.Log.Info("TLS session ticket keys changed", "generation", keys.GetGeneration(), "sealing", keys.GetKeys()[0].GetId(), "keys", len(keys.GetKeys()))
 	}
 }
 
-// raise allows the command that this package needs, once each node understands it.
-func (k *Keeper) raise(ctx context.Context, state *clusterv1.State) {
+// raiseCommandSet raises the cluster's command set to ring.TicketSet once every running
+// node supports it.
+func (k *Keeper) raiseCommandSet(ctx context.Context, state *clusterv1.State) {
 	for _, n := range state.GetNodes() {
 		if ring.IsUp(n) && n.GetCommandSet() < ring.TicketSet {
-			k.waiting.Report(fmt.Errorf("tickets: %s runs %s", n.GetId(), n.GetProgram()))
+			k.upgradeNeeded.Report(fmt.Errorf("tickets: %s runs %s", n.GetId(), n.GetProgram()))
 			return
 		}
 	}
-	k.waiting.Report(nil)
+	k.upgradeNeeded.Report(nil)
 	if k.propose(ctx, &clusterv1.Command{CommandSet: 1, Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TicketSet}}}) {
-		k.deps.Log.Info("the cluster shares TLS session tickets: its nodes cannot go back to a release that does not know them", "command_set", ring.TicketSet)
+		k.deps.Log.Info("shared TLS session tickets enabled; nodes can no longer be downgraded to a release without this feature", "command_set", ring.TicketSet)
 	}
 }
 
-// propose reports whether a command passed. One that did not is due again.
+// propose proposes a command and reports whether it succeeded. A failed command is retried
+// at a later check.
 func (k *Keeper) propose(ctx context.Context, c *clusterv1.Command) bool {
 	c.Automatic, c.Actor = true, "tickets"
 	result, err := k.deps.Propose(ctx, c)
 	if err != nil || !ring.IsDone(result) {
-		k.deps.Log.Log(slog.LevelDebug, "keys of TLS session tickets did not change", "err", err, "message", result.GetMessage())
+		k.deps.Log.Log(slog.LevelDebug, "cannot change the TLS session ticket keys", "err", err, "message", result.GetMessage())
 		return false
 	}
 	return true
 }
 
-// Behind are the nodes that are up and do not go by the keys of a state yet, as far as
-// this node hears their heartbeats.
+// Behind returns the running nodes whose heartbeats do not yet report the key generation in
+// state.
 func (k *Keeper) Behind(state *clusterv1.State) []string {
 	reached := map[string]uint64{}
 	for _, s := range k.deps.Fleet() {
@@ -178,23 +183,25 @@ func (k *Keeper) Behind(state *clusterv1.State) []string {
 	return behind
 }
 
-// Rotated returns what the keys of a state become when the next one is wanted now.
+// Rotated returns the command that starts a key rotation now. It returns
+// ErrRotationInProgress if a rotation has already started.
 func (k *Keeper) Rotated(state *clusterv1.State) (*clusterv1.Command, error) {
-	if next := nextOf(state.GetTicketKeys().GetKeys()); next != nil {
+	if next := pendingKey(state.GetTicketKeys().GetKeys()); next != nil {
 		return nil, ErrUnderWay
 	}
 	if len(state.GetTicketKeys().GetKeys()) == 0 {
 		return k.Revoked(state), nil
 	}
-	return command(k.vault.withNext(state, time.Now())), nil
+	return setKeysCommand(k.vault.withNext(state, time.Now())), nil
 }
 
-// Revoked returns what they become when no ticket that was given out may be good any more.
+// Revoked returns the command that replaces all keys, which invalidates every existing
+// ticket.
 func (k *Keeper) Revoked(state *clusterv1.State) *clusterv1.Command {
-	return command(k.vault.only(state, time.Now()))
+	return setKeysCommand(k.vault.replaceAll(state, time.Now()))
 }
 
-// command sets the keys.
-func command(keys *clusterv1.TicketKeys) *clusterv1.Command {
+// setKeysCommand returns the command that stores keys in the cluster state.
+func setKeysCommand(keys *clusterv1.TicketKeys) *clusterv1.Command {
 	return &clusterv1.Command{CommandSet: ring.TicketSet, Body: &clusterv1.Command_SetTicketKeys{SetTicketKeys: &clusterv1.SetTicketKeys{TicketKeys: keys}}}
 }

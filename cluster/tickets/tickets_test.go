@@ -83,14 +83,14 @@ func (c *cluster) fleet() (all []health.Status) {
 func (c *cluster) lead(after time.Duration) {
 	c.now = c.now.Add(after)
 	c.tell(c.nodes[0])
-	c.nodes[0].keeper.lead(c.t.Context(), c.now)
+	c.nodes[0].keeper.proposeDue(c.t.Context(), c.now)
 }
 
 // tell has nodes know the state as it is.
 func (c *cluster) tell(nodes ...*server) {
 	for _, s := range nodes {
 		s.view = ring.NewView(c.state)
-		s.keeper.follow()
+		s.keeper.installKeys()
 	}
 }
 

@@ -12,17 +12,18 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// keyBytes is the size of a key as crypto/tls takes it.
+// keyBytes is the size of a crypto/tls session ticket key.
 const keyBytes = 32
 
-// vault wraps keys, so that the log has none that can be used without the nodes' secret.
+// vault wraps and unwraps ticket keys, so that the keys in the Raft log are useless without
+// the nodes' secret.
 type vault struct{ wrapping cipher.AEAD }
 
-// errWrapped is for a key that this node cannot use.
-var errWrapped = errors.New("tickets: the keys of TLS session tickets were wrapped with another auth.resume_secret than this node's")
+// errWrapped is returned for a key that this node cannot unwrap.
+var errWrapped = errors.New("tickets: the TLS session ticket keys were encrypted with a different auth.resume_secret")
 
-// newVault takes a secret that all nodes have, for other purposes too: the purpose is in
-// the key that is made of it.
+// newVault derives the wrapping key from a secret that all nodes share. The secret has
+// other uses too, so the derivation includes a purpose label, which must never change.
 func newVault(secret string) (vault, error) {
 	key, err := hkdf.Key(sha256.New, []byte(secret), nil, "hawser TLS ticket keys 1", keyBytes)
 	if err != nil {
@@ -36,8 +37,8 @@ func newVault(secret string) (vault, error) {
 	return vault{wrapping}, err
 }
 
-// fresh makes a key for a cluster, which does not seal yet.
-func (v vault) fresh(cluster string, now time.Time) *clusterv1.TicketKey {
+// generate creates a wrapped key for a cluster. The key is not yet the sealing key.
+func (v vault) generate(cluster string, now time.Time) *clusterv1.TicketKey {
 	key := make([]byte, keyBytes)
 	rand.Read(key) // never fails
 	one := &clusterv1.TicketKey{Id: rand.Text()[:8], MadeMs: now.UnixMilli()}
@@ -45,8 +46,8 @@ func (v vault) fresh(cluster string, now time.Time) *clusterv1.TicketKey {
 	return one
 }
 
-// open unwraps a key.
-func (v vault) open(cluster string, one *clusterv1.TicketKey) (key [keyBytes]byte, err error) {
+// unwrap decrypts a wrapped key.
+func (v vault) unwrap(cluster string, one *clusterv1.TicketKey) (key [keyBytes]byte, err error) {
 	plain, err := v.wrapping.Open(nil, nil, one.GetWrapped(), label(cluster, one))
 	if err != nil || len(plain) != keyBytes {
 		return key, errWrapped
@@ -54,7 +55,8 @@ func (v vault) open(cluster string, one *clusterv1.TicketKey) (key [keyBytes]byt
 	return [keyBytes]byte(plain), nil
 }
 
-// label binds a wrapped key to its place.
+// label returns the additional authenticated data that binds a wrapped key to its cluster
+// and key ID.
 func label(cluster string, one *clusterv1.TicketKey) []byte {
 	return []byte(cluster + "/" + one.GetId())
 }

@@ -1,16 +1,13 @@
-// Package zones spreads the replicas of hawser's streams over failure domains, and
-// reports whether the cluster survives the loss of a zone.
+// Package zones spreads the replicas of hawser's JetStream streams across failure domains,
+// and reports whether the cluster can survive the loss of a zone.
 //
-// A zone is the value of cluster.zone that a node has registered in the ring.
-// [Assess] is a function of its arguments. A [Spreader] moves replicas between the
-// NATS servers inside the nodes, one at a time.
+// A node's zone is the value of cluster.zone that it registered in the ring. [Assess] is a
+// pure function that predicts the effect of losing each zone. A [Spreader] moves replicas
+// between the embedded NATS servers, one replica at a time. Every node calls
+// [Spreader.Run], but only the leader moves replicas. The package starts no goroutines of
+// its own.
 //
-// # Goroutines
-//
-// Spreader.Run is the only one. It runs on every node, and acts only on the leader.
-//
-// # What it refuses to do
-//
-// It does not change the number of replicas, move the streams of applications, or move
-// anything in an external NATS cluster, whose zones it does not know.
+// The package never changes the number of replicas, and does not move streams that belong
+// to applications. It also moves nothing in an external NATS cluster, because the zones of
+// those servers are unknown.
 package zones

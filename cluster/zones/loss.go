@@ -21,7 +21,7 @@ func Assess(view *ring.View, members []placement.MemberHealth, nats *api.NATS) [
 			nodesIn[zone] = append(nodesIn[zone], node)
 		}
 	}
-	groups, doubts := quorumGroups(members, nats)
+	groups, unknowns := quorumGroups(members, nats)
 	var all []api.Zone
 	for _, name := range slices.Sorted(maps.Keys(nodesIn)) {
 		zone := api.Zone{Name: name, Nodes: slices.Sorted(slices.Values(nodesIn[name])), Loss: api.ZoneLossSurvived}
@@ -30,9 +30,9 @@ func Assess(view *ring.View, members []placement.MemberHealth, nats *api.NATS) [
 		case len(failures) > 0:
 			zone.Loss, zone.Reasons = api.ZoneLossNotSurvived, failures
 		case len(unzoned) > 0:
-			zone.Loss, zone.Reasons = api.ZoneLossUnknown, append([]string{"cluster.zone is not set on " + strings.Join(unzoned, ", ")}, doubts...)
-		case len(doubts) > 0:
-			zone.Loss, zone.Reasons = api.ZoneLossUnknown, doubts
+			zone.Loss, zone.Reasons = api.ZoneLossUnknown, append([]string{"cluster.zone is not set on " + strings.Join(unzoned, ", ")}, unknowns...)
+		case len(unknowns) > 0:
+			zone.Loss, zone.Reasons = api.ZoneLossUnknown, unknowns
 		}
 		all = append(all, zone)
 	}
@@ -47,23 +47,23 @@ func zonesByNode(view *ring.View) map[string]string {
 	return zoneOf
 }
 
-// quorumGroup is a set of nodes that works while a majority of them is healthy.
+// quorumGroup is a set of nodes that is available as long as a majority of them is healthy.
 type quorumGroup struct {
 	name, unit string
 	size       int
 	healthy    []string
 }
 
-// quorumGroups returns the groups whose members are nodes, and a description of the parts
-// of the cluster whose zones are unknown.
-func quorumGroups(members []placement.MemberHealth, nats *api.NATS) (groups []quorumGroup, doubts []string) {
+// quorumGroups returns the quorum groups whose members are cluster nodes. It also returns
+// descriptions of the parts of the cluster that cannot be assessed.
+func quorumGroups(members []placement.MemberHealth, nats *api.NATS) (groups []quorumGroup, unknowns []string) {
 	if len(members) > 0 {
 		groups = append(groups, raftGroup(members))
 	} else {
-		doubts = append(doubts, "the new leader has not checked the voters yet")
+		unknowns = append(unknowns, "the new leader has not checked the voters yet")
 	}
 	if nats == nil || len(nats.Servers) == 0 {
-		return groups, append(doubts, externalDoubts(nats)...)
+		return groups, append(unknowns, externalUnknowns(nats)...)
 	}
 	meta := quorumGroup{name: "JetStream", unit: "servers", size: len(nats.Servers)}
 	for _, s := range nats.Servers {
@@ -74,12 +74,12 @@ func quorumGroups(members []placement.MemberHealth, nats *api.NATS) (groups []qu
 	groups = append(groups, meta)
 	for _, s := range nats.Streams {
 		if len(s.Copies) == 0 {
-			doubts = append(doubts, "the replicas of stream "+s.Name+" are unknown")
+			unknowns = append(unknowns, "the replicas of stream "+s.Name+" are unknown")
 			continue
 		}
 		groups = append(groups, streamGroup(s))
 	}
-	return groups, doubts
+	return groups, unknowns
 }
 
 func raftGroup(members []placement.MemberHealth) quorumGroup {
@@ -105,25 +105,26 @@ func streamGroup(s api.NATSStream) quorumGroup {
 	return g
 }
 
-// externalDoubts describes NATS servers outside the nodes. A client can read the number of
-// replicas of a stream, but not the location of a server.
-func externalDoubts(nats *api.NATS) []string {
-	doubts := []string{"the zones of the NATS servers are unknown"}
+// externalUnknowns describes what cannot be assessed in an external NATS cluster. A NATS
+// client can read a stream's replica count, but not the location of a server.
+func externalUnknowns(nats *api.NATS) []string {
+	unknowns := []string{"the zones of the NATS servers are unknown"}
 	if nats == nil {
-		return doubts
+		return unknowns
 	}
 	for _, s := range nats.Streams {
 		if g := streamGroup(s); len(s.Copies) > 0 && len(g.healthy) <= g.quorum() {
-			doubts = append(doubts, "stream "+s.Name+" stops if it loses any replica")
+			unknowns = append(unknowns, "stream "+s.Name+" becomes unavailable if it loses any replica")
 		}
 	}
-	return doubts
+	return unknowns
 }
 
 func (g quorumGroup) quorum() int { return g.size/2 + 1 }
 
-// loseZone describes the groups that lose their majority with a zone. It also returns the
-// nodes without a zone that a majority depends on, because they may be in the lost zone.
+// loseZone describes the groups that would lose their quorum if a zone failed. It also
+// returns the nodes without a zone that a quorum depends on, because those nodes might be
+// in the failed zone.
 func loseZone(zone string, groups []quorumGroup, zoneOf map[string]string) (failures, unzoned []string) {
 	for _, g := range groups {
 		left := slices.DeleteFunc(slices.Clone(g.healthy), func(node string) bool { return zoneOf[node] == zone })

@@ -66,7 +66,7 @@ func TestAssess(t *testing.T) {
 		"external": {zones: "aab", voters: "123", replicas: "123", external: true,
 			want: []string{"a not_survived Raft would keep 1 of 3 voters", "b " + external}},
 		"external single replica": {zones: "ab", voters: "1", replicas: "1", external: true,
-			want: []string{"a not_survived Raft would keep 0 of 1 voters", "b " + external + "; stream S1 stops if it loses any replica"}},
+			want: []string{"a not_survived Raft would keep 0 of 1 voters", "b " + external + "; stream S1 becomes unavailable if it loses any replica"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			view := viewOf(c.zones)

@@ -6,19 +6,20 @@ import (
 	"slices"
 )
 
-// move replaces one replica of a stream.
+// move describes moving one replica of a stream to another node.
 type move struct{ stream, from, to string }
 
-// layout is the location of the replicas of one stream.
+// layout describes where the replicas of one stream are.
 type layout struct {
 	stream   string
 	leader   string
 	replicas []string // nodes, including the leader
 }
 
-// crowding rates how badly replicas are spread: the sum of the squared number of replicas
-// in each zone. Nodes without a zone count as one zone, as they do for voters, and each adds
-// one more so that a known zone is preferred.
+// crowding scores how unevenly replicas are spread, and lower is better. The score is the
+// sum of the squared replica counts of all zones. Nodes without a zone count as a single
+// zone, as they do for voters. Each replica on such a node adds 1 to the score, so that
+// known zones are preferred.
 func crowding(replicas []string, zoneOf map[string]string) int {
 	inZone := map[string]int{}
 	for _, node := range replicas {
@@ -31,10 +32,10 @@ func crowding(replicas []string, zoneOf map[string]string) int {
 	return sum
 }
 
-// planMove returns the allowed move that reduces the crowding of a stream most, and false if
-// there is none. Every move reduces the crowding, so a sequence of moves always ends.
-// Among equal moves, it prefers to keep the stream's leader, and then the target with the
-// lowest load, which is the number of replicas on a node.
+// planMove returns the allowed move that reduces a stream's crowding the most, or false if
+// there is no such move. Every move reduces the crowding, so repeated planning always
+// terminates. Among equal moves, it prefers one that keeps the stream's leader in place,
+// and then the target node with the fewest replicas.
 func planMove(l layout, zoneOf map[string]string, load map[string]int, allowed func(move) bool) (move, bool) {
 	if len(l.replicas) < 2 {
 		return move{}, false

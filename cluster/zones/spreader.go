@@ -19,41 +19,41 @@ import (
 
 const (
 	checkInterval = time.Second
-	// stableFor is how long the cluster must be healthy, with the same nodes and zones, before
-	// a replica moves. Autopilot waits equally long before it promotes a voter.
+	// stableFor is how long the cluster must be healthy, with the same nodes and zones,
+	// before a replica is moved. It matches autopilot's wait before promoting a voter.
 	stableFor = 10 * time.Second
 	// moveTimeout is enough to copy 10 GiB, the default nats.max_store, at 6 MB/s.
 	moveTimeout = 30 * time.Minute
-	// A stream is not moved to the same node again for firstBackoff after a failure. The
-	// delay doubles with each failure, up to maxBackoff.
+	// After a failed move, the stream is not moved to the same node again for firstBackoff.
+	// The delay doubles with each failure, up to maxBackoff.
 	firstBackoff = 30 * time.Second
 	maxBackoff   = time.Hour
 )
 
 // Replicas reads and changes the location of replicas. *fabric.Fabric implements it.
 type Replicas interface {
-	// Placement asks the leader of a stream for its replicas.
+	// Placement returns a stream's replicas as reported by the stream's leader.
 	Placement(ctx context.Context, stream string) (fabric.Placement, error)
-	// MoveReplica starts a move, which NATS completes by itself.
+	// MoveReplica starts a move, which NATS completes in the background.
 	MoveReplica(ctx context.Context, stream, from, to string) error
-	// CancelMove returns a stream to the replicas that it had before its current move.
+	// CancelMove cancels a stream's current move and restores its previous replicas.
 	CancelMove(ctx context.Context, stream string) error
 }
 
-// Spreader moves replicas until every stream is spread over the zones as evenly as the nodes
-// allow. Set the exported fields before Run.
+// Spreader moves replicas until every stream is spread across the zones as evenly as the
+// nodes allow. Set the exported fields before calling Run.
 type Spreader struct {
 	Replicas Replicas
 	Leads    func() bool
 	View     func() *ring.View
-	NATS     func() *api.NATS // from memory, so it may be out of date; nil if unknown
-	OnChange func()           // called when the state that NATS returns is out of date
+	NATS     func() *api.NATS // returns cached state, which may be outdated, or nil if unknown
+	OnChange func()           // called when the cached NATS state is known to be outdated
 	Log      *slog.Logger
 
 	moved, failed atomic.Uint64
 
 	// Owned by Run.
-	nodes       map[string]nodeState // at the last check
+	nodes       map[string]nodeState // node states at the last check
 	stableSince time.Time
 	current     *activeMove // nil if this leader is not moving a replica
 	backoffs    map[target]backoff
@@ -74,17 +74,18 @@ type target struct{ stream, node string }
 type backoff struct {
 	delay time.Duration
 	until time.Time
-	// rejected is true if NATS did not start the move. A restart of the node may fix the cause.
+	// rejected is true if NATS refused to start the move. Restarting the target node may
+	// fix the cause.
 	rejected bool
 }
 
 // Stats counts the moves that this node has started as the leader.
 type Stats struct{ Moved, Failed uint64 }
 
-// Stats may be called from any goroutine.
+// Stats returns the move counters. It may be called from any goroutine.
 func (s *Spreader) Stats() Stats { return Stats{Moved: s.moved.Load(), Failed: s.failed.Load()} }
 
-// Run moves replicas while this node leads, until ctx ends.
+// Run moves replicas whenever this node is the leader. It returns when ctx is done.
 func (s *Spreader) Run(ctx context.Context) {
 	for now := range ticks.Each(ctx, checkInterval) {
 		s.step(ctx, now)
@@ -93,7 +94,7 @@ func (s *Spreader) Run(ctx context.Context) {
 
 func (s *Spreader) step(ctx context.Context, now time.Time) {
 	if !s.Leads() {
-		s.current, s.nodes = nil, nil // NATS completes the move, and the next leader waits for that
+		s.current, s.nodes = nil, nil // NATS completes any current move, and the next leader waits for it
 		return
 	}
 	view := s.View()
@@ -126,8 +127,8 @@ func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time
 	s.nodes = nodes
 }
 
-// isHealthy reports whether every node is active and has a running NATS server inside. It is
-// false during a rolling restart, a removal, or maintenance with a frozen ring.
+// isHealthy reports whether every node is active and has a running embedded NATS server. It
+// is false during a rolling restart, during a node removal, and while the ring is frozen.
 func isHealthy(view *ring.View, nats *api.NATS) bool {
 	nodes := view.State.GetNodes()
 	return nats != nil && nats.Leader != "" && len(nats.Servers) == len(nodes) && !view.State.GetFrozen() &&
@@ -135,7 +136,8 @@ func isHealthy(view *ring.View, nats *api.NATS) bool {
 		!slices.ContainsFunc(nodes, func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
 }
 
-// startMove starts the next move, if any. The cached state only decides whether to query NATS.
+// startMove starts the next move, if one is needed. The cached state is only used to decide
+// whether to query NATS for the current state.
 func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats *api.NATS, now time.Time) {
 	if _, needed := s.nextMove(cachedLayouts(nats), zoneOf, now); !needed {
 		return
@@ -158,7 +160,7 @@ func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats
 		s.recordFailure(m, err, now)
 		return
 	}
-	// After a timeout the move may have started, so it is followed in that case too.
+	// After a timeout, the move may have started anyway, so track it in that case too.
 	s.current = &activeMove{m, now}
 	s.Log.Info("moving a stream replica to another zone", "stream", m.stream, "from", m.from, "from_zone", zoneOf[m.from], "to", m.to, "to_zone", zoneOf[m.to])
 }
@@ -190,7 +192,8 @@ func (s *Spreader) nextMove(layouts []layout, zoneOf map[string]string, now time
 	return move{}, false
 }
 
-// followMove records the end of the current move, or cancels a move that cannot complete.
+// followMove checks whether the current move has finished, and cancels it if it cannot
+// complete.
 func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time) {
 	m := s.current
 	p, err := s.Replicas.Placement(ctx, m.stream)
@@ -200,7 +203,7 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 		s.moved.Add(1)
 		delete(s.backoffs, target{m.stream, m.to})
 		s.Log.Info("stream replica moved", "stream", m.stream, "from", m.from, "to", m.to, "took", now.Sub(m.began).Round(time.Second).String())
-	case settled && now.Sub(m.began) >= stableFor: // until then, the stream's leader may not have heard of the move
+	case settled && now.Sub(m.began) >= stableFor: // until then, the stream's leader may not have received the move
 		s.recordFailure(m.move, errors.New("NATS did not complete the move"), now)
 	case nats != nil && slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }):
 		s.recordFailure(m.move, errors.Join(errors.New("the target node is down"), s.Replicas.CancelMove(ctx, m.stream)), now)

@@ -1,6 +1,5 @@
-// Package peertest makes peer ports for tests: a CA of their own, certificates
-// and ports that end with the test. It starts no goroutine but those of the
-// ports, and refuses nothing that package peer does not.
+// Package peertest provides peer ports for tests, along with a test CA and certificates.
+// Ports are closed automatically when the test ends.
 package peertest
 
 import (
@@ -12,24 +11,23 @@ import (
 	"hawser/cluster/peer"
 )
 
-// Cluster is the cluster of ports and certificates, where a test does not say
-// another.
+// Cluster is the default cluster name for test ports and certificates.
 const Cluster = "test"
 
-// patience ends a Close that hangs.
-const patience = 20 * time.Second
+// closeTimeout limits how long Close waits for a port.
+const closeTimeout = 20 * time.Second
 
-// CA is a CA with its files in a directory of the test.
+// CA is a test CA that stores its files in the test's temporary directory.
 type CA struct {
 	*peer.CA
-	// File holds its certificate.
+	// File is the path of the CA certificate.
 	File string
 
 	dir    string
-	issued map[string]*peer.Files // by node
+	issued map[string]*peer.Files // keyed by node ID
 }
 
-// NewCA makes a CA.
+// NewCA creates a test CA.
 func NewCA(t testing.TB) *CA {
 	t.Helper()
 	ca, err := peer.NewCA("test CA", time.Now(), time.Hour)
@@ -48,7 +46,8 @@ func NewCA(t testing.TB) *CA {
 	return &CA{ca, file, dir, make(map[string]*peer.Files)}
 }
 
-// Files is the certificate of a node of Cluster, the same each time.
+// Files returns the certificate files for a node in Cluster. Repeated calls return the same
+// files.
 func (a *CA) Files(t testing.TB, node string) *peer.Files {
 	t.Helper()
 	if a.issued[node] == nil {
@@ -57,7 +56,7 @@ func (a *CA) Files(t testing.TB, node string) *peer.Files {
 	return a.issued[node]
 }
 
-// Issue issues any certificate; its files are called name.
+// Issue issues a certificate for any identity, and uses name as the base name of its files.
 func (a *CA) Issue(t testing.TB, id peer.Identity, name string, valid time.Duration) *peer.Files {
 	t.Helper()
 	pair, err := a.IssueNode(id, nil, time.Now(), valid)
@@ -71,8 +70,8 @@ func (a *CA) Issue(t testing.TB, id peer.Identity, name string, valid time.Durat
 	return &peer.Files{CA: a.File, Cert: cert, Key: key}
 }
 
-// Config is that of a node of Cluster on a free port of this machine. files
-// nil is plaintext mode.
+// Config returns the configuration for a node in Cluster that listens on a free loopback
+// port. If files is nil, the node uses plaintext.
 func Config(node string, files *peer.Files) peer.Config {
 	c := peer.DefaultConfig()
 	c.NodeID, c.ClusterID, c.Incarnation = node, Cluster, 1
@@ -80,7 +79,7 @@ func Config(node string, files *peer.Files) peer.Config {
 	return c
 }
 
-// Open opens a port that is closed at the end of the test.
+// Open opens a port and closes it when the test ends.
 func Open(t testing.TB, c peer.Config, d peer.Deps) *peer.Port {
 	t.Helper()
 	if d.Logger == nil {
@@ -94,10 +93,10 @@ func Open(t testing.TB, c peer.Config, d peer.Deps) *peer.Port {
 	return p
 }
 
-// Close closes a port now. A second time does nothing.
+// Close closes a port immediately. It is safe to call more than once.
 func Close(t testing.TB, p *peer.Port) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := p.Close(ctx); err != nil {
 		t.Error(err)

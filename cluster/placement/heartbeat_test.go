@@ -34,7 +34,7 @@ func TestBeats(t *testing.T) {
 				defer wire.Close()
 				<-time.After(ticks.Within(ticks.Step) + tt.after)
 				began := time.Now()
-				if err := (beats{NetworkTransport: wire, lease: tt.lease}).AppendEntries("b", "b", &tt.args, new(raft.AppendEntriesResponse)); err == nil {
+				if err := (heartbeatTransport{NetworkTransport: wire, lease: tt.lease}).AppendEntries("b", "b", &tt.args, new(raft.AppendEntriesResponse)); err == nil {
 					t.Error("a request reached nobody without an error")
 				}
 				if got := time.Since(began); got != tt.want {

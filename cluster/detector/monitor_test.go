@@ -103,7 +103,7 @@ func TestCrash(t *testing.T) {
 		}
 		w.pass(time.Minute)
 		w.wantEvents("suspect n4", "down n4")
-		if reason := w.record("n4").GetReason(); !strings.Contains(reason, "of 3 voters cannot reach it") {
+		if reason := w.record("n4").GetReason(); !strings.Contains(reason, "of 3 voters cannot reach the node") {
 			t.Errorf("reason %q", reason)
 		}
 	})
@@ -331,7 +331,7 @@ func TestFlapping(t *testing.T) {
 			w.pass(5 * time.Second)
 		}
 		t.Logf("back after %v", waits)
-		if waits[5] < 8*waits[0] || waits[5] > rejoinMost {
+		if waits[5] < 8*waits[0] || waits[5] > maxRejoinDelay {
 			t.Errorf("back after %v, want it to take longer each time", waits)
 		}
 	})

@@ -7,14 +7,13 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The checks of values are written out here, and not taken from proto/names or
-// net/url: what a voter accepts must not change with a release of Go or of
-// another room.
+// The validation in this file deliberately avoids proto/names and net/url. The set of
+// values that a voter accepts must not change when Go or another package is updated.
 
-// MaxIDBytes is the limit of ids of nodes, drains, rebalances and join tokens.
+// MaxIDBytes is the maximum length of a node, drain, rebalance or join token ID.
 const MaxIDBytes = 64
 
-// isID reports whether s is 1 to 64 of [A-Za-z0-9_-].
+// isID reports whether s consists of 1 to 64 characters from [A-Za-z0-9_-].
 func isID(s string) bool {
 	for i := range len(s) {
 		c := s[i]
@@ -28,33 +27,34 @@ func isID(s string) bool {
 
 func checkID(what, s string) outcome {
 	if !isID(s) {
-		return invalid("%s %s: want 1 to %d of letters, digits, _ and -", what, quote(s), MaxIDBytes)
+		return invalid("invalid %s %s: must be 1 to %d letters, digits, underscores or hyphens", what, quote(s), MaxIDBytes)
 	}
 	return done
 }
 
-// checkText is for what people write: no control characters, so that a table
-// or a log line stays one.
+// checkText validates free-form text. Control characters are rejected because they would
+// break tables and log lines.
 func checkText(what, s string) outcome {
 	if len(s) > MaxTextBytes {
-		return invalid("%s has %d bytes: want at most %d", what, len(s), MaxTextBytes)
+		return invalid("%s is too long: %d bytes (maximum %d)", what, len(s), MaxTextBytes)
 	}
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return invalid("%s %s: want UTF-8 without control characters", what, quote(s))
+		return invalid("invalid %s %s: must be UTF-8 without control characters", what, quote(s))
 	}
 	return done
 }
 
-// checkAddress is for URLs and host:port; "" is fine, as a node may have none.
+// checkAddress validates a URL or a host:port address. The empty string is valid, because
+// addresses are optional.
 func checkAddress(what, s string, most int, schemes ...string) outcome {
 	if s == "" {
 		return done
 	}
 	if len(s) > most {
-		return invalid("%s has %d bytes: want at most %d", what, len(s), most)
+		return invalid("%s is too long: %d bytes (maximum %d)", what, len(s), most)
 	}
 	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return invalid("%s %s: want printable ASCII without spaces", what, quote(s))
+		return invalid("invalid %s %s: must be printable ASCII without spaces", what, quote(s))
 	}
 	if len(schemes) == 0 {
 		return done
@@ -64,23 +64,23 @@ func checkAddress(what, s string, most int, schemes ...string) outcome {
 			return done
 		}
 	}
-	return invalid("%s %s: want %shost:port", what, quote(s), strings.Join(schemes, "host:port or "))
+	return invalid("invalid %s %s: must have the form %shost:port", what, quote(s), strings.Join(schemes, "host:port or "))
 }
 
-// checkPinKey wants tenant/session.
+// checkPinKey checks that key has the form tenant/session.
 func checkPinKey(key string) outcome {
 	tenant, session, _ := strings.Cut(key, "/")
 	if len(key) > MaxKeyBytes || tenant == "" || session == "" {
-		return invalid("pin key %s: want tenant/session, at most %d bytes", quote(key), MaxKeyBytes)
+		return invalid("invalid pin key %s: must have the form tenant/session and be at most %d bytes long", quote(key), MaxKeyBytes)
 	}
 	if !utf8.ValidString(key) || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return invalid("pin key %s: want UTF-8 without control characters", quote(key))
+		return invalid("invalid pin key %s: must be UTF-8 without control characters", quote(key))
 	}
 	return done
 }
 
-// first is the first of some checks that failed, or done.
-func first(checks ...outcome) outcome {
+// firstFailure returns the first failed outcome, or done if all checks passed.
+func firstFailure(checks ...outcome) outcome {
 	for _, o := range checks {
 		if !o.ok() {
 			return o
@@ -89,9 +89,9 @@ func first(checks ...outcome) outcome {
 	return done
 }
 
-// checkNode checks what a node reports about itself.
+// checkNode validates the fields of a node record.
 func checkNode(n *clusterv1.Node) outcome {
-	return first(
+	return firstFailure(
 		checkID("node", n.GetId()),
 		checkAddress("public_url", n.GetPublicUrl(), MaxURLBytes, "ws://", "wss://"),
 		checkAddress("admin_url", n.GetAdminUrl(), MaxURLBytes, "http://", "https://"),
@@ -107,16 +107,17 @@ func checkNode(n *clusterv1.Node) outcome {
 
 func checkWeight(weight uint32) outcome {
 	if weight > MaxWeight {
-		return invalid("weight %d: want 0 (takes no new session) to %d; %d is nominal", weight, MaxWeight, NominalWeight)
+		return invalid("invalid weight %d: must be between 0 (no new sessions) and %d; the default is %d", weight, MaxWeight, NominalWeight)
 	}
 	return done
 }
 
-// checkHealth allows the steps only: a finer health would move keys for noise.
+// checkHealth accepts only the five health levels. With finer levels, measurement noise
+// would move keys.
 func checkHealth(permille uint32) outcome {
 	switch permille {
 	case 0, 250, 500, 750, HealthyPermille:
 		return done
 	}
-	return invalid("health %d: want 0, 250, 500, 750 or 1000 permille", permille)
+	return invalid("invalid health %d: must be 0, 250, 500, 750 or 1000 permille", permille)
 }

@@ -10,32 +10,32 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Limits of one heartbeat, on both sides.
+// Size limits of a heartbeat.
 const (
-	maxRoundTrips = 64 // feed.proto; at the default EchoInterval there are 33
+	maxRoundTrips = 64 // see feed.proto; the default EchoInterval produces 33 per second
 	maxPeers      = 64
 	maxTroubles   = 16
-	maxGroups     = 64 // of clients, whose round trips are compared
-	maxRelease    = 64 // bytes of its name
+	maxGroups     = 64 // client groups whose round trips are compared
+	maxRelease    = 64 // length of the release name, in bytes
 )
 
-// beatLoop sends a heartbeat each interval, 10 % more or less, until Close.
+// beatLoop sends a heartbeat every interval, with ±10% jitter, until Close.
 func (c *Control) beatLoop() {
 	for seq := uint64(1); ; seq++ {
-		next := time.Now().Add(c.spread(c.policy().Heartbeat))
+		next := time.Now().Add(c.withJitter(c.policy().Heartbeat))
 		if b := c.deps.Self(); b != nil {
 			b.Seq = seq
-			c.own.Store(b.GetIncarnation())
-			c.beat(b, next)
+			c.ownIncarnation.Store(b.GetIncarnation())
+			c.sendHeartbeat(b, next)
 		}
-		if !sleep(c.ctx, next) {
+		if !sleepUntil(c.ctx, next) {
 			return
 		}
 	}
 }
 
-// beat sends one heartbeat and waits for the ack, at most until next.
-func (c *Control) beat(b *clusterv1.Heartbeat, next time.Time) {
+// sendHeartbeat sends one heartbeat and waits for the acknowledgment until the time next.
+func (c *Control) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 	view := c.deps.View()
 	b.Version, b.RingHash = view.State.GetVersion(), view.State.GetRingHash()
 	c.mu.Lock()
@@ -46,7 +46,7 @@ func (c *Control) beat(b *clusterv1.Heartbeat, next time.Time) {
 	c.mu.Unlock()
 	data, err := proto.Marshal(b)
 	if err != nil {
-		c.log.Error("heartbeat cannot be encoded", "err", err)
+		c.log.Error("cannot encode heartbeat", "err", err)
 		return
 	}
 	ctx, cancel := context.WithDeadline(c.ctx, next)
@@ -55,19 +55,19 @@ func (c *Control) beat(b *clusterv1.Heartbeat, next time.Time) {
 	clock, sent := c.deps.Now(), time.Now()
 	answer, err := c.deps.Gossip.Ask(ctx, "hb."+c.cfg.NodeID, data)
 	if err != nil {
-		return // no leader, or no NATS: other conditions log it
+		return // a missing leader or NATS connection is logged elsewhere
 	}
 	ack := new(clusterv1.HeartbeatAck)
 	if err := proto.Unmarshal(answer, ack); err != nil {
 		return
 	}
 	trip := time.Since(sent)
-	c.compare(ack, clock.Add(trip/2), trip)
-	c.takeAck(ack)
+	c.compareClock(ack, clock.Add(trip/2), trip)
+	c.handleAck(ack)
 }
 
-// takeAck stores which node leads, and asks for a newer ring when the leader has one.
-func (c *Control) takeAck(ack *clusterv1.HeartbeatAck) {
+// handleAck records the current leader, and calls OnBehind if the leader has a newer ring.
+func (c *Control) handleAck(ack *clusterv1.HeartbeatAck) {
 	c.count.acks.Add(1)
 	c.mu.Lock()
 	c.leader, c.leaderAt = ack.GetLeader(), time.Now()
@@ -80,8 +80,8 @@ func (c *Control) takeAck(ack *clusterv1.HeartbeatAck) {
 	}
 }
 
-// takeBeat is the voters' handler of heartbeats.
-func (c *Control) takeBeat(subject string, data []byte, reply func([]byte)) {
+// handleHeartbeat handles an incoming heartbeat on a voter.
+func (c *Control) handleHeartbeat(subject string, data []byte, reply func([]byte)) {
 	b := new(clusterv1.Heartbeat)
 	state := c.deps.View().State
 	if err := proto.Unmarshal(data, b); err != nil || subject != "hb."+b.GetNode() || b.GetClusterId() != state.GetClusterId() {
@@ -97,11 +97,12 @@ func (c *Control) takeBeat(subject string, data []byte, reply func([]byte)) {
 	counts := c.detector != nil && c.detector.Beat(time.Now(), b)
 	c.mu.Unlock()
 	if counts {
-		c.count.heard.Add(1)
+		c.count.received.Add(1)
 	} else {
 		c.count.ignored.Add(1)
 	}
-	// A node that is not in the ring, or was evicted, learns it by the ack.
+	// Acknowledge ignored heartbeats too, so that an evicted or unknown node fetches the
+	// new ring.
 	if p := c.deps.Placement(); p != nil && p.IsLeader() {
 		c.acknowledge(state, reply)
 	}
@@ -109,7 +110,7 @@ func (c *Control) takeBeat(subject string, data []byte, reply func([]byte)) {
 
 func (c *Control) acknowledge(state *clusterv1.State, reply func([]byte)) {
 	c.mu.Lock()
-	middle := c.middle
+	middle := c.medianOffset
 	c.mu.Unlock()
 	data, err := proto.Marshal(&clusterv1.HeartbeatAck{
 		Version:       state.GetVersion(),
@@ -124,17 +125,17 @@ func (c *Control) acknowledge(state *clusterv1.State, reply func([]byte)) {
 	}
 }
 
-// tellLoads sends all nodes how many sessions each has.
-func (c *Control) tellLoads(p Placement, fleet []health.Status) {
+// broadcastLoads sends the session count of every node to all nodes.
+func (c *Control) broadcastLoads(p Placement, fleet []health.Status) {
 	state := c.deps.View().State
 	loads := &clusterv1.Loads{ClusterId: state.GetClusterId(), From: c.cfg.NodeID, Term: p.Term(), Nodes: health.PolicyOf(state.GetHealth()).Loads(fleet)}
 	addCapacities(loads, fleet)
 	if data, err := proto.Marshal(loads); err == nil {
-		_ = c.deps.Gossip.Tell("loads", data) // the next one comes in two seconds
+		_ = c.deps.Gossip.Tell("loads", data) // a lost report is superseded by the next one
 	}
 }
 
-// addCapacities records which nodes have room for new clients.
+// addCapacities records which nodes have capacity for new clients.
 func addCapacities(loads *clusterv1.Loads, fleet []health.Status) {
 	beats := make(map[string]*clusterv1.Heartbeat, len(fleet))
 	for _, s := range fleet {
@@ -146,7 +147,7 @@ func addCapacities(loads *clusterv1.Loads, fleet []health.Status) {
 	}
 }
 
-func (c *Control) takeLoads(_ string, data []byte, _ func([]byte)) {
+func (c *Control) handleLoads(_ string, data []byte, _ func([]byte)) {
 	loads := new(clusterv1.Loads)
 	if proto.Unmarshal(data, loads) != nil || loads.GetClusterId() != c.deps.View().State.GetClusterId() {
 		return

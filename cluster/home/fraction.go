@@ -1,0 +1,74 @@
+package home
+
+import (
+	"math"
+
+	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// tolerance is how far a node may deviate from its share before it compensates. It equals
+// the tolerance of a rebalance.
+const tolerance = float64(ring.TolerancePermille) / 1000
+
+// serveFraction returns the fraction of incoming clients that the entry node should serve
+// itself, from 0 to 1.
+//
+// A load balancer without weights sends every node the same number of clients. A node with
+// a smaller share keeps only the corresponding fraction. It does so from the first client
+// on, because load reports are several seconds old and would correct an imbalance too late.
+//
+// Load reports then adjust the fraction. A node far below its share keeps all clients.
+// Above its share it keeps progressively fewer, and at its load bound it keeps none.
+func (e Entry) serveFraction(v *ring.View) float64 {
+	weight, all := v.Weight(e.Self)
+	if all == 0 {
+		return 0
+	}
+	share := float64(weight) / float64(all)
+	usual := min(1, share*float64(countActive(v)))
+	if !e.Known {
+		return usual
+	}
+	has, _ := e.Loads(e.Self)
+	due := share * float64(e.totalSessions(v))
+	if due < 1 {
+		return usual // the report predates the first client
+	}
+	bound := float64(v.BoundedLoadPercent())/100 - 1
+	// With a random load balancer, a share of n sessions varies by about √n.
+	fine := min(max(tolerance, 2/math.Sqrt(due)), bound*3/4)
+	most := float64(max(has, e.Own))
+	switch below := 1 - most/due; {
+	case max(most, due) < ring.BoundedLoadFloor:
+		return usual // too few sessions to compare shares
+	case below > fine:
+		return usual + (1-usual)*min(1, (below-fine)/bound)
+	}
+	if usual < 1 {
+		fine = 0 // the node is passing clients on anyway
+	}
+	then := max(0, e.Own-e.Growth) // this node's count at the time of the other nodes' counts; its reported count may be older
+	above := float64(then)/due - 1
+	return usual * min(1, max(0, (bound-above)/(bound-fine)))
+}
+
+// totalSessions returns the number of sessions on all nodes in the ring.
+func (e Entry) totalSessions(v *ring.View) (sum int) {
+	for _, node := range v.Ring.Nodes() {
+		sessions, _ := e.Loads(node)
+		sum += sessions
+	}
+	return sum
+}
+
+// countActive returns the number of active nodes, which are the nodes that load balancers
+// send clients to.
+func countActive(v *ring.View) (count int) {
+	for _, n := range v.State.GetNodes() {
+		if n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
+			count++
+		}
+	}
+	return count
+}

@@ -1,0 +1,170 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser/cluster/fabric/status"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+// A successful canary proves that a node is connected to NATS, but not that it shares that
+// NATS system with the other nodes. A node that was started without their nats.url delivers
+// only the messages published on its own server.
+//
+// Before a node joins or registers, it therefore runs a NATS check. It uses the peer port
+// to ask other nodes whether they can reach it over NATS. After the first positive
+// response, heartbeats take over this role.
+
+// subjectHere is the prefix of the subject here.<node>, on which a node responds to NATS
+// checks.
+const subjectHere = "here."
+
+const (
+	maxNATSCheckers = 5 // maximum number of nodes asked in one check
+	// natsCheckTimeout limits one NATS check. It expires only if no node reaches this node
+	// and at least one node does not respond.
+	natsCheckTimeout = 1500 * time.Millisecond
+	// pingTimeout is how long a node keeps trying to reach the caller over NATS. NATS
+	// servers that start together need a moment to discover each other.
+	pingTimeout    = time.Second
+	pingRetryDelay = 50 * time.Millisecond // delay between attempts
+)
+
+// ErrUnheard is reported after a restart until the NATS check has run.
+var ErrUnheard = errors.New("node: has not yet verified that other nodes can reach it over NATS")
+
+// listenHere responds to the NATS checks for this node until stop is called.
+func (m *Member) listenHere() (stop func(), err error) {
+	return m.fabric.Listen(subjectHere+m.Self, "", func(_ string, _ []byte, reply func([]byte)) { reply(nil) })
+}
+
+// serveHears checks whether this node can reach the calling node over NATS. It responds
+// with 204 if it can and with 410 if it cannot. It responds with 503 if the result is
+// inconclusive, for example because this node's own NATS connection is down or this node is
+// not in the ring.
+func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), pingTimeout)
+	defer cancel()
+	for {
+		_, err := m.fabric.Ask(ctx, subjectHere+callingNode(r), nil)
+		if err == nil {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		if e := new(status.Error); errors.As(err, &e) && e.Code == status.CodeTimeout {
+			http.Error(w, "the NATS request to the calling node timed out", http.StatusServiceUnavailable)
+			return
+		}
+		if !ticks.Sleep(ctx, pingRetryDelay) {
+			break
+		}
+	}
+	if m.canVerifyNATS() {
+		http.Error(w, "the calling node is unreachable over NATS", http.StatusGone)
+	} else {
+		http.Error(w, "this node cannot verify NATS connectivity", http.StatusServiceUnavailable)
+	}
+}
+
+// canVerifyNATS reports whether a failed NATS check on this node is conclusive. The node's
+// own canary must succeed, and the node must be registered or be the only node of a cluster
+// that it bootstrapped.
+func (m *Member) canVerifyNATS() bool {
+	return (m.registered.Load() || m.isAloneAsFounder()) && m.fabric.Ready() == nil
+}
+
+func (m *Member) isAloneAsFounder() bool { return m.cfg.bootstrapsAlone() && len(m.Others()) == 0 }
+
+// requestNATSCheck asks a node whether it can reach this node over NATS. It returns the
+// HTTP status code, or 0 if there was no response.
+func (m *Member) requestNATSCheck(ctx context.Context, node string) (status int) {
+	answer, err := m.requestPeer(ctx, http.MethodGet, node, pathHears, nil)
+	if err != nil {
+		return 0
+	}
+	defer answer.Body.Close()
+	_, _ = io.Copy(io.Discard, answer.Body) // allows the connection to be reused
+	return answer.StatusCode
+}
+
+// checkNATS asks a random sample of the given nodes whether they can reach this node over
+// NATS. It returns an error if no node can and at least one node reports a definite
+// failure. If all results are inconclusive it returns nil, so that an isolated node can
+// still start.
+func (m *Member) checkNATS(ctx context.Context, others []string) error {
+	if m.natsVerified.Load() || !m.fabric.Connected() { // the check is meaningless until NATS is connected
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var requests sync.WaitGroup
+	var heard atomic.Bool
+	var unreachableFrom atomic.Pointer[string]
+	for i, of := range rand.Perm(len(others)) {
+		if i == maxNATSCheckers {
+			break
+		}
+		requests.Go(func() {
+			switch m.requestNATSCheck(ctx, others[of]) {
+			case http.StatusNoContent:
+				heard.Store(true)
+				cancel() // one success is enough
+			case http.StatusGone:
+				unreachableFrom.Store(&others[of])
+			}
+		})
+	}
+	requests.Wait()
+	m.natsVerified.Store(heard.Load())
+	if by := unreachableFrom.Load(); by != nil && !heard.Load() {
+		err := fmt.Errorf("node: %s cannot reach this node over NATS; give both nodes the same nats.url, or nats.routes to each other, and restart this node", *by)
+		m.natsCheckErr.Store(&err)
+		return err
+	}
+	m.natsCheckErr.Store(nil)
+	return nil
+}
+
+// checkNATSWithRing runs checkNATS against the other nodes in the ring.
+func (m *Member) checkNATSWithRing(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, natsCheckTimeout)
+	defer cancel()
+	return m.checkNATS(ctx, m.Others())
+}
+
+// checkNATSWithSeed runs checkNATS against a seed. It is used by a node that has no ring
+// yet.
+func (m *Member) checkNATSWithSeed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for _, seed := range m.seeds() {
+		if h, err := m.requestHello(ctx, seed); err == nil && h.Node != m.Self {
+			m.hintPeer(h.Node, h.PeerAddr)
+			return m.checkNATS(ctx, []string{h.Node})
+		}
+	}
+	return nil // the join will report that no seed is reachable
+}
+
+// awaitNATSVerified repeats the NATS check until it succeeds or ctx is done. It is needed
+// if the node entered the ring while no other node could run the check.
+func (m *Member) awaitNATSVerified(ctx context.Context) {
+	apart := m.log.New(conditions.Kind{Began: "this node is in the ring, but other nodes cannot reach it over NATS", Over: "other nodes can now reach this node over NATS",
+		Level: slog.LevelError, Grace: conditions.DefaultGrace}, "node", m.Self)
+	for !m.natsVerified.Load() && !m.isAloneAsFounder() {
+		if !ticks.Sleep(ctx, RetryEvery) {
+			return
+		}
+		apart.Report(m.checkNATSWithRing(ctx))
+	}
+}

@@ -1,0 +1,177 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"hawser/cluster/ring"
+	"hawser/proto/support/ticks"
+)
+
+// A machine that was removed from its cluster may be started again with its old data
+// directory. It therefore checks its membership with the other nodes before it opens any
+// port. Otherwise its NATS server would reconnect to theirs and immediately count toward
+// the JetStream quorum.
+
+// ErrRemoved is returned if the node cannot run because it was removed from its cluster.
+var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, create a new token with hawser token join, set it as cluster.join_token and restart the node; otherwise leave the node stopped")
+
+// Standing describes a node's cluster membership at startup.
+type Standing struct {
+	Last    *ring.View    // the last ring that the node saved; empty if there is none
+	Outside bool          // the node must join before it starts its NATS server
+	removed bool          // the node was a member but has been removed
+	earlier *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
+}
+
+// membershipCheckTimeout limits how long CheckMembership waits for other nodes.
+const membershipCheckTimeout = 1500 * time.Millisecond
+
+// AskStanding asks the other nodes whether this node is still a member. If no node
+// responds, it assumes that the node is a member. It returns ErrRemoved if the node was
+// removed and has no new join token.
+func AskStanding(ctx context.Context, cfg Config, web *http.Client) (*Standing, error) {
+	follower, err := openFollower(cfg, nil)
+	if err != nil {
+		return nil, err
+	}
+	s := &Standing{Last: follower.View()}
+	follower.Close()
+	cluster, self := s.Last.State.GetClusterId(), cfg.Record.GetId()
+	if cluster == "" && (cfg.hasLog() || cfg.bootstrapsAlone()) {
+		return s, nil // the node has a Raft log or is about to bootstrap the cluster
+	}
+	ctx, cancel := context.WithTimeout(ctx, membershipCheckTimeout)
+	defer cancel()
+	answers := collectHellos(ctx, cfg, web, s.Last)
+	found := false // whether any other node has a cluster
+	for _, h := range answers {
+		found = found || h.Cluster != ""
+		if h.Cluster == cluster && h.You != nil {
+			s.earlier = h.You
+		}
+	}
+	if cluster == "" {
+		s.Outside = cfg.BootstrapExpect <= 1 || found // otherwise the node takes part in the bootstrap
+		return s, nil
+	}
+	if !isRemoved(answers, s.Last, self, cmp.Or(cfg.Record.GetPeerAddr(), cfg.Peer.Listen)) {
+		return s, nil
+	}
+	s.Outside, s.removed = true, true
+	id, err := readIdentity(cfg.DataDir, self)
+	switch {
+	case err != nil:
+		return nil, err
+	case cfg.JoinToken == "":
+		return nil, fmt.Errorf("node %s: %w", self, ErrRemoved)
+	case digest(cfg.JoinToken) == id.Token:
+		return nil, fmt.Errorf("node %s: cluster.join_token is the token that this node has already used: %w", self, ErrRemoved)
+	}
+	return s, nil
+}
+
+// hasLog reports whether the node has a Raft directory from an earlier run.
+func (c Config) hasLog() bool {
+	_, err := os.Stat(filepath.Join(c.DataDir, RaftDir))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// collectHellos requests /v1/hello from the nodes in cluster.join and in the last ring, and
+// returns their responses.
+func collectHellos(ctx context.Context, cfg Config, web *http.Client, last *ring.View) (answers []hello) {
+	self := cfg.Record.GetId()
+	urls := map[string]bool{}
+	for _, url := range append(adminURLs(last, self), cfg.Join...) {
+		urls[url] = true
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	defer cancel()
+	responses := make(chan *hello, len(urls)) // buffered so that no sender blocks
+	for url := range urls {
+		requests.Go(func() {
+			h, err := requestHello(ctx, web, url, self)
+			if err != nil || h.Node == self {
+				responses <- nil
+				return
+			}
+			responses <- &h
+		})
+	}
+	for range urls {
+		h := <-responses
+		if h == nil {
+			continue
+		}
+		answers = append(answers, *h)
+		if h.Cluster != "" && h.You != nil {
+			break // one node that has this node's record is enough
+		}
+	}
+	return answers
+}
+
+// digest returns a short hash to use in place of a secret or long text, such as a join
+// token that is stored on disk.
+func digest(text string) string {
+	if text == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
+
+const (
+	// removalCheckInterval is how often a running node checks that it is still a member.
+	removalCheckInterval = time.Second
+	// removalGrace is how long a node must be missing from the ring before it stops. If a
+	// leader with an older version restores a backup, nodes can be missing briefly.
+	removalGrace = 10 * time.Second
+)
+
+// AwaitRemoval blocks until the node has been removed from the cluster, and then returns
+// ErrRemoved. It returns nil if ctx is done first.
+func (m *Member) AwaitRemoval(ctx context.Context) error {
+	var since time.Time
+	for now := range ticks.Each(ctx, removalCheckInterval) {
+		switch {
+		case !m.IsRemoved():
+			since = time.Time{}
+		case since.IsZero():
+			since = now
+			m.log.Warn("this node is no longer in the ring; it will stop unless it is added again", "node", m.Self)
+		case now.Sub(since) >= removalGrace:
+			return ErrRemoved
+		}
+	}
+	return nil
+}
+
+// IsRemoved reports whether this node has been removed from the cluster. That is the case
+// if its record has disappeared, its registration was rejected, or another machine has
+// joined under its ID.
+func (m *Member) IsRemoved() bool {
+	if m.rejectedAsRemoved.Load() {
+		return true
+	}
+	view := m.View()
+	return m.registered.Load() && view.State.GetModifyIndex() >= m.registeredAt.Load() && (view.Node(m.Self) == nil || m.isNameReused())
+}
+
+// isNameReused reports whether the record with this node's id belongs to a machine that
+// joined after this node was removed.
+func (m *Member) isNameReused() bool {
+	return isSuccessor(startOf(m.View().Node(m.Self)), m.joinedMs.Load(), m.record.GetPeerAddr())
+}

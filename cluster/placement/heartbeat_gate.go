@@ -1,0 +1,46 @@
+package placement
+
+import (
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// heartbeatGate tracks the incoming heartbeats that raft is handling, so that Close can
+// wait for them. raft handles heartbeats on the transport's goroutines, and its Shutdown
+// does not wait for those. A heartbeat with a new term writes to the store, and raft panics
+// if the store is closed.
+type heartbeatGate struct {
+	mu       sync.Mutex
+	closed   bool           // guarded by mu
+	handling sync.WaitGroup // Add may only be called while closed is false
+}
+
+// SetHeartbeatHandler implements raft.Transport. Once the gate is closed, heartbeats get no
+// response, as if raft had already stopped.
+func (b heartbeatTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	b.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if b.received.begin() {
+			defer b.received.handling.Done()
+			handle(rpc)
+		}
+	})
+}
+
+// begin registers an incoming heartbeat. It returns false if the gate is closed.
+func (r *heartbeatGate) begin() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.closed {
+		r.handling.Add(1)
+	}
+	return !r.closed
+}
+
+// close rejects further heartbeats and waits for the heartbeats in progress.
+func (r *heartbeatGate) close() {
+	r.mu.Lock()
+	r.closed = true
+	r.mu.Unlock()
+	r.handling.Wait()
+}
