@@ -1,21 +1,27 @@
-// Package cluster makes nodes one cluster. It has no code of its own, only
-// these packages:
+// Package cluster contains the packages that join hawser nodes into a cluster. It has
+// no code of its own. DESIGN.md in this directory explains how the packages work together.
 //
-//   - ring: which node each session and channel belongs to. Pure.
-//   - home: which node serves a client, and when a session moves. Pure.
-//   - health: how well a node is, and whether it is dead. Pure.
-//   - placement: the Raft group of the voters, and the last ring on every other
-//     node. The only package that imports hashicorp/raft.
-//   - fabric: publications, requests and streams over NATS. NATS is imported only
-//     there.
-//   - membership: how a node founds, joins and leaves a cluster, and follows its ring.
-//   - control: heartbeats, probes and votes, and what the leader does about them.
-//   - peer: the TCP port between nodes, with certificates and probes.
-//   - presence: which sessions are subscribed to a channel, and how many a user has.
-//   - admin: the operators' HTTP endpoint and console, with its Go client.
-//   - conditions: log lines for faults that last.
-//   - ticks: timers of one process that fire together.
+// Three packages hold the decision logic and perform no I/O:
 //
-// These packages import proto, and never actors or edge. edge/node joins them
-// through small interfaces that the consumer declares.
+//   - ring defines the replicated state and computes the placement ring from it.
+//   - home decides which node serves a session, and when a session moves.
+//   - health scores the health of nodes and detects failures.
+//
+// The other packages connect that logic to the network and the disk:
+//
+//   - placement runs the Raft group and keeps the latest ring on every node. It is the
+//     only package that imports hashicorp/raft.
+//   - membership bootstraps, joins and leaves a cluster, and keeps the node's ring up to date.
+//   - detector sends heartbeats and probes, and evicts failed nodes after a vote.
+//   - peer implements the mutually authenticated TCP port between nodes.
+//   - fabric carries publications, requests and history over NATS. Only fabric and its
+//     subpackages import NATS.
+//   - presence tracks the sessions that are subscribed to each channel, and the number of
+//     sessions of each user.
+//   - zones spreads JetStream replicas across failure domains.
+//   - tickets shares TLS session ticket keys between nodes.
+//   - admin serves the admin API and the web console, and includes a Go client.
+//
+// These packages import proto but never actors or edge. Package edge/node connects them
+// to the rest of the server through small interfaces that each consumer declares.
 package cluster
