@@ -105,8 +105,8 @@ type Server struct {
 	ready      func() error
 	evacuating func() bool // may be nil
 	report     func(Failure, error)
-	routes     map[string]route                    // by path
-	requests   map[string]protoreflect.MessageType // by method
+	routes     map[string]route                    // keyed by path
+	requests   map[string]protoreflect.MessageType // keyed by method
 	errors     *connect.ErrorWriter
 	http       http.Server
 

@@ -30,7 +30,7 @@ type backend struct {
 	token      bearer
 	report     func(error) // receives the result of each check
 	ctx        context.Context
-	stop       context.CancelFunc // stops monitor
+	stop       context.CancelFunc // stops the monitor goroutine
 	checkedCh  chan struct{}      // closed by monitor after the first health check
 	recheckCh  chan struct{}      // capacity 1, never closed; signals that a call has failed
 
@@ -44,7 +44,7 @@ type backend struct {
 	// Guarded by mu.
 	mu      sync.Mutex
 	schemas map[protoreflect.FullName]*reflectionResult
-	clients map[string]*client // by procedure
+	clients map[string]*client // keyed by procedure
 	targets []target           // targets of this backend's routes; replaced, never modified
 }
 

@@ -58,7 +58,7 @@ type tenant struct {
 type user struct {
 	group
 	tenant         *tenant
-	fresh, retries list.List // ready lanes; retries holds the lanes that have failed
+	fresh, retries list.List // ready lanes: failed lanes are in retries, all others in fresh
 	retryNext      bool      // alternates between fresh and retries
 	failedLanes    int
 	failedSince    time.Time // when failedLanes last became nonzero
