@@ -14,12 +14,12 @@ import (
 	"hawser/proto/names"
 )
 
-// ackTimeout is how long a stream may take to say that it has a publication. A
-// stream that lost its leader takes some 6s to have another; waiting for that
-// would hold up clients that may do better by trying again.
+// ackTimeout is how long to wait for a stream to acknowledge a publication. It is
+// deliberately shorter than a leader election, which takes about 6s, because clients are
+// better off retrying than waiting.
 const ackTimeout = 5 * time.Second
 
-// publish stores o in s for a client, whose channel the stream may have to know.
+// publish stores a client's publication in s, enforcing the stream's channel limit.
 func (h *following) publish(s *history.Stream, o bus.Outgoing, done func(error)) {
 	if s.Knock() {
 		h.storeIfKnown(s, o, done)
@@ -28,19 +28,20 @@ func (h *following) publish(s *history.Stream, o bus.Outgoing, done func(error))
 	h.store(s, o, done)
 }
 
-// store publishes o to its stream s. done is called once, on any goroutine, with nil
-// when the stream has the publication.
+// store publishes o to the stream s. done is called once, on any goroutine, with nil if the
+// stream has stored the publication.
 func (h *following) store(s *history.Stream, o bus.Outgoing, done func(error)) {
 	h.storeAfter(0, s, o, done)
 }
 
-// storeAfter is store for a publication that has already waited for another with the same id.
-// That one may still be lost, so o is sent again until the stream stores it or reports a duplicate.
+// storeAfter implements store. waited is the time already spent waiting for an in-flight
+// publication with the same message ID. That publication may still be lost, so o is resent
+// until the stream stores it or reports a duplicate.
 func (h *following) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
 	h.acks.Ask(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
 		err = ackError(&h.fabric.subjects, answer, err)
 		if pause := min(max(waited, minDuplicatePause), maxDuplicatePause); err == errDuplicatePending && waited+pause <= maxDuplicateWait {
-			time.AfterFunc(pause, func() { h.storeAfter(waited+pause, s, o, done) }) // fails at once if the fabric has closed
+			time.AfterFunc(pause, func() { h.storeAfter(waited+pause, s, o, done) }) // fails immediately if the fabric has closed
 			return
 		}
 		if err == status.ErrNoStream || err == status.ErrAckUnknown {
@@ -50,25 +51,26 @@ func (h *following) storeAfter(waited time.Duration, s *history.Stream, o bus.Ou
 	})
 }
 
-// Error codes of the JetStream API.
+// JetStream API error codes.
 const (
-	apiTooLarge         = 10054 // the message is over the stream's limit
-	apiDuplicatePending = 10158 // a message with the same id is being replicated
+	apiTooLarge         = 10054 // the message exceeds the stream's size limit
+	apiDuplicatePending = 10158 // a message with the same ID is being replicated
 )
 
-// The pause before a pending duplicate is sent again doubles from minDuplicatePause to
-// maxDuplicatePause. All pauses together last at most maxDuplicateWait.
+// Backoff for resending a publication whose duplicate is still in flight. The pause doubles
+// from minDuplicatePause to maxDuplicatePause, and the total wait is at most
+// maxDuplicateWait.
 const (
 	minDuplicatePause = 5 * time.Millisecond
 	maxDuplicatePause = 250 * time.Millisecond
 	maxDuplicateWait  = 3 * time.Second
 )
 
-var errDuplicatePending = status.Unavailable("a publication with the same idempotency key is still being stored: retry with the same key")
+var errDuplicatePending = status.Unavailable("a publication with the same idempotency key is still being stored; retry with the same key")
 
-// ackError is what an answer, or the lack of one, means to the publisher. Any
-// stream that has the subject answers, also one of an application: what that has
-// reaches no client.
+// ackError converts a JetStream acknowledgement, or the failure to receive one, to an error
+// for the publisher. An acknowledgement from a backend's own stream is an error, because
+// publications stored there never reach clients.
 func ackError(s *bus.Subjects, answer []byte, err error) error {
 	if e, ok := err.(*status.Error); ok && e.Code == status.CodeTimeout {
 		return status.ErrAckUnknown
@@ -84,17 +86,17 @@ func ackError(s *bus.Subjects, answer []byte, err error) error {
 	case err != nil || ack.Error == nil && ack.Stream == "":
 		return status.ErrAckUnknown
 	case ack.Error == nil && string(answer) != notKept && !strings.HasPrefix(ack.Stream, s.Stream):
-		return status.Unavailable(fmt.Sprintf("the stream %s, which is not hawser's, takes what is published to the channel: take %s out of its subjects", names.Clip(ack.Stream), s.Pub+">"))
+		return status.Unavailable(fmt.Sprintf("the channel's publications are captured by stream %s, which does not belong to hawser; remove %s from that stream's subjects", names.Clip(ack.Stream), s.Pub+">"))
 	case ack.Error == nil:
 		return nil
 	case ack.Error.ErrorCode == apiDuplicatePending:
 		return errDuplicatePending
 	case ack.Error.ErrorCode == apiTooLarge:
-		return &status.Error{Code: status.CodeTooLarge, Message: "message is above the limit of the channel's stream"}
+		return &status.Error{Code: status.CodeTooLarge, Message: "message exceeds the size limit of the channel's history stream"}
 	}
-	return status.Unavailable("the stream of the channel refuses: " + ack.Error.Description)
+	return status.Unavailable("the channel's history stream rejected the publication: " + ack.Error.Description)
 }
 
-// notKept answers a JetStream publish to a channel without history: its
-// subscribers get it, and no stream keeps it.
+// ackNotStored is the response to a JetStream publish on a channel without history. The
+// subscribers receive the publication, but no stream stores it.
 const notKept = `{"stream":"none","seq":0}`

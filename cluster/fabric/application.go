@@ -14,15 +14,18 @@ import (
 	"hawser/proto/names"
 )
 
-// What applications do over NATS, for those that come by HTTP: with the same
-// subjects and headers, and so with the same result.
+// This file implements backend operations for the HTTP API. It uses the same subjects and
+// headers as a backend connected to NATS, so the results are identical.
 
-// Publish sends a publication to the subscribers of its channel, as an application does on
-// hw.fire and hw.pub. It is PublishChannel without the limit on channels that
-// clients may open (Class.MaxChannels). A key that is not empty keeps a channel
-// with history from storing the publication twice within two minutes; it is
-// compared with those of the same channel only. Without history, done comes when
-// data was written to the control link, so that callers can go at its pace.
+// Publish sends a backend's publication to the subscribers of its channel, as if it had
+// been published on hw.fire or hw.pub. Unlike PublishChannel, it is not subject to
+// Class.MaxChannels.
+//
+// key is an optional idempotency key. A channel with history stores only one publication
+// with a given key within two minutes. Keys are scoped to the channel.
+//
+// For a channel without history, done is called after the data has been written to the
+// control link, which gives the caller backpressure.
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(error)) {
 	channel := p.Channel
 	o, bad := f.publication(tenant, p)
@@ -41,18 +44,20 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 	o.Subject = f.subjects.Pub + tenant + "." + channel
 	if key != "" {
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
-		o.Data = bytes.Clone(o.Data) // it may be sent again later
+		o.Data = bytes.Clone(o.Data) // it may be resent later
 	}
 	f.following.store(stream, o, done)
 }
 
-// keyID returns the Nats-Msg-Id of a publication with an idempotency key. NATS compares it with
-// the ids of all channels of the stream, so different arguments must give different ids.
+// keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS
+// deduplicates across all channels of a stream, so different arguments must produce
+// different IDs.
 //
-// Earlier releases use dottedKeyID for every key. It is kept wherever it is unambiguous, so that a
-// retry that reaches both an old and a new node during an upgrade is stored once. If the key begins
-// like a further token of the channel, as 17.paid does, a space separates it instead: neither a
-// channel nor a key can contain one.
+// Earlier releases use dottedKeyID for every key. That format is kept when it is
+// unambiguous, so that a retry is stored only once even if it reaches both an old and a new
+// node during an upgrade. A key such as 17.paid is ambiguous, because its first token could
+// be part of the channel name. Such keys are separated by a space, which neither a channel
+// nor a key can contain.
 func keyID(tenant, channel, key string) string {
 	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) {
 		return tenant + "." + channel + " " + key
@@ -62,9 +67,9 @@ func keyID(tenant, channel, key string) string {
 
 func dottedKeyID(tenant, channel, key string) string { return tenant + "." + channel + "." + key }
 
-// SendUser sends data to every connection of a user, as an application does on
-// hw.user. done is called once and must not block: with whether any node had one, or
-// with an *Error. Data is copied.
+// SendUser sends data to every connection of a user, like a message on hw.user. It copies
+// data. done is called once and must not block. It reports whether any node had a
+// connection for the user, or receives a *status.Error.
 func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered bool, err error)) {
 	if err := names.CheckUser(user); err != nil {
 		done(false, status.BadName(err))
@@ -73,7 +78,7 @@ func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered 
 	f.sendDirect(f.subjects.User, tenant, names.EscapeUser(user), data, done)
 }
 
-// SendSession is SendUser for one session, on hw.session.
+// SendSession is like SendUser, but sends to a single session on hw.session.
 func (f *Fabric) SendSession(tenant, session string, data []byte, done func(delivered bool, err error)) {
 	if err := bus.CheckSession(session); err != nil {
 		done(false, status.BadName(err))
@@ -95,15 +100,16 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 		}
 		var result struct{ Status, Error string }
 		if json.Unmarshal(answer, &result) != nil || result.Status == "invalid" {
-			done(false, &status.Error{Code: status.CodeBadName, Message: "the message was refused: " + result.Error})
+			done(false, &status.Error{Code: status.CodeBadName, Message: "the message was rejected: " + result.Error})
 			return
 		}
 		done(result.Status == "delivered", nil)
 	})
 }
 
-// Question asks an application on a subject of its own. trace is a traceparent; "" without.
-// done is as that of Request. Data is copied.
+// Question sends a request to a backend on a subject that the backend has chosen. trace is
+// the trace carrier, or "" if there is none. Data is copied, and done is called as
+// described for Request.
 func (f *Fabric) Question(subject, trace string, data []byte, done func([]byte, error)) {
 	f.requests.AskAt(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)
 }

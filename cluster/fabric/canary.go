@@ -16,9 +16,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// canaryLoop publishes a canary every CanaryInterval. Each lane subscribes to
-// it, so one message proves the publish queue, the control link, the server,
-// each data link and each dispatcher with the Receiver behind it.
+// canaryLoop publishes a canary every CanaryInterval. Every lane subscribes to it, so a
+// single message tests the publish queue, the control link, the server, and each data link
+// and dispatcher. A blocked Receiver also delays the canary.
 func (f *Fabric) canaryLoop(ctx context.Context) {
 	ticker := ticks.New(f.cfg.CanaryInterval)
 	defer ticker.Stop()
@@ -33,8 +33,8 @@ func (f *Fabric) canaryLoop(ctx context.Context) {
 	}
 }
 
-// sendCanary publishes "<nonce> <number> <nanoseconds since start>". While
-// NATS is down it fails, and Ready sees the silence.
+// sendCanary publishes "<nonce> <number> <nanoseconds since start>". Errors are ignored,
+// because Ready detects missing canaries.
 func (f *Fabric) sendCanary(number uint64) {
 	b := append(make([]byte, 0, 64), f.nonce...)
 	b = append(b, ' ')
@@ -44,7 +44,7 @@ func (f *Fabric) sendCanary(number uint64) {
 	_ = f.publisher.Push(bus.Outgoing{Subject: f.subjects.Canary, Data: b})
 }
 
-// takeCanary records a canary that came back on lane n.
+// receiveCanary records the arrival of a canary on lane n.
 func (f *Fabric) takeCanary(n *bus.Lane, m *nats.Msg) {
 	fields := bytes.Fields(m.Data)
 	if len(fields) != 3 {
@@ -53,7 +53,7 @@ func (f *Fabric) takeCanary(n *bus.Lane, m *nats.Msg) {
 	}
 	if string(fields[0]) != f.nonce {
 		f.foreign.Add(1)
-		f.limit.Error("another process uses this node id: give each node its own, or wait for the old one to stop",
+		f.limit.Error("another process is using this node ID; give each node a unique ID, or wait for the old process to stop",
 			"node", f.cfg.NodeID)
 		return
 	}
@@ -71,11 +71,18 @@ func (f *Fabric) takeCanary(n *bus.Lane, m *nats.Msg) {
 	}
 }
 
-// Ready is nil while the node delivers: the embedded server, if any, works and
-// hears a majority of its cluster, every link is up, and the last canary came back
-// on every lane within CanaryTimeout. Otherwise the error says what is wrong. Streams
-// count only with Config.HistoryReadiness: see HistoryFaults. Ready may be called from
-// any goroutine at any time.
+// Ready returns nil if the node can deliver messages, and otherwise an error that describes
+// the problem. It is safe to call from any goroutine at any time.
+//
+// The node is ready if all of the following are true:
+//
+//   - The embedded server, if there is one, is healthy and can reach a majority of its
+//     cluster.
+//   - Every link is connected.
+//   - Every lane has received a canary within CanaryTimeout.
+//
+// History streams affect readiness only if Config.HistoryReadiness is set. See also
+// HistoryFaults.
 func (f *Fabric) Ready() error {
 	if f.ctx.Err() != nil {
 		return status.ErrStopping
@@ -100,24 +107,25 @@ func (f *Fabric) Ready() error {
 	return nil
 }
 
-// HistoryReady is nil while every class with history has its stream; else the
-// error says which has not, and why.
+// HistoryReady returns nil if all history streams are usable. Otherwise the error names an
+// unusable stream and the cause.
 func (f *Fabric) HistoryReady() error { return f.history.Ready() }
 
 func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 	back := time.Duration(n.LastCanary.Load())
 	if back == 0 {
-		return fmt.Errorf("NATS link %s: no canary has come back yet", n.Link.Name)
+		return fmt.Errorf("NATS link %s: no canary message received yet", n.Link.Name)
 	}
 	if age := now.Sub(f.start) - back; age > f.cfg.CanaryTimeout {
-		return fmt.Errorf("NATS link %s: last canary came back %s ago, limit %s: NATS or this node is overloaded",
+		return fmt.Errorf("NATS link %s: last canary message received %s ago (limit %s); NATS or this node may be overloaded",
 			n.Link.Name, age.Round(100*time.Millisecond), f.cfg.CanaryTimeout)
 	}
 	return nil
 }
 
-// Halted is nil unless channels with history do not work as the disk is full, or
-// was until just now. In a cluster other servers may have their streams.
+// Halted returns embedded.ErrDiskFull if channels with history are unavailable because the
+// disk is full or was full until recently. It returns nil if the streams work anyway, which
+// is possible when other servers in the cluster have replicas.
 func (f *Fabric) Halted() error {
 	if !f.server.IsHalted() || f.history.Verified() {
 		return nil
@@ -125,7 +133,7 @@ func (f *Fabric) Halted() error {
 	return embedded.ErrDiskFull
 }
 
-// explain returns the error of a publication, or the full disk that is behind it.
+// explainPublishError replaces err with embedded.ErrDiskFull if a full disk is the cause.
 func (f *Fabric) explain(err error) error {
 	if errors.Is(err, status.ErrNoStream) && f.Halted() != nil {
 		return embedded.ErrDiskFull

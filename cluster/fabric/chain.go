@@ -7,59 +7,58 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// chain is how far a node knows one channel: everything up to last, and that
-// nothing is between last and through. It is pure: it says what to do with a
-// message, and its owner does it.
+// A chain is a node's position in one channel. The node has seen every message up to last,
+// and the channel has no messages between last and through. A chain performs no I/O. It
+// classifies messages, and the caller acts on the result.
 type chain struct {
-	last     uint64 // the newest message known; 0: none
-	lastTime string // its time
-	// through is up to where the stream had no message after last when it was
-	// asked. At least last.
+	last     uint64 // sequence number of the newest known message, or 0
+	lastTime string // timestamp of that message
+	// through is the stream sequence number up to which the channel is known to have no
+	// message after last. It is never less than last.
 	through uint64
-	// begun is where the node began to follow the channel. What was removed before,
-	// it does not know.
+	// start is the position at which the node began to track the channel. The node has no
+	// information about messages that were removed before then.
 	begun uint64
 }
 
-// judgement is what to do with a live message.
+// An action says how to handle a live message.
 type judgement uint8
 
-// The judgements.
+// The actions.
 const (
-	judgeDeliver judgement = iota // it is the next one
-	judgeDrop                     // it is known
-	judgeHeal                     // something may be missing before it
-	judgeDoubt                    // the stream is not what it was
+	judgeDeliver judgement = iota // the message is the next in sequence
+	judgeDrop                     // the message is a duplicate
+	judgeHeal                     // earlier messages may be missing
+	judgeDoubt                    // the stream may have been replaced or rewound
 )
 
-// judge compares a live message with the chain. fresh says that the chain was
-// compared with the stream so recently that a message which came after it
-// cannot have been removed for its age.
+// classify returns the action to take for a live message. fresh is true if the chain was
+// verified so recently that no later message can have expired from the stream.
 func (c *chain) judge(p *streams.Message, fresh bool) judgement {
 	switch {
 	case p.Seq <= c.last:
 		if isLater(p.Time, c.lastTime) {
-			return judgeDoubt // a number that was given out twice
+			return judgeDoubt // the sequence number was reused
 		}
 		return judgeDrop
 	case p.Seq <= c.through:
-		return judgeDoubt // there was nothing with this number
+		return judgeDoubt // the stream had no such message for this channel
 	case p.Prev == c.last && (p.Prev != 0 || fresh):
 		return judgeDeliver
 	}
-	// prev 0 is a channel whose messages were all removed, mostly for their
-	// age: those we know, or one that we do not.
+	// Prev is 0 if all earlier messages of the channel have been removed, usually because
+	// they expired. They may include a message that this node never saw.
 	return judgeHeal
 }
 
-// advance notes that p was delivered.
+// advance records the delivery of a message.
 func (c *chain) advance(seq uint64, time string) {
 	c.last, c.lastTime = seq, time
 	c.through = max(c.through, seq)
 }
 
-// anchor is where reading on begins, and the time that its message must have,
-// if it is one.
+// anchor returns the sequence number at which to resume reading. If a message is expected
+// there, anchor also returns its timestamp.
 func (c *chain) anchor() (seq uint64, time string) {
 	if c.last == 0 {
 		return c.through, ""
@@ -67,19 +66,19 @@ func (c *chain) anchor() (seq uint64, time string) {
 	return c.last, c.lastTime
 }
 
-// isEnd reports whether nothing came after a position, as far as the chain goes.
-// While last is in the stream so is all that follows it; an empty channel may have
-// lost what came before the chain was begun.
+// isEnd reports whether the chain has no messages after position seq. As long as last is in
+// the stream, so is everything after it. An empty channel, however, may have lost messages
+// from before the chain started.
 func (c *chain) isEnd(seq uint64) bool { return seq >= max(c.last, c.begun) && seq <= c.through }
 
-// isAhead reports whether the chain goes further than the replica that gave an
-// answer. One that does not say how far it goes proves nothing either.
+// isAhead reports whether the chain is ahead of the replica that returned a. A response
+// that does not include the replica's position counts as being behind.
 func (c *chain) isAhead(a history.End) bool {
 	return max(a.Seq, a.UpTo) < c.through
 }
 
-// isLater reports whether message time a is after b. What cannot be read is
-// not.
+// isLater reports whether message timestamp a is after b. It returns false if either cannot
+// be parsed.
 func isLater(a, b string) bool {
 	if a == b {
 		return false
@@ -89,20 +88,20 @@ func isLater(a, b string) bool {
 	return errA == nil && errB == nil && ta.After(tb)
 }
 
-// Bounds of what one channel may hold while something before it is missing.
-// The stream has it all, so an overflow costs another read of it.
+// Limits on the messages that one channel buffers while a gap is being repaired. Messages
+// over the limit are not lost, but have to be read from the stream.
 const (
 	maxHeldMessages = 1024
 	maxHeldBytes    = 1 << 20
 )
 
-// heldQueue keeps live messages until those before them are there.
+// A heldQueue buffers live messages until the messages before them have been delivered.
 type heldQueue struct {
 	list  []streams.Message
 	bytes int
 }
 
-// push keeps p, or reports that the queue is full.
+// push appends p to the queue. It returns false if the queue is full.
 func (q *heldQueue) push(p streams.Message) bool {
 	if len(q.list) >= maxHeldMessages || q.bytes+len(p.Data) > maxHeldBytes {
 		return false
@@ -112,7 +111,7 @@ func (q *heldQueue) push(p streams.Message) bool {
 	return true
 }
 
-// take empties the queue.
+// takeAll removes and returns all messages.
 func (q *heldQueue) take() []streams.Message {
 	list := q.list
 	*q = heldQueue{}

@@ -10,8 +10,8 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// tick compares with the stream the channels that are due. A channel that gets
-// messages proves itself by their numbers, and is passed over.
+// tick runs the channel checks that are due. It skips channels that have received a message
+// recently, because their sequence numbers would have revealed a gap.
 func (l *live) tick(now time.Time) {
 	l.now = now
 	if !l.second.IsZero() && !l.second.After(now) {
@@ -38,7 +38,7 @@ func (l *live) tick(now time.Time) {
 	}
 }
 
-// checkChannels compares all channels with history with their streams.
+// checkChannels compares every channel with history against its stream.
 func (f *Fabric) checkChannels() {
 	for _, n := range f.lanes {
 		if n.Follower != nil {
@@ -47,9 +47,10 @@ func (f *Fabric) checkChannels() {
 	}
 }
 
-// CheckAll implements Follower. It checks at once, as most that is missing is in every
-// replica by now, and once more in a moment: the interests may not have reached all
-// servers yet, and the replica that answers may lag.
+// CheckAll implements bus.HistoryHandler. It checks all channels immediately, because most
+// missing messages have reached every replica by now. It repeats the check shortly
+// afterwards, because the subscriptions may not have reached all servers yet and the
+// responding replica may lag.
 func (l *live) CheckAll() {
 	for _, c := range l.inOrder() {
 		l.check(c)
@@ -57,8 +58,9 @@ func (l *live) CheckAll() {
 	l.second = l.now.Add(checkYoung)
 }
 
-// checkByLook checks all channels after a look at the leaders of their streams, which
-// says how far the answers have to go.
+// checkAgainstLeaders fetches the state of each stream from its leader and then checks the
+// stream's channels. The leader's last sequence number is used to recognize responses from
+// lagging replicas.
 func (l *live) checkByLook() {
 	var asked []*history.Stream
 	for _, c := range l.inOrder() {
@@ -83,17 +85,17 @@ func (l *live) checkByLook() {
 	}
 }
 
-// inOrder returns the channels by subject: what is asked of a stream comes in
-// one order, whatever the map's is.
+// sortedChannels returns the channels sorted by subject, so that requests are sent in a
+// deterministic order.
 func (l *live) inOrder() []*channel {
 	all := slices.Collect(maps.Values(l.channels))
 	slices.SortFunc(all, func(a, b *channel) int { return strings.Compare(a.subject, b.subject) })
 	return all
 }
 
-// check compares a live channel with its stream. Another check is due after one that is
-// under way, and once a channel is live again: what it reads until then may be older
-// than what is missing, or be one message only.
+// checkChannel compares a live channel with its stream. If a check is already running or
+// the channel is not live, the check is postponed. It cannot be skipped, because the read
+// in progress may predate the missing messages or cover only one message.
 func (l *live) check(c *channel) {
 	if c.state == stateIdle || l.channels[c.subject] != c {
 		return
@@ -115,15 +117,17 @@ func (l *live) check(c *channel) {
 	}
 }
 
-// checked takes the answer to a check that began when asked was the newest message
-// known, and the link had broken so often. More may have come since, which the answer
-// need not have. While the stream does not answer, the channel goes on asking: a message
-// that is missing must not wait for the next check.
+// handleCheck processes the result of a channel check. asked is the newest sequence number
+// that was known when the check started, and breaks is the link's disconnect count at that
+// time. The result need not include messages that have arrived since.
+//
+// A failed check is retried soon, so that a missing message does not have to wait for the
+// next periodic check.
 func (l *live) checked(c *channel, asked, breaks uint64, a history.End, err *status.Error) {
 	c.checking = false
 	switch {
 	case c.state != stateLive || l.channels[c.subject] != c:
-		l.check(c) // once it is live
+		l.check(c) // postponed until the channel is live
 		return
 	case err != nil:
 		l.checkLater(c)
@@ -140,25 +144,26 @@ func (l *live) checked(c *channel, asked, breaks uint64, a history.End, err *sta
 		c.wanted = max(c.wanted, a.Seq)
 		l.await(c)
 	case a.UpTo > 0 && a.UpTo < asked:
-		l.doubt(c) // or a replica lags: the look shows which
+		l.doubt(c) // the stream was rewound or the replica lags
 	case a.Seq == known && a.Time != c.chain.lastTime, a.Seq > 0 && a.Seq < known && a.UpTo >= known:
-		l.rewound(c) // the oldest go first, so known was never there
+		l.rewound(c) // the oldest are removed first, so known was never in this stream
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
-		l.checkLater(c) // the replica lags: what is missing may come after it
+		l.checkLater(c) // the replica lags and may lack the missing messages
 	case a.Seq == known || a.Seq == 0 && a.UpTo >= known:
 		c.chain.through = max(c.chain.through, a.UpTo)
 		c.proven, c.provenIn = l.now, max(c.provenIn, breaks)
 	}
 }
 
-// checkLater checks the channel again in a moment.
+// checkLater schedules another check of the channel after repairRetry.
 func (l *live) checkLater(c *channel) {
 	l.reader.Do(func() {
 		l.reader.After(healRetry, func() { l.lane.Post(func() { l.check(c) }) })
 	})
 }
 
-// await looks in a moment whether the channel got what a check saw in the stream.
+// awaitTarget allows a short time for a message that a check found in the stream to arrive
+// live.
 func (l *live) await(c *channel) {
 	if c.awaiting {
 		return
@@ -170,9 +175,9 @@ func (l *live) await(c *channel) {
 	})
 }
 
-// overdue heals a channel that did not get what a check saw in the stream, and got
-// nothing else since. While messages come, each tells whether one before it is
-// missing, and the stream may not have them any more.
+// repairIfOverdue starts a gap repair if the message that a check found has not arrived,
+// and neither has any other. While messages keep arriving, their sequence numbers reveal
+// any gap, and the stream may already have removed messages that are still in transit.
 func (l *live) overdue(c *channel, since uint64) {
 	c.awaiting = false
 	switch {
@@ -184,7 +189,7 @@ func (l *live) overdue(c *channel, since uint64) {
 	}
 }
 
-// End implements Follower.
+// End implements bus.HistoryHandler.
 func (l *live) End() {
 	for _, c := range l.channels {
 		joins := c.joins

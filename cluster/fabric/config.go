@@ -19,7 +19,7 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultPrefix              = "hw"
 	DefaultListen              = "127.0.0.1:4222"
@@ -43,120 +43,124 @@ const (
 	DefaultSyncInterval        = 2 * time.Minute
 )
 
-// Config tunes one Fabric. Start from DefaultConfig.
+// Config configures a Fabric. Use DefaultConfig as a starting point.
 type Config struct {
-	// NodeID names this node: 1 to 64 of [A-Za-z0-9_-], unique in the cluster.
-	// Required.
+	// NodeID identifies this node and is required. It must be unique in the cluster and
+	// consist of 1 to 64 characters from [A-Za-z0-9_-].
 	NodeID string
-	// Prefix is the first token of every subject. Default "hw". Two fabrics on
-	// one NATS cluster need two prefixes.
+	// Prefix is the first token of every subject. The default is "hw". Separate hawser
+	// clusters that share a NATS cluster must use different prefixes.
 	Prefix string
 
-	// URL is the external NATS cluster, or several with commas between. Empty
-	// runs the embedded server. A server that cannot be reached is no error of
-	// Open: Ready says so, and the fabric goes on trying.
+	// URL is a comma-separated list of external NATS servers. If it is empty, the embedded
+	// server is used. Open succeeds even if no server is reachable. In that case Ready
+	// returns an error and the fabric keeps retrying.
 	URL string
-	// CredentialsFile is the .creds file for URL.
+	// CredentialsFile is the path of the .creds file for the external servers.
 	CredentialsFile string
-	// User and Password sign in at URL. With the embedded server they are what
-	// its TCP clients and cluster peers must present.
+	// User and Password authenticate this node to the external servers. With the embedded
+	// server, they are the credentials that its TCP clients and cluster peers must present.
 	User, Password string
-	// Token signs in at URL, or at the embedded server, instead of a user.
+	// Token is an alternative to User and Password, for both external and embedded servers.
 	Token string
-	// TLS has the PEM files for URL.
+	// TLS names the PEM files for connecting to the external servers.
 	TLS bus.TLS
-	// JetStreamDomain is that of the streams, where the servers of URL have them in
-	// one that is not their own, as leafnodes do. Default none.
+	// JetStreamDomain is the JetStream domain that holds the streams. Set it if the servers
+	// in URL use a remote domain, as leaf nodes often do. The default is no domain.
 	JetStreamDomain string
-	// Dialer makes the TCP connections to URL. Nil uses net.Dialer. The
-	// simulator sets it.
+	// Dialer creates the TCP connections to the external servers. If it is nil, a
+	// net.Dialer is used. The simulator sets this field.
 	Dialer nats.CustomDialer
 
-	// Embedded is the server inside the process, used while URL is empty.
+	// Embedded configures the in-process NATS server, which is used if URL is empty.
 	Embedded embedded.Config
 
-	// RPCTimeout is how long Request waits for the service. Default 5s. It must
-	// be shorter than the clients' own timeout, or they give up first.
+	// RPCTimeout is how long Request waits for a response. The default is 5s. It must be
+	// shorter than the clients' own timeout, or they give up first.
 	RPCTimeout time.Duration
-	// InterestLinger is how long an interest is kept after its last subscriber
-	// left. Default 10s. It spares NATS the churn of page reloads; 0 gives up
-	// at once.
+	// InterestLinger is how long a channel's NATS subscription is kept after its last
+	// subscriber leaves. This avoids subscription churn when pages reload. The default is
+	// 10s, and 0 unsubscribes immediately.
 	InterestLinger time.Duration
-	// GoneDelay is how long the arbiter waits for a holder's answer before it
-	// answers "gone". Default 200ms. Shorter answers sooner, and wrongly more
-	// often when a node is busy.
+	// GoneDelay is how long the arbiter of a direct message waits before it responds
+	// "gone". The default is 200ms. A shorter delay gives faster responses, but more false
+	// ones when the node that has the target is busy.
 	GoneDelay time.Duration
 
-	// DataConns is how many NATS connections receive. Default 2. More use more
-	// cores; each costs a lane channel and two goroutines.
+	// DataConns is the number of NATS connections that receive messages. The default is 2.
+	// More connections can use more cores, and each costs one queue and two goroutines.
 	DataConns int
-	// PendingMessages is how many messages wait in one lane. Default 65536.
-	// More survives longer bursts and pauses, with older messages. When it is
+	// PendingMessages is the capacity of each lane's queue. The default is 65536. A larger
+	// queue absorbs longer bursts and pauses at the cost of latency. When the queue is
 	// full, messages are dropped and counted.
 	PendingMessages int
-	// PendingRequests is how many requests may be in flight. Default 4096.
+	// PendingRequests is the maximum number of requests in flight. The default is 4096.
 	PendingRequests int
-	// PendingPublishes and PendingPublishBytes bound what waits for the control
-	// link. Defaults 8192 messages and 16 MiB.
+	// PendingPublishes and PendingPublishBytes limit the publish queue of the control link.
+	// The defaults are 8192 messages and 16 MiB.
 	PendingPublishes, PendingPublishBytes int
-	// MaxInterests is how many channels this node may hold at once, lingering
-	// ones included. Default 1048576. BenchmarkInterest has the bytes of one.
+	// MaxInterests is the maximum number of channels that this node subscribes to,
+	// including lingering subscriptions. The default is 1048576. BenchmarkInterest measures
+	// the memory that each one uses.
 	MaxInterests int
 
-	// Classes says which channels have history. Empty: none. See Class.
+	// Classes determines which channels have history. If it is empty, none do. See
+	// history.Class.
 	Classes history.Classes
-	// Reconcile says whether this node makes and changes the streams of Classes.
-	// Nil: it does. One node of a cluster should; two that are configured alike
-	// do no harm. It is called now and then, on several goroutines.
+	// Reconcile reports whether this node creates and updates the streams. If it is nil,
+	// the node always does. Normally one node per cluster does this, but two nodes with the
+	// same configuration do not conflict. Reconcile is called periodically from several
+	// goroutines.
 	Reconcile func() bool
-	// Forward says whether this node passes on what is published to the other
-	// subject of its channel. Nil: it does. One node of a cluster should, or the
-	// publications of one publisher may change their order. It is called now and
-	// then, on one goroutine.
+	// Forward reports whether this node forwards publications that were sent to the wrong
+	// subject for their channel. If it is nil, the node always does. Only one node per
+	// cluster should do this, or a publisher's messages may be reordered. Forward is called
+	// periodically from a single goroutine.
 	Forward func() bool
-	// HistoryReadiness makes Ready fail while a stream does not work. Default
-	// off: channels without history are worth serving, and those with history
-	// say 503 themselves.
+	// HistoryReadiness makes Ready fail while a history stream is unusable. It is off by
+	// default, because channels without history still work and channels with history return
+	// their own 503 errors.
 	HistoryReadiness bool
-	// RecoveryMessages and RecoveryBytes bound what Fetch returns, and what is
-	// read to heal a channel. Defaults 1000 and 1 MiB. A client that is further behind
-	// is told so instead: a snapshot of the application is cheaper then.
+	// RecoveryMessages and RecoveryBytes limit the size of a Fetch result and of a gap
+	// repair. The defaults are 1000 messages and 1 MiB. A client that is further behind is
+	// not recovered, because reloading its state from the backend is cheaper.
 	RecoveryMessages, RecoveryBytes int
-	// FetchRate is how many reads of streams this node begins in a second.
-	// Default 2000. It keeps a crowd that comes back from drowning NATS; more
-	// are done later, in order.
+	// FetchRate is the maximum number of stream reads that this node starts per second. The
+	// default is 2000. It protects NATS when many clients reconnect at once. Excess reads
+	// are queued in order.
 	FetchRate int
-	// PendingFetches is how many Fetch calls may wait. Default 16384. More are
-	// refused with 503.
+	// PendingFetches is the maximum number of pending Fetch and History calls. The default
+	// is 16384. Further calls fail with code 503.
 	PendingFetches int
 
-	// CanaryInterval is the time between canaries. Default 1s.
+	// CanaryInterval is the interval between canaries. The default is 1s.
 	CanaryInterval time.Duration
-	// CanaryTimeout is how old the last canary that came back may be before
-	// Ready fails. Default 3s, so that readiness is red well within 5s of a fault.
-	// Must be above CanaryInterval.
+	// CanaryTimeout is how long a lane may go without a canary before Ready fails. It must
+	// be greater than CanaryInterval. The default of 3s makes the node unready well within
+	// 5s of a fault.
 	CanaryTimeout time.Duration
-	// Claims, if set, returns what applications hear of the user of a session, as one JSON
-	// object; nil: nothing. It must not block.
+	// Claims, if set, returns the claims of a session's user that are sent to backends. The
+	// result is a JSON object, or nil if there are none. Claims must not block.
 	Claims func(session string) []byte
-	// OnCanary, if set, gets the round trip of each canary of each lane. It is
-	// called on dispatch goroutines and must not block.
+	// OnCanary, if set, is called with the round-trip time of every canary on every lane.
+	// It runs on the dispatch goroutines and must not block.
 	OnCanary func(rtt time.Duration)
 
-	dropLive     func(*nats.Msg) bool // tests lose live messages with it; nil: none
-	removable    bool                 // tests remove messages, as age does
-	interestWait time.Duration        // tests change it; 0: interestWait
-	now          func() time.Time     // of a Manual; nil: time.Now
+	dropLive     func(*nats.Msg) bool // test hook that drops live messages; may be nil
+	removable    bool                 // lets tests delete messages to simulate expiry
+	interestWait time.Duration        // overrides the subscribe timeout in tests
+	now          func() time.Time     // clock of a Manual; nil means time.Now
 
-	// Logger gets the fabric's lines and those of the embedded server. Nil
-	// discards them.
+	// Logger receives the log output of the fabric and the embedded server. If it is nil,
+	// the output is discarded.
 	Logger *slog.Logger
-	// Conditions gets them instead, where several parts share one.
+	// Conditions, if set, is used instead of Logger. It lets several components share one
+	// rate-limited log.
 	Conditions *conditions.Log
 }
 
-// DefaultConfig is a node with an embedded server; NodeID and
-// Embedded.StoreDir have to be set.
+// DefaultConfig returns the configuration of a node with an embedded server. The caller
+// must set NodeID and Embedded.StoreDir.
 func DefaultConfig() Config {
 	return Config{
 		Prefix:              DefaultPrefix,
@@ -185,18 +189,18 @@ func DefaultConfig() Config {
 	}
 }
 
-// server returns what the embedded server needs of c.
+// serverOptions returns the options for the embedded server.
 func (c Config) server() embedded.Options {
 	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout}
 }
 
-// access returns how the links connect; server is nil with an external NATS.
+// access returns the connection settings for the links. server is nil if NATS is external.
 func (c Config) access(server *embedded.Server) bus.Access {
 	return bus.Access{NodeID: c.NodeID, Server: server, URL: c.URL, CredentialsFile: c.CredentialsFile,
 		User: c.User, Password: c.Password, Token: c.Token, TLS: c.TLS, Dialer: c.Dialer}
 }
 
-// leads says whether this node makes and changes streams.
+// leaderFunc returns a function that reports whether this node creates and updates streams.
 func (c Config) leads() func() bool {
 	if c.Reconcile == nil {
 		return func() bool { return true }
@@ -204,14 +208,14 @@ func (c Config) leads() func() bool {
 	return c.Reconcile
 }
 
-// history returns what channels with history need of c.
+// historyConfig returns the configuration for package history.
 func (c Config) history() history.Config {
 	return history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
 		RecoveryBytes: c.RecoveryBytes, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
 		Leads: c.leads(), Now: c.clock(), Removable: c.removable}
 }
 
-// clock is what the parts that a Manual drives take the time from.
+// clock returns the time source for the components that a Manual can drive.
 func (c Config) clock() func() time.Time {
 	if c.now == nil {
 		return time.Now
@@ -219,8 +223,8 @@ func (c Config) clock() func() time.Time {
 	return c.now
 }
 
-// Validate reports the first field that cannot work, with its value and
-// range. Secrets are not printed.
+// Validate returns an error for the first invalid field. The error includes the value,
+// unless it is a secret, and the accepted range.
 func (c Config) Validate() error {
 	if err := checkToken("NodeID", c.NodeID); err != nil {
 		return err
@@ -240,7 +244,7 @@ func (c Config) Validate() error {
 	return c.validateExternal()
 }
 
-// validateNumbers checks the durations and the limits against their ranges.
+// validateNumbers checks that the durations and limits are in range.
 func (c Config) validateNumbers() error {
 	for _, d := range []struct {
 		field             string
@@ -253,7 +257,7 @@ func (c Config) validateNumbers() error {
 		{"CanaryTimeout", c.CanaryTimeout, c.CanaryInterval + 1, 10 * time.Minute},
 	} {
 		if d.value < d.least || d.value > d.max {
-			return fmt.Errorf("fabric: %s %v: want %v to %v", d.field, d.value, d.least, d.max)
+			return fmt.Errorf("fabric: %s %v: must be between %v and %v", d.field, d.value, d.least, d.max)
 		}
 	}
 	for _, n := range []struct {
@@ -272,7 +276,7 @@ func (c Config) validateNumbers() error {
 		{"PendingFetches", c.PendingFetches, 1 << 24},
 	} {
 		if n.value < 1 || n.value > n.max {
-			return fmt.Errorf("fabric: %s %d: want 1 to %d", n.field, n.value, n.max)
+			return fmt.Errorf("fabric: %s %d: must be between 1 and %d", n.field, n.value, n.max)
 		}
 	}
 	return nil
@@ -290,19 +294,19 @@ func (c Config) validateExternal() error {
 	}
 	switch {
 	case ways > 1:
-		return errors.New("fabric: CredentialsFile, User and Token: want at most one of them")
+		return errors.New("fabric: CredentialsFile, User and Token are mutually exclusive")
 	case c.JetStreamDomain != "" && !names.IsToken(c.JetStreamDomain):
-		return fmt.Errorf("fabric: JetStreamDomain %q: want letters, digits, _ and -", names.Clip(c.JetStreamDomain))
+		return fmt.Errorf("fabric: JetStreamDomain %q: must contain only letters, digits, _ and -", names.Clip(c.JetStreamDomain))
 	case c.Password != "" && c.User == "":
-		return errors.New("fabric: Password without User: want both or none")
+		return errors.New("fabric: Password requires User")
 	case (c.TLS.CertFile == "") != (c.TLS.KeyFile == ""):
-		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q: want both or none", c.TLS.CertFile, c.TLS.KeyFile)
+		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q must be set together", c.TLS.CertFile, c.TLS.KeyFile)
 	}
 	return nil
 }
 
-// checkURLs parses each server of the list, so that nats.go need not: its
-// error would print a password that stands in it.
+// checkURLs validates each server URL in the list. This is not left to nats.go, because its
+// errors include the URL and could reveal a password.
 func checkURLs(list string) error {
 	for i, server := range strings.Split(list, ",") {
 		server = strings.TrimSpace(server)
@@ -310,7 +314,7 @@ func checkURLs(list string) error {
 			server = "nats://" + server
 		}
 		if u, err := url.Parse(server); err != nil || u.Host == "" {
-			return fmt.Errorf("fabric: URL: server %d of the list (not printed, it may hold a password): want nats://host:port", i+1)
+			return fmt.Errorf("fabric: URL: server %d in the list must have the form nats://host:port (not shown because it may contain a password)", i+1)
 		}
 	}
 	return nil
@@ -320,21 +324,21 @@ func (c Config) validateEmbedded() error {
 	e := c.Embedded
 	switch {
 	case c.CredentialsFile != "" || c.TLS != bus.TLS{}:
-		return errors.New("fabric: CredentialsFile and TLS are for an external NATS: want URL set as well")
+		return errors.New("fabric: CredentialsFile and TLS apply only to an external NATS server and require URL")
 	case c.JetStreamDomain != "":
-		return fmt.Errorf("fabric: JetStreamDomain %q is for an external NATS: want URL set as well", names.Clip(c.JetStreamDomain))
+		return fmt.Errorf("fabric: JetStreamDomain %q applies only to an external NATS server and requires URL", names.Clip(c.JetStreamDomain))
 	case (c.User == "") != (c.Password == ""):
-		return errors.New("fabric: User and Password: the embedded server wants both or none")
+		return errors.New("fabric: User and Password must be set together for the embedded server")
 	case c.User != "" && c.Token != "":
-		return errors.New("fabric: User and Token: want at most one of them")
+		return errors.New("fabric: User and Token are mutually exclusive")
 	case !e.JetStream && slices.ContainsFunc(c.Classes, func(class history.Class) bool { return class.History }):
-		return errors.New("fabric: Classes with History and Embedded.JetStream off: want it on, or an external NATS")
+		return errors.New("fabric: Classes with History require Embedded.JetStream or an external NATS server")
 	case e.JetStream && e.StoreDir == "":
-		return errors.New("fabric: Embedded.StoreDir is empty: want the data directory, or Embedded.JetStream off")
+		return errors.New("fabric: Embedded.StoreDir is required when Embedded.JetStream is enabled")
 	case e.SyncInterval < 0:
-		return fmt.Errorf("fabric: Embedded.SyncInterval %v: want 0 or more", e.SyncInterval)
+		return fmt.Errorf("fabric: Embedded.SyncInterval %v: must not be negative", e.SyncInterval)
 	case e.MaxMemoryBytes < 0 || e.MaxStoreBytes < 0:
-		return fmt.Errorf("fabric: Embedded.MaxMemoryBytes %d, MaxStoreBytes %d: want 0 or more", e.MaxMemoryBytes, e.MaxStoreBytes)
+		return fmt.Errorf("fabric: Embedded.MaxMemoryBytes %d, MaxStoreBytes %d: must not be negative", e.MaxMemoryBytes, e.MaxStoreBytes)
 	}
 	if err := c.checkListen("Embedded.Listen", e.Listen); err != nil {
 		return err
@@ -346,7 +350,7 @@ func (c Config) validateCluster() error {
 	cluster := c.Embedded.Cluster
 	if cluster.Name == "" {
 		if cluster.Listen != "" || len(cluster.Routes) > 0 {
-			return errors.New("fabric: Embedded.Cluster has Listen or Routes but no Name: want a Name, or none of them")
+			return errors.New("fabric: Embedded.Cluster.Name is required when Listen or Routes is set")
 		}
 		return nil
 	}
@@ -356,25 +360,25 @@ func (c Config) validateCluster() error {
 	return c.checkListen("Embedded.Cluster.Listen", cluster.Listen)
 }
 
-// checkListen refuses an address that cannot be listened on, and one that is
-// open to the network without a password.
+// checkListen returns an error if address is malformed, or if it is reachable from the
+// network and no credentials are configured.
 func (c Config) checkListen(field, address string) error {
 	host, _, err := embedded.SplitListen(address)
 	if err != nil {
-		return fmt.Errorf("fabric: %s %q: want host:port: %w", field, address, err)
+		return fmt.Errorf("fabric: %s %q: must have the form host:port: %w", field, address, err)
 	}
 	ip := net.ParseIP(host)
 	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
 	if !loopback && c.User == "" && c.Token == "" {
-		return fmt.Errorf("fabric: %s %q: a program that reaches it can speak to every tenant: want a loopback address, or User and Password, or Token", field, address)
+		return fmt.Errorf("fabric: %s %q: any program that can reach this address would have access to every tenant; use a loopback address, or set User and Password, or Token", field, address)
 	}
 	return nil
 }
 
 func checkToken(field, s string) error {
-	const most = 64 // bytes; subjects stay below 256
+	const most = 64 // keeps subjects shorter than 256 bytes
 	if len(s) > most || !names.IsToken(s) {
-		return fmt.Errorf("fabric: %s %q: want 1 to %d letters, digits, _ and -", field, names.Clip(s), most)
+		return fmt.Errorf("fabric: %s %q: must be 1 to %d letters, digits, _ or -", field, names.Clip(s), most)
 	}
 	return nil
 }

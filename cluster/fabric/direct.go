@@ -10,13 +10,14 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 )
 
-// arbiterQueue is the queue group that picks the arbiter of a direct message.
+// arbiterQueue is the NATS queue group that selects the arbiter of a direct message.
 const arbiterQueue = "hawser"
 
-// answerGone is the answer to a direct message whose target no node has.
+// responseGone is the response to a direct message whose target is not connected to any
+// node.
 const answerGone = `{"status":"gone"}`
 
-// direct handles a message to a user or a session.
+// handleDirect handles a message addressed to a user or a session.
 func (f *Fabric) direct(m *nats.Msg, k bus.Kind, tenant, name string) {
 	arbiter := m.Sub.Queue != ""
 	if m.Reply != "" && !bus.IsInbox(m.Reply) {
@@ -48,20 +49,20 @@ func (f *Fabric) direct(m *nats.Msg, k bus.Kind, tenant, name string) {
 	f.verdicts.Note(m.Reply, time.Now(), false, true)
 }
 
-// refuseDirect answers that no user or session can have the name in the
-// subject. Only the arbiter does.
+// rejectDirect responds with an error if the subject contains an invalid user or session
+// ID. Only the arbiter calls it.
 func (f *Fabric) refuseDirect(m *nats.Msg) {
 	if !bus.IsInbox(m.Reply) {
 		return
 	}
 	if why := f.subjects.CheckDirect(m.Subject); why != nil {
-		answer, _ := json.Marshal(map[string]string{"status": "invalid", "error": why.Error()}) // strings always encode
+		answer, _ := json.Marshal(map[string]string{"status": "invalid", "error": why.Error()}) // encoding strings cannot fail
 		f.respond(m.Reply, string(answer))
 	}
 }
 
-// hand gives a direct message to the receiver and returns how many sessions
-// took it.
+// deliverDirect passes a direct message to the Receiver and returns the number of sessions
+// that received it.
 func (f *Fabric) hand(k bus.Kind, tenant, name string, data []byte) int {
 	if k == bus.KindUser {
 		return f.receiver.DeliverUser(tenant, name, data)
@@ -72,8 +73,8 @@ func (f *Fabric) hand(k bus.Kind, tenant, name string, data []byte) int {
 	return 0
 }
 
-// respond answers a request. No answer goes out when the queue is full or NATS
-// is down; the publisher counts that.
+// respond sends a response to a request. If the queue is full or NATS is down, the response
+// is dropped and counted in Stats.PublishesRefused.
 func (f *Fabric) respond(reply, answer string) {
 	_ = f.publisher.Push(bus.Outgoing{Subject: reply, Data: []byte(answer)})
 }

@@ -1,112 +1,128 @@
-// Package fabric carries messages between this node, the applications and the
-// other nodes over NATS. It and the packages below it are the one place of nats.go
-// and nats-server:
+// Package fabric carries messages over NATS between this node, the backends and the other
+// nodes. Only this package and its subpackages use nats.go and nats-server:
 //
-//   - bus: links, lanes, requests, and what nodes say to each other.
-//   - history: the streams of channels with history, and reading them.
-//   - journal: the account of all connections.
-//   - embedded: the server inside a node.
-//   - streams: what all JetStream streams have in common.
-//   - status: the errors.
+//   - internal/bus manages NATS connections, subscriptions, requests and messages between
+//     nodes.
+//   - history maintains and reads the JetStream streams of channels with history.
+//   - journal records the start and end of every client connection.
+//   - embedded runs a NATS server inside the node.
+//   - streams contains the code that all JetStream streams share.
+//   - status defines the errors.
 //
-// # Vocabulary
+// DESIGN.md explains the design decisions.
 //
-//   - Direct: a message to a user or a session, found by wildcard.
-//   - Arbiter: the one node, picked by queue group, that answers "gone" for a
-//     direct message that no node answers.
-//   - Stream: keeps publications, numbers them, and republishes each to the live
-//     subject with its number and the one before it in its channel.
-//   - Chain: how far a node knows a channel, by those numbers. A live message
-//     that does not follow on is held until the chain is healed: what is missing
-//     is read from the stream. What the stream no longer has is lost, and
-//     reported.
-//   - Stray: a message to hw.fire of a channel with history, or to hw.pub of one
-//     without. One node passes it on.
-//   - Canary: a numbered message to ourselves that proves the whole path.
+// # Terms
 //
-// # Subjects (hw is Config.Prefix)
+//   - A link is one NATS connection. The control link sends, and the data links receive. A
+//     lane is a data link together with its queue and its dispatch goroutine.
+//   - An interest is the NATS subscription for one channel, shared by all local
+//     subscribers.
+//   - A direct message is addressed to a user or a session. Every node receives it through
+//     a wildcard subscription.
+//   - The arbiter of a direct message is the node that responds "gone" if no node has the
+//     target. A NATS queue group selects it.
+//   - A history stream is a JetStream stream that stores publications. It republishes each
+//     one on a live subject, with its own sequence number and that of the channel's
+//     previous publication.
+//   - A chain is a node's position in a channel with history. If a live message does not
+//     continue the chain, the node buffers it and repairs the gap by reading from the
+//     stream. If the stream no longer has the missing messages, the node reports a loss.
+//   - A stray is a publication sent to the wrong subject for its channel: hw.fire for a
+//     channel with history, or hw.pub for a channel without. One node forwards strays to
+//     the correct subject.
+//   - A canary is a message that a node sends to itself to test the entire delivery path.
 //
-//	hw.fire.<tenant>.<channel>            to the subscribers of a channel
-//	hw.pub.<tenant>.<channel>             into the stream of a channel with history
-//	hw.live.<tenant>.<channel>            out of it, to the subscribers
-//	hw.in.<tenant>.<channel>              from a client to the application
-//	hw.rpc.<tenant>.<service>.<method>    from a client to a service, with a reply
-//	hw.user.<tenant>.<escaped user>       to every session of a user
-//	hw.session.<tenant>.<session>         to one session
-//	hw.presence.<tenant>.<channel>        a question of an application: see Serve
-//	hw.app.<tenant>.<method>              the same
-//	hw.event.<tenant>.session.<what>      to the application: opened, moved or closed
-//	_hw.journal.<node>.<incarnation>      a chapter of the journal
-//	_hw.canary.<node>                     from the node to itself
-//	_hw.stray.<rest of its subject>       a stray, on its way to the node that forwards it
-//	_hw.server.<node>                     from an embedded server to those of its cluster
-//	_hw.<what the other rooms of cluster say> between nodes: see Tell
+// # Subjects
 //
-// hw.in and hw.rpc carry the headers Hw-User and Hw-Session, and hw.in carries
-// Hw-Claims; so may what goes to the subscribers of a channel. They come from the
-// verified token, never from the client's own words.
+// The prefix hw is set by Config.Prefix.
+//
+//	hw.fire.<tenant>.<channel>          to the subscribers of a channel without history
+//	hw.pub.<tenant>.<channel>           into the stream of a channel with history
+//	hw.live.<tenant>.<channel>          from that stream to the subscribers
+//	hw.in.<tenant>.<channel>            from a client to the backend
+//	hw.rpc.<tenant>.<service>.<method>  request from a client to a service
+//	hw.user.<tenant>.<escaped user>     to every session of a user
+//	hw.session.<tenant>.<session>       to one session
+//	hw.presence.<tenant>.<channel>      presence request from a backend; see Fabric.Serve
+//	hw.app.<tenant>.<method>            API request from a backend; see Fabric.Serve
+//	hw.event.<tenant>.session.<event>   to the backend: opened, moved or closed
+//	_hw.journal.<node>.<incarnation>    one segment of the journal
+//	_hw.canary.<node>                   from a node to itself
+//	_hw.stray.<rest of the subject>     to the node that forwards strays
+//	_hw.server.<node>                   heartbeat of an embedded NATS server
+//	_hw.<other>                         between nodes; see Fabric.Tell
+//
+// Messages on hw.in and hw.rpc carry the Hw-User and Hw-Session headers, and messages on
+// hw.in also carry Hw-Claims. Publications to subscribers may carry Hw-User and Hw-Claims
+// as well. The user and the claims come from the verified token, so a client cannot choose
+// them.
 //
 // # Goroutines
 //
-// A Fabric has 2K+7 goroutines for K data links, with history two and one a class
-// more, and with streams in the embedded server one or two, however many channels
-// there are. Close joins all of them; no other goroutine outlives a call.
+// The number of goroutines does not depend on the number of channels. A Fabric with K data
+// links runs 2K+7 of them. History adds two, plus one per history stream, and JetStream in
+// the embedded server adds one or two. Close waits for all of them.
 //
-//   - InterestLoop (one a lane) makes and drops NATS subscriptions, and owns
-//     the list of those that wait for the server. Interests are guarded by the
-//     lane's mutex.
-//   - dispatchLoop (one a lane) calls the Receiver, and owns the channels with
-//     history of its lane and their chains; others post to it. A Receiver that
-//     blocks stops one lane.
-//   - PublishLoop writes to the control link; the queue is guarded by its own
+//   - InterestLoop (one per lane) creates and removes NATS subscriptions, and owns the list
+//     of unconfirmed ones. The lane's mutex guards the interests.
+//   - dispatchLoop (one per lane) calls the Receiver. It owns the lane's channels with
+//     history and their chains, and other goroutines post functions to it. A Receiver that
+//     blocks stalls that lane.
+//   - PublishLoop writes to the control link. Its queue has its own mutex.
+//   - ReplyLoop completes pending requests. Its table has its own mutex. With history, a
+//     second ReplyLoop handles JetStream acknowledgements.
+//   - ListenLoop calls the listeners for messages from other nodes. Their table has its own
 //     mutex.
-//   - ReplyLoop answers the pending requests; the table is guarded by its own
-//     mutex.
-//   - a second ReplyLoop (with history) takes the acks of streams.
-//   - ListenLoop calls the listeners of what other nodes say; their table is
-//     guarded by its own mutex.
-//   - serveLoop (one for each Serve, joined by its stop) hands on questions of
-//     applications.
-//   - sweepLoop ends requests and direct messages that waited too long.
-//   - strayLoop looks whether this node passes strays on, and owns their
-//     subscriptions. The dispatchLoop of the first lane passes them on.
-//   - canaryLoop sends the canary and collects drop counts.
-//   - Loop frees the channels that streams of earlier classes have.
-//   - those of history.History and of embedded.Server.Watch.
+//   - serveLoop (one per Serve call) handles requests from backends. The stop function
+//     returned by Serve waits for it.
+//   - expiryLoop expires pending requests and direct messages.
+//   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
+//     them. The first lane's dispatchLoop does the forwarding.
+//   - canaryLoop sends the canary and the embedded server's heartbeat.
+//   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
+//     more.
+//   - history.History and embedded.Server.Watch run further goroutines, which their
+//     packages describe.
 //
-// nats.go and nats-server run goroutines of their own, which end with Close.
+// nats.go and nats-server also run goroutines, which Close stops.
 //
-// # Queues and their overflows
+// # Queues and limits
 //
-//	lane channel      Config.PendingMessages     NATS drops the newest; Stats.Dropped, an error line
-//	publish queue     Config.PendingPublishes    Error 503 to the caller; Stats.PublishesRefused
-//	                  and ...PublishBytes
-//	requests          Config.PendingRequests     Error 503 to the caller; Stats.RequestsRefused
-//	internal          maxInternal                NATS drops the newest; Stats.Dropped, an error line
-//	served            maxServed                  NATS drops the newest; its request times out
-//	watched           maxWatched, watchRate      NATS drops the newest; of more than 50 a second the number is shown
-//	asks              maxAsks                    Error 503 to the caller; Stats.AsksRefused
-//	interests         Config.MaxInterests        Error 503 to the caller; Stats.InterestsRefused
-//	held, a channel   maxHeldMessages, -Bytes    the newest are dropped, and read from the stream; Stats.HeldDropped
-//	held, a lane      maxLaneHeld                the same
-//	fetches and pages Config.PendingFetches      Error 503 to the caller; Stats.FetchesRefused
-//	one fetch         Config.RecoveryMessages    "not recovered"; Stats.FetchesUnproven
-//	                  and RecoveryBytes
-//	one page          pageBytes, q.Limit         the rest is another page
-//	reads             Config.FetchRate           they wait; a fetch holds its place above
-//	one sweep         sweepMost, sweepHeld       its channels are read one by one
-//	read answers      replyBacklog               NATS drops; the read is broken and tried again; Stats.StreamReadErrors
-//	acks              Config.PendingPublishes    Error 503 to the caller
-//	direct verdicts   maxVerdicts                no "gone" is sent, the requester times out; Stats.VerdictsDropped
+//	queue               limit                    when full
+//	lane                Config.PendingMessages   new messages are dropped and logged; Stats.Dropped
+//	publish queue       Config.PendingPublishes  error 503; Stats.PublishesRefused
+//	                    and PendingPublishBytes
+//	requests            Config.PendingRequests   error 503; Stats.RequestsRefused
+//	node messages       maxInternal              new messages are dropped and logged; Stats.Dropped
+//	node requests       maxNodeRequests          error 503; Stats.AsksRefused
+//	backend requests    maxServed                new requests are dropped and time out
+//	Watch               maxWatched, watchRate    new messages are dropped; above 50 per second they are only counted
+//	interests           Config.MaxInterests      error 503; Stats.InterestsRefused
+//	buffer per channel  maxHeldMessages          new messages are dropped and read from the stream; Stats.HeldDropped
+//	                    and maxHeldBytes
+//	buffer per lane     maxLaneHeld              as for the buffer per channel
+//	fetches and pages   Config.PendingFetches    error 503; Stats.FetchesRefused
+//	size of a fetch     Config.RecoveryMessages  the client is not recovered; Stats.FetchesUnproven
+//	                    and RecoveryBytes
+//	size of a page      pageBytes, q.Limit       the remainder needs another page
+//	stream reads        Config.FetchRate         reads wait, and their fetches stay pending
+//	size of a sweep     maxSweepMessages         channels are read individually
+//	                    and maxSweepBytes
+//	read responses      replyBacklog             messages are dropped and the read is retried; Stats.StreamReadErrors
+//	acknowledgements    Config.PendingPublishes  error 503
+//	direct messages     maxPendingDirects        no "gone" is sent and the requester times out; Stats.VerdictsDropped
 //
-// # What it refuses to do
+// # Guarantees and non-goals
 //
-// It never guesses: a channel with history is delivered without a gap, once and
-// in order, or Lost says where it was not. It makes no consumers, trims nothing
-// itself, and deletes no stream. Without history it retries nothing: delivery
-// is at most once, and a message that comes while NATS is down is lost. It does
-// not authorize; the edge does. It never buffers while NATS is down: publishing
-// then fails at once. It does not publish twice: an ack that did not come is
-// the caller's to judge. It does not start on a stream store of another cluster
-// mode.
+// Publications on a channel with history are delivered once, in order and without gaps. If
+// that is impossible, Receiver.Lost reports the gap. The fabric does not create JetStream
+// consumers, remove messages or delete streams.
+//
+// Publications on a channel without history are delivered at most once, and are lost while
+// NATS is down. The fabric does not buffer during an outage, so publishing fails
+// immediately. It does not resend a publication whose acknowledgement is missing, and
+// leaves that decision to the caller.
+//
+// The fabric does not authorize clients, which is the job of the edge. It refuses to start
+// on a JetStream store that was written in a different cluster mode.
 package fabric

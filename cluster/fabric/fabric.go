@@ -26,75 +26,80 @@ import (
 	"hawser/proto/trace"
 )
 
-// Receiver takes what comes in. Its methods are called on dispatch goroutines,
-// one at a time for a channel, in order. They may block for backpressure: then
-// the lane's channel fills, and at its end NATS drops messages, which shows in
-// Stats.Dropped. Data is theirs to keep, and not shared.
+// A Receiver handles the messages that arrive from NATS. Its methods are called on the
+// dispatch goroutines. Calls for the same channel are sequential and in order.
+//
+// The methods may block to apply backpressure. If the lane's queue then fills up, messages
+// are dropped and counted in Stats.Dropped. The Receiver owns the data that it is given and
+// may retain it.
 type Receiver interface {
-	// Deliver hands over a publication to a channel. It has no sender unless a client
-	// published it, or the application says so. Its seq is 0 without
-	// history. With history it rises for each channel, and
-	// no publication is missing in between, unless Lost says so.
+	// Deliver is called for each publication on a channel. The publication has a sender
+	// only if a client published it or the backend named one.
+	//
+	// On a channel without history, Seq is 0. On a channel with history, Seq increases and
+	// no publication is skipped unless Lost is called.
 	Deliver(tenant string, p *clientv1.Publication)
-	// Lost says that publications of a channel with history up to p were lost
-	// to this node, or may have been, and cannot be had again. Deliver goes on
+	// Lost reports that this node has missed, or may have missed, publications up to
+	// position p on a channel with history, and cannot retrieve them. Delivery continues
 	// after p.
 	Lost(tenant, channel string, p *clientv1.Position)
-	// DeliverUser hands over a message to a user; it returns how many sessions
-	// on this node took it.
+	// DeliverUser is called for a message to a user. It returns the number of sessions on
+	// this node that received it.
 	DeliverUser(tenant, user string, data []byte) (sessions int)
-	// DeliverSession hands over a message to a session; it returns whether the
-	// session is on this node.
+	// DeliverSession is called for a message to a session. It reports whether the session
+	// is on this node.
 	DeliverSession(tenant, session string, data []byte) bool
 }
 
-// Fabric is one node's connection to NATS. Its methods may be called from any
-// goroutine between Open and Close, and later: they then fail with 503.
+// A Fabric is a node's connection to NATS. Its methods are safe for concurrent use. After
+// Close, they fail with code 503.
 type Fabric struct {
 	// Immutable after Open.
 	cfg       Config
 	receiver  Receiver
 	log       *slog.Logger
-	limit     *conditions.Log // bounds what the log gets
+	limit     *conditions.Log // rate-limited log
 	closeLog  func()
 	outage    *bus.Outage
 	subjects  bus.Subjects
-	nonce     string // of this Open; distinguishes our canaries from a namesake's
+	nonce     string // identifies canaries from this Fabric, even if the node ID is duplicated
 	start     time.Time
-	server    *embedded.Server // nil with an external NATS
+	server    *embedded.Server // nil if NATS is external
 	control   *bus.Link
-	answers   *nats.Subscription // of our inbox, on control
+	answers   *nats.Subscription // inbox subscription on the control link
 	lanes     bus.Lanes
 	count     *bus.InterestCount
 	publisher *bus.Publisher
 	requests  *bus.Requests
 	verdicts  *bus.Verdicts
 	nodes     *bus.Nodes
-	history   *history.History // nil: no class has it
-	following *following       // nil: the same
-	sweepKick chan struct{}    // capacity 1; never closed
+	history   *history.History // nil if no class has history
+	following *following       // nil if no class has history
+	sweepKick chan struct{}    // wakes expiryLoop; capacity 1, never closed
 
-	// ctx ends with Close, and all loops but PublishLoop with it; publishing
-	// ends when PublishLoop has sent the rest.
+	// Close cancels ctx, which stops the loops. PublishLoop sends the remaining messages
+	// before it stops.
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
-	loops      sync.WaitGroup // InterestLoop, sweepLoop, canaryLoop
+	loops      sync.WaitGroup // InterestLoop, expiryLoop, canaryLoop, strayLoop and others
 	dispatches sync.WaitGroup // dispatchLoop, ReplyLoop, ListenLoop
 	publishing sync.WaitGroup // PublishLoop
 	closing    sync.Once
-	closed     chan struct{} // closed by Close, last of all
-	closeErr   error         // readable once closed is closed
+	closed     chan struct{} // closed when shutdown has finished
+	closeErr   error         // valid after the closed channel has been closed
 
 	strays strays
 
 	messagesIn, bytesIn, foreign, forwarded atomic.Uint64
-	rtt                                     atomic.Int64 // nanoseconds, of the last canary
+	rtt                                     atomic.Int64 // round-trip time of the last canary, in nanoseconds
 }
 
-// Open starts the embedded server, if there is no URL, connects and starts
-// the goroutines. ctx bounds the start only; Close ends the fabric. An
-// external NATS that is not reachable is no error: Ready says so. Errors are a
-// bad Config, a port in use, a store of another mode, and unreadable files.
+// Open starts the embedded server if cfg.URL is empty, connects to NATS, and starts the
+// goroutines. ctx applies only to startup. Call Close to stop the fabric.
+//
+// Open fails if the configuration is invalid, a port is in use, a file is unreadable, or
+// the store was written in a different cluster mode. An unreachable external server is not
+// an error, and is reported by Ready instead.
 func Open(ctx context.Context, cfg Config, receiver Receiver) (*Fabric, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -127,11 +132,11 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	}
 	f.limit, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
 	f.outage = bus.NewOutage(f.limit)
-	// The fabric outlives the ctx of Open, which bounds the start.
+	// The fabric outlives the context passed to Open, which applies only to startup.
 	f.ctx, f.cancel = context.WithCancelCause(context.Background())
 	f.verdicts = bus.NewVerdicts(cfg.GoneDelay, f.wakeSweep)
 	f.control = &bus.Link{Name: "control", Log: f.limit, Outage: f.outage, InOrder: true, OnConnect: func() {}}
-	f.control.OnSlow = func(*nats.Subscription) {} // Stats asks answers itself
+	f.control.OnSlow = func(*nats.Subscription) {} // Stats reads the drop count directly
 	f.publisher = bus.NewPublisher(f.control, cfg.PendingPublishes, cfg.PendingPublishBytes)
 	f.requests = bus.NewRequests(f.publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeSweep)
 	f.requests.Archives = &bus.Archives{Ask: f.askStream, Streams: make(map[bus.StreamID]*bus.Archive)}
@@ -147,8 +152,8 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	return f
 }
 
-// open does what may fail: the server, the links and their fixed
-// subscriptions.
+// open performs the startup steps that can fail. It starts the server, opens the links and
+// creates the permanent subscriptions.
 func (f *Fabric) open(ctx context.Context) (err error) {
 	if f.cfg.URL == "" {
 		if f.server, err = embedded.Start(ctx, f.cfg.server(), f.limit); err != nil {
@@ -175,7 +180,7 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// subscribeFixed makes the subscriptions that the fabric has for life.
+// subscribeFixed creates the subscriptions that last for the lifetime of the fabric.
 func (f *Fabric) subscribeFixed() (err error) {
 	inbox := f.control.Connection.NewInbox()
 	f.requests.Inbox = inbox + "."
@@ -185,15 +190,15 @@ func (f *Fabric) subscribeFixed() (err error) {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
 	}
-	// Users and sessions on different lanes, if there are two.
+	// Put user and session messages on different lanes if there is more than one.
 	users, sessions := f.lanes[0], f.lanes[len(f.lanes)-1]
 	return errors.Join(err,
 		subscribeDirect(users, f.subjects.User),
 		subscribeDirect(sessions, f.subjects.Session))
 }
 
-// subscribeDirect takes each direct message once to look for its target, and
-// once more when this node is picked as its arbiter.
+// subscribeDirect subscribes to direct messages twice. The plain subscription delivers
+// every message, and the queue subscription tells this node when it is the arbiter.
 func subscribeDirect(n *bus.Lane, prefix string) error {
 	_, err := n.Link.Connection.ChanSubscribe(prefix+">", n.In)
 	_, arbiter := n.Link.Connection.ChanQueueSubscribe(prefix+">", arbiterQueue, n.In)
@@ -221,25 +226,26 @@ func (f *Fabric) run() {
 	f.loops.Go(func() { f.strayLoop(f.ctx) })
 }
 
-// Close stops: nothing more is accepted, what waits to be published is sent,
-// requests in flight fail with 503, messages that already came are handed to
-// the Receiver, and all goroutines are joined. ctx bounds the wait for a
-// Receiver that blocks; then the error says so, and Close may be called again.
-// The embedded server is shut down in any case.
+// Close stops the fabric. It rejects new calls, sends the queued publications, fails
+// pending requests with code 503, passes the messages already received to the Receiver, and
+// waits for all goroutines.
+//
+// If ctx expires first, for example because the Receiver is blocked, Close returns an error
+// and may be called again. The embedded server is shut down in either case.
 func (f *Fabric) Close(ctx context.Context) error {
 	f.closing.Do(func() {
 		f.cancel(status.ErrStopping)
-		go f.shutdown(ctx) // ends by closing f.closed, which Close waits for
+		go f.shutdown(ctx) // closes f.closed when it finishes
 	})
 	select {
 	case <-f.closed:
 		return f.closeErr
 	case <-ctx.Done():
-		return fmt.Errorf("fabric: close: the receiver or NATS holds a goroutine: %w", context.Cause(ctx))
+		return fmt.Errorf("fabric: close: still waiting for the receiver or NATS: %w", context.Cause(ctx))
 	}
 }
 
-// shutdown is Close's work, in the order that loses least.
+// shutdown implements Close. Its steps are ordered to lose as few messages as possible.
 func (f *Fabric) shutdown(ctx context.Context) {
 	defer close(f.closed)
 	f.closeLog()
@@ -253,12 +259,13 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.publishing.Wait()
 	if f.control.IsConnected() {
 		if err := f.control.Flush(ctx); err != nil {
-			f.closeErr = fmt.Errorf("fabric: close: the last publishes may be lost: %w", err)
+			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
 		}
 	}
 	f.closeLinks()
 	f.server.Close()
-	// No message comes any more: a nil one behind the last ends each loop.
+	// No more messages can arrive. A nil message stops each loop after it has drained its
+	// queue.
 	for _, n := range f.lanes {
 		n.In <- nil
 	}
@@ -276,7 +283,7 @@ func (f *Fabric) closeLinks() {
 	}
 }
 
-// links are all links, control first.
+// links returns all links, starting with the control link.
 func (f *Fabric) links() []*bus.Link {
 	links := append(make([]*bus.Link, 0, 1+len(f.lanes)), f.control)
 	for _, n := range f.lanes {
@@ -288,8 +295,8 @@ func (f *Fabric) links() []*bus.Link {
 	return links
 }
 
-// URL is where applications connect: that of the embedded server with its
-// real port, or Config.URL with whatever password stands in it.
+// URL returns the NATS URL that backends connect to. For the embedded server, the URL has
+// the actual port. Otherwise it is Config.URL, which may contain a password.
 func (f *Fabric) URL() string {
 	if f.server != nil {
 		return f.server.URL()
@@ -297,22 +304,24 @@ func (f *Fabric) URL() string {
 	return f.cfg.URL
 }
 
-// ServerGoroutines is about how many the NATS server inside this node needs for its clients;
-// 0 without one.
+// ServerGoroutines estimates the number of goroutines that the embedded NATS server uses
+// for its clients and streams. It returns 0 if NATS is external.
 func (f *Fabric) ServerGoroutines() int { return f.server.Goroutines() }
 
-// Subscribe asks for the live messages of a channel. ready is called once,
-// maybe before Subscribe returns, and must not block; messages may come before
-// it. After an error, of type *Error, there is nothing to unsubscribe. A
-// Subscribe that is pending when NATS goes down, or silent, becomes ready when
-// NATS is back, or gets a 503 after 5s.
+// Subscribe subscribes to the live messages of a channel. ready is called once, possibly
+// before Subscribe returns, and must not block. Messages may arrive before ready is called.
+// If ready receives an error, which is always a *status.Error, the caller must not call
+// Unsubscribe.
 //
-// For a channel without history p is nil, and no error says that the NATS
-// server holds the interest. For one with history p is where the subscription
-// begins: what Receiver gets for the channel after p is everything published
-// after p, once and in order, or Receiver.Lost comes first. It may get
-// publications up to p.Seq as well, which are to be ignored. p must not be
-// changed.
+// If NATS goes down or stops responding while the subscription is pending, the subscription
+// succeeds when NATS comes back, or fails with code 503 after 5s.
+//
+// For a channel without history, p is nil, and success means that the NATS server has the
+// subscription.
+//
+// For a channel with history, p is the starting position and must not be modified. The
+// Receiver gets every publication after p once and in order, unless Receiver.Lost reports a
+// gap. It may also get publications up to p.Seq, which it should ignore.
 func (f *Fabric) Subscribe(tenant, channel string, ready func(p *clientv1.Position, err error)) {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {
@@ -326,7 +335,7 @@ func (f *Fabric) Subscribe(tenant, channel string, ready func(p *clientv1.Positi
 	f.lanes.Of(subject).Subscribe(subject, nil, func(err error) { ready(nil, err) })
 }
 
-// Unsubscribe gives up one Subscribe that became ready.
+// Unsubscribe cancels one successful call to Subscribe.
 func (f *Fabric) Unsubscribe(tenant, channel string) {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {
@@ -338,13 +347,17 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 	f.lanes.Of(subject).Unsubscribe(subject)
 }
 
-// PublishChannel sends a publication to the subscribers of its channel, on all nodes.
-// They get its sender and its traceparent as well, where it has them.
-// done is called once and must not block. Without history that is before
-// PublishChannel returns, and nil means that it waits for the control link,
-// with which it may still be lost. With history it is on any goroutine, and
-// nil means that the stream has it; after errors of code 503 it may have it or
-// not, and the message says which. Its data is copied. Errors are of type *Error.
+// PublishChannel sends a publication to the subscribers of its channel on all nodes,
+// including its sender and trace context if it has them. It copies the data. done is called
+// once, with nil or a *status.Error, and must not block.
+//
+// For a channel without history, done is called before PublishChannel returns. A nil error
+// means that the publication has been queued, so it can still be lost if the control link
+// fails.
+//
+// For a channel with history, done may be called on any goroutine. A nil error means that
+// the stream has stored the publication. After an error with code 503, the publication may
+// have been stored anyway. The error message says so if that is the case.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
 	o, bad := f.publication(tenant, p)
 	if bad != nil {
@@ -360,8 +373,8 @@ func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done fun
 	f.following.publish(s, o, done)
 }
 
-// publication returns a message to a channel, on the subject of those without
-// history, or why there is none.
+// buildPublication converts p to a NATS message on the channel's hw.fire subject. It
+// returns an error if a name is invalid.
 func (f *Fabric) publication(tenant string, p *clientv1.Publication) (bus.Outgoing, *status.Error) {
 	subject, bad := f.subjects.FireSubject(tenant, p.Channel)
 	from := p.Sender
@@ -372,9 +385,9 @@ func (f *Fabric) publication(tenant string, p *clientv1.Publication) (bus.Outgoi
 		Tags: bus.WriteTags(p.Tags), Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
 }
 
-// PublishApp sends the publication of a client to the application, with the user and the session
-// as headers. It copies the data. done is called once and must not block. Its error is an *Error,
-// which has the code 503 if no application is subscribed.
+// PublishApp sends a client's publication to the backend, with the user and the session as
+// headers. It copies the data. done is called once, with nil or a *status.Error, and must
+// not block. The error has code 503 if no backend is subscribed.
 func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session string, done func(error)) {
 	subject, bad := bus.JoinSubject(f.subjects.In, tenant, p.Channel, names.CheckChannel)
 	from := p.Sender
@@ -389,15 +402,14 @@ func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session stri
 		Tags: bus.WriteTags(p.Tags), Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
 	f.requests.Deliver(o, time.Now(), func(err error) {
 		if err == status.ErrNoSubscriber {
-			f.limit.Warn("publications of clients are rejected because no application is subscribed to their NATS subject: "+
-				"start the application, or set publish_to in the channel's rule to channel or hook", conditions.Detail("subject", subject))
+			f.limit.Warn("client publications rejected because no backend is subscribed to their NATS subject; "+"start the backend, or set publish_to in the channel rule to channel or hook", conditions.Detail("subject", subject))
 		}
 		done(err)
 	})
 }
 
-// Request calls a service method, such as "billing.quote". done is called
-// once, with the answer or an *Error; it must not block. Data is copied.
+// Request calls a service method, such as "billing.quote". It copies data. done is called
+// once, with the response or a *status.Error, and must not block.
 func (f *Fabric) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
 	subject, bad := bus.JoinSubject(f.subjects.Rpc, tenant, method, names.CheckMethod)
 	if bad == nil {
@@ -410,14 +422,14 @@ func (f *Fabric) Request(tenant, method, user, session, path, trace string, data
 	f.requests.AskAt(subject, f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data}), method, time.Now(), done)
 }
 
-// askStream asks JetStream for the state of a stream of the application.
+// fetchStreamInfo requests the info of a backend's JetStream stream.
 func (f *Fabric) askStream(s bus.StreamID, done func([]byte, error)) {
 	prefix := streams.APIPrefix(cmp.Or(s.Domain, f.cfg.JetStreamDomain))
 	f.requests.Ask(bus.Outgoing{Subject: prefix + "STREAM.INFO." + s.Stream}, "JetStream", time.Now(), done)
 }
 
-// dispatchLoop hands the messages of one lane to the Receiver until a nil
-// message comes.
+// dispatchLoop passes the messages of one lane to the Receiver. It returns when it receives
+// a nil message.
 func (f *Fabric) dispatchLoop(n *bus.Lane) {
 	for m := range n.In {
 		n.RunPosts()
@@ -459,7 +471,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	case bus.KindCanary:
 		f.takeCanary(n, m)
 	default:
-		if m.Sub.Queue == "" { // else it is counted twice
+		if m.Sub.Queue == "" { // do not count the arbiter's copy as well
 			f.foreign.Add(1)
 			return
 		}
@@ -472,7 +484,8 @@ func (f *Fabric) countIn(m *nats.Msg) {
 	f.bytesIn.Add(uint64(len(m.Data)))
 }
 
-// sweepLoop ends what waited too long. It sleeps until the oldest deadline.
+// expiryLoop expires pending requests, acknowledgements and direct messages. It sleeps
+// until the earliest deadline.
 func (f *Fabric) sweepLoop(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -487,7 +500,8 @@ func (f *Fabric) sweepLoop(ctx context.Context) {
 	}
 }
 
-// sweep returns how long nothing will be due.
+// expirePending handles the deadlines that have passed and returns the time until the next
+// one.
 func (f *Fabric) sweep(now time.Time) time.Duration {
 	wait := time.Hour
 	if next, more := f.requests.Expire(now); more {
@@ -510,8 +524,7 @@ func (f *Fabric) wakeSweep() {
 	}
 }
 
-// replicas returns what decides on the copies of a stream that is kept over the
-// connection of l.
+// replicaPolicy returns the replica policy for a stream that is managed over the link l.
 func (f *Fabric) replicas(l *bus.Link) streams.Replicas {
 	few := f.cfg.URL == "" && len(f.cfg.Embedded.Cluster.Routes) < 2
 	return streams.Replicas{Servers: func() int { return f.server.Count() }, Number: func() int {
@@ -522,12 +535,12 @@ func (f *Fabric) replicas(l *bus.Link) streams.Replicas {
 	}}
 }
 
-// Held reports whether the embedded server waits for Admit.
+// Held reports whether the embedded server is waiting for Admit.
 func (f *Fabric) Held() bool { return f.server.IsHeld() }
 
-// Admit starts the embedded server that Config.Embedded.Held kept back; else it
-// does nothing. routes are more of Config.Embedded.Cluster, known by now. After an
-// error it may be called again.
+// Admit starts the embedded server if Config.Embedded.Held has delayed it, and otherwise
+// does nothing. routes are added to the routes in Config.Embedded.Cluster. Admit may be
+// called again after an error.
 func (f *Fabric) Admit(ctx context.Context, routes ...string) error {
 	if !f.Held() {
 		return nil

@@ -11,22 +11,22 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// following is the part of a Fabric that publishes to channels with history and
-// follows them. A Fabric without such channels has none: its methods take a nil
-// *following.
+// historyClient is the part of a Fabric that publishes and subscribes to channels with
+// history. It is nil if there are no such channels, and its open and expire methods accept
+// a nil receiver.
 type following struct {
-	// Immutable after newFollowing.
+	// Immutable after newHistoryClient.
 	fabric  *Fabric
 	history *history.History
 	acks    *bus.Requests
-	lives   []*live // of the lanes, in their order
+	lives   []*live // one per lane, in lane order
 
 	live              liveCount
 	fetches, unproven atomic.Uint64
 	channelsRefused   atomic.Uint64
 }
 
-// newFollowing returns nil when no class has history.
+// newHistoryClient returns nil if no class has history.
 func newFollowing(f *Fabric) *following {
 	if f.history == nil {
 		return nil
@@ -42,7 +42,7 @@ func newFollowing(f *Fabric) *following {
 	return h
 }
 
-// open subscribes to the acks of streams.
+// open subscribes to JetStream acknowledgements.
 func (h *following) open() error {
 	if h == nil {
 		return nil
@@ -54,7 +54,8 @@ func (h *following) open() error {
 	return err
 }
 
-// tick runs on readLoop: it has the lanes look at what is due, and comes back.
+// tick tells every tracker to run the checks that are due, and then reschedules itself. It
+// runs on readLoop.
 func (h *following) tick() {
 	now := h.history.Reader.Now()
 	for _, l := range h.lives {
@@ -63,14 +64,14 @@ func (h *following) tick() {
 	h.history.Reader.After(liveTick, h.tick)
 }
 
-// changed has the lanes take new positions, as a stream is another one.
+// handleEpochChange tells every tracker that the epoch of s has changed.
 func (h *following) changed(s *history.Stream) {
 	for _, l := range h.lives {
 		l.lane.Post(func() { l.changed(s) })
 	}
 }
 
-// newChannel is a channel of s to follow.
+// newChannel returns the initial state for a channel stored in s.
 func (h *following) newChannel(s *history.Stream, tenant, name string) *channel {
 	subject := h.fabric.subjects.Live + tenant + "." + name
 	return &channel{
@@ -79,7 +80,7 @@ func (h *following) newChannel(s *history.Stream, tenant, name string) *channel 
 	}
 }
 
-// subscribe is Fabric.Subscribe for a channel of s.
+// subscribe implements Fabric.Subscribe for a channel stored in s.
 func (h *following) subscribe(s *history.Stream, tenant, name string, ready func(*clientv1.Position, error)) {
 	c := h.newChannel(s, tenant, name)
 	n := c.live.lane
@@ -97,8 +98,8 @@ func (h *following) subscribe(s *history.Stream, tenant, name string, ready func
 	})
 }
 
-// fetch is Fabric.Fetch for a channel of s. The request goes by the channel's lane,
-// which may know the answer.
+// fetch implements Fabric.Fetch for a channel stored in s. The request goes through the
+// channel's tracker, which may be able to respond from memory.
 func (h *following) fetch(s *history.Stream, tenant, name string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
 	if !h.history.Admit() {
 		done(nil, false, status.ErrFetchesFull)
@@ -129,7 +130,7 @@ func (h *following) fetch(s *history.Stream, tenant, name string, since *clientv
 	}
 }
 
-// expire ends the publications that had no ack in time.
+// expire fails the publications that were not acknowledged in time.
 func (h *following) expire(now time.Time) (next time.Time, more bool) {
 	if h == nil {
 		return time.Time{}, false
@@ -137,15 +138,15 @@ func (h *following) expire(now time.Time) (next time.Time, more bool) {
 	return h.acks.Expire(now)
 }
 
-// storeIfKnown is store for a channel that the stream has; for others done gets
-// ErrChannelsFull.
+// storeIfKnown is like store, but fails with ErrChannelsFull if the stream has no messages
+// for the channel yet.
 func (h *following) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(error)) {
 	if s.IsCrowded() {
 		s.Enter()
 		done(status.ErrPublishFull)
 		return
 	}
-	o.Data = bytes.Clone(o.Data) // the caller's
+	o.Data = bytes.Clone(o.Data) // the caller may reuse its buffer
 	asked := h.history.Reader.Do(func() {
 		h.history.Reader.Last(s, o.Subject, func(a history.End, err *status.Error) {
 			defer s.Enter()

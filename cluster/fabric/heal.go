@@ -9,7 +9,8 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// heal reads what is missing from the stream, at least up to target.
+// fetchMissing starts a gap repair by reading the missing messages from the stream, at
+// least up to target.
 func (l *live) heal(c *channel, target uint64) {
 	c.state = stateHealing
 	c.wanted = max(c.wanted, target)
@@ -30,8 +31,9 @@ func (l *live) heal(c *channel, target uint64) {
 	l.reader.Do(func() { l.reader.Fetch(q) })
 }
 
-// splice is how far the channel has to be read for what is held to follow. Only that
-// counts as missed: what came since would have been delivered anyway.
+// splicePoint returns the sequence number up to which the stream must be read to connect
+// with the buffered messages. Only the messages up to that point count as missed, because
+// the later ones have arrived live.
 func (c *channel) splice() uint64 {
 	if len(c.held.list) == 0 {
 		return c.wanted
@@ -40,8 +42,8 @@ func (c *channel) splice() uint64 {
 	return cmp.Or(first.Prev, first.Seq)
 }
 
-// healed goes on with what heal read. While the stream cannot be read nothing
-// is lost: it is tried again.
+// handleMissing processes the result of fetchMissing. A failed read is retried and does not
+// count as a loss.
 func (l *live) healed(c *channel, a history.FetchAnswer) {
 	switch {
 	case a.Err != nil:
@@ -52,7 +54,7 @@ func (l *live) healed(c *channel, a history.FetchAnswer) {
 		l.skipTrimmed(c, a)
 	case !a.Recovered || a.Short && c.shorts == healShort:
 		l.rebase(c)
-	case a.Short: // a replica lags far behind, as after its restart
+	case a.Short: // the replica lags far behind, for example after a restart
 		c.shorts++
 		l.restore(c, a)
 		l.later(c, healRetry, l.healOn)
@@ -63,10 +65,10 @@ func (l *live) healed(c *channel, a history.FetchAnswer) {
 	}
 }
 
-// healOn heals up to what is known to be missing.
+// continueRepair reads all messages that are known to be missing.
 func (l *live) healOn(c *channel) { l.heal(c, 0) }
 
-// restore delivers what was missing.
+// deliverMissing delivers the messages that a gap repair has read.
 func (l *live) restore(c *channel, a history.FetchAnswer) {
 	for i, p := range a.Pubs {
 		if p.Seq <= c.chain.last {
@@ -81,8 +83,9 @@ func (l *live) restore(c *channel, a history.FetchAnswer) {
 	}
 }
 
-// skipTrimmed reports a loss up to the oldest publication that the stream has left, and
-// delivers the others. A client that is at one of them has then missed nothing.
+// skipTrimmed reports a loss up to and including the oldest publication that remains in the
+// stream, and delivers the rest. A client whose position is at one of these publications
+// therefore sees no gap.
 func (l *live) skipTrimmed(c *channel, a history.FetchAnswer) {
 	oldest := history.End{Epoch: c.epoch, Seq: a.Pubs[0].Seq}
 	if len(a.Pubs) == 1 {
@@ -94,21 +97,23 @@ func (l *live) skipTrimmed(c *channel, a history.FetchAnswer) {
 	l.resume(c)
 }
 
-// rebase gives up what is missing: it asks for a new position, and place then
+// skipGap gives up on the missing messages and requests a new position. startAt then
 // reports the loss.
 func (l *live) rebase(c *channel) {
 	c.state, c.wanted, c.shorts = stateRebase, 0, 0
 	l.ask(c)
 }
 
-// rewound waits for the stream's new epoch, which brings changed.
+// handleRewind reports that the stream has reused sequence numbers. The channel then waits
+// for the stream's new epoch, which triggers handleEpochChange.
 func (l *live) rewound(c *channel) {
 	c.state = stateDoubt
 	c.stream.Rewound()
 	l.later(c, healRetry, l.doubt)
 }
 
-// doubt has the stream looked at: it may be another one, or have lost its end.
+// verifyStream pauses the channel and requests a check of its stream, which may have been
+// recreated or may have lost its latest messages.
 func (l *live) doubt(c *channel) {
 	c.state = stateDoubt
 	request := c.next()
@@ -121,18 +126,20 @@ func (l *live) doubt(c *channel) {
 	})
 }
 
-// doubted goes on after the look. Another epoch was handled by changed.
+// handleVerification processes the result of verifyStream. If the epoch has changed,
+// handleEpochChange is called instead.
 func (l *live) doubted(c *channel, v history.View, err *status.Error) {
 	switch {
 	case err != nil:
 		l.later(c, healRetry, l.doubt)
 	case v.State.LastSeq < c.chain.last && c.shorts == 0:
-		c.shorts++ // a leader that was frozen, and has another behind it, does not know so at once
+		c.shorts++ // try once more, because a paused leader may not know that it was replaced
 		l.later(c, healRetry, l.doubt)
 	case v.State.LastSeq < c.chain.last:
 		l.rewound(c)
 	default:
-		// It grew again, maybe over what we know: the anchor's time shows that.
+		// The stream may have been rewound and then grown past the chain. The repair
+		// detects this by comparing the anchor's timestamp.
 		kept := l.drop(c)
 		for _, p := range kept {
 			if p.Seq > c.chain.last {
@@ -143,8 +150,8 @@ func (l *live) doubted(c *channel, v history.View, err *status.Error) {
 	}
 }
 
-// changed gives all channels of a stream a new position: it is another stream
-// than it was.
+// handleEpochChange requests a new position for every channel of a stream whose epoch has
+// changed.
 func (l *live) changed(s *history.Stream) {
 	epoch, created := s.Current()
 	for _, c := range l.inOrder() {
@@ -154,7 +161,7 @@ func (l *live) changed(s *history.Stream) {
 		for _, p := range l.drop(c) {
 			stored, err := time.Parse(time.RFC3339Nano, p.Time)
 			if err == nil && !stored.Before(created) {
-				l.hold(c, p) // of the new stream
+				l.hold(c, p) // belongs to the new stream
 			}
 		}
 		c.wanted = 0
@@ -165,8 +172,8 @@ func (l *live) changed(s *history.Stream) {
 	}
 }
 
-// fetch answers a request at once when nothing came after it, and else has the
-// stream read.
+// fetch completes a request immediately if the channel has no messages after the requested
+// position. Otherwise it passes the request to the stream reader.
 func (l *live) fetch(subject string, q *history.FetchRequest) {
 	c := l.channels[subject]
 	if c != nil && c.told && c.epoch == q.Epoch {
@@ -188,8 +195,8 @@ func (l *live) fetch(subject string, q *history.FetchRequest) {
 	}
 }
 
-// noteAhead has the answer to q raise c.ahead when it leaves a client further than
-// the channel is now.
+// trackClientPosition wraps q.Done so that it updates c.clientSeq if the client is
+// recovered to a position ahead of this node.
 func (l *live) noteAhead(c *channel, q *history.FetchRequest) {
 	done, known := q.Done, c.chain.last
 	q.Done = func(a history.FetchAnswer) {

@@ -15,48 +15,49 @@ import (
 	"hawser/proto/trace"
 )
 
-// Timings and limits of live channels.
+// Timing and limits for tracking channels with history.
 const (
-	liveTick   = time.Second            // how often the lists of due checks are looked at
-	checkYoung = time.Second            // the first check: the interest may not have reached all servers yet
-	checkQuiet = 30 * time.Second       // of a channel without messages
-	checkGrace = 250 * time.Millisecond // what a check saw may be on its way
-	healRetry  = time.Second            // after a stream that could not be read
-	healShort  = 5                      // reads that end too early, before it is a loss
-	askEmpty   = 5                      // answers without an end, before the channel is empty
-	freshFor   = time.Minute            // two checks: see chain.judge
+	liveTick   = time.Second            // how often to look for checks that are due
+	checkYoung = time.Second            // lets the subscription reach all servers
+	checkQuiet = 30 * time.Second       // interval between checks of an idle channel
+	checkGrace = 250 * time.Millisecond // time for a stored message to arrive live
+	healRetry  = time.Second            // pause after a failed stream read
+	healShort  = 5                      // incomplete reads before reporting a loss
+	askEmpty   = 5                      // empty responses before the channel counts as empty
+	freshFor   = time.Minute            // two idle checks; see chain.classify
 
-	// maxLaneHeld bounds what all channels of a lane hold together.
+	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
 	maxLaneHeld = 32 << 20
 )
 
-// live has the channels with history of one lane. It belongs to the lane's
-// dispatchLoop; other goroutines post.
+// A tracker delivers the messages of one lane's channels with history, and detects and
+// repairs gaps in them. It is owned by the lane's dispatchLoop. Other goroutines must use
+// Lane.Post.
 type live struct {
-	// Immutable after newLive.
+	// Immutable after newTracker.
 	lane     *bus.Lane
 	reader   *history.Reader
 	receiver Receiver
 	count    *liveCount           // shared by all lanes
-	drops    func(*nats.Msg) bool // tests lose live messages with it; nil: none
+	drops    func(*nats.Msg) bool // test hook that drops live messages; may be nil
 
 	// Owned by dispatchLoop.
-	channels     map[string]*channel // by live subject
-	held         int                 // bytes, of all channels
-	now          time.Time           // of the last tick
+	channels     map[string]*channel // keyed by live subject
+	held         int                 // bytes buffered by all channels
+	now          time.Time           // time of the last tick
 	young, quiet []dueCheck          // oldest first
-	second       time.Time           // when all are checked once more; zero: not
+	second       time.Time           // when to check all channels again, or zero
 }
 
-// liveCount counts for all lanes.
+// trackerCounters holds the counters that all trackers share.
 type liveCount struct {
 	heals, healed, lost, heldDropped, known, checks atomic.Uint64
 }
 
-// channel is one channel with history that has a listener here.
+// A channel holds the state of a channel with history that this node subscribes to.
 type channel struct {
-	// Immutable after track.
-	subject, stored string // of the live messages, and in the stream
+	// Immutable after Track.
+	subject, stored string // live subject and stream subject
 	tenant, name    string
 	stream          *history.Stream
 	live            *live
@@ -65,38 +66,39 @@ type channel struct {
 	state    channelState
 	chain    chain
 	epoch    string
-	joins    []func(*clientv1.Position, *status.Error) // wait for the first position
-	held     heldQueue                                 // while state is not live
-	request  uint32                                    // question under way; answers to older ones are ignored
-	askedIn  uint64                                    // Link.Breaks when it was asked
-	told     bool                                      // a subscriber has a position
-	checking bool                                      // a check is under way
-	recheck  bool                                      // another is due: after it, or when state is live
-	awaiting bool                                      // overdue will be called
-	listed   bool                                      // in live.young or live.quiet
-	wanted   uint64                                    // newest message that is known to be in the stream
-	ahead    uint64                                    // furthest position that a client was recovered to
-	shorts   int                                       // reads or looks in a row that did not go up to it
-	stale    int                                       // new positions in a row that were behind the chain
-	proven   time.Time                                 // when the chain was last compared with the stream
-	provenIn uint64                                    // Link.Breaks then
+	joins    []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
+	held     heldQueue                                 // messages buffered while the channel is not live
+	request  uint32                                    // number of the current request; older responses are ignored
+	askedIn  uint64                                    // Link.Breaks when the request was sent
+	told     bool                                      // a position has been given to subscribers
+	checking bool                                      // a check is in progress
+	recheck  bool                                      // a check has been postponed
+	awaiting bool                                      // repairIfOverdue is scheduled
+	listed   bool                                      // listed in firstChecks or idleChecks
+	wanted   uint64                                    // newest sequence number known to be in the stream
+	ahead    uint64                                    // highest position to which a client was recovered
+	shorts   int                                       // consecutive reads or stream checks that ended too early
+	stale    int                                       // consecutive position responses that were behind the chain
+	proven   time.Time                                 // when the chain was last verified
+	provenIn uint64                                    // Link.Breaks when the chain was last verified
 }
 
-// channelState is what a channel waits for. Only a live one delivers.
+// channelState is the state of a channel with history. Live messages are delivered only in
+// stateLive, and are buffered in all other states.
 type channelState uint8
 
-// The states.
+// The channel states.
 const (
-	stateIdle      channelState = iota // no position was asked for
-	stateAsking                        // for the first position
+	stateIdle      channelState = iota // no position has been requested
+	stateAsking                        // waiting for the first position
 	stateLive                          //
-	stateHealing                       // for messages that are missing
-	stateComparing                     // for the last message as the stream has it
-	stateDoubt                         // for a look at the stream
-	stateRebase                        // for a new position, after a loss
+	stateHealing                       // reading missing messages
+	stateComparing                     // comparing the last message with the stream
+	stateDoubt                         // waiting for a stream check
+	stateRebase                        // waiting for a new position after a loss
 )
 
-// dueCheck is a channel that is to be compared with its stream.
+// A dueCheck schedules a comparison of a channel with its stream.
 type dueCheck struct {
 	channel *channel
 	due     time.Time
@@ -107,10 +109,10 @@ func newLive(n *bus.Lane, r *history.Reader, receiver Receiver, count *liveCount
 		channels: make(map[string]*channel), now: r.Now()}
 }
 
-// Track implements Followed.
+// Track implements bus.HistoryChannel.
 func (c *channel) Track() { c.live.channels[c.subject] = c }
 
-// Forget implements Followed.
+// Untrack implements bus.HistoryChannel.
 func (c *channel) Forget() {
 	l := c.live
 	if l.channels[c.subject] != c {
@@ -120,11 +122,11 @@ func (c *channel) Forget() {
 	l.drop(c)
 	c.request++
 	c.state = stateIdle
-	l.refuse(c, status.ErrDown) // there are none, as an interest is kept while a subscriber waits
+	l.refuse(c, status.ErrDown) // normally a no-op, since waiting subscribers keep the interest alive
 }
 
-// join calls ready with the channel's position, once there is one. The
-// channel's interest is live.
+// awaitPosition calls ready with the channel's position as soon as it is known. The
+// channel's interest must already be confirmed.
 func (l *live) join(subject string, ready func(*clientv1.Position, *status.Error)) {
 	c := l.channels[subject]
 	switch {
@@ -141,7 +143,7 @@ func (l *live) join(subject string, ready func(*clientv1.Position, *status.Error
 	}
 }
 
-// position is how far the channel was delivered.
+// position returns the position up to which the channel has been delivered.
 func (c *channel) position() *clientv1.Position {
 	seq := c.chain.last
 	if seq == 0 {
@@ -150,7 +152,7 @@ func (c *channel) position() *clientv1.Position {
 	return &clientv1.Position{Incarnation: c.epoch, Seq: seq}
 }
 
-// Receive implements Follower.
+// Receive implements bus.HistoryHandler.
 func (l *live) Receive(m *nats.Msg) (taken, foreign bool) {
 	c := l.channels[m.Subject]
 	if c == nil || l.drops != nil && l.drops(m) {
@@ -166,7 +168,7 @@ func (l *live) Receive(m *nats.Msg) (taken, foreign bool) {
 	return true, false
 }
 
-// receive judges a live message, or keeps it until the channel is live.
+// handleMessage processes a live message, or buffers it if the channel is not live.
 func (l *live) receive(c *channel, p *streams.Message) {
 	if c.state != stateLive {
 		l.hold(c, *p)
@@ -175,7 +177,7 @@ func (l *live) receive(c *channel, p *streams.Message) {
 	l.judge(c, p)
 }
 
-// judge does with a message of a live channel what its chain says.
+// applyMessage classifies a message on a live channel and takes the resulting action.
 func (l *live) judge(c *channel, p *streams.Message) {
 	switch c.chain.judge(p, c.fresh(l.now)) {
 	case judgeDeliver:
@@ -196,7 +198,8 @@ func (l *live) judge(c *channel, p *streams.Message) {
 	}
 }
 
-// fresh reports whether the chain was compared with the stream lately.
+// isFresh reports whether the chain was verified so recently that no later message can have
+// expired.
 func (c *channel) fresh(now time.Time) bool {
 	limit := freshFor
 	if age := c.stream.Class.MaxAge; age > 0 {
@@ -212,8 +215,8 @@ func (l *live) deliver(c *channel, p *streams.Message) {
 	l.receiver.Deliver(c.tenant, &clientv1.Publication{Channel: c.name, Seq: p.Seq, Sender: p.From, Tags: p.Tags, Traceparent: parent, Tracestate: state, Data: p.Data})
 }
 
-// hold keeps a message for later. What does not fit is dropped: the stream has it,
-// and healing goes up to the newest.
+// bufferMessage keeps a message for later delivery. If the buffer is full, the message is
+// dropped and the repair is extended to read it from the stream.
 func (l *live) hold(c *channel, p streams.Message) {
 	if l.held+len(p.Data) <= maxLaneHeld && c.held.push(p) {
 		l.held += len(p.Data)
@@ -223,14 +226,15 @@ func (l *live) hold(c *channel, p streams.Message) {
 	c.wanted = max(c.wanted, p.Seq)
 }
 
-// drop empties what is held and returns it.
+// takeBuffered removes and returns the channel's buffered messages.
 func (l *live) drop(c *channel) []streams.Message {
 	l.held -= c.held.bytes
 	return c.held.take()
 }
 
-// resume makes the channel live and goes on with what was held. The stream was
-// read just now, so what it does not have up to through is gone.
+// resumeDelivery makes the channel live and processes its buffered messages. The stream has
+// just been read, so a buffered message between chain.last and chain.through no longer
+// exists and is discarded.
 func (l *live) resume(c *channel) {
 	c.state = stateLive
 	c.proven, c.provenIn = l.now, c.askedIn
@@ -255,8 +259,9 @@ func (l *live) resume(c *channel) {
 	}
 }
 
-// compare goes on when the stream has the last message as it is known here, or has
-// removed it. While NATS was away its number may have been given out again.
+// verifyLastMessage compares the channel's last message with the stream, because its
+// sequence number may have been reused while NATS was unreachable. Delivery resumes if the
+// stream has the same message or has removed it.
 func (l *live) compare(c *channel) {
 	c.state = stateComparing
 	request, last, time := c.next(), c.chain.last, c.chain.lastTime
@@ -277,7 +282,8 @@ func (l *live) compare(c *channel) {
 	})
 }
 
-// ask asks where the channel ends, for its first or a new position.
+// requestPosition requests the current end of the channel, either as its first position or
+// after a loss.
 func (l *live) ask(c *channel) {
 	request := c.next()
 	l.reader.Do(func() {
@@ -291,16 +297,17 @@ func (l *live) ask(c *channel) {
 	})
 }
 
-// next numbers a question; answers to earlier ones are ignored from now on.
+// nextRequest returns a new request number. Responses to earlier requests are ignored from
+// now on.
 func (c *channel) next() uint32 {
 	c.request++
 	c.askedIn = c.live.lane.Link.Breaks.Load()
 	return c.request
 }
 
-// placed takes the position that ask asked for. Any replica answers it, also
-// one that lags behind what this node has delivered: then it knows nothing of
-// what was lost, and its position would send clients back.
+// handlePosition processes the result of requestPosition. The response may come from a
+// replica that lags behind this node. Such a position is rejected, because it would move
+// clients backwards and would not cover the lost messages.
 func (l *live) placed(c *channel, a history.End, err *status.Error) {
 	same := c.told && a.Epoch == c.epoch
 	switch {
@@ -309,11 +316,11 @@ func (l *live) placed(c *channel, a history.End, err *status.Error) {
 	case !same:
 		l.place(c, a)
 	case a.IsEmpty() && c.stale >= askEmpty:
-		a.UpTo = c.chain.through // its messages were removed, mostly for their age
+		a.UpTo = c.chain.through // all messages were removed, usually by expiry
 		l.place(c, a)
 	case c.chain.isAhead(a):
 		l.outdated(c)
-	case a.Seq > 0 && a.Seq < c.chain.last: // as in checked
+	case a.Seq > 0 && a.Seq < c.chain.last: // the stream was rewound; see handleCheck
 		l.welcome(c)
 		l.rewound(c)
 	default:
@@ -321,7 +328,7 @@ func (l *live) placed(c *channel, a history.End, err *status.Error) {
 	}
 }
 
-// place has the channel go on at the stream's end.
+// startAt starts or restarts delivery at position a.
 func (l *live) place(c *channel, a history.End) {
 	l.restart(c, a)
 	l.welcome(c)
@@ -332,8 +339,8 @@ func (l *live) place(c *channel, a history.End) {
 	l.resume(c)
 }
 
-// restart begins the chain anew at a, and reports a loss to subscribers that had
-// another position.
+// resetChain restarts the chain at position a. If subscribers already had a position, it
+// reports a loss.
 func (l *live) restart(c *channel, a history.End) {
 	if a.Epoch != c.epoch {
 		c.ahead = 0
@@ -348,7 +355,7 @@ func (l *live) restart(c *channel, a history.End) {
 	c.told = true
 }
 
-// welcome calls the joins that wait with the channel's position.
+// notifyJoins gives the channel's position to the subscribers that are waiting for it.
 func (l *live) welcome(c *channel) {
 	joins := c.joins
 	c.joins = nil
@@ -357,19 +364,19 @@ func (l *live) welcome(c *channel) {
 	}
 }
 
-// outdated leaves the channel where it is after an answer that is behind it,
-// and tries again: with a look at the stream, as it may have lost its end, and
-// another read, which may succeed by now. It goes on for as long as the answers
-// are behind, as nothing is known to be lost.
+// retryStalePosition handles a position response that is behind the chain. The channel
+// keeps its position, checks whether the stream was rewound, and tries the repair again.
+// This repeats for as long as the responses are stale, because no loss has been
+// established.
 func (l *live) outdated(c *channel) {
 	c.state = stateDoubt
 	c.stale++
-	l.welcome(c) // later ones get the same
+	l.welcome(c) // later subscribers get the same position
 	l.later(c, history.LastRetry, l.doubt)
 }
 
-// notPlaced refuses the joins that wait for a first position. A channel with a
-// listener goes on asking.
+// handlePositionError fails the subscribers that are waiting for a position. If the channel
+// has established subscribers, the request is retried.
 func (l *live) notPlaced(c *channel, err *status.Error) {
 	if c.told {
 		l.refuse(c, err)
@@ -382,7 +389,8 @@ func (l *live) notPlaced(c *channel, err *status.Error) {
 	l.refuse(c, err)
 }
 
-// refuse ends the joins that wait, and gives up their holds.
+// failJoins fails the subscribers that are waiting for a position, and releases their
+// references to the interest.
 func (l *live) refuse(c *channel, err *status.Error) {
 	joins := c.joins
 	c.joins = nil
@@ -392,7 +400,8 @@ func (l *live) refuse(c *channel, err *status.Error) {
 	}
 }
 
-// later calls fn with the channel in d, if nothing else happens to it first.
+// retryAfter calls fn after d, unless the channel has started another request in the
+// meantime.
 func (l *live) later(c *channel, d time.Duration, fn func(*channel)) {
 	request := c.next()
 	l.reader.Do(func() {

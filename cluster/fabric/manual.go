@@ -12,12 +12,12 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Manual is a Fabric that is driven by hand, with the rules of one for channels
-// and neither NATS, nor goroutines, nor a clock: the simulator runs clusters of
-// them on one goroutine, which is the only one that may call it and its Fabric.
+// A Manual drives a Fabric step by step, without NATS, goroutines or a real clock. It runs
+// the same channel logic as a real Fabric, which lets the simulator run a whole cluster on
+// one goroutine. Only that goroutine may use the Manual and its Fabric.
 //
-// After each call of either, Step is owed. Callbacks come from within Step, or
-// from within the call.
+// The caller must call Step after every call to the Manual or its Fabric. Callbacks run
+// either during the original call or during Step.
 type Manual struct {
 	// Immutable after NewManual.
 	fabric  *Fabric
@@ -26,11 +26,12 @@ type Manual struct {
 	wire    Wire
 }
 
-// Wire is NATS as a Manual sees it. No method may call the Manual back: answers
-// come later, or never.
+// Wire replaces NATS for a Manual. Its methods must not call back into the Manual
+// synchronously. Responses may arrive later or not at all.
 type Wire interface {
-	// Publish takes a message. For one to a stream, stored is to be called with
-	// whether the stream has it; else it is nil. data may be kept.
+	// Publish sends a message and may retain data. For a message to a stream, the
+	// implementation calls stored to report whether it was stored. For other messages,
+	// stored is nil.
 	Publish(subject string, data []byte, stored func(ok bool))
 	bus.LaneWire
 	history.Wire
@@ -43,8 +44,8 @@ type (
 	StreamAnswer  = streams.Answer
 )
 
-// NewManual makes a Manual without a connection: see Connect. Of cfg it takes
-// NodeID, Prefix, Classes and the limits. now is the time at any moment.
+// NewManual returns a Manual that is disconnected until Connect is called. It uses only
+// NodeID, Prefix, Classes and the limits from cfg. now returns the simulated time.
 func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (*Manual, error) {
 	if err := cfg.validateNumbers(); err != nil {
 		return nil, err
@@ -52,7 +53,7 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 	if err := cfg.Classes.Validate(); err != nil {
 		return nil, err
 	}
-	// Nothing waits in the channels of NATS: there is none.
+	// The lane's queue is unused, because there is no NATS connection.
 	cfg.DataConns, cfg.PendingMessages, cfg.now = 1, 1, now
 	f := newFabric(cfg, receiver)
 	if f.following != nil {
@@ -61,11 +62,11 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 	return &Manual{fabric: f, lane: bus.NewManualLane(f.lanes[0], wire), history: history.NewManual(f.history, wire), wire: wire}, nil
 }
 
-// Fabric has the methods for channels: Subscribe, Unsubscribe, Fetch, History,
-// PublishChannel and Stats. The others need what a Manual lacks.
+// Fabric returns the underlying Fabric. Only Subscribe, Unsubscribe, Fetch, History,
+// PublishChannel and Stats may be called on it.
 func (m *Manual) Fabric() *Fabric { return m.fabric }
 
-// Connect says that NATS is there, for the first time or again.
+// Connect simulates a connect or reconnect to NATS.
 func (m *Manual) Connect() {
 	for _, l := range m.fabric.links() {
 		l.SetUp(true)
@@ -74,7 +75,7 @@ func (m *Manual) Connect() {
 	m.history.Connect()
 }
 
-// Disconnect says that NATS is gone. What was under way has no answer.
+// Disconnect simulates the loss of the NATS connection. Requests in flight get no response.
 func (m *Manual) Disconnect() {
 	for _, l := range m.fabric.links() {
 		l.SetUp(false)
@@ -85,16 +86,16 @@ func (m *Manual) Disconnect() {
 	}
 }
 
-// Connected reports whether NATS is there.
+// Connected reports whether the Manual is connected.
 func (m *Manual) Connected() bool { return m.fabric.control.IsConnected() }
 
-// Deliver takes a message of a channel without history.
+// Deliver simulates the arrival of a message on a channel without history.
 func (m *Manual) Deliver(tenant, channel string, data []byte) {
 	m.lane.RunPosts()
 	m.fabric.receiver.Deliver(tenant, &clientv1.Publication{Channel: channel, Data: data})
 }
 
-// DeliverStored takes a message that a stream has republished.
+// DeliverStored simulates the arrival of a message that a stream has republished.
 func (m *Manual) DeliverStored(tenant, channel string, s *StoredMessage) {
 	m.lane.RunPosts()
 	l, p := m.fabric.following.lives[0], *s
@@ -103,8 +104,7 @@ func (m *Manual) DeliverStored(tenant, channel string, s *StoredMessage) {
 	}
 }
 
-// Step does all that there is to do now, and returns when the next thing is
-// due.
+// Step performs all work that is due, and returns when it should be called next.
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	for busy := true; busy; {
 		m.lane.RunPosts()
@@ -127,7 +127,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// publish sends what the publisher has queued.
+// publish sends a queued message to the Wire.
 func (m *Manual) publish(o *bus.Outgoing) {
 	switch {
 	case !m.Connected():

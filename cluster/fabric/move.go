@@ -9,24 +9,25 @@ import (
 // Placement is the location of the replicas of a stream.
 type Placement = embedded.Placement
 
-// ErrMoveRejected is returned by MoveReplica if the move has certainly not started.
 var ErrMoveRejected = embedded.ErrMoveRejected
 
-// Placement asks the leader of a stream on the embedded servers for its replicas.
+// Placement requests the location of a stream's replicas from its leader. It requires
+// embedded servers.
 func (f *Fabric) Placement(ctx context.Context, stream string) (Placement, error) {
 	return f.server.Placement(ctx, f.control.Connection, stream)
 }
 
-// MoveReplica starts to move one replica of a stream between the embedded servers of two
-// nodes. Placement shows when the move is complete. The stream keeps its messages and its epoch.
+// MoveReplica starts moving one replica of a stream between the embedded servers of two
+// nodes. Use Placement to find out when the move is complete. The stream keeps its messages
+// and its epoch.
 func (f *Fabric) MoveReplica(ctx context.Context, stream, from, to string) error {
 	return f.server.MoveReplica(ctx, stream, from, to)
 }
 
-// CancelMove returns a stream to the replicas that it had before its current move.
+// CancelMove cancels a stream's current move and restores its previous replicas.
 func (f *Fabric) CancelMove(ctx context.Context, stream string) error {
 	return f.server.CancelMove(ctx, stream)
 }
 
-// RefreshStreams makes this node read the state of the history streams again. It does not block.
+// RefreshStreams schedules an immediate check of all history streams. It does not block.
 func (f *Fabric) RefreshStreams() { f.history.Wake() }

@@ -8,11 +8,11 @@ import (
 	"hawser/cluster/fabric/embedded"
 )
 
-// subjectServer is where a node with an embedded server in a cluster says that it
-// is there, once every CanaryInterval.
+// subjectServer is the subject prefix for the heartbeats of clustered embedded servers.
+// Each node sends one every CanaryInterval.
 const subjectServer = "server."
 
-// listenServers hears the embedded servers of the other nodes.
+// listenForServers subscribes to the heartbeats of the other embedded servers.
 func (f *Fabric) listenServers() error {
 	others := f.server.Servers()
 	if others == nil {
@@ -20,87 +20,97 @@ func (f *Fabric) listenServers() error {
 	}
 	_, err := f.Listen(subjectServer+"*", "", func(subject string, data []byte, _ func([]byte)) {
 		if others.Hear(strings.TrimPrefix(subject, subjectServer), string(data), time.Now()) {
-			f.checkChannels() // no link of this node broke, so nothing else does it
+			f.checkChannels() // no local link reconnected, so nothing else triggers a check
 		}
 	})
-	return err // Close ends it
+	return err // Close removes the listener
 }
 
-// tellServers reports to the other embedded servers that this one is up, and
-// which hawser cluster the node is in: several may use one NATS, each with a
-// prefix of its own, or by mistake.
+// announceServer sends the embedded server's heartbeat. The heartbeat names the node's
+// hawser cluster, because several clusters may share one NATS cluster, either with separate
+// prefixes or by mistake.
 func (f *Fabric) tellServers() {
 	if others := f.server.Servers(); others != nil {
-		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // without a link they hear nothing, as it is
+		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // a missed heartbeat correctly signals that the link is down
 	}
 }
 
-// BelongTo says which hawser cluster this node is in, for others to know.
+// BelongTo sets the ID of the hawser cluster that the embedded server announces in its
+// heartbeats.
 func (f *Fabric) BelongTo(cluster string) {
 	if others := f.server.Servers(); others != nil {
 		others.SetCluster(cluster)
 	}
 }
 
-// Group returns what this node's server knows of the others; it sends no request.
-// nodes are those that may be among them: NATS knows servers that are down by a
-// hash of their name. Nil: there are none, as NATS is outside, stands alone or
-// has not started.
+// Group returns the members of the JetStream cluster as seen by the embedded server. It
+// sends no request. It returns nil if NATS is external, standalone or not started yet.
+//
+// nodes lists the node IDs that may be members. They are needed because NATS identifies an
+// offline server only by a hash of its name.
 func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(nodes) }
 
-// Expel takes the server of a node that is no member any more out of
-// JetStream's majority and out of each stream; NATS then copies them to others.
-// Nil: it does not count, or not any more. Else it stays, and Expel is to be
-// called again: after a *StayError when that has changed, after other errors at
-// once. One that is up gives its streams away first.
+// Expel removes a former node's server from the JetStream cluster and from every stream.
+// NATS then creates replacement replicas on other servers. If the server is running, its
+// replicas are moved away first.
 //
-// Only the node that leads may call it, for a node that the ring has forgotten, or
-// is about to.
+// A nil result means that the server is not a member, or is no longer one. After an
+// *embedded.RemovalBlockedError, call again when the cause has been resolved. After any
+// other error, the call can be retried immediately.
+//
+// Only the leader node may call this method, and only for a node that has been removed from
+// the placement ring or is about to be.
 func (f *Fabric) Expel(ctx context.Context, node string, how embedded.Expulsion) error {
 	if f.server == nil {
 		return nil
 	}
 	err := f.server.Expel(ctx, f.control.Connection, node, how)
 	if err == nil {
-		f.history.Wake() // the copies of streams are elsewhere now
+		f.history.Wake() // the replicas have moved
 	}
 	return err
 }
 
-// Tell sends data to the nodes that listen on subject, such as "ring.delta"
-// for _hw.ring.delta. It never blocks; nil means that it waits for the control
-// link, with which it may still be lost. Data is copied. Errors are *Error:
-// 400 for a bad subject, 503 while NATS is down or the publish queue is full,
-// 413 above the server's max_payload.
+// Tell sends data to the nodes that listen on subject. For example, the subject
+// "ring.delta" maps to _hw.ring.delta. Tell copies data and never blocks. A nil error means
+// that the message has been queued, so it can still be lost if the control link fails.
+//
+// Errors are of type *status.Error. The code is 400 for an invalid subject, 413 if data
+// exceeds the server's max_payload, and 503 if NATS is down or the publish queue is full.
 func (f *Fabric) Tell(subject string, data []byte) error { return f.nodes.Tell(subject, data) }
 
-// Ask sends data to the nodes that listen on subject and returns the first
-// answer. It blocks until then, until ctx ends, or until Close. Errors are
-// *Error: as Tell's, 503 when no node listens or this one stops, and 504 when
-// ctx ends first. The question may then still be answered by an effect at the
-// other node: ask only what may be asked twice.
+// Ask sends a request to the nodes that listen on subject and returns the first response.
+// It blocks until a response arrives, ctx is done, or the fabric is closed.
+//
+// In addition to the errors of Tell, it returns code 503 if no node is listening or this
+// node is stopping, and code 504 if ctx is done first. After a timeout the other node may
+// still process the request, so requests must be idempotent.
 func (f *Fabric) Ask(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	return f.nodes.Ask(ctx, subject, data)
 }
 
-// Listen calls fn for each message on subject, in which * stands for one
-// token and a last > for the rest. With a queue name, one listener of all with
-// that name gets it. It lasts over reconnects until stop, which may be called
-// from any goroutine and more than once; one call of fn may then still run.
+// Listen calls fn for each message on subject. In subject, * matches one token and a final
+// > matches all remaining tokens. If queue is not empty, each message goes to only one of
+// the listeners with that queue name.
 //
-// fn is called on one goroutine for all listeners, in the order of arrival. It
-// must not block: others wait behind it, and at maxInternal messages NATS drops.
-// Subject comes without the prefix; data is fn's to keep. reply answers an Ask,
-// once, also later and from any goroutine; it does nothing after a Tell, never
-// blocks, and copies its data.
+// The listener survives reconnects and runs until stop is called. stop may be called more
+// than once and from any goroutine. One call to fn may still be running after stop returns.
 //
-// Listen may block for as long as a stuck socket does, 5 s. Errors are *Error:
-// 400 for a bad subject or queue, 503 after Close. A subject that the
-// permissions of NATS forbid is logged, and no message comes.
+// All listeners are called on a single goroutine in order of arrival, so fn must not block.
+// Messages are dropped if more than 8192 are waiting. fn receives the subject without the
+// prefix, and may retain data.
+//
+// reply sends the response to an Ask, and does nothing if the message came from Tell. It
+// may be called once, at any time and from any goroutine. It copies its argument and never
+// blocks.
+//
+// Listen may block for up to 5s if the socket is stalled. Errors are of type *status.Error,
+// with code 400 for an invalid subject or queue name and code 503 after Close. If NATS
+// permissions deny the subject, the error is logged and no messages arrive.
 func (f *Fabric) Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error) {
 	return f.nodes.Listen(subject, queue, fn)
 }
 
-// Connected reports whether the control link is up, so that Tell and Ask have
-// a chance. A link that hangs counts as up for up to 15 s; Ready knows sooner.
+// Connected reports whether the control link, which Tell and Ask use, is connected. An
+// unresponsive link can count as connected for up to 15s. Ready detects that case sooner.
 func (f *Fabric) Connected() bool { return f.control.IsConnected() }

@@ -12,31 +12,31 @@ import (
 	"hawser/proto/names"
 )
 
-// Publisher publishes to channels as an application does: from outside of any
-// node, over a NATS connection of its own. `hawser bench` uses it. Store may be
-// called from several goroutines, the rest not. Its only goroutines are those of nats.go; Close ends them.
+// A Publisher publishes to channels as a backend does, over its own NATS connection outside
+// any node. It is used by "hawser bench". Only Store is safe for concurrent use. Close
+// stops the goroutines that nats.go has started.
 type Publisher struct {
 	// Immutable after DialPublisher.
 	connection *nats.Conn
 	subjects   bus.Subjects
 }
 
-// DialPublisher connects to the NATS server at url, which may carry a user and
-// password or a token. An empty prefix means DefaultPrefix. A server that
-// cannot be reached is an error, after 2s an address.
+// DialPublisher connects to the NATS server at url, which may include a user and password
+// or a token. An empty prefix means DefaultPrefix. DialPublisher fails if no server is
+// reachable, with a timeout of 2s per address.
 func DialPublisher(url, prefix string) (*Publisher, error) {
 	if prefix == "" {
 		prefix = DefaultPrefix
 	}
 	connection, err := nats.Connect(url, nats.Name("hawser publisher"), nats.NoReconnect(), nats.Timeout(bus.DialTimeout))
 	if err != nil {
-		return nil, fmt.Errorf("fabric: connect publisher: %w", err)
+		return nil, fmt.Errorf("fabric: cannot connect publisher: %w", err)
 	}
 	return &Publisher{connection: connection, subjects: bus.NewSubjects(prefix, "")}, nil
 }
 
-// Publish queues data for the subscribers of a channel, without history. It
-// may block while the socket is stuck. Flush sends what is queued.
+// Publish buffers a publication for a channel without history. It may block if the socket
+// is stalled. Call Flush to wait until the server has received it.
 func (p *Publisher) Publish(tenant, channel string, data []byte) error {
 	subject, bad := p.subjects.FireSubject(tenant, channel)
 	if bad != nil {
@@ -48,9 +48,9 @@ func (p *Publisher) Publish(tenant, channel string, data []byte) error {
 	return nil
 }
 
-// Store publishes to a channel with history and returns when its stream has
-// the data, or ctx ends; then it may have it or not. Errors of the stream are
-// of type *Error.
+// Store publishes to a channel with history and waits for the stream's acknowledgement. If
+// ctx is done first, the publication may or may not have been stored. Errors from the
+// stream are of type *status.Error.
 func (p *Publisher) Store(ctx context.Context, tenant, channel string, data []byte) error {
 	subject, bad := bus.JoinSubject(p.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
@@ -61,19 +61,19 @@ func (p *Publisher) Store(ctx context.Context, tenant, channel string, data []by
 	case errors.Is(err, nats.ErrNoResponders):
 		return status.ErrNoStream
 	case err != nil:
-		return fmt.Errorf("fabric: store in %s: %w", names.Clip(channel), err)
+		return fmt.Errorf("fabric: cannot store publication in %s: %w", names.Clip(channel), err)
 	}
 	return ackError(&p.subjects, answer.Data, nil)
 }
 
-// Flush returns when the NATS server has all that was published, or ctx ends.
+// Flush waits until the NATS server has received all publications, or until ctx is done.
 // ctx must have a deadline.
 func (p *Publisher) Flush(ctx context.Context) error {
 	if err := p.connection.FlushWithContext(ctx); err != nil {
-		return fmt.Errorf("fabric: flush publisher: %w", err)
+		return fmt.Errorf("fabric: cannot flush publisher: %w", err)
 	}
 	return nil
 }
 
-// Close ends the connection. What was not flushed is lost.
+// Close closes the connection. Publications that have not been flushed may be lost.
 func (p *Publisher) Close() { p.connection.Close() }

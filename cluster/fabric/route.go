@@ -8,10 +8,11 @@ import (
 	"hawser/proto/claims"
 )
 
-// headerTenant names the tenant of a client where the subject does not.
+// headerTenant carries the client's tenant when the subject does not include it.
 const headerTenant = "Hw-Tenant"
 
-// RequestTo is Request for a subject of the application's own. The caller vouches for it.
+// RequestTo is like Request, but uses a subject that the backend has chosen. The caller is
+// responsible for validating the subject.
 func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error)) {
 	if bad := bus.CheckSender(user, session); bad != nil {
 		done(nil, status.OrNil(bad))
@@ -22,7 +23,8 @@ func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, d
 	f.requests.AskAt(subject, o, subject, time.Now(), done)
 }
 
-// withClaims adds what applications hear of the user of a session, a header for each claim.
+// withClaims adds one header to o for each claim of the session's user that is sent to
+// backends.
 func (f *Fabric) withClaims(o bus.Outgoing) bus.Outgoing {
 	if f.cfg.Claims == nil {
 		return o

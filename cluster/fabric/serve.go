@@ -12,28 +12,28 @@ import (
 	"hawser/proto/names"
 )
 
-// maxServed is how many questions of applications may wait for a service of
-// this node. Overflow: NATS drops the newest, and its request times out; it
-// shows in the log of NATS as a slow consumer.
+// maxServed is the maximum number of backend requests that can wait for one Serve handler.
+// Further requests are dropped and time out, and a slow consumer error is logged.
 const maxServed = 1024
 
-// Serve answers what applications ask on <prefix>.<what>.<tenant>.<channel>;
-// of all nodes that serve it, one gets each question. fn is called on a
-// goroutine of its own, in the order of arrival, and must not block. reply
-// answers, once, also later and from any goroutine; it never blocks and copies
-// its data. A message without a reply subject, or with a bad tenant or channel,
-// is counted as foreign and dropped.
+// Serve handles backend requests on <prefix>.<what>.<tenant>.<channel>. Each request goes
+// to only one of the nodes that serve the subject. Requests without a valid reply subject,
+// tenant or channel are dropped and counted in Stats.ForeignMessages.
 //
-// stop ends it and joins the goroutine; call it once, before Close. Errors are
-// *Error: 400 for a bad name, 503 after Close.
+// fn is called on a dedicated goroutine in order of arrival, and must not block. reply may
+// be called once, at any time and from any goroutine. It copies its argument and never
+// blocks.
+//
+// stop unsubscribes and waits for the goroutine. Call it once, before Close. Errors are of
+// type *status.Error, with code 400 for an invalid name and code 503 after Close.
 func (f *Fabric) Serve(what string, fn func(tenant, channel string, data []byte, reply func(data []byte))) (stop func(), err error) {
 	return f.ServeTraced(what, func(tenant, channel, _ string, data []byte, reply func([]byte)) { fn(tenant, channel, data, reply) })
 }
 
-// ServeTraced is Serve for a service that also needs the trace carrier of each request.
+// ServeTraced is like Serve, but also passes the trace carrier of each request to fn.
 func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier string, data []byte, reply func(data []byte))) (stop func(), err error) {
 	if !names.IsToken(what) {
-		return nil, status.BadName(errors.New("service " + names.Clip(what) + ": want letters, digits, _ and -"))
+		return nil, status.BadName(errors.New("service " + names.Clip(what) + ": name must contain only letters, digits, _ and -"))
 	}
 	if f.ctx.Err() != nil {
 		return nil, status.ErrStopping
@@ -44,18 +44,18 @@ func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier strin
 	if err != nil {
 		return nil, status.Unavailable("cannot serve " + prefix + ": " + err.Error())
 	}
-	go func() { // stop joins it
+	go func() { // stop waits for this goroutine
 		defer close(done)
 		f.serveLoop(prefix, in, fn)
 	}()
 	return func() {
-		_ = sub.Unsubscribe() // fails only when the link is closed
+		_ = sub.Unsubscribe() // fails only if the link is closed
 		in <- nil
 		<-done
 	}, nil
 }
 
-// serveLoop hands questions to fn until a nil message comes.
+// serveLoop passes requests to fn. It returns when it receives a nil message.
 func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, channel, carrier string, data []byte, reply func(data []byte))) {
 	for m := range in {
 		if m == nil {
@@ -71,11 +71,11 @@ func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, c
 	}
 }
 
-// sendReply sends the response of a service. If it is too large for NATS, the requester gets an
-// error instead of a timeout.
+// sendReply sends a handler's response. If the response is too large for NATS, it sends an
+// error instead, so that the requester does not time out.
 func (f *Fabric) sendReply(subject string, response []byte) {
 	if err := f.publisher.Push(bus.Outgoing{Subject: subject, Data: response}); err != nil && err.Code == status.CodeTooLarge {
-		text := fmt.Appendf(nil, `{"error":"the response has %d bytes, which exceeds the max_payload of NATS: use the HTTP API","code":%d}`, len(response), err.Code)
+		text := fmt.Appendf(nil, `{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`, len(response), err.Code)
 		_ = f.publisher.Push(bus.Outgoing{Subject: subject, Data: text}) // fails only if NATS is unavailable
 	}
 }

@@ -2,63 +2,64 @@ package fabric
 
 import "time"
 
-// Stats is a snapshot of a Fabric. Counters count since Open.
+// Stats is a snapshot of a Fabric's counters and gauges. Counters are cumulative since
+// Open.
 type Stats struct {
-	MessagesIn       uint64 // handed to the Receiver
-	BytesIn          uint64 // of payload, handed to the Receiver
-	Dropped          uint64 // by NATS, since a lane, the answers or what nodes say were full; lost
-	StrayMessages    uint64 // to the other subject of their channel, passed on by this node
-	ForeignMessages  uint64 // ignored: a bad subject, reply subject or canary
-	Published        uint64 // given to the control link, canaries and answers included
-	PublishesRefused uint64 // with an error to the caller
-	PublishQueueFull uint64 // refused because too many waited for NATS or for a stream
-	PublishesLost    uint64 // the link went down while they waited
-	PendingPublishes int    // waiting for the control link
+	MessagesIn       uint64 // messages passed to the Receiver
+	BytesIn          uint64 // payload bytes passed to the Receiver
+	Dropped          uint64 // messages lost because a receive queue was full
+	StrayMessages    uint64 // publications that this node forwarded to the correct subject
+	ForeignMessages  uint64 // messages ignored for an invalid subject, reply subject or canary
+	Published        uint64 // messages written to the control link, including canaries and responses
+	PublishesRefused uint64 // publishes that failed with an error to the caller
+	PublishQueueFull uint64 // publishes rejected because too many were waiting for NATS or a stream
+	PublishesLost    uint64 // queued messages lost when the link went down
+	PendingPublishes int    // messages in the publish queue
 
 	RequestsInFlight int
 	RequestTimeouts  uint64
-	RequestsRefused  uint64 // over Config.PendingRequests
-	LateReplies      uint64 // after the timeout, or more than one for a request
+	RequestsRefused  uint64 // requests rejected at Config.PendingRequests
+	LateReplies      uint64 // late or duplicate responses
 
-	GoneAnswers     uint64 // direct messages answered "gone" by this node
-	VerdictsOpen    int    // direct messages that wait for GoneDelay
-	VerdictsDropped uint64 // direct messages without an arbiter, for lack of room
+	GoneAnswers     uint64 // "gone" responses sent by this node
+	VerdictsOpen    int    // direct messages waiting for GoneDelay
+	VerdictsDropped uint64 // direct messages not tracked because the table was full
 
-	Links            int           // connections to NATS
-	LinksUp          int           // of them connected and confirmed
-	Reconnects       uint64        // of all links
-	CanaryRTT        time.Duration // last round trip; 0: none yet
-	Interests        int           // NATS subscriptions for channels, lingering included
+	Links            int           // NATS connections
+	LinksUp          int           // NATS connections that are connected and confirmed
+	Reconnects       uint64        // total for all links
+	CanaryRTT        time.Duration // most recent round-trip time, or 0
+	Interests        int           // NATS subscriptions for channels, including lingering ones
 	Lingering        int           // interests without a subscriber
-	InterestsRefused uint64        // over Config.MaxInterests
-	PendingMessages  int           // in the fullest lane
+	InterestsRefused uint64        // subscriptions rejected at Config.MaxInterests or the NATS limit
+	PendingMessages  int           // length of the fullest lane queue
 
-	AsksRefused uint64 // questions to other nodes, over maxAsks
+	AsksRefused uint64 // Ask calls rejected because too many were pending
 
-	// Of channels with history.
-	HistoryClasses    int    // with a stream
-	HistoryUsable     int    // of them with a stream that works
-	Heals             uint64 // reads of a stream for what was missing on a live channel
-	Healed            uint64 // publications delivered by them
-	LostChannels      uint64 // times that a channel could not be healed, and its subscribers were told
-	KnownPublications uint64 // live ones that had been delivered before; dropped
-	HeldDropped       uint64 // live ones that waited for others, over a limit; read again
+	// The remaining fields describe channels with history.
+	HistoryClasses    int    // number of history streams
+	HistoryUsable     int    // number of usable history streams
+	Heals             uint64 // gap repairs started on live channels
+	Healed            uint64 // publications delivered by gap repairs
+	LostChannels      uint64 // unrepairable gaps reported to subscribers
+	KnownPublications uint64 // live publications dropped as duplicates
+	HeldDropped       uint64 // live publications dropped from a full buffer, to be read again
 	HistoryChecks     uint64 // comparisons of a channel with its stream
-	Fetches           uint64 // accepted
-	FetchesRefused    uint64 // over Config.PendingFetches
-	FetchesUnproven   uint64 // answered "not recovered"
-	FetchesPending    int    // without an answer yet, pages of history among them
-	HistoryPages      uint64 // pages of history asked for
-	StreamReads       uint64 // requests to streams
-	StreamReadErrors  uint64 // of them without a whole answer
-	AcksPending       int    // publications to streams without an answer yet
-	AckTimeouts       uint64 // publications of which it is not known whether they are stored
+	Fetches           uint64 // Fetch calls accepted
+	FetchesRefused    uint64 // calls rejected at Config.PendingFetches
+	FetchesUnproven   uint64 // Fetch calls that did not recover the client
+	FetchesPending    int    // pending Fetch and History calls
+	HistoryPages      uint64 // history pages requested
+	StreamReads       uint64 // direct get requests
+	StreamReadErrors  uint64 // direct get requests that failed
+	AcksPending       int    // publications waiting for an acknowledgement
+	AckTimeouts       uint64 // publications whose acknowledgement timed out
 
-	HistoryChannelsRefused uint64 // publications to new channels, over Class.MaxChannels
+	HistoryChannelsRefused uint64 // publications to new channels rejected at Class.MaxChannels
 }
 
-// Stats returns the counters. It is cheap enough for each scrape, not for each
-// message.
+// Stats returns the current statistics. It is cheap enough to call for every metrics
+// scrape, but not for every message.
 func (f *Fabric) Stats() Stats {
 	s := Stats{
 		MessagesIn:       f.messagesIn.Load(),
@@ -105,7 +106,7 @@ func (f *Fabric) Stats() Stats {
 	return s
 }
 
-// stats adds what is of channels with history.
+// addStats fills in the statistics for channels with history.
 func (h *following) stats(s *Stats) {
 	for _, one := range h.history.All() {
 		s.HistoryClasses++

@@ -10,18 +10,24 @@ import (
 	"hawser/proto/names"
 )
 
-// Fetch asks for everything that was published to a channel after since, in
-// order, up to a recent publication: at least the last one that Receiver got on
-// this node before the call. done is called exactly once, on a goroutine that it
-// must not block, and maybe before Fetch returns. pubs is shared: read only.
+// Fetch reads the publications on a channel after since, in order. The result extends at
+// least to the last publication that this node's Receiver got before the call. done is
+// called exactly once, possibly before Fetch returns, and must not block. pubs is shared
+// and must not be modified.
 //
-// recovered false is for a position of which that cannot be proven: it is of
-// another epoch or beyond the stream's end, the stream no longer has what
-// came after it, or that is more than Config.RecoveryMessages or RecoveryBytes.
-// The last two do not count while this node is not yet at since: Receiver will
-// get what came after it. So is a channel without history. An error, of type
-// *Error, is for what may work later: 503 when the stream does not answer, or too
-// many wait.
+// recovered is false if the result cannot be proven to be complete, which happens in these
+// cases:
+//
+//   - The channel has no history.
+//   - The position belongs to another epoch or is past the end of the stream.
+//   - The stream has removed publications after the position.
+//   - The result would exceed Config.RecoveryMessages or Config.RecoveryBytes.
+//
+// The last two cases do not apply if this node has not reached since yet, because the
+// Receiver will still get the later publications.
+//
+// Errors are of type *status.Error. The code is 503 if the stream is not responding or too
+// many calls are pending, and a retry may then succeed.
 func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error)) {
 	if _, bad := bus.JoinSubject(f.subjects.Live, tenant, channel, names.CheckChannel); bad != nil {
 		done(nil, false, bad)
@@ -35,17 +41,20 @@ func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done fu
 	f.following.fetch(s, tenant, channel, since, done)
 }
 
-// History reads a page of what a channel keeps: what came after q.Since, or the
-// newest with q.Newest, or the newest before q.Before, or else the oldest; at most q.Limit publications and
-// 128 KiB of them, but at least one. done is called exactly once, on a
-// goroutine that it must not block, and maybe before History returns; h is
-// shared: read only. Calls that wait for the same page share one read.
+// History reads one page of a channel's history. The page holds the publications after
+// q.Since, the newest ones before q.Before, the newest ones if q.Newest is set, or
+// otherwise the oldest ones. It is limited to q.Limit publications and 128 KiB, but a
+// larger publication is returned on a page of its own.
 //
-// A position that cannot be proven gives h.Gap, and a page that begins with the
-// oldest publication behind it; when it is of another epoch, or beyond
-// the end, with the oldest that is kept. Errors are of type *Error: 404 for a
-// channel without history, 503 when the stream does not answer or too many
-// wait, as with Fetch.
+// done is called exactly once, possibly before History returns, and must not block.
+// Concurrent calls for the same page share one read, so h must not be modified.
+//
+// If publications after q.Since may be missing, h.Gap is set and the page starts with the
+// oldest retained publication after that position. If the position belongs to another epoch
+// or is past the end, the page starts with the oldest retained publication.
+//
+// Errors are of type *status.Error. The code is 404 for a channel without history, and 503
+// if the stream is not responding or too many calls are pending.
 func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error)) {
 	channel := q.GetChannel()
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
@@ -61,9 +70,10 @@ func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *cli
 	f.history.Page(s, subject, q, done)
 }
 
-// Kept looks at what the stream of a channel keeps of it, until ctx ends. It
-// counts as one of Config.PendingFetches. Errors are of type *Error: 404 for a
-// channel without history, 503 when the stream does not answer.
+// Kept returns a summary of the publications that are retained for a channel. It blocks
+// until it has a result or ctx is done, and counts towards Config.PendingFetches. Errors
+// are of type *status.Error, with code 404 for a channel without history and code 503 if
+// the stream is not responding.
 func (f *Fabric) Kept(ctx context.Context, tenant, channel string) (history.Kept, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
@@ -76,9 +86,10 @@ func (f *Fabric) Kept(ctx context.Context, tenant, channel string) (history.Kept
 	return f.history.Kept(ctx, s, subject)
 }
 
-// Stored looks for one publication that a channel keeps, until ctx ends: by its number, or
-// with seq 0 by its Nats-Msg-Id, or the key that it was published with. The zero value is
-// none. The latter reads all that the channel keeps. Errors as of Kept.
+// Stored finds one retained publication of a channel by its sequence number. If seq is 0,
+// it scans the channel's history for a publication whose Nats-Msg-Id or idempotency key is
+// id. It returns the zero value if there is no match. It blocks and fails in the same way
+// as Retained.
 func (f *Fabric) Stored(ctx context.Context, tenant, channel string, seq uint64, id string) (history.Stored, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
@@ -94,6 +105,6 @@ func (f *Fabric) Stored(ctx context.Context, tenant, channel string, seq uint64,
 	return f.history.FindStored(ctx, s, subject, 0, id, keyID(tenant, channel, id), dottedKeyID(tenant, channel, id))
 }
 
-// Streams returns the state of each class with history, in the order of the
-// classes. It asks no server.
+// Streams returns the last known state of each history stream, in class order. It sends no
+// request.
 func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.server.IsUp) }

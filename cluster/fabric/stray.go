@@ -15,43 +15,43 @@ import (
 )
 
 const (
-	// strayQueue is the queue group of the nodes that pass strays on. There is one,
-	// but for a moment when another takes over.
+	// strayQueue is the queue group of the nodes that forward strays. It has a single
+	// member, except briefly during a handover.
 	strayQueue = "hawser-forward"
-	// strayCheck is how often a node looks whether it is the one.
+	// strayCheck is how often a node checks whether it should forward strays.
 	strayCheck = 200 * time.Millisecond
-	// strayLinger is how long a node goes on after it is not, at most: until then the
-	// next one says that it has begun, unless that is lost.
+	// strayLinger is the longest time that a node keeps forwarding after it has lost the
+	// role. Normally it stops sooner, when its successor announces that it has started.
 	strayLinger = 5 * time.Second
-	// strayBegun is where it says so, each strayTold: a Tell.
+	// The forwarding node announces itself on the internal subject subjectStrayStarted once
+	// every strayAnnounceInterval.
 	strayBegun = "stray.begun"
 	strayTold  = time.Second
-	// headerForwarded marks what was passed on: nodes whose rules differ must not
-	// send it to and fro.
+	// headerForwarded marks forwarded publications, so that nodes with different channel
+	// rules do not forward them back and forth.
 	headerForwarded = "Hw-Forwarded"
 )
 
-// strays passes on what is published to the other subject of its channel: to
-// hw.fire of a channel with history, whose nodes listen to what the stream gives
-// out, or to hw.pub of one without. So publishers need not know which is which.
-// One node does it for all, to keep the order of each publisher. It belongs to
-// strayLoop.
+// strays holds the state for forwarding stray publications. A stray is published to hw.fire
+// although its channel has history, or to hw.pub although it has none. Forwarding them
+// means that publishers do not need to know which channels have history. A single node
+// forwards all strays, which preserves each publisher's order.
 type strays struct {
 	// Immutable after newFabric.
 	subjects []string
-	kick     chan struct{} // capacity 1; never closed
+	kick     chan struct{} // wakes strayLoop; capacity 1, never closed
 
 	// Owned by strayLoop.
 	subs  []*nats.Subscription
-	since time.Time // when this node was last the one that passes on
-	told  time.Time // when it said so last
+	since time.Time // when this node last had the forwarding role
+	told  time.Time // when this node last announced itself
 
-	relieved atomic.Bool // another node has begun since
+	relieved atomic.Bool // another node has started forwarding
 }
 
-// straySubjects are where strays come, and nothing else. Where a pattern has
-// channels of both sorts their traffic would come too, so such strays come on a
-// subject of their own: see mapStrays.
+// straySubjects returns subjects that receive strays and nothing else. If a pattern matches
+// channels both with and without history, subscribing to it would also receive regular
+// traffic. Strays for such patterns arrive on a separate subject. See mapStrays.
 func (f *Fabric) straySubjects() (subjects []string) {
 	classes := f.cfg.Classes
 	for i, class := range classes {
@@ -68,7 +68,7 @@ func (f *Fabric) straySubjects() (subjects []string) {
 	return slices.Compact(subjects)
 }
 
-// strayLoop follows Config.Forward.
+// strayLoop starts and stops forwarding according to Config.Forward.
 func (f *Fabric) strayLoop(ctx context.Context) {
 	ticker := ticks.New(strayCheck)
 	defer ticker.Stop()
@@ -80,12 +80,13 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 		case <-f.strays.kick:
 		}
 		if err := f.followStrays(time.Now()); err != nil {
-			f.limit.Warn("publications to the other subject of their channel are lost: this node cannot listen for them", "err", err)
+			f.limit.Warn("cannot subscribe to stray publications; publications sent to the wrong subject for their channel will be lost", "err", err)
 		}
 	}
 }
 
-// followStrays begins or ends to take strays.
+// updateForwarding subscribes to strays if this node has the forwarding role, and
+// unsubscribes after it has lost the role.
 func (f *Fabric) followStrays(now time.Time) error {
 	s := &f.strays
 	mine := f.cfg.Forward == nil || f.cfg.Forward()
@@ -104,22 +105,23 @@ func (f *Fabric) followStrays(now time.Time) error {
 		}
 	case !mine && len(s.subs) > 0 && (s.relieved.Load() || now.Sub(s.since) >= strayLinger):
 		for _, sub := range s.subs {
-			// Unsubscribe would drop what the server has sent and not yet given to the next
-			// node. Fails only when the link is closed.
+			// Unsubscribe would discard the messages that the server has already sent to
+			// this node. Drain fails only if the link is closed.
 			_ = sub.Drain()
 		}
 		s.subs = nil
 	}
 	if mine && f.cfg.Forward != nil && len(s.subs) > 0 && now.Sub(s.told) >= strayTold {
 		s.told = now
-		if f.lanes[0].Link.Flush(f.ctx) == nil { // else NATS does not know the subscriptions yet
+		if f.lanes[0].Link.Flush(f.ctx) == nil { // announce only after NATS has the subscriptions
 			_ = f.Tell(strayBegun, []byte(f.cfg.NodeID))
 		}
 	}
 	return nil
 }
 
-// listenStrays has this node hear that another one has begun to pass strays on.
+// listenForForwarder subscribes to the announcements of other nodes that have started
+// forwarding strays.
 func (f *Fabric) listenStrays() error {
 	if f.cfg.Forward == nil {
 		return nil
@@ -137,12 +139,12 @@ func (f *Fabric) listenStrays() error {
 	return err
 }
 
-// noStream answers a publisher that wants a certain stream for a channel that has
-// none.
-const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history, and so no stream"}}`
+// noStream is the response to a publisher that expects a specific stream for a channel
+// without history.
+const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history and therefore no stream"}}`
 
-// forward passes a stray on to the subject of its channel. A stream answers the
-// publisher itself.
+// forwardStray republishes a stray on the correct subject for its channel. If the channel
+// has history, the stream sends the acknowledgement directly to the publisher.
 func (f *Fabric) forward(m *nats.Msg) {
 	subject := m.Subject
 	if rest, mapped := strings.CutPrefix(subject, f.subjects.Stray); mapped {
@@ -155,7 +157,7 @@ func (f *Fabric) forward(m *nats.Msg) {
 		return
 	}
 	if _, again := m.Header[headerForwarded]; again {
-		f.limit.Error("a publication was lost: another node takes its channel for one of the other class; give all nodes one configuration", "tenant", tenant, "channel", channel)
+		f.limit.Error("publication lost because nodes disagree on whether its channel has history; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
 		return
 	}
 	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + channel, Data: m.Data, Header: nats.Header{headerForwarded: {"1"}}}
@@ -172,12 +174,12 @@ func (f *Fabric) forward(m *nats.Msg) {
 	case expectsStream(m.Header):
 		f.answerStray(m, noStream)
 		return
-	case f.cfg.Classes.Keeps(channel): // the stream of a later class has answered
+	case f.cfg.Classes.Keeps(channel): // the stream of a later class has already acknowledged it
 		answer = ""
 	}
 	if err := f.publisher.Push(o); err != nil {
-		f.limit.Warn("a publication was lost on its way to the subject of its channel", "tenant", tenant, "channel", channel, "err", err)
-		return // without an answer, as a publisher that wants one tries again
+		f.limit.Warn("publication lost while forwarding it to the correct subject", "tenant", tenant, "channel", channel, "err", err)
+		return // send no response, so that the publisher retries
 	}
 	f.forwarded.Add(1)
 	f.answerStray(m, answer)
@@ -189,8 +191,8 @@ func (f *Fabric) answerStray(m *nats.Msg, answer string) {
 	}
 }
 
-// expectsStream reports whether a JetStream publisher wants a certain stream, or
-// a certain state of it.
+// expectsStream reports whether the headers require a specific JetStream stream or stream
+// state.
 func expectsStream(h nats.Header) bool {
 	for name := range h {
 		if strings.HasPrefix(name, "Nats-Expected-") {
@@ -200,20 +202,18 @@ func expectsStream(h nats.Header) bool {
 	return false
 }
 
-// mapping has a NATS server change the subject of what is published there.
+// A mapping is a NATS subject mapping, which rewrites the subject of published messages.
 type mapping struct{ from, to string }
 
-// mappings tell strays from the traffic of channels that share their pattern: what
-// is published to the other subject of its channel gets one of its own. The first
-// mapping that matches counts, as the first class does. There are none without a
-// mixed class, as each costs every publication some 50 ns (measured with
-// nats-server 2.15.2).
+// mappings returns the subject mappings that separate strays from regular traffic on
+// overlapping patterns. As with classes, the first match wins. Mappings add a small cost to
+// every publication, so none are created unless classes with and without history overlap.
 func (f *Fabric) mappings() (all []mapping) {
 	classes := f.cfg.Classes
 	seen := make(map[string]bool)
 	for i, class := range classes {
-		// The classes of the other sort have their traffic on the subject that is
-		// wrong for this one.
+		// The wrong subject for this class is the right subject for classes with the
+		// opposite History setting.
 		wrong, right := f.subjects.Pub, f.subjects.Fire
 		if class.History {
 			wrong, right = right, wrong
@@ -230,7 +230,8 @@ func (f *Fabric) mappings() (all []mapping) {
 	return all
 }
 
-// marked is a subject with wildcards as the destination of a mapping from it.
+// mappingDestination converts the * wildcards in subject to the placeholders that a
+// mapping's destination requires.
 func marked(subject string) string {
 	tokens := strings.Split(subject, ".")
 	wildcards := 0
@@ -243,11 +244,11 @@ func marked(subject string) string {
 	return strings.Join(tokens, ".")
 }
 
-// mapStrays has the embedded server change the subjects of strays. A NATS
-// cluster of its own is its operator's: there, strays of mixed classes reach no
-// subscriber, and a publisher that wants an answer gets "no responders".
+// mapStrays installs the subject mappings in the embedded server. hawser does not configure
+// an external NATS cluster. There, strays on overlapping classes reach no subscriber, and a
+// publisher that expects a response gets "no responders".
 func (f *Fabric) mapStrays() error {
-	if f.server == nil || f.Held() { // Admit calls it again
+	if f.server == nil || f.Held() { // Admit calls mapStrays again
 		return nil
 	}
 	for _, m := range f.mappings() {
@@ -258,8 +259,8 @@ func (f *Fabric) mapStrays() error {
 	return nil
 }
 
-// Forwards reports whether what is published to the other subject of a channel
-// reaches its subscribers.
+// Forwards reports whether publications sent to the wrong subject for a channel still reach
+// its subscribers.
 func (f *Fabric) Forwards(channel string) bool {
 	return f.server != nil || f.cfg.Classes.Forwards(channel)
 }

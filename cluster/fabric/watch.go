@@ -13,24 +13,26 @@ import (
 )
 
 const (
-	// maxWatched is how many publications may wait for the one that watches a channel.
-	// Overflow: NATS drops the newest.
+	// maxWatched is the maximum number of publications that can wait for one Watch call.
+	// Further publications are dropped.
 	maxWatched = 1024
-	// watchRate is how many a second are shown. Overflow: Watched.Omitted.
+	// watchRate is the maximum number of publications that Watch reports per second. The
+	// excess is counted in Omitted.
 	watchRate = 50
 )
 
-// Watched is a publication on its way to the subscribers of a channel.
+// Watched is a publication observed by Watch.
 type Watched struct {
-	Seq     uint64 // 0 without history
+	Seq     uint64 // 0 if the channel has no history
 	Time    time.Time
-	From    *clientv1.Sender // nil: the application
+	From    *clientv1.Sender // nil if published by a backend
 	Data    []byte
-	Omitted int // publications before it that came too fast to be shown
+	Omitted int // number of preceding publications skipped by the rate limit
 }
 
-// Watch shows what is published to a channel, until ctx ends: for an operator to look at, who
-// does not count as a subscriber. show must not block. Errors are *Error.
+// Watch calls show for the publications on a channel until ctx is done. It is meant for
+// operators, and does not count as a subscriber. show must not block. Errors are of type
+// *status.Error.
 func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Watched)) error {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {
@@ -44,7 +46,7 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 	if err != nil {
 		return status.Unavailable("cannot watch " + subject + ": " + err.Error())
 	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only when the link is closed
+	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
 	second, shown, omitted := time.Time{}, 0, 0
 	for {
 		select {

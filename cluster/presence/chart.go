@@ -8,13 +8,13 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// chart has the owner of each key, and the nodes that live, by one view of the ring. It
-// is immutable.
+// An ownership maps keys to their owners and lists the live nodes, according to one view of
+// the ring. It is immutable.
 type chart struct {
 	self  string
 	view  *ring.View
-	live  []string // ids, sorted; always with self
-	print uint64   // equal ones have the same owners and the same starts of the same nodes
+	live  []string // sorted node IDs; always includes self
+	print uint64   // hash of the ring and of the live nodes' incarnations
 }
 
 func newChart(self string, v *ring.View) *chart {
@@ -40,8 +40,8 @@ func lives(n *clusterv1.Node) bool {
 
 func (c *chart) index() uint64 { return c.view.State.GetModifyIndex() }
 
-// owner returns the node that keeps the roll of a key. When no node is in the ring, as
-// when all drain, it is the first that lives, so that all agree.
+// owner returns the node that keeps the roll for a key. If the ring is empty, for example
+// because all nodes are draining, it returns the first live node so that all nodes agree.
 func (c *chart) owner(k key) string {
 	if node, ok := c.view.Ring.Owner(k.point()); ok {
 		return node
@@ -49,8 +49,9 @@ func (c *chart) owner(k key) string {
 	return c.live[0]
 }
 
-// gone reports whether this incarnation of a node has ended by the ring. A node that
-// the ring does not know has not: it may know a newer ring.
+// hasEnded reports whether the ring shows that the given incarnation of a node has ended.
+// It returns false for an unknown node, which may have joined in a newer version of the
+// ring.
 func (c *chart) gone(node string, incarnation uint64) bool {
 	n := c.view.Node(node)
 	return n != nil && node != c.self && (n.GetIncarnation() > incarnation || n.GetIncarnation() == incarnation && !lives(n) && ended(n))

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultGrace   = 5 * time.Second
 	DefaultBatch   = 20 * time.Millisecond
@@ -14,40 +14,42 @@ const (
 	DefaultAnswer  = 2 * time.Second
 )
 
-// Config tunes a Service. Start from DefaultConfig.
+// Config configures a Service. Use DefaultConfig as a starting point.
 type Config struct {
-	// NodeID is this node. Required.
+	// NodeID identifies this node and is required.
 	NodeID string
-	// Grace is how long a session whose connection was lost stays a member, so that one
-	// that comes back, here or elsewhere, never left. Default 5s. Longer forgives
-	// tunnels; shorter reports losses sooner.
+	// Grace is how long a session remains a member after its connection is lost. If it
+	// reconnects to any node in that time, no leave is reported. The default is 5s. A
+	// longer period tolerates longer network outages, and a shorter one reports leaves
+	// sooner.
 	Grace time.Duration
-	// Batch is how long changes are gathered before they are sent. Default 20ms. A join
-	// takes at most two of them, and two ways over NATS.
+	// Batch is how long changes are collected before they are sent. The default is 20ms. A
+	// join takes at most two such intervals plus two trips over NATS.
 	Batch time.Duration
-	// Refresh is how often a node sends its figures to an owner while nothing changes.
-	// Default 10s. A node that is silent for three of them counts as lost.
+	// Refresh is how often a node sends its checksum to an owner when nothing has changed.
+	// The default is 10s. A node that sends nothing for three intervals is considered lost.
 	Refresh time.Duration
-	// Settle is how long a new owner waits for the claims of all nodes, before it
-	// answers with those it has. Default 3s.
+	// Settle is the longest time that a new owner waits for the claims of all nodes before
+	// it starts responding. The default is 3s.
 	Settle time.Duration
-	// Answer is how long a question to an owner may take. Default 2s.
+	// Answer is the timeout for a Members request. The default is 2s.
 	Answer time.Duration
-	// MaxSessionsPerUser is how many sessions a user may have, in all the
-	// cluster; the oldest are ended. Default 0: no limit. Must be the same on
-	// all nodes.
+	// MaxSessionsPerUser is the maximum number of sessions per user across the cluster.
+	// Above the limit, the oldest sessions are ended. The default of 0 means no limit. All
+	// nodes must use the same value.
 	MaxSessionsPerUser int
 }
 
-// DefaultConfig has every default and no node.
+// DefaultConfig returns the default configuration. The caller must set NodeID.
 func DefaultConfig() Config {
 	return Config{Grace: DefaultGrace, Batch: DefaultBatch, Refresh: DefaultRefresh, Settle: DefaultSettle, Answer: DefaultAnswer}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error for the first invalid field. The error includes the value and
+// the accepted range.
 func (c Config) Validate() error {
 	if c.NodeID == "" {
-		return fmt.Errorf(`presence: NodeID "": want a name`)
+		return fmt.Errorf("presence: NodeID is required")
 	}
 	for _, f := range []struct {
 		name        string
@@ -61,17 +63,17 @@ func (c Config) Validate() error {
 		{"Answer", c.Answer, time.Millisecond, time.Minute},
 	} {
 		if f.value < f.least || f.value > f.most {
-			return fmt.Errorf("presence: %s %v: want %v to %v", f.name, f.value, f.least, f.most)
+			return fmt.Errorf("presence: %s %v: must be between %v and %v", f.name, f.value, f.least, f.most)
 		}
 	}
 	if c.MaxSessionsPerUser < 0 || c.MaxSessionsPerUser > 1_000_000 {
-		return fmt.Errorf("presence: MaxSessionsPerUser %d: want 0 to 1000000", c.MaxSessionsPerUser)
+		return fmt.Errorf("presence: MaxSessionsPerUser %d: must be between 0 and 1000000", c.MaxSessionsPerUser)
 	}
 	return nil
 }
 
-// lease is how long a node may be silent.
+// lease returns how long a node may send nothing before it is considered lost.
 func (c Config) lease() time.Duration { return 3 * c.Refresh }
 
-// again is how long to wait before what was asked for is asked for again.
+// retryInterval is how long to wait before repeating a request.
 const again = 500 * time.Millisecond // a few round trips under load

@@ -1,52 +1,56 @@
-// Package presence knows which sessions are subscribed to a channel, and how many
-// sessions a user has, across all nodes.
+// Package presence tracks which sessions are subscribed to each channel, and how many
+// sessions each user has, across all nodes of a cluster.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Key: a channel of a tenant, or a user. Owner: the node that the ring names for
-//     a key.
-//   - Claim: a node's report that a session is under a key, by a connection of that
-//     node. Lost: a claim whose connection or node ended without a goodbye. It counts
-//     for the grace, in which the session may come back on any node.
-//   - Roll: the sessions under a key, as the owner has them. Member: one session of a
-//     channel's roll. Person: its user, with the claims of its token that others see.
-//   - Watch: a node's request to hear of joins and leaves in a channel, because its
-//     clients asked for them. Mirror: what that node knows of the roll.
-//   - Figures: how many entries a set has, and the sum of their hashes.
-//   - Chart: the owners by one version of the ring. Settled: all nodes have reported
-//     to a new owner.
+//   - A key identifies a channel or a user within a tenant. Its owner is the node that the
+//     placement ring assigns to it.
+//   - A claim is a node's report that one of its connections puts a session under a key. It
+//     is unrelated to the claims in a user's token, which this package calls public claims.
+//   - A claim is lost if its connection or node ends unexpectedly. It remains valid for a
+//     grace period, during which the session may reconnect to any node.
+//   - A roll is the owner's list of the sessions under a key. Each session in it is a
+//     member.
+//   - A watch is a node's subscription to the joins and leaves of a channel. The node keeps
+//     a copy of the roll in its mirror.
+//   - A checksum summarizes a set by its size and the sum of its entries' hashes.
+//   - A new owner has settled once every node has sent it its claims.
 //
-// # How lost messages are repaired
+// # Repairing lost messages
 //
-// A node sends each owner all its claims and watches, and then only changes. Each
-// message carries the figures that the owner must have after it. When they differ the
-// owner asks for everything. Owners and mirrors do the same. So no message must
-// arrive, and a difference is repaired within a second. When the ring changes, nodes
-// send everything to the new owners.
+// A node first sends each owner all of its claims and watches, and afterwards only the
+// changes. Every message includes the checksum that the owner should have after applying
+// it. If the checksums differ, the owner requests a full resend. Owners update mirrors in
+// the same way. The protocol therefore tolerates the loss of any message, and normally
+// repairs a difference within a second. When the ring changes, nodes send their full state
+// to the new owners.
 //
 // # Goroutines
 //
-//   - loop, one for a Service, joined by Close. It owns the registry, the questions
-//     and the ring that the service uses. It calls the Sink, which may wait, and never
-//     holds the mutex then.
-//   - Enter, Leave, Watch, Unwatch, Members and Stats may be called from any
-//     goroutine. One mutex guards the local claims and the mirror, which they change.
-//   - Gossip's goroutine puts messages into a queue, and nothing else.
+// Each Service runs one goroutine, loop, which Close waits for. It owns the registry, the
+// pending requests and the current ring. It calls the Sink, which may block, without
+// holding the mutex.
 //
-// # Queues and their overflows
+// Enter, Leave, Watch, Unwatch, Members and Stats are safe for concurrent use. A single
+// mutex guards the local claims and the mirror. The Gossip listeners only add messages to a
+// queue.
 //
-//	messages of nodes   maxHeard       the newest is dropped; Stats.Dropped; the figures show it
-//	questions           maxQuestions   Error 503 to the caller
-//	members in an answer  maxMembers   the answer has the total
-//	one message         maxPart        the rest follows in another
-//	claims              edge.max_connections × edge.max_channels of each node
+// # Queues and limits
 //
-// # What it refuses to do
+//	queue                  limit               when full
+//	incoming messages      maxInbound          new messages are dropped and repaired later; Stats.Dropped
+//	Members requests       maxPendingRequests  error 503
+//	members in a response  maxMembers          the list is truncated, but the total is exact
+//	size of a message      maxPart             the message is split
 //
-//   - Write to disk or ask a quorum: while a cluster is cut in two, each part has a
-//     roll with the sessions of its side.
-//   - Authorize; the actors do.
-//   - Delay a connect: the oldest session above a user's limit is ended after the
-//     newest is up.
-//   - Know NATS or sockets.
+// The number of claims per node is bounded by edge.max_connections × edge.max_channels.
+//
+// # Non-goals
+//
+//   - Presence is not stored on disk and needs no quorum. During a network partition, each
+//     side lists only its own sessions.
+//   - This package does not authorize clients. The actors do that.
+//   - The session limit never delays a connect. A user's oldest session is ended after the
+//     new one has connected.
+//   - This package does not depend on NATS or on sockets.
 package presence

@@ -9,8 +9,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// key names what sessions are gathered under: a channel, or, without one, a
-// user. It is comparable.
+// A key identifies a set of sessions. It names a channel, or a user if channel is empty.
 type key struct{ tenant, channel, user string }
 
 func keyOfClaim(c *clusterv1.Claim) key {
@@ -20,7 +19,7 @@ func keyOfClaim(c *clusterv1.Claim) key {
 	return key{tenant: c.GetTenant(), channel: c.GetChannel()}
 }
 
-// compare orders keys, where an order can be seen.
+// compare orders keys. It is used to make output deterministic.
 func (k key) compare(other key) int {
 	for _, pair := range [...][2]string{{k.tenant, other.tenant}, {k.channel, other.channel}, {k.user, other.user}} {
 		if pair[0] != pair[1] {
@@ -33,8 +32,8 @@ func (k key) compare(other key) int {
 	return 0
 }
 
-// point is where the key is on the ring. The second slash keeps it off the
-// points of sessions, whose ids have none.
+// point returns the key's position on the placement ring. The slash in the name separates
+// keys from sessions, whose IDs cannot contain one.
 func (k key) point() uint64 {
 	if k.channel == "" {
 		return ring.Key(k.tenant, "user/"+k.user)
@@ -42,14 +41,14 @@ func (k key) point() uint64 {
 	return ring.Key(k.tenant, "channel/"+k.channel)
 }
 
-// entry is one session under a key.
+// An entry is one session under one key.
 type entry struct {
 	key
 	session string
 }
 
-// figures sum up a set, so that two nodes can compare theirs: how many, and
-// the sum of the hashes, which does not depend on the order.
+// A checksum summarizes a set so that two nodes can compare their copies. It consists of
+// the number of elements and the sum of their hashes, so it does not depend on order.
 type figures struct {
 	count uint32
 	sum   uint64
@@ -58,19 +57,19 @@ type figures struct {
 func (f *figures) add(hash uint64)    { f.count, f.sum = f.count+1, f.sum+hash }
 func (f *figures) remove(hash uint64) { f.count, f.sum = f.count-1, f.sum-hash }
 
-// digest hashes texts so that no two lists of them are alike.
+// digest hashes a list of strings, separating them so that the encoding is unambiguous.
 func digest(texts ...string) uint64 {
 	var d xxhash.Digest
 	d.Reset()
 	for _, text := range texts {
 		_, _ = d.WriteString(text)
-		_, _ = d.Write([]byte{0}) // in no name
+		_, _ = d.Write([]byte{0}) // names cannot contain NUL
 	}
 	return d.Sum64()
 }
 
-// digest is a claim's part in the figures. Under a user it counts since when:
-// the order of the sessions goes by that.
+// digest returns a claim's contribution to a checksum. For a user key it includes the start
+// time, which determines the order of the user's sessions.
 func (e entry) digest(since int64) uint64 {
 	if e.user == "" {
 		return digest("claim", e.tenant, e.channel, e.user, e.session)
@@ -80,5 +79,5 @@ func (e entry) digest(since int64) uint64 {
 
 func (k key) digest() uint64 { return digest("watch", k.tenant, k.channel) }
 
-// memberDigest is one session's part in the figures of a channel.
+// memberDigest returns a session's contribution to the checksum of a channel.
 func memberDigest(session, user string) uint64 { return digest(session, user) }

@@ -9,15 +9,15 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// session is one of a user's that has a connection.
+// A session is a connected session of a user.
 type session struct {
 	id    string
-	since int64 // of its newest connection
+	since int64 // start time of its newest connection
 	nodes []string
 }
 
-// limit ends the oldest sessions of a user that are over the limit. A session that
-// waits for its return does not count, as it has no connection.
+// enforceLimit evicts a user's oldest sessions if the user is over the limit. Sessions in
+// their grace period do not count, because they have no connection.
 func (r *registry) limit(p *post, k key, ro *roll) {
 	delete(r.over, k)
 	if r.config.MaxSessionsPerUser == 0 || k.user == "" {
@@ -27,7 +27,7 @@ func (r *registry) limit(p *post, k key, ro *roll) {
 	if len(live) <= r.config.MaxSessionsPerUser {
 		return
 	}
-	r.over[k] = ro // until they have ended
+	r.over[k] = ro // recheck until the sessions have ended
 	for _, s := range live[:len(live)-r.config.MaxSessionsPerUser] {
 		for _, node := range s.nodes {
 			m := p.roll(node, len(k.tenant)+len(k.user)+len(s.id))
@@ -36,8 +36,8 @@ func (r *registry) limit(p *post, k key, ro *roll) {
 	}
 }
 
-// insist asks nodes again to end sessions that are still there: the first message may
-// be lost.
+// retryEvictions repeats the eviction requests for users who are still over the limit, in
+// case a message was lost.
 func (r *registry) insist(now time.Time, p *post) {
 	if now.Sub(r.looked) < 2*again {
 		return
@@ -52,8 +52,9 @@ func (r *registry) insist(now time.Time, p *post) {
 	}
 }
 
-// live returns the sessions that have a connection, the oldest first. Clocks of nodes
-// may differ by a little; the id makes the order the same everywhere.
+// connectedSessions returns the sessions that have a connection, oldest first. The order is
+// approximate because the nodes' clocks may differ. Ties are broken by session ID, so that
+// the order is the same on every node.
 func (ro *roll) live() []session {
 	var all []session
 	for id, p := range ro.members {

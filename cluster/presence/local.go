@@ -7,41 +7,41 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Sizes of messages between nodes, in bytes of names: well below the 1 MiB
-// that NATS servers take by default.
+// Size limits for messages between nodes, in bytes. They are well below the default NATS
+// limit of 1 MiB.
 const (
 	maxPart   = 256 << 10
-	claimCost = 32 // what a claim adds to its names
+	claimCost = 32 // overhead of a claim in addition to its names
 )
 
-// local has the claims and watches of this node, and what each owner has got of them.
-// It is pure: the time is an argument.
+// local holds this node's claims and watches, and tracks what has been sent to each owner.
+// It performs no I/O and does not read the clock.
 type local struct {
 	config  Config
 	chart   *chart
 	held    map[entry]*holding
-	watched map[key]int // how often
+	watched map[key]int // number of watchers per key
 	streams map[string]*stream
-	figures func(key) figures // of the mirror of a watched channel
+	figures func(key) figures // returns the mirror's checksum for a watched channel
 }
 
-// holding is one session's claim, by the connections that make it: a session
-// that moves on this node has two for a moment.
+// A localClaim is one session's claim and the connections that hold it. A session that
+// reconnects to the same node briefly has two connections.
 type holding struct {
 	person
-	since       int64 // of the newest one under a user, else of the first; unix milliseconds
+	since       int64 // Unix ms; newest connection for a user key, otherwise the first
 	generations []uint64
 }
 
-// stream is what goes to one owner.
+// A feed holds the state of the updates sent to one owner.
 type stream struct {
-	figures // that the owner has after what waits was sent
+	figures // the owner's expected checksum after the pending changes
 	claims  []*clusterv1.Claim
 	watches []*clusterv1.Watch
-	all     bool      // everything is due
-	index   uint64    // of the ring, as last sent
-	told    time.Time // the last message
-	repeat  bool      // the last message had changes: its figures are sent once more
+	all     bool      // a full resend is due
+	index   uint64    // ring index in the last message
+	told    time.Time // when the last message was sent
+	repeat  bool      // the last message had changes, so repeat its checksum once
 }
 
 func newLocal(c Config, ch *chart, of func(key) figures) *local {
@@ -50,8 +50,8 @@ func newLocal(c Config, ch *chart, of func(key) figures) *local {
 	return l
 }
 
-// follow replaces the ring. Where owners or nodes may have changed, everything is sent
-// again.
+// setOwnership switches to a new view of the ring. If the owners or the nodes have changed,
+// it schedules a full resend.
 func (l *local) follow(ch *chart) {
 	same := l.chart != nil && l.chart.print == ch.print
 	l.chart = ch
@@ -74,8 +74,8 @@ func (l *local) follow(ch *chart) {
 	}
 }
 
-// to returns the stream to the owner of k. An owner that is down gets nothing until
-// the ring changes.
+// feedFor returns the feed to the owner of k. If the owner is down, changes are discarded
+// until the ring changes.
 func (l *local) to(k key) *stream {
 	if s := l.streams[l.chart.owner(k)]; s != nil {
 		return s
@@ -83,8 +83,8 @@ func (l *local) to(k key) *stream {
 	return new(stream)
 }
 
-// enter notes that a connection of a session claims k. Each new connection
-// makes the session the newest of its user, also while an older one is there.
+// enter records a connection's claim. For a user key, each new connection makes the session
+// the user's newest, even if an older connection still exists.
 func (l *local) enter(e entry, id person, generation uint64, now time.Time) {
 	h, s := l.held[e], l.to(e.key)
 	switch {
@@ -110,7 +110,8 @@ func (l *local) enter(e entry, id person, generation uint64, now time.Time) {
 	s.claim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 }
 
-// leave removes a connection's claim; state is how it ended.
+// leave removes a connection's claim. state says whether the session left deliberately or
+// was lost.
 func (l *local) leave(e entry, generation uint64, state clusterv1.ClaimState) {
 	h := l.held[e]
 	if h == nil {
@@ -140,7 +141,7 @@ func (l *local) watch(k key) (first bool) {
 	return first
 }
 
-// unwatch counts one out again; it reports whether it was the last.
+// unwatch removes a watcher of k, and reports whether it was the last.
 func (l *local) unwatch(k key) (last bool) {
 	l.watched[k]--
 	if last = l.watched[k] == 0; last {
@@ -152,23 +153,23 @@ func (l *local) unwatch(k key) (last bool) {
 	return last
 }
 
-// rewatch asks the owner of a watched channel for all members.
+// rewatch requests the full member list of a watched channel from its owner.
 func (l *local) rewatch(k key) {
 	if l.watched[k] > 0 {
 		l.to(k).watch(l.watchOf(k))
 	}
 }
 
-// resend has everything sent to an owner that lacks something.
+// resend schedules a full resend to an owner.
 func (l *local) resend(owner string) {
 	if s := l.streams[owner]; s != nil {
 		s.all = true
 	}
 }
 
-// claim and watch add to what waits, unless everything will be sent anyway.
+// queueClaim queues a change, unless a full resend makes it unnecessary.
 func (s *stream) claim(c *clusterv1.Claim) {
-	if !s.all || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // a full list would not say that it left, and the owner would wait for the grace
+	if !s.all || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // a full list would make a deliberate leave look like a loss
 		s.claims = append(s.claims, c)
 	}
 }
@@ -185,13 +186,13 @@ func (s *stream) due(now time.Time, index uint64, c Config) bool {
 	return s.all || len(s.claims)+len(s.watches) > 0 || s.index < index || s.repeat && since >= again || since >= c.Refresh
 }
 
-// letter is a message to a node.
+// An envelope is a message and its destination node.
 type letter[M any] struct {
 	to      string
 	message M
 }
 
-// flush returns the messages to owners that are due.
+// flush returns the messages that are due to be sent to owners.
 func (l *local) flush(now time.Time) (out []letter[*clusterv1.Claims]) {
 	everything := l.everything()
 	for _, node := range l.chart.live {
@@ -221,7 +222,7 @@ func (l *local) flush(now time.Time) (out []letter[*clusterv1.Claims]) {
 	return out
 }
 
-// everything is what the owners that need all of it must have.
+// fullState returns all claims and watches for each owner that needs a full resend.
 func (l *local) everything() map[string]*stream {
 	all := map[string]*stream{}
 	for node, s := range l.streams {
@@ -245,7 +246,7 @@ func (l *local) everything() map[string]*stream {
 	return all
 }
 
-// pack splits claims and watches into messages; there is always one.
+// pack splits claims and watches into messages. It returns at least one message.
 func pack(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []*clusterv1.Claims {
 	part, bytes := new(clusterv1.Claims), 0
 	parts := []*clusterv1.Claims{part}

@@ -10,16 +10,16 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// tickEvery is how often the loop looks at the ring and at what is due.
+// tickEvery is how often the loop checks the ring and its deadlines.
 const tickEvery = 200 * time.Millisecond
 
-// loop runs the service until ctx ends. It is the only goroutine, and calls
-// the Sink.
+// loop runs the service until ctx is canceled. It is the service's only goroutine, and
+// makes all calls to the Sink.
 func (s *Service) loop(ctx context.Context) {
 	defer close(s.done)
 	ticker := ticks.New(tickEvery)
 	defer ticker.Stop()
-	batch := time.NewTimer(0) // everything is sent at once at the start
+	batch := time.NewTimer(0) // send the full state immediately at startup
 	defer batch.Stop()
 	armed := true
 	arm := func() {
@@ -47,7 +47,7 @@ func (s *Service) loop(ctx context.Context) {
 	}
 }
 
-// last sends what waits, and answers the questions that wait with an error.
+// shutdown sends the pending changes and fails the pending requests.
 func (s *Service) last() {
 	now := s.deps.Now()
 	s.round(now)
@@ -56,7 +56,7 @@ func (s *Service) last() {
 	}
 }
 
-// tick does what is due.
+// tick performs the periodic work.
 func (s *Service) tick(now time.Time) {
 	s.follow(now)
 	connected := s.deps.Gossip.Connected()
@@ -64,7 +64,7 @@ func (s *Service) tick(now time.Time) {
 		s.reunite(now)
 	}
 	s.connected = connected
-	if !connected { // without NATS no other node is heard, and none counts as gone
+	if !connected { // do not consider other nodes lost while NATS is down
 		s.registry.touch(now)
 	}
 	s.registry.tick(now)
@@ -80,7 +80,7 @@ func (s *Service) tick(now time.Time) {
 	s.round(now)
 }
 
-// reunite sends everything after a time without NATS.
+// handleReconnect schedules a full resend after a NATS outage.
 func (s *Service) reunite(now time.Time) {
 	s.registry.touch(now)
 	s.mu.Lock()
@@ -90,7 +90,7 @@ func (s *Service) reunite(now time.Time) {
 	}
 }
 
-// follow takes a new ring over.
+// refreshRing switches to the current view of the ring if it has changed.
 func (s *Service) follow(now time.Time) {
 	v := s.deps.View()
 	if v == s.view {
@@ -105,8 +105,8 @@ func (s *Service) follow(now time.Time) {
 	s.local.follow(ch)
 }
 
-// round sends what is new to owners, and as an owner to watching nodes, and answers the
-// questions that it can.
+// flush sends pending changes to owners and to watching nodes, and completes the requests
+// that it can.
 func (s *Service) round(now time.Time) {
 	s.follow(now)
 	s.mu.Lock()
@@ -128,7 +128,7 @@ func (s *Service) round(now time.Time) {
 	s.measure()
 }
 
-// send sends a roll to a node, which may be this one.
+// sendRoll sends a Roll message to a node, which may be this node.
 func (s *Service) send(l letter[*clusterv1.Roll]) {
 	cluster, incarnation := s.deps.Self()
 	l.message.ClusterId, l.message.Node, l.message.Incarnation = cluster, s.config.NodeID, incarnation
@@ -139,18 +139,18 @@ func (s *Service) send(l letter[*clusterv1.Roll]) {
 	}
 }
 
-// tell sends m to another node. What cannot be sent is lost like any message.
+// sendToNode sends m to another node. A failure is treated like any other lost message.
 func (s *Service) tell(node string, subject int, m proto.Message) {
 	data, err := proto.Marshal(m)
 	if err == nil {
 		err = s.deps.Gossip.Tell("node."+node+subjects[subject], data)
 	}
 	if err != nil {
-		s.log.Debug("presence could not be told", "peer", node, "err", err)
+		s.log.Debug("cannot send presence message", "peer", node, "err", err)
 	}
 }
 
-// receive takes a message of another node.
+// receive handles a message from another node.
 func (s *Service) receive(now time.Time, h heard) {
 	switch h.subject {
 	case onClaims:
@@ -171,12 +171,13 @@ func (s *Service) receive(now time.Time, h heard) {
 func (s *Service) read(h heard, m proto.Message) bool {
 	err := proto.Unmarshal(h.data, m)
 	if err != nil {
-		s.log.Warn("a message of presence was not understood", "node", s.config.NodeID, "err", err)
+		s.log.Warn("cannot decode presence message", "node", s.config.NodeID, "err", err)
 	}
 	return err == nil
 }
 
-// ours reports whether a message is of this cluster: several may use one NATS.
+// isOwnCluster reports whether cluster is this node's cluster ID. Several clusters may
+// share one NATS cluster.
 func (s *Service) ours(cluster string) bool {
 	own, _ := s.deps.Self()
 	return own == cluster
@@ -189,7 +190,7 @@ func (s *Service) claimed(now time.Time, m *clusterv1.Claims) {
 	}
 }
 
-// rolled handles the message of an owner.
+// handleRoll handles a message from an owner.
 func (s *Service) rolled(now time.Time, m *clusterv1.Roll) {
 	if m.GetAnswer() != 0 {
 		s.answered(m)
@@ -220,14 +221,14 @@ func (s *Service) rolled(now time.Time, m *clusterv1.Roll) {
 	}
 }
 
-// deliver reports a change to the clients, by the Sink.
+// deliver reports a change to the Sink.
 func (s *Service) deliver(c change) {
 	if !c.empty() {
 		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left))
 	}
 }
 
-// measure leaves the sizes for Stats.
+// updateSizes stores the current sizes for Stats.
 func (s *Service) measure() {
 	st := Stats{Rolls: len(s.registry.rolls), Settling: !s.registry.stable}
 	for _, n := range s.registry.nodes {

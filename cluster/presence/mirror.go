@@ -8,26 +8,26 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// mirror has the members of the channels that this node watches, as its clients know
-// them. It is pure: the time is an argument.
+// A mirror holds the members of the channels that this node watches, as they have been
+// reported to its clients. It performs no I/O and does not read the clock.
 type mirror struct {
 	config   Config
 	chart    *chart
 	channels map[key]*reflection
 }
 
-// reflection is the mirror of one roll.
+// A mirroredRoll is this node's copy of one roll.
 type reflection struct {
-	members map[string]person // as the owner has them, by session
-	figures                   // of members
-	// absent are members that clients know, and that a new owner does not have, or not
+	members map[string]person // the owner's members, keyed by session
+	figures                   // checksum of members
+	// absent holds the members that clients have seen but that a new owner has not reported
 	// yet.
 	absent  map[string]absentee
 	owner   string // the node that sent the last list or change
-	current bool   // owner sends each change
-	known   bool   // some owner has sent all members, once
+	current bool   // in sync, so incremental changes can be applied
+	known   bool   // a full list has been received at least once
 	asked   time.Time
-	// While the owner sends all members: those of the parts so far.
+	// staged collects a full list that arrives in several parts.
 	staged map[string]person
 }
 
@@ -36,7 +36,8 @@ type absentee struct {
 	till time.Time
 }
 
-// change is the difference in a channel that this node's clients get.
+// A change holds the joins and leaves in a channel that must be reported to this node's
+// clients.
 type change struct {
 	key
 	joined, left []*clusterv1.RollMember
@@ -48,22 +49,23 @@ func newMirror(c Config, ch *chart) *mirror {
 	return &mirror{config: c, chart: ch, channels: map[key]*reflection{}}
 }
 
-// begin starts to watch a channel; end stops.
+// add starts mirroring a channel.
 func (m *mirror) begin(k key, now time.Time) {
 	m.channels[k] = &reflection{members: map[string]person{}, absent: map[string]absentee{}, owner: m.chart.owner(k), asked: now}
 }
 
 func (m *mirror) end(k key) { delete(m.channels, k) }
 
-// figures are what this node has of a channel.
+// checksumOf returns the checksum of this node's copy of a channel's roll.
 func (m *mirror) figuresOf(k key) figures {
 	if r := m.channels[k]; r != nil && r.known {
 		return r.figures
 	}
-	return figures{count: ^uint32(0)} // no owner has these, so it sends all
+	return figures{count: ^uint32(0)} // matches no real roll, which forces a full list
 }
 
-// follow replaces the ring. All claims are sent again, so every owner answers.
+// setOwnership switches to a new view of the ring. If the owners have changed, all watches
+// are resent and every owner responds.
 func (m *mirror) follow(ch *chart, now time.Time) {
 	same := ch.print == m.chart.print
 	m.chart = ch
@@ -75,8 +77,8 @@ func (m *mirror) follow(ch *chart, now time.Time) {
 	}
 }
 
-// take applies an owner's message about a channel. lacks reports that it does not fit
-// the members here, so that all of them have to be requested.
+// applyUpdate applies an owner's message about a channel. lacks is true if the copy is out
+// of sync and the full list should be requested.
 func (m *mirror) take(now time.Time, from string, c *clusterv1.RollChannel) (ch change, lacks bool) {
 	k := key{tenant: c.GetTenant(), channel: c.GetChannel()}
 	ch.key = k
@@ -109,7 +111,8 @@ func (m *mirror) take(now time.Time, from string, c *clusterv1.RollChannel) (ch 
 	return ch, r.ask(now)
 }
 
-// ask reports whether it is time to ask for all members.
+// shouldRequest reports whether it is time to request the full list again, and records the
+// request if so.
 func (r *reflection) ask(now time.Time) bool {
 	if now.Sub(r.asked) < again {
 		return false
@@ -118,8 +121,9 @@ func (r *reflection) ask(now time.Time) bool {
 	return true
 }
 
-// replace installs the staged members. Those that are missing have left. After a change
-// of owner they get the grace first, as the new owner may not have heard of them yet.
+// installStaged replaces the members with the staged list. Members that are missing from it
+// have left. After a change of owner they get the grace period first, because their claims
+// may not have reached the new owner yet.
 func (m *mirror) replace(now time.Time, from string, r *reflection, fresh bool, ch *change) {
 	for _, session := range slices.Sorted(maps.Keys(r.members)) {
 		id := r.members[session]
@@ -136,7 +140,7 @@ func (m *mirror) replace(now time.Time, from string, r *reflection, fresh bool, 
 	r.members, r.figures = map[string]person{}, figures{}
 	for _, session := range slices.Sorted(maps.Keys(r.staged)) {
 		_, had := before[session]
-		r.join(session, r.staged[session], had || !known, ch) // at first, all are there already
+		r.join(session, r.staged[session], had || !known, ch) // the initial list produces no joins
 	}
 	r.staged, r.current, r.known, r.owner = nil, true, true, from
 }
@@ -145,7 +149,7 @@ func (r *reflection) apply(c *clusterv1.RollChannel, ch *change) {
 	for _, j := range c.GetJoined() {
 		id := personOf(j.GetUser(), j.GetClaims())
 		if _, had := r.members[j.GetSession()]; had {
-			r.members[j.GetSession()] = id // clients see new claims when they ask: no second join
+			r.members[j.GetSession()] = id // changed public claims do not produce another join
 		} else {
 			r.join(j.GetSession(), id, false, ch)
 		}
@@ -159,7 +163,7 @@ func (r *reflection) apply(c *clusterv1.RollChannel, ch *change) {
 	}
 }
 
-// join adds a member; had: clients know it already.
+// join adds a member. If had is true, clients have already seen it and no join is reported.
 func (r *reflection) join(session string, id person, had bool, ch *change) {
 	r.members[session] = id
 	r.add(memberDigest(session, id.user()))
@@ -172,8 +176,8 @@ func (r *reflection) join(session string, id person, had bool, ch *change) {
 	}
 }
 
-// tick ends the wait for members that did not come, and returns the channels whose
-// owner has to be asked again.
+// tick reports the absent members whose grace period has ended as having left. It also
+// returns the channels whose full list must be requested again.
 func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	for _, k := range slices.SortedFunc(maps.Keys(m.channels), key.compare) {
 		r, ch := m.channels[k], change{key: k}
@@ -194,8 +198,8 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	return changes, lacking
 }
 
-// list returns what clients of this node know: the first most members by session, and
-// how many there are. ok is false until an owner has sent them.
+// list returns up to most members in session order, and the total count, as reported to
+// this node's clients. ok is false until an owner has sent the full list.
 func (m *mirror) list(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	r := m.channels[k]
 	if r == nil || !r.known {

@@ -7,15 +7,15 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// person identifies the user of a session: the user id and, behind a NUL, the
-// claims that other clients see. It is one string, as rolls and mirrors keep one
-// for each member and most have no claims.
+// An identity describes the user of a session. It consists of the user ID, optionally
+// followed by a NUL and the public claims. It is a single string to save memory, because
+// rolls and mirrors keep one per member and most have no public claims.
 //
-// The figures that nodes compare go by the user alone: nodes that know no claims
-// yet have the same.
+// Checksums include only the user ID, so that they match on older nodes that do not support
+// public claims.
 type person string
 
-// separator is in no user id, names.CheckUser, and in no JSON.
+// separator cannot occur in a user ID (see names.CheckUser) or in JSON.
 const separator = "\x00"
 
 func personOf(user string, claims []byte) person {
@@ -30,7 +30,8 @@ func (p person) user() string {
 	return user
 }
 
-// public are the claims that other clients see, copied; nil when there are none.
+// publicClaims returns a copy of the claims that other clients can see, or nil if there are
+// none.
 func (p person) public() []byte {
 	if _, claims, some := strings.Cut(string(p), separator); some {
 		return []byte(claims)
@@ -38,17 +39,17 @@ func (p person) public() []byte {
 	return nil
 }
 
-// member is p in a roll, with its session.
+// member returns the RollMember for a session of this user.
 func (p person) member(session string) *clusterv1.RollMember {
 	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.public()}
 }
 
-// sizeOf is what the names and claims of a member take in a message.
+// sizeOf returns the combined size of a member's session ID, user ID and public claims.
 func sizeOf(m *clusterv1.RollMember) int {
 	return len(m.GetSession()) + len(m.GetUser()) + len(m.GetClaims())
 }
 
-// forClients is a list as the client protocol has it.
+// forClients converts a member list to the client protocol's type.
 func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 	list := make([]*clientv1.Member, len(members))
 	for i, m := range members {
@@ -57,18 +58,18 @@ func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 	return list
 }
 
-// maxAnswerClaims bounds the claims in one answer of Members, in bytes, so that it
-// fits a message between nodes and the room that a client has for long answers.
-// Overflow: the answer has fewer members.
+// maxResponseClaims limits the total bytes of public claims in one Members response. It
+// keeps the response within the size limits for messages between nodes and to clients. The
+// member list is truncated at the limit.
 const maxAnswerClaims = 256 << 10
 
-// answerOf gathers the first members for an answer.
+// memberList collects the members for a response.
 type answerOf struct {
 	list   []*clusterv1.RollMember
-	claims int // bytes
+	claims int // total bytes of public claims
 }
 
-// add reports whether there was room for one more.
+// add appends a member. It returns false if the list is full.
 func (a *answerOf) add(session string, p person, most int) bool {
 	m := p.member(session)
 	if a.claims += len(m.Claims); len(a.list) == most || a.claims > maxAnswerClaims {

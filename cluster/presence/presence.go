@@ -14,77 +14,77 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Gossip carries messages between nodes; cluster/fabric is one. Tell never
-// blocks. Handlers are called one after the other and must not block either.
+// Gossip carries messages between nodes. It is implemented by fabric.Fabric. Tell must not
+// block. Listeners are called sequentially and must not block either.
 type Gossip interface {
 	Tell(subject string, data []byte) error
 	Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error)
 	Connected() bool
 }
 
-// Sink takes what this node's clients have to know. Its methods are called on
-// one goroutine, in order, and with the answers to Members; they may wait.
+// A Sink receives the presence events for this node's clients. Its methods and the
+// callbacks of Members are called in order on a single goroutine. They may block.
 type Sink interface {
-	// PresenceChanged reports the members that joined and left a watched channel.
+	// PresenceChanged reports the members that have joined and left a watched channel.
 	PresenceChanged(tenant, channel string, joined, left []*clientv1.Member)
-	// Evict ends a session whose user has too many newer ones.
+	// Evict ends a session because its user has exceeded the session limit.
 	Evict(tenant, session string)
 }
 
-// Deps are what a Service works with. All are required, but for Logger.
+// Deps holds the dependencies of a Service. All fields except Logger are required.
 type Deps struct {
 	Gossip Gossip
-	// View is the ring of this node; never nil.
+	// View returns this node's current view of the ring. It must not return nil.
 	View func() *ring.View
-	// Self is the cluster's id, "" while there is none, and this node's
-	// incarnation, which may grow.
+	// Self returns the cluster ID, which is "" until the node has joined a cluster, and
+	// this node's incarnation, which may increase over time.
 	Self func() (cluster string, incarnation uint64)
 	Sink Sink
 	Now  func() time.Time
-	// Logger gets what goes wrong. Nil discards it.
+	// Logger receives log output. If it is nil, the output is discarded.
 	Logger *slog.Logger
 }
 
-// Service is one node's part in the cluster's presence: it sends its claims to the
-// owners, keeps the rolls that it owns itself, and mirrors those that its clients
-// watch. Methods may be called from any goroutine and return at once.
+// A Service implements presence on one node. It sends the node's claims to their owners,
+// keeps the rolls that the node owns, and mirrors the rolls that its clients watch. Its
+// methods are safe for concurrent use, and only Close blocks.
 type Service struct {
 	// Immutable after Open.
 	config Config
 	deps   Deps
 	log    *slog.Logger
-	in     chan heard    // from other nodes; never closed
-	kick   chan struct{} // of capacity 1: something is to be sent; never closed
-	stops  []func()      // of the listeners
+	in     chan heard    // messages from other nodes; never closed
+	kick   chan struct{} // signals pending work; capacity 1, never closed
+	stops  []func()      // stop functions of the Gossip listeners
 	cancel context.CancelFunc
-	done   chan struct{} // closed by loop, last of all
+	done   chan struct{} // closed when loop exits
 
-	dropped            atomic.Uint64 // messages that found in full
+	dropped            atomic.Uint64 // messages dropped because the queue was full
 	repairs, evictions atomic.Uint64 // see Stats
-	waiting            atomic.Int64  // questions, fresh ones too
+	waiting            atomic.Int64  // pending Members requests, including newRequests
 
 	// Owned by loop.
 	registry  *registry
 	view      *ring.View
 	connected bool
 	questions map[uint64]*question
-	next      uint64 // id of the last question
+	next      uint64 // ID of the most recent request
 
 	mu     sync.Mutex
 	local  *local      // guarded by mu
 	mirror *mirror     // guarded by mu
-	fresh  []*question // guarded by mu; not yet looked at
+	fresh  []*question // not yet seen by loop; guarded by mu
 	sizes  Stats       // guarded by mu
 	closed bool        // guarded by mu
 }
 
-// heard is a message of another node.
+// An inbound is a message from another node.
 type heard struct {
 	subject int
 	data    []byte
 }
 
-// The subjects that a node listens on, behind node.<id>.
+// Indexes into subjects, the suffixes that a node listens on after node.<id>.
 const (
 	onClaims = iota
 	onRoll
@@ -93,19 +93,19 @@ const (
 
 var subjects = [...]string{onClaims: ".claims", onRoll: ".roll", onGet: ".rollget"}
 
-// maxHeard is how many messages of other nodes may wait. Overflow: the newest is
-// dropped and counted; the figures of the next one show it, and what is missing is sent
-// again.
+// maxInbound is the maximum number of queued messages from other nodes. Further messages
+// are dropped and counted. The checksum in the next message reveals the loss and triggers a
+// resend.
 const maxHeard = 4096
 
-// Open starts the service. Errors are a bad Config, a missing dependency, and
-// what Gossip.Listen returns. Close ends it.
+// Open starts a Service, which runs until Close is called. It fails if the configuration is
+// invalid, a dependency is missing, or Gossip.Listen fails.
 func Open(c Config, d Deps) (*Service, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
 	if d.Gossip == nil || d.View == nil || d.Self == nil || d.Sink == nil || d.Now == nil {
-		return nil, errors.New("presence: Gossip, View, Self, Sink and Now: want all of them")
+		return nil, errors.New("presence: Gossip, View, Self, Sink and Now are required")
 	}
 	if d.Logger == nil {
 		d.Logger = slog.New(slog.DiscardHandler)
@@ -123,15 +123,15 @@ func Open(c Config, d Deps) (*Service, error) {
 		}
 		s.stops = append(s.stops, stop)
 	}
-	// A Service is a lifetime: it ends with Close.
+	// Close cancels this context.
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
-	go s.loop(ctx) // Close joins it
+	go s.loop(ctx) // Close waits for this goroutine
 	return s, nil
 }
 
-// Close sends what waits, answers the questions that wait with an error, and joins the
-// loop. A second call waits too.
+// Close sends the pending changes, fails the pending requests, and waits for the service to
+// stop. It may be called more than once.
 func (s *Service) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
@@ -142,7 +142,7 @@ func (s *Service) Close(ctx context.Context) error {
 	case <-s.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("presence: close: a shard takes nothing: %w", context.Cause(ctx))
+		return fmt.Errorf("presence: close: still waiting for a shard to accept an event: %w", context.Cause(ctx))
 	}
 }
 
@@ -152,10 +152,12 @@ func (s *Service) unlisten() {
 	}
 }
 
-// Enter reports that a connection of a session is subscribed to a channel, or with an
-// empty channel that the session is one of its user. generation distinguishes the
-// connections of a session. claims is what other clients may see of the user, a JSON
-// object or nil; another Enter with the same generation changes it.
+// Enter records that a connection of a session has subscribed to a channel. If channel is
+// empty, it counts the session towards its user's session limit instead. generation
+// distinguishes the connections of a session.
+//
+// claims holds the user's public claims as a JSON object, or is nil. Calling Enter again
+// with the same generation updates them.
 func (s *Service) Enter(tenant, channel, session, user string, claims []byte, generation uint64) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
@@ -165,9 +167,9 @@ func (s *Service) Enter(tenant, channel, session, user string, claims []byte, ge
 	s.change(func() { s.local.enter(entry{k, session}, personOf(user, claims), generation, now) })
 }
 
-// Leave takes an Enter back; one that never was is ignored. forGood: the
-// session left on purpose. Else it stays a member for Config.Grace, in which
-// it may come back on any node.
+// Leave reverses a call to Enter, and does nothing if there was none. forGood is true if
+// the session left deliberately. Otherwise it remains a member for Config.Grace, during
+// which it may reconnect to any node.
 func (s *Service) Leave(tenant, channel, session, user string, generation uint64, forGood bool) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
@@ -180,8 +182,8 @@ func (s *Service) Leave(tenant, channel, session, user string, generation uint64
 	s.change(func() { s.local.leave(entry{k, session}, generation, state) })
 }
 
-// keyOf is what a claim is about. Users only count where they have a limit,
-// and anonymous clients are not one user.
+// keyOf returns the key for a claim. counts is false for a user key if there is no session
+// limit or the client is anonymous.
 func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 	if channel != "" {
 		return key{tenant: tenant, channel: channel}, true
@@ -189,8 +191,9 @@ func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 	return key{tenant: tenant, user: user}, user != "" && s.config.MaxSessionsPerUser > 0
 }
 
-// Watch has the Sink called for joins and leaves of a channel, until as many Unwatch.
-// It begins with the first change after the next answer of Members.
+// Watch starts reporting the joins and leaves of a channel to the Sink. Calls are
+// reference-counted, and each must be matched by Unwatch. Reporting covers all changes
+// after the next Members response.
 func (s *Service) Watch(tenant, channel string) {
 	k, now := key{tenant: tenant, channel: channel}, s.deps.Now()
 	s.change(func() {
@@ -201,7 +204,7 @@ func (s *Service) Watch(tenant, channel string) {
 	})
 }
 
-// Unwatch takes a Watch back.
+// Unwatch reverses one call to Watch.
 func (s *Service) Unwatch(tenant, channel string) {
 	k := key{tenant: tenant, channel: channel}
 	s.change(func() {
@@ -211,8 +214,7 @@ func (s *Service) Unwatch(tenant, channel string) {
 	})
 }
 
-// change runs f, which changes this node's claims or watches, and wakes the loop to
-// send them.
+// updateLocal runs f with the mutex held, and wakes the loop to send the resulting changes.
 func (s *Service) change(f func()) {
 	s.mu.Lock()
 	f()
@@ -223,11 +225,11 @@ func (s *Service) change(f func()) {
 func (s *Service) wake() {
 	select {
 	case s.kick <- struct{}{}:
-	default: // it is awake
+	default: // already signaled
 	}
 }
 
-// hear queues a message of another node.
+// enqueue queues a message from another node.
 func (s *Service) hear(m heard) {
 	select {
 	case s.in <- m:
@@ -236,20 +238,20 @@ func (s *Service) hear(m heard) {
 	}
 }
 
-// Stats are the sizes of a Service.
+// Stats is a snapshot of a Service's sizes and counters.
 type Stats struct {
-	Claims    int    // of sessions here
-	Watched   int    // channels that clients here watch
-	Rolls     int    // channels and users that this node keeps
-	Members   int    // in them
-	Waiting   int    // questions without an answer yet
-	Dropped   uint64 // messages of other nodes that came too fast
-	Repairs   uint64 // times that something was missing, and asked for
-	Evictions uint64 // sessions ended here as their user has newer ones
-	Settling  bool   // the ring has changed, and not all nodes have sent their claims
+	Claims    int    // claims of this node's sessions
+	Watched   int    // channels that this node's clients watch
+	Rolls     int    // channel and user rolls kept on this node
+	Members   int    // claims in those rolls
+	Waiting   int    // pending Members requests
+	Dropped   uint64 // messages from other nodes dropped because the queue was full
+	Repairs   uint64 // full resends requested after a checksum mismatch
+	Evictions uint64 // sessions on this node ended by the per-user limit
+	Settling  bool   // waiting for other nodes' claims after a ring change
 }
 
-// Stats may be called at any time.
+// Stats returns the current statistics. It may be called at any time.
 func (s *Service) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()

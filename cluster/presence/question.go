@@ -7,42 +7,48 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// maxMembers is how many members an answer has; PROTOCOL.md says so.
+// maxMembers is the maximum number of members in a response, as specified in PROTOCOL.md.
 const maxMembers = 1000
 
-// maxQuestions is how many may wait for their answer: clients that come back ask
-// for all of their channels at once. Overflow: error 503.
+// maxPendingRequests is the maximum number of pending Members requests. It is high because
+// reconnecting clients request all of their channels at once. Further requests fail with
+// code 503.
 const maxQuestions = 16384
 
-// Error is why there is no answer. It is an actors.StatusError.
+// Error explains why a Members request failed. It implements the actors' StatusError
+// interface.
 type Error struct{ message string }
 
-// Error implements error.
+// Error implements the error interface.
 func (e *Error) Error() string { return "presence: " + e.message }
 
-// Status says how to answer a client: ask again later.
+// Status returns the fields to send to a client. The error is always temporary, with code
+// 503.
 func (e *Error) Status() (code uint32, message string, temporary bool) { return 503, e.message, true }
 
-// The errors, shared.
+// Predefined errors.
 var (
-	errNoAnswer = &Error{"the node that knows who is here does not answer"}
-	errTooMany  = &Error{"too many questions of presence wait for their answer"}
-	errClosing  = &Error{"this node stops"}
+	errNoAnswer = &Error{"the node that tracks this channel's presence is not responding"}
+	errTooMany  = &Error{"too many pending presence requests"}
+	errClosing  = &Error{"the node is shutting down"}
 )
 
-// question is one request for the members of a channel.
+// A membersRequest is a pending request for the members of a channel.
 type question struct {
 	key
 	due   time.Time
 	done  func(members []*clientv1.Member, total int, err error)
-	asked time.Time // the owner; zero: not yet
+	asked time.Time // when it was last sent to the owner, or zero
 }
 
-// Members requests the members of a channel. done is called once, on the goroutine of
-// the Sink and in order with its calls, with the first 1000 by session, fewer where
-// their claims are long, and how many there are; or, with an *Error, at once on the
-// caller's goroutine. For a watched channel the answer is what PresenceChanged has
-// reported so far.
+// Members requests the members of a channel, and calls done once with the result. The list
+// has up to 1000 members in session order, or fewer if their public claims are large. total
+// is the full count. For a watched channel, the result is consistent with the
+// PresenceChanged calls made so far.
+//
+// done runs on the same goroutine as the Sink, in order with its calls. If the request is
+// rejected immediately, done runs on the caller's goroutine instead. Errors are of type
+// *Error.
 func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
 	q := &question{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.Answer), done: done}
 	s.mu.Lock()
@@ -62,7 +68,7 @@ func (s *Service) Members(tenant, channel string, done func(members []*clientv1.
 	}
 }
 
-// answer looks at the questions that wait, and answers those it can.
+// processRequests completes the pending requests that have a result or have timed out.
 func (s *Service) answer(now time.Time) {
 	s.mu.Lock()
 	fresh := s.fresh
@@ -72,7 +78,7 @@ func (s *Service) answer(now time.Time) {
 		s.next++
 		s.questions[s.next] = q
 	}
-	for id, q := range s.questions { // their order is that of different clients
+	for id, q := range s.questions { // the order of independent requests does not matter
 		if members, total, ok := s.look(now, id, q); ok {
 			s.finish(id, members, total, nil)
 		} else if !now.Before(q.due) {
@@ -88,7 +94,8 @@ func (s *Service) finish(id uint64, members []*clusterv1.RollMember, total int, 
 	q.done(forClients(members), total, err)
 }
 
-// look finds the answer here, or asks the owner.
+// findMembers returns the members if they are known locally. Otherwise it sends a request
+// to the owner if one is due.
 func (s *Service) look(now time.Time, id uint64, q *question) (members []*clusterv1.RollMember, total int, ok bool) {
 	s.mu.Lock()
 	watched := s.mirror.channels[q.key] != nil
@@ -111,7 +118,7 @@ func (s *Service) look(now time.Time, id uint64, q *question) (members []*cluste
 	return nil, 0, false
 }
 
-// reply answers another node.
+// handleGet responds to another node's request for the members of a channel.
 func (s *Service) reply(m *clusterv1.RollGet) {
 	k := key{tenant: m.GetTenant(), channel: m.GetChannel()}
 	members, total, ok := s.registry.members(k, maxMembers)
@@ -119,12 +126,13 @@ func (s *Service) reply(m *clusterv1.RollGet) {
 	if ok {
 		r.Channels = []*clusterv1.RollChannel{{Tenant: k.tenant, Channel: k.channel, Joined: members, Total: uint32(total)}}
 	} else {
-		r.Refused = "this node does not know yet"
+		r.Refused = "the member list is not available on this node yet"
 	}
 	s.send(letter[*clusterv1.Roll]{m.GetNode(), r})
 }
 
-// answered takes an owner's answer. One that does not know yet is asked again.
+// handleResponse completes a request with the owner's response. If the owner is not ready,
+// the request stays pending and is retried.
 func (s *Service) answered(r *clusterv1.Roll) {
 	if s.questions[r.GetAnswer()] == nil || r.GetRefused() != "" || len(r.GetChannels()) != 1 {
 		return

@@ -8,38 +8,38 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// registry keeps the rolls of the keys that this node owns, from the claims of all
-// nodes. It is pure: the time is an argument. It also keeps claims for keys of other
-// owners, without using them: their sender may know a newer ring. If not, it will send
-// everything again without them.
+// A registry keeps the rolls for the keys that this node owns, built from the claims of all
+// nodes. It performs no I/O and does not read the clock.
+//
+// It also stores claims for keys that it does not own, because the sender may have a newer
+// ring. If the sender's ring is older instead, its next full resend removes those claims.
 type registry struct {
 	config   Config
 	chart    *chart
 	rolls    map[key]*roll
 	nodes    map[string]*source
-	charts   []*chart  // the one by which all nodes had sent their claims, nil at first, and those since
-	index    uint64    // of the first ring with the owners of now
-	moved    time.Time // when the owners changed last
-	stable   bool      // all nodes have sent their claims, or had time enough
+	charts   []*chart  // the last settled view (nil at first) and all later views
+	index    uint64    // index of the first ring with the current owners
+	moved    time.Time // when the owners last changed
+	stable   bool      // all nodes have sent their claims, or Config.Settle has elapsed
 	dirty    map[key]*roll
-	losses   []loss // oldest first: all wait equally long
+	losses   []loss // oldest first, which is also expiry order
 	over     map[key]*roll
-	looked   time.Time     // at over
-	recent   map[key]*roll // sent lately, with repeats to come
-	reminded time.Time     // when repeats were looked at
+	looked   time.Time     // when overLimit was last processed
+	recent   map[key]*roll // recently changed rolls whose checksum is still being repeated
+	reminded time.Time     // when recent was last processed
 }
 
-// roll has the sessions under one key.
+// A roll holds the sessions under one key.
 type roll struct {
-	members map[string]*presence // by session
-	figures                      // of members
-	// was has the sessions that changed since the last flush, and whether they were
-	// members then.
+	members map[string]*presence // keyed by session
+	figures                      // checksum of members
+	// was holds the previous state of the sessions that have changed since the last flush.
 	was      map[string]formerly
 	watchers map[string]*watcher
 	ready    bool // this node owns the key, and all nodes have sent their claims
-	// The figures are sent again, in growing intervals: the last change may be lost,
-	// and no other come.
+	// The checksum is repeated with exponential backoff, because the last update may be
+	// lost and no later update may reveal that.
 	repeats  int
 	repeatAt time.Time
 }
@@ -49,43 +49,43 @@ type formerly struct {
 	person
 }
 
-// watcher is a node that watches a roll.
+// A watcher is a node that watches a roll.
 type watcher struct {
-	has     figures // that it reported, while it waits for all members
-	current bool    // it got all members, and each change since
+	has     figures // checksum that it reported with its watch
+	current bool    // it has been sent the full list and all later changes
 }
 
-// presence is one session's.
+// A member is one session in a roll.
 type presence struct {
 	person
 	claims []claim
 }
 
-// claim is a node's report that it has the session.
+// A claim is a node's report that it has a connection for the session.
 type claim struct {
 	node  string
-	since int64     // unix milliseconds
-	lost  time.Time // zero: it is there
+	since int64     // Unix milliseconds
+	lost  time.Time // when the claim was lost, or zero
 }
 
-// loss is a claim to be forgotten, unless it is made again before.
+// A loss is a lost claim that expires unless it is renewed within the grace period.
 type loss struct {
 	entry
 	node string
 	at   time.Time
 }
 
-// source is a node that claims something.
+// A source holds the claims and watches received from one node.
 type source struct {
 	incarnation uint64
-	figures                     // of held and watched
-	held        map[entry]int64 // since when
+	figures                     // checksum of held and watched
+	held        map[entry]int64 // start time of each claim
 	watched     map[key]struct{}
-	index       uint64    // of the ring that it goes by
-	heard       time.Time // the last message
-	whole       bool      // nothing of it is missing
-	asked       time.Time // for everything
-	// While it sends everything: the claims so far.
+	index       uint64    // index of the ring that the node uses
+	heard       time.Time // when its last message arrived
+	whole       bool      // its last checksum matched
+	asked       time.Time // when a full resend was last requested
+	// During a full resend, these sets hold the claims and watches received so far.
 	told     map[entry]struct{}
 	toldKeys map[key]struct{}
 }
@@ -95,7 +95,7 @@ func newRegistry(c Config, ch *chart, now time.Time) *registry {
 		dirty: map[key]*roll{}, over: map[key]*roll{}, recent: map[key]*roll{}}
 }
 
-// roll finds or makes the roll of a key.
+// ensureRoll returns the roll for a key, creating it if necessary.
 func (r *registry) roll(k key) *roll {
 	ro := r.rolls[k]
 	if ro == nil {
@@ -105,7 +105,8 @@ func (r *registry) roll(k key) *roll {
 	return ro
 }
 
-// always reports whether this node has owned k since all nodes had sent their claims.
+// hasOwnedSinceSettled reports whether this node has owned k continuously since the last
+// time that all nodes had sent their claims.
 func (r *registry) always(k key) bool {
 	for _, c := range r.charts {
 		if c == nil || c.owner(k) != c.self {
@@ -117,7 +118,8 @@ func (r *registry) always(k key) bool {
 
 func (r *registry) owns(k key) bool { return r.chart.owner(k) == r.chart.self }
 
-// take applies a node's claims. It reports whether the node has to send everything.
+// applyClaims applies a message from a node, and reports whether a full resend should be
+// requested.
 func (r *registry) take(now time.Time, m *clusterv1.Claims) (lacks bool) {
 	node := m.GetNode()
 	if r.chart.gone(node, m.GetIncarnation()) {
@@ -130,7 +132,7 @@ func (r *registry) take(now time.Time, m *clusterv1.Claims) (lacks bool) {
 		r.nodes[node] = s
 	case s.incarnation > m.GetIncarnation() && r.chart.view.Node(node).GetIncarnation() != m.GetIncarnation():
 		return false
-	case s.incarnation != m.GetIncarnation(): // it is lower if a new node has the id of a removed node
+	case s.incarnation != m.GetIncarnation(): // it can decrease if a new node reuses a removed node's ID
 		r.drop(now, node)
 		s = newSource(m.GetIncarnation())
 		r.nodes[node] = s
@@ -213,11 +215,12 @@ func (r *registry) watch(node string, s *source, w *clusterv1.Watch) {
 func (r *registry) unwatch(node string, k key) {
 	if ro := r.rolls[k]; ro != nil {
 		delete(ro.watchers, node)
-		r.dirty[k] = ro // it may be of no use any more
+		r.dirty[k] = ro // flush deletes the roll if it is now unused
 	}
 }
 
-// complete ends a full list of claims: those that are not in it are lost.
+// finishResend completes a full resend. Claims that it did not include are marked as lost,
+// and watches that it did not include are removed.
 func (r *registry) complete(now time.Time, node string, s *source) {
 	if s.told == nil {
 		return
@@ -239,7 +242,7 @@ func (r *registry) complete(now time.Time, node string, s *source) {
 	s.told, s.toldKeys = nil, nil
 }
 
-// note remembers what a session was before its first change since the flush.
+// markChanged saves a session's state before its first change since the last flush.
 func (r *registry) note(k key, ro *roll, session string) {
 	if _, noted := ro.was[session]; !noted {
 		p := ro.members[session]
@@ -252,8 +255,8 @@ func (r *registry) note(k key, ro *roll, session string) {
 	r.dirty[k] = ro
 }
 
-// here adds a claim, or makes a lost one good again. The newest report of a
-// user's public claims counts.
+// addClaim adds a claim or renews a lost one. The most recently reported public claims
+// replace earlier ones.
 func (r *registry) here(node string, e entry, id person, since int64) {
 	ro := r.roll(e.key)
 	r.note(e.key, ro, e.session)
@@ -272,8 +275,8 @@ func (r *registry) here(node string, e entry, id person, since int64) {
 	p.claims[i] = claim{node: node, since: since}
 }
 
-// left removes a claim, and with it those that only wait for a return: the session has
-// said goodbye.
+// removeClaim removes the claim of a session that has left deliberately. It also removes
+// the session's lost claims on other nodes.
 func (r *registry) left(node string, e entry) {
 	r.remove(e, func(c claim) bool { return c.node == node || !c.lost.IsZero() })
 }
@@ -294,7 +297,7 @@ func (r *registry) remove(e entry, which func(claim) bool) {
 	}
 }
 
-// lost lets a claim wait for its return.
+// markLost starts the grace period of a claim.
 func (r *registry) lost(now time.Time, node string, e entry) {
 	ro := r.rolls[e.key]
 	if ro == nil || ro.members[e.session] == nil {
@@ -309,7 +312,7 @@ func (r *registry) lost(now time.Time, node string, e entry) {
 	}
 }
 
-// drop makes everything of a node lost.
+// dropNode marks all claims of a node as lost and removes its watches.
 func (r *registry) drop(now time.Time, node string) {
 	s := r.nodes[node]
 	for e := range s.held {
@@ -321,7 +324,7 @@ func (r *registry) drop(now time.Time, node string) {
 	delete(r.nodes, node)
 }
 
-// follow takes another ring over.
+// setOwnership switches to a new view of the ring.
 func (r *registry) follow(now time.Time, ch *chart) {
 	same := ch.print == r.chart.print
 	r.chart = ch
@@ -341,18 +344,18 @@ func (r *registry) follow(now time.Time, ch *chart) {
 	for k, ro := range r.rolls {
 		if !r.owns(k) {
 			ro.ready = false
-			clear(ro.watchers) // they turn to the new owner
+			clear(ro.watchers) // the watchers switch to the new owner
 			r.dirty[k] = ro
 		}
 	}
 }
 
-// maxCharts bounds how many rings are remembered while they change faster than nodes
-// can send their claims. Overflow: all keys count as new here.
+// maxViews is the maximum number of ring views that are kept while the ring changes faster
+// than it settles. Beyond that, all keys are treated as newly owned.
 const maxCharts = 8
 
-// settled reports whether every live node has sent its claims by this ring, or had time
-// enough.
+// isSettled reports whether every live node has sent its claims for the current ring, or
+// Config.Settle has elapsed.
 func (r *registry) settled(now time.Time) bool {
 	if now.Sub(r.moved) >= r.config.Settle {
 		return true
@@ -365,8 +368,8 @@ func (r *registry) settled(now time.Time) bool {
 	return true
 }
 
-// tick handles what time brings: losses whose grace is over, silent nodes, and rolls
-// that are ready as all nodes had time to send their claims.
+// tick expires lost claims and unresponsive nodes, and marks rolls as ready once the ring
+// has settled.
 func (r *registry) tick(now time.Time) {
 	for _, node := range slices.Sorted(maps.Keys(r.nodes)) {
 		if node != r.chart.self && now.Sub(r.nodes[node].heard) > r.config.lease() {
@@ -385,7 +388,8 @@ func (r *registry) tick(now time.Time) {
 	}
 }
 
-// touch counts all nodes as heard now, and doubts what they have received.
+// renewLeases treats every node as if it had just sent a message. It also restarts the
+// checksum repeats, because watchers may have missed updates.
 func (r *registry) touch(now time.Time) {
 	for _, s := range r.nodes {
 		s.heard = now
@@ -397,7 +401,7 @@ func (r *registry) touch(now time.Time) {
 	}
 }
 
-// forget ends the claims that were lost for too long.
+// expireLost removes the lost claims whose grace period has ended.
 func (r *registry) forget(now time.Time) {
 	n := 0
 	for ; n < len(r.losses) && now.Sub(r.losses[n].at) >= r.config.Grace; n++ {
@@ -407,8 +411,8 @@ func (r *registry) forget(now time.Time) {
 	r.losses = slices.Delete(r.losses, 0, n)
 }
 
-// members are the first most ones of a key, by session, and how many there
-// are. ok is false while this node cannot know.
+// members returns up to most members of a key in session order, and the total count. ok is
+// false if this node does not own the key or has not settled yet.
 func (r *registry) members(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	if !r.always(k) {
 		return nil, 0, false

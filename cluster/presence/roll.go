@@ -9,14 +9,14 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// post gathers the messages to nodes.
+// An outbox collects the Roll messages to send to other nodes.
 type post struct {
 	out   []letter[*clusterv1.Roll]
-	open  map[string]int // place in out of the message that has room, by node
-	bytes map[string]int // in it
+	open  map[string]int // index in out of each node's current message
+	bytes map[string]int // size of each node's current message
 }
 
-// roll is the message to node that has room for size more bytes.
+// messageFor returns a message to node that has room for size more bytes.
 func (p *post) roll(node string, size int) *clusterv1.Roll {
 	i, found := p.open[node]
 	if !found || p.bytes[node]+size > maxPart {
@@ -28,8 +28,8 @@ func (p *post) roll(node string, size int) *clusterv1.Roll {
 	return p.out[i].message
 }
 
-// flush returns the messages to nodes that are due: changes to those that watch, and
-// the sessions that others must end.
+// flush returns the messages that are due. They contain updates for watchers and eviction
+// requests.
 func (r *registry) flush(now time.Time) []letter[*clusterv1.Roll] {
 	p := &post{open: map[string]int{}, bytes: map[string]int{}}
 	for _, k := range slices.SortedFunc(maps.Keys(r.dirty), key.compare) {
@@ -52,8 +52,8 @@ func (r *registry) flush(now time.Time) []letter[*clusterv1.Roll] {
 	return p.out
 }
 
-// changes returns the sessions that joined and left since the last flush, sorted. One
-// whose claims have changed has joined.
+// changes returns the sessions that have joined and left since the last flush, in sorted
+// order. A session whose public claims have changed is listed as joined.
 func (ro *roll) changes() (joined []*clusterv1.RollMember, left []string) {
 	for _, session := range slices.Sorted(maps.Keys(ro.was)) {
 		was, p := ro.was[session], ro.members[session]
@@ -67,7 +67,7 @@ func (ro *roll) changes() (joined []*clusterv1.RollMember, left []string) {
 	return joined, left
 }
 
-// tell sends each watcher the changes that it does not have.
+// updateWatchers sends each watcher the changes that it needs, or the full list.
 func (r *registry) tell(now time.Time, p *post, k key, ro *roll, joined []*clusterv1.RollMember, left []string) {
 	for _, node := range slices.Sorted(maps.Keys(ro.watchers)) {
 		w := ro.watchers[node]
@@ -75,7 +75,7 @@ func (r *registry) tell(now time.Time, p *post, k key, ro *roll, joined []*clust
 		case w.current && len(joined)+len(left) > 0:
 			p.changes(node, k, ro, false, false, joined, left)
 		case !w.current && w.has == ro.figures:
-			p.changes(node, k, ro, false, false, nil, nil) // with the figures only
+			p.changes(node, k, ro, false, false, nil, nil) // checksum only
 		case !w.current:
 			p.changes(node, k, ro, true, now.Sub(r.moved) < r.config.Grace, ro.all(), nil)
 		}
@@ -84,12 +84,12 @@ func (r *registry) tell(now time.Time, p *post, k key, ro *roll, joined []*clust
 	}
 }
 
-// maxRepeats is how often figures are sent again, each time after twice as long: over
-// 30 s. With a tenth of the messages lost, one change of a million stays unknown until
-// the next one.
+// maxRepeats is the number of times that a checksum is repeated. The interval doubles each
+// time, so the repeats span about 30s. If 10% of messages are lost, fewer than one change
+// in a million goes undetected until the next change.
 const maxRepeats = 6
 
-// remind sends the figures of recently changed rolls again.
+// repeatChecksums resends the checksums of recently changed rolls.
 func (r *registry) remind(now time.Time, p *post) {
 	if now.Sub(r.reminded) < tickEvery {
 		return
@@ -118,7 +118,7 @@ func (r *registry) remind(now time.Time, p *post) {
 	}
 }
 
-// all are the members, sorted.
+// sortedMembers returns all members in session order.
 func (ro *roll) all() []*clusterv1.RollMember {
 	all := make([]*clusterv1.RollMember, 0, len(ro.members))
 	for session, p := range ro.members {
@@ -128,7 +128,8 @@ func (ro *roll) all() []*clusterv1.RollMember {
 	return all
 }
 
-// changes adds one channel's news for a node, in as many parts as it takes.
+// addUpdate adds an update for one channel to the messages for node, splitting it if
+// necessary.
 func (p *post) changes(node string, k key, ro *roll, begin, fresh bool, joined []*clusterv1.RollMember, left []string) {
 	part, size := new(clusterv1.RollChannel), 0
 	add := func(more bool) {

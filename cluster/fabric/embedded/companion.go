@@ -11,23 +11,24 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// JetStream's majority begins to work once its server has had a route to another
-// (nats-server 2.15.2, raft.go, run). The last node of a cluster has none when it
-// starts after the others were removed or lost for good. So it gets a companion, a
-// server in the same process that keeps nothing, until there is a leader. A cluster
-// that begins counts two at least, so no node founds one alone by this.
+// A JetStream Raft group does not start until its server has had a route to another server
+// (see run in raft.go, nats-server 2.15.2). The last node of a cluster has no routes if it
+// restarts after all other nodes have been removed. It therefore runs a companion, a second
+// in-process server that stores nothing, until it has elected itself leader. A new cluster
+// always starts with at least two members, so a node cannot use this mechanism to form a
+// cluster alone.
 
-// companionLook is how often a lone server is looked for.
+// companionInterval is how often companionLoop checks whether a companion is needed.
 const companionLook = time.Second
 
-// companionLoop gives the embedded server a companion while it needs one.
+// companionLoop starts and stops the companion server as needed.
 func (e *Server) companionLoop(ctx context.Context) {
-	stuck := e.log.New(conditions.Kind{Began: "embedded NATS stands alone and cannot begin", Over: "embedded NATS stands alone, and works"})
+	stuck := e.log.New(conditions.Kind{Began: "embedded NATS server has no peers and cannot elect a JetStream leader", Over: "embedded NATS server is running without peers"})
 	var companion *server.Server
 	defer func() { stop(companion) }()
 	for range ticks.Each(ctx, companionLook) {
 		if companion == nil && (!e.running.Load() || e.server.NumRoutes() > 0) {
-			continue // it has others: nearly always
+			continue // the usual case: the server has peers
 		}
 		switch alone := e.isStuckAlone(); {
 		case alone && companion == nil:
@@ -41,8 +42,8 @@ func (e *Server) companionLoop(ctx context.Context) {
 	}
 }
 
-// isStuckAlone reports whether the server would be a majority by itself, and has never
-// had a leader.
+// isStuckAlone reports whether the server forms a quorum by itself but has never had a
+// leader.
 func (e *Server) isStuckAlone() bool {
 	const meta = "_meta_"
 	for _, groups := range *e.server.Raftz(&server.RaftzOptions{GroupFilter: meta}) {
@@ -53,7 +54,7 @@ func (e *Server) isStuckAlone() bool {
 	return false
 }
 
-// accompany starts a companion.
+// startCompanion starts a companion server with a route to e.
 func (e *Server) accompany() (*server.Server, error) {
 	own, err := serverOptions(e.cfg, nil)
 	if err != nil {
@@ -65,7 +66,7 @@ func (e *Server) accompany() (*server.Server, error) {
 	}
 	s, err := server.NewServer(&server.Options{
 		ServerName: own.ServerName + "-companion", NoSigs: true, NoLog: true,
-		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: closed{}, // it has routes only once it listens for clients
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: closed{}, // routes start only after the client listener
 		Cluster: server.ClusterOpts{Name: own.Cluster.Name, Host: "127.0.0.1", Port: server.RANDOM_PORT,
 			Username: own.Cluster.Username, Password: own.Cluster.Password},
 		Routes: []*url.URL{route},
@@ -77,13 +78,13 @@ func (e *Server) accompany() (*server.Server, error) {
 	return s, nil
 }
 
-// closed is the authentication of a server without clients.
+// denyAll is an authenticator that rejects every client.
 type closed struct{}
 
 // Check implements server.Authentication.
 func (closed) Check(server.ClientAuthentication) bool { return false }
 
-// stop shuts a server down and waits for it; nil is fine.
+// stop shuts down s and waits for it to exit. It does nothing if s is nil.
 func stop(s *server.Server) {
 	if s != nil {
 		s.Shutdown()

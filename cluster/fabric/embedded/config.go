@@ -7,53 +7,56 @@ import (
 	"time"
 )
 
-// Config configures the server inside the process.
+// Config configures the embedded NATS server.
 type Config struct {
-	// Listen is the TCP address for applications. Default 127.0.0.1:4222. Port
-	// 0 picks a free one (see Fabric.URL). Other than loopback needs
-	// Config.User or Config.Token: its clients speak to every tenant.
+	// Listen is the TCP address for backends. The default is 127.0.0.1:4222. Port 0 selects
+	// a free port, which Server.URL reports. A non-loopback address requires a user or a
+	// token, because NATS clients have access to every tenant.
 	Listen string
-	// Advertise is the host by which applications reach Listen, where that stands
-	// for all addresses of the machine: NATS clients learn of the other servers of a
-	// cluster by it. Empty: each address that the machine has.
+	// Advertise is the host at which backends can reach this server when Listen is a
+	// wildcard address. NATS clients use it to discover the servers of the cluster. If it
+	// is empty, all addresses of the machine are advertised.
 	Advertise string
-	// ServerName is the server's name in its cluster. Default Config.NodeID.
+	// ServerName is the server's name in the NATS cluster. The default is the node ID.
 	ServerName string
-	// JetStream turns on streams. Default true; needs StoreDir.
+	// JetStream enables JetStream, which requires StoreDir. The default is true.
 	JetStream bool
-	// StoreDir is the data directory. The server uses nats-standalone or
-	// nats-cluster in it, by mode, and refuses a store of the other mode.
+	// StoreDir is the data directory. Depending on its mode, the server uses the
+	// subdirectory nats-standalone or nats-cluster. It refuses to use a store that was
+	// written in the other mode.
 	StoreDir string
-	// AcceptFreshStore lets the server start with an empty store although the
-	// other mode's store in StoreDir holds streams, which are then not served.
-	// Needed once; the store remembers it.
+	// AcceptFreshStore allows the server to start with an empty store even though the other
+	// mode's store contains streams. Those streams are not served. The setting is needed
+	// only once, because the store records it.
 	AcceptFreshStore bool
-	// MaxMemoryBytes and MaxStoreBytes bound the streams in memory and on
-	// disk. Defaults 256 MiB and 10 GiB. 0 leaves it to NATS: three quarters of
-	// the machine's memory and of the free disk.
+	// MaxMemoryBytes and MaxStoreBytes limit the total size of streams in memory and on
+	// disk. The defaults are 256 MiB and 10 GiB. 0 selects the NATS default, which is 75%
+	// of the machine's memory or free disk space.
 	MaxMemoryBytes, MaxStoreBytes int64
-	// SyncInterval is how long what streams have acknowledged may be on no disk yet.
-	// Default 2 min; 0: none of it.
+	// SyncInterval is the longest time that acknowledged messages may remain unsynced to
+	// disk. The default is 2 minutes. 0 syncs every write before it is acknowledged.
 	SyncInterval time.Duration
-	// Held keeps the server of a cluster from starting until Fabric.Admit: for a
-	// node that may not be one of the cluster's. Default false.
+	// Held delays the start of a clustered server until Admit is called. It is used for a
+	// node that may not be a member of the hawser cluster yet. The default is false.
 	Held bool
-	// Cluster joins embedded servers. Zero is one node alone, for which it
-	// must be zero: a lone clustered server elects no leader and has no streams.
+	// Cluster connects this server to other embedded servers. It must be the zero value for
+	// a single node, because a clustered server without peers cannot elect a JetStream
+	// leader.
 	Cluster Cluster
 }
 
 // Cluster configures the routes between embedded servers.
 type Cluster struct {
-	Name   string // of the cluster; empty: standalone
-	Listen string // address for routes, host:port
-	// Advertise is where servers that hear of this one by others reach it,
-	// host:port. Empty: the address that its own routes come from, and Listen's port.
+	Name   string // name of the NATS cluster; empty means standalone
+	Listen string // host:port for incoming routes
+	// Advertise is the host:port that other servers use when they discover this server
+	// through a third one. If it is empty, they use the source address of this server's
+	// routes and the port of Listen.
 	Advertise string
-	Routes    []string // URLs of the peers' route addresses, such as nats://10.0.0.2:6222
+	Routes    []string // route URLs of the peers, such as nats://10.0.0.2:6222
 }
 
-// SplitListen is net.SplitHostPort with a numeric port.
+// SplitListen is like net.SplitHostPort, but returns the port as a number.
 func SplitListen(address string) (host string, port int, err error) {
 	host, service, err := net.SplitHostPort(address)
 	if err != nil {
@@ -61,7 +64,7 @@ func SplitListen(address string) (host string, port int, err error) {
 	}
 	n, err := strconv.ParseUint(service, 10, 16)
 	if err != nil {
-		return "", 0, fmt.Errorf("port %q: want 0 to 65535", service)
+		return "", 0, fmt.Errorf("invalid port %q: must be between 0 and 65535", service)
 	}
 	return host, int(n), nil
 }

@@ -15,28 +15,28 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A nats-server that cannot write turns JetStream off until it is reloaded, or keeps a
-// stream that takes nothing until a restart (nats-server 2.15.2). So the embedded one
-// has its streams closed while the disk still has a reserve, and opened once there is
-// more. To the other servers of a cluster that is a server that was away.
+// When nats-server 2.15.2 cannot write to disk, it either disables JetStream until it is
+// reloaded or leaves a stream unwritable until it is restarted. To avoid this, JetStream is
+// stopped while the disk still has a reserve, and restarted when more space is available.
+// The other servers in the cluster treat this like a temporary outage of the server.
 
-// Space is what a file system has, in bytes.
+// Space describes the capacity of a file system, in bytes.
 type Space struct {
-	Free   uint64 // for programs without special rights
+	Free   uint64 // available to unprivileged processes
 	Total  uint64
-	Device uint64 // of the file system
+	Device uint64 // device number of the file system
 }
 
 const (
-	// reserveMost stays free for what is written on a full disk: the cluster's log,
-	// and streams that are closed or opened. Of a small disk it is one part in
+	// maxReserve is the disk space that is kept free for the Raft log and for stopping and
+	// starting streams. On a small disk, the reserve is the total size divided by
 	// reservePart.
 	reserveMost = 64 << 20 // bytes
 	reservePart = 20
 )
 
-// Full reports whether no more than the reserve is left. A disk that was full needs
-// twice as much, as it would else be full again at once.
+// Full reports whether the free space is below the reserve. If the disk was already full,
+// twice the reserve is required, which prevents flapping.
 func (s Space) Full(was bool) bool {
 	reserve := min(reserveMost, s.Total/reservePart)
 	if was {
@@ -46,44 +46,45 @@ func (s Space) Full(was bool) bool {
 }
 
 const (
-	// diskEvery is the time between two looks. A disk that takes 250 MB/s does not
-	// use up the reserve in it.
+	// diskEvery is the interval between checks of the free space. Writing at 250 MB/s does
+	// not exhaust the reserve within one interval.
 	diskEvery = 200 * time.Millisecond
-	// reopenAfter is how long JetStream has to be off before it is started: its last
-	// parts end after it says that it is off.
+	// reopenAfter is how long JetStream must be stopped before it is restarted. Parts of it
+	// keep running briefly after it reports that it has stopped.
 	reopenAfter = time.Second
-	reopenMost  = time.Minute // between two tries
+	reopenMost  = time.Minute // maximum backoff between restart attempts
 )
 
-// disk is what the embedded server knows of the disk under its streams.
+// disk holds the state of the disk that stores the streams.
 type disk struct {
-	full   atomic.Bool // the streams are closed for it
-	halts  atomic.Bool // full, or not all streams have been seen since
-	struck atomic.Bool // the server could not write, as there was no space
-	out    atomic.Bool // the other servers took this one out, and its streams are closed for that
+	full   atomic.Bool // JetStream is stopped because the disk is full
+	halts  atomic.Bool // the disk is full, or some streams are unchecked since it was
+	struck atomic.Bool // the server has logged an ENOSPC error
+	out    atomic.Bool // JetStream is stopped because the server was removed from the cluster
 
 	// Owned by diskLoop.
-	looked time.Time               // when the streams were last looked at for a full disk
-	config *server.JetStreamConfig // as the server began with it
-	off    time.Time               // since when JetStream is off; zero: it is on
-	pause  time.Duration           // before the next try to start it
+	looked time.Time               // when the streams were last checked during a full disk
+	config *server.JetStreamConfig // JetStream configuration at startup
+	off    time.Time               // when JetStream stopped; zero while it is running
+	pause  time.Duration           // backoff before the next restart attempt
 	stuck  *conditions.Condition
 }
 
-// StreamReader is what reads the server's streams in the node.
+// StreamReader is the component of the node that uses the server's streams.
 type StreamReader interface {
-	// Doubt has each stream looked at before it is used again.
+	// Invalidate forces a check of every stream before its next use.
 	Doubt()
-	// Verified reports whether each stream has been seen since it was doubted.
+	// Verified reports whether every stream has been checked successfully since it was last
+	// invalidated.
 	Verified() bool
-	// Wake has each stream looked at now.
+	// Wake schedules an immediate check of every stream.
 	Wake()
 }
 
-// diskLoop closes the streams of the embedded server while their disk is full, and
-// opens them again, until ctx ends.
+// diskLoop stops JetStream while the disk is full and restarts it afterwards. It runs until
+// ctx is canceled.
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
-	e.disk.stuck = e.log.New(conditions.Kind{Began: "embedded NATS cannot open its streams", Over: "embedded NATS has opened its streams"})
+	e.disk.stuck = e.log.New(conditions.Kind{Began: "embedded NATS server cannot restart JetStream", Over: "embedded NATS server restarted JetStream"})
 	for now := range ticks.Each(ctx, diskEvery) {
 		e.lookAtDisk(now, reader)
 	}
@@ -95,22 +96,21 @@ func (e *Server) lookAtDisk(now time.Time, reader StreamReader) {
 	}
 	space, err := SpaceOf(e.store.dir)
 	if err != nil {
-		return // NATS finds out by itself
+		return // NATS still detects a full disk when a write fails
 	}
 	if e.guardDisk(now, space) {
 		reader.Doubt()
 	}
 	if e.disk.full.Load() && now.Sub(e.disk.looked) >= streams.BrokenCheck {
 		e.disk.looked = now
-		reader.Wake() // the other servers may have closed theirs as well
+		reader.Wake() // other servers may have stopped JetStream too
 	}
 	if !e.disk.full.Load() && reader.Verified() {
 		e.disk.halts.Store(false)
 	}
 }
 
-// guardDisk closes or opens the streams if it is time to, and reports whether it
-// did.
+// guardDisk stops or restarts JetStream if necessary, and reports whether it did.
 func (e *Server) guardDisk(now time.Time, space Space) bool {
 	d := &e.disk
 	full := space.Full(d.full.Load())
@@ -124,18 +124,18 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		}
 		d.full.Store(true)
 		d.halts.Store(true)
-		_ = e.server.ShutdownJetStream() // returns no error
+		_ = e.server.ShutdownJetStream() // never fails
 	}
 	if full || d.struck.Swap(false) {
 		d.full.Store(true)
 		d.halts.Store(true)
 	}
-	if closed := d.off.IsZero(); closed || e.server.JetStreamConfig() != nil { // it is about to be off
+	if closed := d.off.IsZero(); closed || e.server.JetStreamConfig() != nil { // JetStream is still shutting down
 		d.off = now
 		return closed
 	}
 	if d.out.Swap(false) {
-		d.pause = reopenMost // by then its node has stopped, or is a member again
+		d.pause = reopenMost // long enough for the node to stop or rejoin
 	}
 	if full || d.config == nil || now.Sub(d.off) < max(d.pause, reopenAfter) {
 		return false
@@ -143,7 +143,7 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	return e.reopen()
 }
 
-// reopen starts JetStream with the configuration that the server began with.
+// reopen restarts JetStream with its original configuration.
 func (e *Server) reopen() bool {
 	d := &e.disk
 	config := *d.config
@@ -151,7 +151,7 @@ func (e *Server) reopen() bool {
 	err := e.server.EnableJetStream(&config)
 	d.stuck.Report(err)
 	if err != nil {
-		_ = e.server.ShutdownJetStream() // it may be half there
+		_ = e.server.ShutdownJetStream() // it may have started partially
 		d.off, d.pause = time.Now(), min(2*max(d.pause, reopenAfter), reopenMost)
 		return false
 	}
@@ -160,19 +160,19 @@ func (e *Server) reopen() bool {
 	return true
 }
 
-// ErrDiskFull is why a channel with history does not work.
-var ErrDiskFull = status.Unavailable("the disk is full: channels with history wait until there is space")
+// ErrDiskFull is returned for channels with history while the disk is full.
+var ErrDiskFull = status.Unavailable("the disk is full; channels with history are unavailable until space is freed")
 
-// IsHalted reports whether the streams are closed for a full disk, or were until
-// just now.
+// IsHalted reports whether JetStream is stopped because the disk is full, or has not yet
+// recovered from that.
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halts.Load() }
 
-// removedLine is what nats-server 2.15.2 logs before it turns JetStream off because the
-// other servers removed it (processRemovePeer).
+// removedLine is the message that nats-server 2.15.2 logs before it disables JetStream
+// because it has been removed from the cluster (see processRemovePeer).
 const removedLine = "JetStream being DISABLED, our server was removed from the cluster"
 
-// diskLog is a serverLog that notes why the server closes its streams: it could not
-// write for lack of space, or was taken out of the cluster.
+// diskLog wraps a serverLog and detects why the server disables JetStream, which is either
+// a full disk or its removal from the cluster.
 type diskLog struct {
 	*serverLog
 	disk *disk
@@ -193,7 +193,7 @@ func (l diskLog) Warnf(format string, v ...any) {
 	l.serverLog.Warnf(format, v...)
 }
 
-// findFull notes an error of a disk without space among the values of a line.
+// detectFullDisk records whether the arguments of a log line include an ENOSPC error.
 func (l diskLog) findFull(values []any) {
 	for _, value := range values {
 		if err, ok := value.(error); ok && errors.Is(err, syscall.ENOSPC) {

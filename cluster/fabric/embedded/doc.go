@@ -1,32 +1,35 @@
-// Package embedded runs a nats-server inside a node, and keeps it in the cluster
-// that it belongs to.
+// Package embedded runs a nats-server inside a hawser node and manages its membership in
+// the NATS cluster.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Server: the nats-server of this node. Held: it does not run, as the cluster
-//     has not let the node in.
-//   - Servers: the embedded servers of one NATS cluster, as this node hears them.
-//   - Group: those of them that count in JetStream's majority, up or not.
-//   - Store: the directory of the streams, for one mode and one process.
+//   - [Server] is this node's nats-server. A held server does not start until the hawser
+//     cluster has admitted the node.
+//   - [Servers] tracks the heartbeats of the embedded servers in the NATS cluster.
+//   - A [Group] lists the servers that count towards the JetStream quorum, whether they are
+//     up or not.
+//   - The store is the directory that holds the JetStream data. It belongs to one process
+//     and one mode, either standalone or clustered.
 //
-// # Servers that count
+// # Cluster membership
 //
-// JetStream counts every server that it has ever seen in its majorities, and a
-// route is all that a server needs to be seen. So the server of a node that its
-// cluster has not let in is held until Admit, and that of a node that the ring has
-// forgotten is taken out by Expel, which only the node that leads may call.
+// JetStream counts every server that has ever connected by a route towards its quorum. A
+// new node's server is therefore held until Admit is called. When a node is removed from
+// the placement ring, the leader node calls RemoveServer to remove its server from
+// JetStream.
 //
 // # Goroutines
 //
-// Watch starts them, and its WaitGroup joins them:
+// Watch starts these goroutines and adds them to the caller's WaitGroup:
 //
-//   - diskLoop closes the streams while their disk is full.
-//   - companionLoop (in a cluster) lets a server without others begin.
+//   - diskLoop stops JetStream while the disk is full.
+//   - companionLoop lets the last server of a cluster elect itself leader. It runs only in
+//     clustered mode.
 //
-// nats-server runs goroutines of its own, which end with Close.
+// nats-server also runs goroutines, which Close stops.
 //
-// # What it refuses to do
+// # Store safety
 //
-// It does not start on a store of the other mode, nor on one that another process
-// uses: either loses streams.
+// The server refuses to start if its store was written in the other mode or is in use by
+// another process. Either would cause streams to be lost.
 package embedded

@@ -15,35 +15,36 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// StayError says why the server of a node that is to go stays for now.
+// StayError explains why a server cannot be removed from the JetStream cluster yet.
 type StayError struct {
 	Reason string
-	// Loses is true when publications would be lost that no other server has. It
-	// stays until they are given up, or another one has them.
+	// Loses is true if removing the server would lose publications that no other running
+	// server has. The removal is blocked until another server has them or the operator
+	// abandons them.
 	Loses bool
-	// Soon is true while it is on its way out, or the others elect a leader.
+	// Soon is true if the removal is in progress or is waiting for a leader election.
 	Soon bool
 }
 
-// Error implements error.
+// Error implements the error interface.
 func (e *StayError) Error() string { return e.Reason }
 
-// Expulsion says how to take a server out.
+// Expulsion holds the options for removing a server from the JetStream cluster.
 type Expulsion struct {
-	// Abandon gives up what only this server has.
+	// Abandon allows the loss of data that only this server has.
 	Abandon bool
-	// DryRun only says whether it could go.
+	// DryRun only checks whether the server can be removed.
 	DryRun bool
-	// Prepare has it give its streams away, and leaves it in the majority: for one
-	// that is still a member.
+	// Prepare moves the server's replicas away but leaves it in the JetStream cluster. It
+	// is used while the node is still a member of the hawser cluster.
 	Prepare bool
-	// Peer is its id in NATS, for a server whose node is not known.
+	// Peer is the server's NATS peer ID. It is needed if the node ID is unknown.
 	Peer string
 }
 
-// Expel takes the server of a node that is no member any more out of JetStream's
-// majority and out of each stream: see fabric.Fabric.Expel. user is a connection
-// of the account that has the streams.
+// Expel removes a former node's server from the JetStream cluster and from every stream.
+// user is a connection in the account that owns the streams. See the method of the same
+// name on fabric.Fabric for details.
 func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Expulsion) error {
 	group, peer := e.Group([]string{node}), cmp.Or(how.Peer, PeerID(node))
 	if group == nil {
@@ -58,7 +59,7 @@ func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Ex
 	x := &expulsion{Expulsion: how, node: node, peer: peer, up: target.Up, group: group, server: e, user: user}
 	var err error
 	if x.system, err = e.system(); err != nil {
-		return fmt.Errorf("fabric: sign in at the embedded NATS: %w", err)
+		return fmt.Errorf("fabric: cannot connect to the embedded NATS server: %w", err)
 	}
 	defer x.system.Close()
 	ctx, cancel := context.WithTimeout(ctx, 3*expelTimeout)
@@ -69,7 +70,7 @@ func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Ex
 	return x.run(ctx)
 }
 
-// expulsion is one try to take a server out.
+// A removal is one attempt to remove a server.
 type expulsion struct {
 	Expulsion
 	node   string
@@ -77,11 +78,11 @@ type expulsion struct {
 	up     bool
 	group  *Group
 	server *Server
-	user   *nats.Conn // of the account that has the streams
-	system *nats.Conn // of the system account
+	user   *nats.Conn // connection in the account that owns the streams
+	system *nats.Conn // connection in the system account
 }
 
-// Subjects of nats-server 2.15.2, jetstream_api.go.
+// JetStream API subjects, from jetstream_api.go in nats-server 2.15.2.
 const (
 	apiServerRemove   = "$JS.API.SERVER.REMOVE"
 	apiServerEvacuate = "$JS.API.SERVER.EVACUATE"
@@ -90,15 +91,15 @@ const (
 	apiStreamList     = "$JS.API.STREAM.LIST"
 )
 
-// Codes of the JetStream API for what has been done already.
+// apiNotMember is the JetStream API error code for a server that has already been removed.
 const apiNotMember = 10044 // server is not a member of the cluster
 
-// rescuePause is between two calls for an election, each of which begins it
-// anew. One takes up to 0.8 s.
+// rescuePause is the minimum interval between forced elections, because each request
+// restarts the election. An election takes up to 0.8s.
 const rescuePause = 3 * time.Second
 
-// expelTimeout bounds one request. A list of streams takes 4 s when one of them
-// does not answer.
+// removalTimeout is the timeout for one JetStream API request. Listing the streams takes 4s
+// if one of them is not responding.
 const expelTimeout = 6 * time.Second
 
 func (x *expulsion) run(ctx context.Context) error {
@@ -122,28 +123,28 @@ func (x *expulsion) run(ctx context.Context) error {
 		if err := x.ask(ctx, apiServerEvacuate, map[string]string{"peer": x.node, "peer_id": x.peer}); err != nil {
 			return err
 		}
-		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server of %s gives its streams away: %s", x.node, strings.Join(held, ", "))}
+		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server on %s is moving its replicas of these streams to other servers: %s", x.node, strings.Join(held, ", "))}
 	}
 	if x.Prepare {
 		return nil
 	}
-	if x.group.Leader == x.node { // it would not notice that it is out
+	if x.group.Leader == x.node { // a leader would not notice its own removal
 		if err := x.ask(ctx, apiMetaStepDown, nil); err != nil {
 			return err
 		}
-		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server of %s leads, and hands over", x.node)}
+		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node)}
 	}
 	return x.ask(ctx, apiServerRemove, map[string]string{"peer": x.node, "peer_id": x.peer})
 }
 
-// judge says why the server must stay.
+// checkSafe returns an error if removing the server would break the quorum or lose data.
 func (x *expulsion) judge(streams []listedStream) error {
 	left := len(x.group.Servers) - 1
 	if x.up && x.group.Up()-1 < left/2+1 {
-		return &StayError{Reason: fmt.Sprintf("the NATS server of %s is needed: only %d of the %d others are up, which is no majority: start them, or remove those that are gone for good first",
+		return &StayError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start them, or first remove any that are permanently lost",
 			x.node, x.group.Up()-1, left)}
 	}
-	if x.Abandon || x.up { // one that is up gives its copies away first
+	if x.Abandon || x.up { // a running server moves its replicas away first
 		return nil
 	}
 	var lost []string
@@ -155,22 +156,22 @@ func (x *expulsion) judge(streams []listedStream) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return &StayError{Loses: true, Reason: fmt.Sprintf("the NATS server of %s has publications that no server which is up has, of %s: start %[1]s, or those with another copy",
+	return &StayError{Loses: true, Reason: fmt.Sprintf("the NATS server on %s has publications that no running server has, in these streams: %s; start %[1]s or another server with a replica",
 		x.node, strings.Join(lost, ", "))}
 }
 
-// rescue has the servers that are up elect a leader with half of all servers,
-// which is one too few. That is safe when all of them take part: whatever was
-// agreed on by a majority, one of them has it. It helps as one of the others is
-// about to go.
+// forceElection makes the running servers elect a leader with only half of all servers,
+// which is one short of a quorum. This is safe if all of them take part, because every
+// majority overlaps with any half. Removing one of the offline servers then restores a
+// normal quorum.
 func (x *expulsion) rescue(ctx context.Context) error {
 	all, up := len(x.group.Servers), x.group.Up()
 	if up >= x.group.Quorum {
-		return &StayError{Soon: true, Reason: "the NATS servers have no leader yet, and elect one"}
+		return &StayError{Soon: true, Reason: "the NATS servers are electing a leader"}
 	}
 	enough := all - all/2
 	if up < enough && !x.Abandon {
-		return &StayError{Loses: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and those that are not may have publications that no other has: start some of them", up, all)}
+		return &StayError{Loses: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the others may have publications that exist nowhere else; start more servers", up, all)}
 	}
 	if x.DryRun || x.Prepare {
 		return nil
@@ -178,20 +179,20 @@ func (x *expulsion) rescue(ctx context.Context) error {
 	if now := time.Now(); now.Sub(x.server.rescued) > rescuePause {
 		x.server.rescued = now
 		request, err := json.Marshal(map[string]int{"quorum_needed": min(up, enough)})
-		if err == nil { // each server answers for itself, and most already follow the first
+		if err == nil { // every server replies separately, so do not wait for a response
 			err = x.system.Publish(apiMetaRescue, request)
 		}
 		if err == nil {
 			err = x.system.FlushWithContext(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("fabric: have the NATS servers elect a leader: %w", err)
+			return fmt.Errorf("fabric: cannot force a NATS leader election: %w", err)
 		}
 	}
-	return &StayError{Soon: true, Reason: fmt.Sprintf("%d of %d NATS servers elect a leader without the others", up, all)}
+	return &StayError{Soon: true, Reason: fmt.Sprintf("%d of %d NATS servers are electing a leader without the offline servers", up, all)}
 }
 
-// ask sends a request to JetStream's leader.
+// requestLeader sends a request to the JetStream leader.
 func (x *expulsion) ask(ctx context.Context, subject string, body map[string]string) error {
 	var answer struct {
 		Error *apiFailure `json:"error"`
@@ -200,7 +201,7 @@ func (x *expulsion) ask(ctx context.Context, subject string, body map[string]str
 		return err
 	}
 	if answer.Error != nil && answer.Error.Code != apiNotMember {
-		return fmt.Errorf("fabric: %s of %s: %s", subject, x.node, answer.Error.Description)
+		return fmt.Errorf("fabric: request %s for %s failed: %s", subject, x.node, answer.Error.Description)
 	}
 	return nil
 }
@@ -210,7 +211,7 @@ type apiFailure struct {
 	Description string `json:"description"`
 }
 
-// askJetStream sends body and decodes the answer into into.
+// requestJetStream sends body as JSON and decodes the response into into.
 func askJetStream(ctx context.Context, connection *nats.Conn, subject string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, expelTimeout)
 	defer cancel()
@@ -228,7 +229,7 @@ func askJetStream(ctx context.Context, connection *nats.Conn, subject string, bo
 	return nil
 }
 
-// listedStream is a stream as JetStream's leader lists it.
+// listedStream is an entry in the JetStream leader's list of streams.
 type listedStream struct {
 	Config struct {
 		Name string `json:"name"`
@@ -241,7 +242,8 @@ type listedStream struct {
 	} `json:"cluster"`
 }
 
-// streams are all of the account, those of applications too.
+// listStreams returns all streams in the account, including streams that belong to
+// backends.
 func (x *expulsion) streams(ctx context.Context) (all []listedStream, err error) {
 	for {
 		var page struct {
@@ -254,12 +256,12 @@ func (x *expulsion) streams(ctx context.Context) (all []listedStream, err error)
 			return nil, err
 		}
 		if page.Error != nil {
-			return nil, fmt.Errorf("fabric: list the streams: %s", page.Error.Description)
+			return nil, fmt.Errorf("fabric: cannot list streams: %s", page.Error.Description)
 		}
 		all = append(all, page.Streams...)
-		for _, name := range page.Missing { // of those with all copies down it knows more
+		for _, name := range page.Missing { // streams whose replicas are all down are still listed
 			if !slices.ContainsFunc(all, func(s listedStream) bool { return s.Config.Name == name }) {
-				return nil, errors.New("fabric: stream " + name + " does not answer: see whether it has a leader")
+				return nil, errors.New("fabric: stream " + name + " is not responding; check that it has a leader")
 			}
 		}
 		if len(page.Streams) == 0 || len(all) >= page.Total {
@@ -268,7 +270,7 @@ func (x *expulsion) streams(ctx context.Context) (all []listedStream, err error)
 	}
 }
 
-// copies are the peer ids of the servers that have one.
+// replicaPeers returns the peer IDs of the servers that have a replica of the stream.
 func (s listedStream) copies() (peers []string) {
 	if s.Cluster.Leader != "" {
 		peers = append(peers, PeerID(s.Cluster.Leader))
@@ -281,16 +283,16 @@ func (s listedStream) copies() (peers []string) {
 	return peers
 }
 
-// survives reports whether all that was acknowledged is still there without a
-// server that is down.
+// survives reports whether all acknowledged messages would remain if the offline server
+// peer were removed.
 func (s listedStream) survives(peer string, group *Group) bool {
 	up := func(peer string) bool { server := group.find(peer); return server != nil && server.Up }
 	if s.Cluster.Leader != "" && up(PeerID(s.Cluster.Leader)) {
-		return true // a leader has it all
+		return true // the leader has every message
 	}
-	// What a majority of the copies had, each half of them has. Copies on servers
-	// that have not run since the leader started are not listed: with none at all,
-	// this server's may be the one.
+	// Acknowledged messages are on a majority of the replicas, so any half of the replicas
+	// includes them. Replicas on servers that have been down since the leader started are
+	// not listed. If none are listed, this server may have the only one.
 	copies := s.copies()
 	whole := 0
 	for _, p := range copies {

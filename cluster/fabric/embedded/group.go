@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// Group is the servers inside the nodes of one NATS cluster: those that count
-// for JetStream's majority, whether they are up or not.
+// Group lists the embedded servers that count towards the JetStream quorum, whether they
+// are up or not.
 type Group struct {
-	Leader  string        // node whose server leads; "" none is known
-	Quorum  int           // how many must be up
-	Servers []GroupServer // this node's among them, sorted by name
+	Leader  string        // node whose server is the leader, or "" if unknown
+	Quorum  int           // number of servers that must be up
+	Servers []GroupServer // sorted by node ID; includes this node
 }
 
-// GroupServer is one of a Group.
+// GroupServer is a member of a Group.
 type GroupServer struct {
-	Node string // "" when not known: it has not run since this server started
-	Peer string // its id in NATS
+	Node string // empty if it has been down since this server started
+	Peer string // NATS peer ID
 	Up   bool
-	Ours bool // it was heard lately, as that of a hawser of this cluster or of none
+	Ours bool // sent a recent heartbeat that names no other hawser cluster
 }
 
-// Up counts the servers that are up.
+// Up returns the number of servers that are up.
 func (g *Group) Up() (n int) {
 	for _, s := range g.Servers {
 		if s.Up {
@@ -34,10 +34,10 @@ func (g *Group) Up() (n int) {
 	return n
 }
 
-// Spare is how many servers may fail.
+// Spare returns the number of servers that can fail before the quorum is lost.
 func (g *Group) Spare() int { return max(0, g.Up()-g.Quorum) }
 
-// find returns the server with a peer id, or nil.
+// find returns the server with the given peer ID, or nil.
 func (g *Group) find(peer string) *GroupServer {
 	i := slices.IndexFunc(g.Servers, func(s GroupServer) bool { return s.Peer == peer })
 	if i < 0 {
@@ -46,9 +46,11 @@ func (g *Group) find(peer string) *GroupServer {
 	return &g.Servers[i]
 }
 
-// Group returns what the server knows of the others; it sends no request. nodes are
-// those that may be among them: NATS knows servers that are down by a hash of their
-// name. Nil: there are none, as NATS is outside, stands alone or has not started.
+// Group returns the members of the JetStream cluster as seen by this server. It sends no
+// request. It returns nil if NATS is external, standalone or not started yet.
+//
+// nodes lists the node IDs that may be members. They are needed because NATS identifies an
+// offline server only by a hash of its name.
 func (e *Server) Group(nodes []string) *Group {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return nil
@@ -71,7 +73,7 @@ func (e *Server) Group(nodes []string) *Group {
 		up := !r.Offline
 		heard, known := e.servers.isUp(node, now)
 		if known {
-			up = heard // within seconds; NATS takes minutes to miss one
+			up = heard // heartbeats show a failure in seconds; NATS takes minutes
 		}
 		g.Servers = append(g.Servers, GroupServer{Node: node, Peer: r.Peer, Up: up, Ours: e.servers.isOurs(node)})
 	}
@@ -84,8 +86,8 @@ func (e *Server) Group(nodes []string) *Group {
 	return g
 }
 
-// Count returns how many servers the group has; 0 when NATS is external, or the group
-// is not known yet.
+// Count returns the number of servers in the JetStream cluster. It returns 0 if NATS is
+// external or standalone, or if there is no leader.
 func (e *Server) Count() int {
 	if g := e.Group(nil); g != nil && g.Leader != "" {
 		return len(g.Servers)
@@ -93,8 +95,8 @@ func (e *Server) Count() int {
 	return 0
 }
 
-// PeerID is the id of a server in JetStream's groups: nats-server's getHash of
-// its name (2.15.2, events.go).
+// PeerID returns the ID of the named server in JetStream's Raft groups. It replicates
+// getHash in events.go of nats-server 2.15.2.
 func PeerID(server string) string {
 	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 	sum := sha256.Sum256([]byte(server))

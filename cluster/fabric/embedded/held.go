@@ -10,15 +10,14 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// NATS counts every server that it has ever seen in its majorities, and a route
-// is all that a server needs to be seen. So the server of a node that its
-// cluster has not let in does not run.
+// JetStream counts every server that has ever connected by a route towards its quorum. The
+// embedded server is therefore not started until the hawser cluster has admitted the node.
 
-// ErrHeld is the error of all that a held server is asked for.
-var ErrHeld = errors.New("embedded NATS: waits until the cluster lets this node in")
+// ErrHeld is returned for any attempt to use a held server.
+var ErrHeld = errors.New("embedded NATS: waiting for the cluster to admit this node")
 
-// hold takes the address for clients, so that a port in use is found at the
-// start, and URL can say which one was picked.
+// reservePort binds the client address while the server is held. This detects a port
+// conflict at startup, and lets URL report an automatically chosen port.
 func (e *Server) hold(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -39,7 +38,8 @@ func (e *Server) InProcessConn() (net.Conn, error) {
 	return e.server.InProcessConn()
 }
 
-// AddClient has a connection of the node connect as soon as a held server runs.
+// AddClient registers one of the node's connections, so that it reconnects as soon as a
+// held server starts.
 func (e *Server) AddClient(connection *nats.Conn) {
 	if e == nil || e.running.Load() {
 		return
@@ -51,7 +51,7 @@ func (e *Server) AddClient(connection *nats.Conn) {
 	}
 }
 
-// learn adds routes that are not known yet.
+// addRoutes adds the routes that are not already configured.
 func (e *Server) learn(routes []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -62,7 +62,7 @@ func (e *Server) learn(routes []string) {
 	}
 }
 
-// URL returns where applications connect, also while the server is held.
+// URL returns the URL that backends connect to. It is valid even while the server is held.
 func (e *Server) URL() string {
 	if e.running.Load() {
 		return e.server.ClientURL()
@@ -75,15 +75,15 @@ func (e *Server) URL() string {
 	return "nats://" + e.reserve.Addr().String()
 }
 
-// IsHeld reports whether the server waits for Admit.
+// IsHeld reports whether the server is waiting for Admit.
 func (e *Server) IsHeld() bool { return e != nil && !e.running.Load() }
 
-// Admit starts a held server with more routes. After an error it may be called
-// again.
+// Admit starts a held server with the given additional routes. It may be called again after
+// an error.
 func (e *Server) Admit(ctx context.Context, routes []string) error {
 	e.learn(routes)
 	if err := e.start(ctx); err != nil {
-		return fmt.Errorf("fabric: the cluster lets this node in: %w", err)
+		return fmt.Errorf("fabric: cannot start embedded NATS after joining the cluster: %w", err)
 	}
 	return nil
 }

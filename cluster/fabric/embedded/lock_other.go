@@ -4,8 +4,8 @@ package embedded
 
 import "os"
 
-// lockStore only opens path: this system has no flock, so two processes on one
-// store are not found.
+// lockStore opens path without locking it. This system has no flock, so concurrent use of a
+// store by two processes is not detected.
 func lockStore(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 }

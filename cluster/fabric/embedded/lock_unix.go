@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// lockStore takes an exclusive lock on path, which ends with the file's close
-// or the process. nats-server takes none: two on one store corrupt it.
+// lockStore takes an exclusive lock on path. The lock is released when the file is closed
+// or the process exits. nats-server does not lock its store, and two servers that share a
+// store corrupt it.
 func lockStore(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -12,30 +12,31 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// ErrMoveRejected is returned by MoveReplica if the move has certainly not started.
+// ErrMoveRejected is returned by MoveReplica if the move has definitely not started.
 var ErrMoveRejected = errors.New("NATS rejected the move")
 
-// Placement is the location of the replicas of a stream, as its leader reports it.
+// Placement describes where the replicas of a stream are, as reported by its leader.
 type Placement struct {
 	Leader  string
 	Servers []string // including the leader
-	// Complete is true if the stream has all of its replicas, and each is online and current.
+	// Complete is true if the stream has all of its replicas, and all are online and
+	// current.
 	Complete bool
-	// Changing is true while NATS adds or removes a replica.
+	// Changing is true while NATS is adding or removing a replica.
 	Changing bool
 }
 
-// serverTag returns the placement tag that only the named server has. The name is encoded
-// because NATS compares tags in lower case.
+// serverTag returns a placement tag that is unique to the named server. The name is
+// hex-encoded because NATS ignores case when it compares tags.
 func serverTag(name string) string { return "hawser-server:" + hex.EncodeToString([]byte(name)) }
 
-// maxCurrentLag is how many operations a replica may be behind and still count as current.
-// A replica of a busy stream always lags a little, and NATS itself waits for the replicas
-// to catch up before it removes one.
+// maxCurrentLag is the number of operations that a replica may lag and still count as
+// current. The replicas of a busy stream always lag slightly, and NATS itself waits for
+// them to catch up before it removes one.
 const maxCurrentLag = 10_000
 
-// Placement asks the leader of a stream for its replicas. user is a connection of the account
-// that has the stream.
+// Placement requests the location of a stream's replicas from its leader. user is a
+// connection in the account that owns the stream.
 func (e *Server) Placement(ctx context.Context, user *nats.Conn, stream string) (Placement, error) {
 	var response server.JSApiStreamInfoResponse
 	if err := askJetStream(ctx, user, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &response); err != nil {
@@ -50,7 +51,7 @@ func (e *Server) Placement(ctx context.Context, user *nats.Conn, stream string) 
 	c := response.Cluster
 	p := Placement{Leader: c.Leader, Servers: []string{c.Leader}, Complete: len(c.Replicas)+1 == response.Config.Replicas, Changing: c.Desired != nil}
 	for _, r := range c.Replicas {
-		if r.Name == c.Leader { // a follower responded: see streams.IsOfLeader
+		if r.Name == c.Leader { // a follower responded; see streams.IsFromLeader
 			return Placement{}, fmt.Errorf("fabric: stream %s %w", stream, streams.ErrLeaderless)
 		}
 		p.Servers = append(p.Servers, r.Name)
@@ -59,26 +60,28 @@ func (e *Server) Placement(ctx context.Context, user *nats.Conn, stream string) 
 	return p, nil
 }
 
-// MoveReplica starts to move one replica of a stream between two servers. NATS adds the new
-// replica, waits until it has caught up, transfers leadership if necessary, and then removes
-// the old replica. The tag in the request is not stored in the stream's configuration
-// (nats-server 2.15, jsLeaderServerStreamMoveRequest and runStreamMigration).
+// MoveReplica starts moving one replica of a stream between two servers. NATS adds the new
+// replica, waits for it to catch up, transfers leadership if necessary, and then removes
+// the old replica.
+//
+// The placement tag in the request is not saved in the stream's configuration. See
+// jsLeaderServerStreamMoveRequest and runStreamMigration in nats-server 2.15.
 func (e *Server) MoveReplica(ctx context.Context, stream, from, to string) error {
 	failure, err := e.requestMove(ctx, server.JSApiServerStreamMoveT, stream, server.JSApiMetaServerStreamMoveRequest{Server: from, Tags: []string{serverTag(to)}})
 	switch {
 	case failure == nil:
 		return err
 	case failure.Code == streams.CodeNoPeers:
-		return fmt.Errorf("%w: check that %s runs this version of hawser and has room in nats.max_store and nats.max_memory: %s", ErrMoveRejected, to, failure.Description)
+		return fmt.Errorf("%w: check that %s runs this version of hawser and has enough space under nats.max_store and nats.max_memory: %s", ErrMoveRejected, to, failure.Description)
 	}
 	return fmt.Errorf("%w: %s", ErrMoveRejected, failure.Description)
 }
 
-// CancelMove returns a stream to the replicas that it had before its current move.
+// CancelMove cancels a stream's current move and restores its previous replicas.
 func (e *Server) CancelMove(ctx context.Context, stream string) error {
 	failure, err := e.requestMove(ctx, server.JSApiServerStreamCancelMoveT, stream, struct{}{})
 	if failure != nil {
-		return fmt.Errorf("fabric: cancel the move of stream %s: %s", stream, failure.Description)
+		return fmt.Errorf("fabric: cannot cancel the move of stream %s: %s", stream, failure.Description)
 	}
 	return err
 }
@@ -86,11 +89,11 @@ func (e *Server) CancelMove(ctx context.Context, stream string) error {
 // requestMove sends a request about a stream as the system user.
 func (e *Server) requestMove(ctx context.Context, subjectFormat, stream string, request any) (*apiFailure, error) {
 	if e == nil || !e.clustered {
-		return &apiFailure{Description: "the node has no clustered NATS server inside"}, nil
+		return &apiFailure{Description: "the node does not run a clustered embedded NATS server"}, nil
 	}
 	system, err := e.system()
 	if err != nil {
-		return nil, fmt.Errorf("fabric: connect to the embedded NATS server: %w", err)
+		return nil, fmt.Errorf("fabric: cannot connect to the embedded NATS server: %w", err)
 	}
 	defer system.Close()
 	var response struct {

@@ -20,49 +20,50 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// startTimeout is how long the listeners of the server may take. A
-// start takes 30 ms when nothing is wrong; routes wait for their listener.
+// startTimeout is how long to wait for the server's client and route listeners. A normal
+// start takes only milliseconds.
 const startTimeout = 10 * time.Second
 
-// Server is the NATS server inside a node. A nil *Server stands for an external
-// one, which is always ready and never alone.
+// Server is the NATS server embedded in a node. A nil *Server represents an external
+// server, for which Ready returns nil and IsAlone returns false.
 type Server struct {
 	// Immutable after Start.
 	cfg       Options
 	log       *conditions.Log
-	store     *store // nil without JetStream
+	store     *store // nil if JetStream is disabled
 	clustered bool
-	secret    string   // of systemUser
-	servers   *Servers // nil: it stands alone
+	secret    string   // password of systemUser
+	servers   *Servers // nil in standalone mode
 
-	running atomic.Bool               // set once server may be used, and never reset
+	running atomic.Bool               // set when server becomes usable; never cleared
 	server  *server.Server            // immutable once running is set
-	lastLed atomic.Pointer[time.Time] // when JetStream last had a leader; nil: never
+	lastLed atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
 	disk disk
 
-	expelling sync.Mutex // held by Expel
-	rescued   time.Time  // guarded by expelling; the last call for an election
+	expelling sync.Mutex // serializes server removals
+	rescued   time.Time  // time of the last forced election; guarded by removalMu
 
 	mu      sync.Mutex   // held by start and Close
-	reserve net.Listener // guarded by mu; the listener of Config.Listen, while the server is held
-	waiting []*nats.Conn // guarded by mu; connections that were opened while it is held
+	reserve net.Listener // holds the client port while the server is held; guarded by mu
+	waiting []*nats.Conn // connections opened while the server is held; guarded by mu
 	ended   bool         // guarded by mu
 }
 
-// Options are Config and what the server takes from its node.
+// Options combines Config with settings from the node.
 type Options struct {
 	Config
 	NodeID string
-	// User and Password, or Token, are what clients and the servers of the cluster
-	// must present; all empty: nothing.
+	// User and Password, or Token, are the credentials that clients and cluster peers must
+	// present. If all are empty, no authentication is required.
 	User, Password, Token string
-	// PeerTimeout is how long another server counts as up after it was heard.
+	// PeerTimeout is how long another server counts as up after its last heartbeat.
 	PeerTimeout time.Duration
 }
 
-// Start runs a server and returns when it listens and, where it is configured,
-// JetStream is up. A held server only takes its address: see Admit.
+// Start starts a server. It returns once the server is listening and JetStream, if enabled,
+// is running. For a held server, Start only reserves the client port, and Admit starts the
+// server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
 	if cfg.JetStream {
@@ -85,14 +86,14 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 	return e, nil
 }
 
-// start runs the server, unless it runs already or was closed.
+// start starts the server, unless it is already running or has been closed.
 func (e *Server) start(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.ended || e.running.Load() {
 		return nil
 	}
-	if e.reserve != nil { // its port may have been picked
+	if e.reserve != nil { // reuse the port, which may have been chosen automatically
 		e.cfg.Listen = e.reserve.Addr().String()
 		_ = e.reserve.Close()
 		e.reserve = nil
@@ -105,14 +106,14 @@ func (e *Server) start(ctx context.Context) error {
 	e.server = s
 	e.running.Store(true)
 	for _, connection := range e.waiting {
-		_ = connection.ForceReconnect() // a closed one needs none
+		_ = connection.ForceReconnect() // fails only if the connection is closed
 	}
 	e.waiting = nil
 	return nil
 }
 
-// run makes a nats-server and starts it. One that is returned with an error is for
-// the caller to shut down.
+// run creates and starts a nats-server. If it returns both a server and an error, the
+// caller must shut the server down.
 func (e *Server) run(ctx context.Context) (*server.Server, error) {
 	options, err := serverOptions(e.cfg, e.store)
 	if err != nil {
@@ -131,7 +132,7 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 	}
 	lines := &serverLog{log: e.log}
 	s.SetLoggerV2(diskLog{lines, &e.disk}, false, false, false)
-	s.Start() // returns once the client listener is there, or failed
+	s.Start() // returns when the client listener has started or failed
 	if err := startError(e.cfg.Config, lines.firstFatal()); err != nil {
 		return s, err
 	}
@@ -143,15 +144,15 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 		if err := startError(e.cfg.Config, lines.firstFatal()); err != nil {
 			return s, err
 		}
-		return s, fmt.Errorf("fabric: embedded NATS did not listen within %v", wait)
+		return s, fmt.Errorf("fabric: embedded NATS did not start listening within %v", wait)
 	}
 	if e.cfg.JetStream && !s.JetStreamEnabled() {
-		return s, errors.New("fabric: embedded NATS started without JetStream; its log line says why")
+		return s, errors.New("fabric: embedded NATS started without JetStream; see the preceding log messages for the cause")
 	}
 	return s, nil
 }
 
-// serverOptions translates cfg for nats-server.
+// serverOptions converts cfg to nats-server options.
 func serverOptions(cfg Options, st *store) (*server.Options, error) {
 	host, port, err := SplitListen(cfg.Listen)
 	if err != nil {
@@ -164,13 +165,13 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 		Username:      cfg.User,
 		Password:      cfg.Password,
 		Authorization: cfg.Token,
-		NoSigs:        true, // signals belong to the process
+		NoSigs:        true, // hawser handles signals itself
 	}
 	if options.ServerName == "" {
 		options.ServerName = cfg.NodeID
 	}
 	if cfg.Advertise != "" {
-		options.ClientAdvertise = net.JoinHostPort(cfg.Advertise, "0") // the port that it listens on
+		options.ClientAdvertise = net.JoinHostPort(cfg.Advertise, "0") // port 0 advertises the listening port
 	}
 	if st != nil {
 		options.JetStream = true
@@ -179,15 +180,15 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 		options.JetStreamMaxStore = cfg.MaxStoreBytes
 		options.SyncInterval, options.SyncAlways = cfg.SyncInterval, cfg.SyncInterval == 0
 	}
-	if cfg.Cluster.Name == "" { // a lone server with a cluster block elects no JetStream leader
+	if cfg.Cluster.Name == "" { // a clustered server without peers cannot elect a JetStream leader
 		return options, nil
 	}
 	options.Tags = []string{serverTag(options.ServerName)}
 	return options, addCluster(options, cfg)
 }
 
-// addCluster adds the routes. Servers sign in to each other as clients do, so the
-// URLs of routes get this node's own user.
+// addCluster adds the cluster settings to options. Servers authenticate to each other with
+// the same credentials as clients, so these are added to the route URLs.
 func addCluster(options *server.Options, cfg Options) error {
 	cluster := cfg.Cluster
 	host, port, err := SplitListen(cluster.Listen)
@@ -196,18 +197,18 @@ func addCluster(options *server.Options, cfg Options) error {
 	}
 	user, password := cfg.User, cfg.Password
 	if cfg.Token != "" {
-		user, password = cluster.Name, cfg.Token // routes know no tokens
+		user, password = cluster.Name, cfg.Token // routes do not support tokens
 	}
 	options.Cluster = server.ClusterOpts{
 		Name: cluster.Name, Host: host, Port: freePort(port), Advertise: cluster.Advertise, Username: user, Password: password,
-		// A server learns of most others from a third one, and nats-server would try
-		// to reach those only once more after a route breaks.
+		// Most routes are discovered through another server. By default, nats-server
+		// retries such a route only once after it breaks.
 		ConnectRetries: math.MaxInt32,
 	}
 	for _, route := range cluster.Routes {
 		u, err := url.Parse(route)
 		if err != nil || u.Host == "" {
-			return fmt.Errorf("fabric: Embedded.Cluster.Routes %q: want nats://host:port", names.Clip(route))
+			return fmt.Errorf("fabric: Embedded.Cluster.Routes %q: must have the form nats://host:port", names.Clip(route))
 		}
 		if user != "" && u.User == nil {
 			u.User = url.UserPassword(user, password)
@@ -217,7 +218,8 @@ func addCluster(options *server.Options, cfg Options) error {
 	return nil
 }
 
-// freePort translates "pick one" for nats-server, where 0 means 4222.
+// freePort converts port 0 to the value that makes nats-server choose a free port.
+// nats-server itself treats 0 as 4222.
 func freePort(port int) int {
 	if port == 0 {
 		return server.RANDOM_PORT
@@ -225,21 +227,22 @@ func freePort(port int) int {
 	return port
 }
 
-// startError turns a fatal line of nats-server into an error that says what to do.
+// startError converts a fatal log line from nats-server to an error with advice for the
+// operator.
 func startError(cfg Config, fatal string) error {
 	switch {
 	case fatal == "":
 		return nil
 	case strings.HasPrefix(fatal, "Error listening on port"):
-		return fmt.Errorf("fabric: cannot listen on %s for NATS clients (%s): stop what listens there, set another nats.listen, or set nats.url to use the NATS server that is there", cfg.Listen, fatal)
+		return fmt.Errorf("fabric: cannot listen on %s for NATS clients (%s); stop the process that uses this address, change nats.listen, or set nats.url to use the existing NATS server", cfg.Listen, fatal)
 	case strings.HasPrefix(fatal, "Error listening on router port"):
-		return fmt.Errorf("fabric: cannot listen on %s for NATS routes (%s): set another cluster address", cfg.Cluster.Listen, fatal)
+		return fmt.Errorf("fabric: cannot listen on %s for NATS routes (%s); use a different cluster address", cfg.Cluster.Listen, fatal)
 	}
-	return fmt.Errorf("fabric: embedded NATS does not start: %s", fatal)
+	return fmt.Errorf("fabric: embedded NATS failed to start: %s", fatal)
 }
 
-// Watch starts the goroutines that keep the server's streams working until ctx
-// ends. loops joins them.
+// Watch starts the goroutines that keep JetStream working, and adds them to loops. They run
+// until ctx is canceled.
 func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader StreamReader) {
 	if e == nil || e.store == nil {
 		return
@@ -250,7 +253,8 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 	}
 }
 
-// Servers returns the servers of the cluster; nil: it stands alone.
+// Servers returns the heartbeat tracker for the cluster's servers, or nil if NATS is
+// standalone or external.
 func (e *Server) Servers() *Servers {
 	if e == nil {
 		return nil
@@ -258,7 +262,7 @@ func (e *Server) Servers() *Servers {
 	return e.servers
 }
 
-// NATS returns the nats-server itself; nil while it is held.
+// NATS returns the underlying nats-server, or nil while it is held.
 func (e *Server) NATS() *server.Server {
 	if !e.running.Load() {
 		return nil
@@ -266,13 +270,15 @@ func (e *Server) NATS() *server.Server {
 	return e.server
 }
 
-// What nats-server has for a stream or a consumer: 3 or 4 alone, 5 to 7 with a Raft group.
+// The maximum number of goroutines that nats-server runs per stream or consumer. It uses 3
+// or 4 in standalone mode, and 5 to 7 with a Raft group.
 const (
 	aloneGoroutines     = 4
 	clusteredGoroutines = 7
 )
 
-// Goroutines is about how many the server needs for its clients, and for their streams.
+// Goroutines estimates the number of goroutines that the server uses for its clients,
+// streams and consumers.
 func (e *Server) Goroutines() int {
 	if e == nil || !e.running.Load() {
 		return 0
@@ -285,7 +291,7 @@ func (e *Server) Goroutines() int {
 	return 2*e.server.NumClients() + each*(kept.Streams+kept.Consumers)
 }
 
-// Close stops the server, waits for it, and releases its store.
+// Close stops the server, waits for it to exit, and unlocks its store.
 func (e *Server) Close() {
 	if e == nil {
 		return
@@ -302,8 +308,8 @@ func (e *Server) Close() {
 	}
 }
 
-// Ready is nil while the server serves, streams included, and hears a majority of
-// its cluster.
+// Ready returns nil if the server and JetStream are working and a majority of the cluster's
+// servers are reachable.
 func (e *Server) Ready(now time.Time) error {
 	if err := e.works(now); err != nil {
 		return err
@@ -311,7 +317,7 @@ func (e *Server) Ready(now time.Time) error {
 	return e.hearsMajority(now)
 }
 
-// works is nil while the server itself serves.
+// checkHealth returns nil if this server itself is working.
 func (e *Server) works(now time.Time) error {
 	switch {
 	case e == nil:
@@ -323,24 +329,24 @@ func (e *Server) works(now time.Time) error {
 	case e.store == nil:
 		return nil
 	case !e.server.JetStreamEnabled() && e.disk.full.Load():
-		if e.clustered { // other servers may have the streams: see Fabric.Halted
+		if e.clustered { // other servers may have replicas; see Fabric.Halted
 			return nil
 		}
 		return ErrDiskFull
 	case !e.server.JetStreamEnabled():
-		return errors.New("embedded NATS: JetStream is off, most often for a full or failing disk; its log line says why")
+		return errors.New("embedded NATS: JetStream has stopped, usually because of a full or failing disk; see the log for the cause")
 	case e.clustered && !e.led(now) && !e.hearsQuorum(now):
-		return errors.New("embedded NATS: forming: no JetStream leader yet; are most of the cluster's nodes up?")
+		return errors.New("embedded NATS: no JetStream leader yet; check that a majority of the cluster's nodes are running")
 	}
 	return nil
 }
 
-// leaderlessMost is how long JetStream may be without a leader once it had one.
-// Only making or changing a stream needs it, and the death of the server that
-// leads is noticed after 4 to 9 s (nats-server's election timeout).
+// maxLeaderless is how long JetStream may be without a leader before the node becomes
+// unready. The leader is needed only to create or update streams, and nats-server takes 4
+// to 9s to detect that it has failed.
 const leaderlessMost = 15 * time.Second
 
-// led reports whether JetStream has a leader, or had one just now.
+// hadLeaderRecently reports whether JetStream has had a leader within maxLeaderless.
 func (e *Server) led(now time.Time) bool {
 	if inStep(e.server) {
 		e.lastLed.Store(&now)
@@ -350,9 +356,10 @@ func (e *Server) led(now time.Time) bool {
 	return last != nil && now.Sub(*last) < leaderlessMost
 }
 
-// hearsQuorum reports whether JetStream had a leader and enough servers are heard to elect one. If
-// it has none in that case, this server is not cut off: JetStream is off on the others, for example
-// because their disks are full, and channels without history still work.
+// canReachQuorum reports whether JetStream has ever had a leader and enough servers are
+// sending heartbeats to elect one. If there is still no leader, this server is not
+// partitioned. Instead, JetStream has stopped on the other servers, for example because
+// their disks are full, and channels without history still work.
 func (e *Server) hearsQuorum(now time.Time) bool {
 	if e.lastLed.Load() == nil {
 		return false
@@ -362,21 +369,21 @@ func (e *Server) hearsQuorum(now time.Time) bool {
 	return group != nil && heard >= group.Quorum
 }
 
-// inStep reports whether JetStream has a leader, and the server follows it.
-// JetStreamIsCurrent is the wrong question: it is false while a change is being
-// written, and true for a server that has lost sight of the others.
+// followsLeader reports whether JetStream has a leader and this server is in contact with
+// it. JetStreamIsCurrent is unsuitable, because it is false while a change is being written
+// and true on a partitioned server.
 func inStep(s *server.Server) bool {
 	return s.Healthz(&server.HealthzOptions{JSMetaOnly: true}).Status == "ok"
 }
 
-// ownInterests is how many subscriptions of ours match a direct message: the
-// lane's wildcard and the arbiter's.
+// ownInterests is the number of this node's subscriptions that match a direct message: one
+// for delivery and one for the arbiter.
 const ownInterests = 2
 
-// IsAlone reports whether only this node subscribes to subject, so that it may
-// answer "gone" at once. It counts the server's subscriptions, as other nodes may be
-// clients of it. A program that subscribes to everything makes it false, and the
-// answer then takes Config.GoneDelay.
+// IsAlone reports whether this node is the only subscriber to subject, in which case it can
+// respond "gone" immediately. It counts the server's subscriptions, because other nodes may
+// be connected to it as clients. If another program subscribes with a matching wildcard,
+// the result is false and the response takes fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {
 	return e != nil && !e.clustered && e.server.GlobalAccount().Interest(subject) <= ownInterests
 }

@@ -14,29 +14,29 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// serverLog sends nats-server's lines to the node's log. Its notices are debug
-// lines here: they need no action.
+// serverLog forwards the nats-server log to the node's log. Notices are logged at debug
+// level, because they require no action.
 type serverLog struct {
 	log *conditions.Log
 
 	mu     sync.Mutex
-	fatal  string                           // the first, for Start
-	routes map[string]*conditions.Condition // by the address that does not answer; at most maxRoutes
+	fatal  string                           // first fatal message, reported by Start
+	routes map[string]*conditions.Condition // keyed by unreachable address; at most maxRoutes entries
 }
 
 var _ server.Logger = (*serverLog)(nil)
 
-// Noticef logs at level debug.
+// Noticef logs at debug level.
 func (l *serverLog) Noticef(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
 
-// ordinary are lines at level warn or error of nats-server 2.15.2 that need no
-// action: each start and stop in a cluster has some, and a busy machine more.
-// Where they are signs of a fault, Ready and the streams' conditions say so.
+// harmless matches the warnings and errors of nats-server 2.15.2 that require no action.
+// They occur whenever a clustered server starts or stops, and more often on a busy machine.
+// If they are symptoms of a real fault, Ready and the stream checks report it.
 var ordinary = regexp.MustCompile(strings.Join([]string{
 	`^Waiting for routing to be established`,
 	`^JetStream (has not established contact|is not current) with (a|the) meta leader`,
 	`^JetStream (is still recovering meta layer|meta layer is not running)`,
-	`^Plaintext passwords detected`, // they are in this process only
+	`^Plaintext passwords detected`, // the passwords exist only in this process's memory
 	`^Metalayer blocking snapshot`,
 	`^JetStream (initiating|timeout waiting for) meta leader transfer`,
 	`^Did not receive signal for successful shutdown`,
@@ -47,14 +47,14 @@ var ordinary = regexp.MustCompile(strings.Join([]string{
 	`took too long: `,
 	`(Readloop processing time|Producer was stalled for a total of)`,
 	`fetch took `,
-	` (read error|Error flushing): `, // a connection that ends
+	` (read error|Error flushing): `, // a connection was closed
 }, "|"))
 
-// raftTrouble is what a line of a Raft group has that is about more than an
-// election or a member that lags.
+// raftTrouble matches Raft log lines that indicate something more serious than an election
+// or a lagging member.
 var raftTrouble = regexp.MustCompile(`(?i)error|corrupt|invalid|could not (load|persist|parse)|misaligned`)
 
-// Warnf logs at level warn what is not ordinary.
+// Warnf logs at warning level, or at debug level if the message is harmless.
 func (l *serverLog) Warnf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
 	if ordinary.MatchString(text) || strings.HasPrefix(text, "RAFT [") && !raftTrouble.MatchString(text) {
@@ -64,8 +64,8 @@ func (l *serverLog) Warnf(format string, v ...any) {
 	l.event(slog.LevelWarn, text)
 }
 
-// Errorf logs at level error what is not ordinary. A server of the cluster that
-// cannot be reached is a condition.
+// Errorf logs at error level, or at debug level if the message is harmless. Failures to
+// reach a peer are combined into one condition per route.
 func (l *serverLog) Errorf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
 	switch unreachable := unreachableRoute.FindStringSubmatch(text); {
@@ -78,7 +78,8 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	}
 }
 
-// digits are all that differs in lines about different connections and tries.
+// digits matches the numbers that distinguish otherwise identical lines about different
+// connections or attempts.
 var digits = regexp.MustCompile(`[0-9]+`)
 
 func (l *serverLog) event(level slog.Level, text string) {
@@ -91,16 +92,16 @@ var (
 )
 
 const (
-	// maxRoutes bounds the servers that have a condition of their own.
+	// maxRoutes is the maximum number of unreachable routes that are tracked separately.
 	maxRoutes = 64
-	// routeGrace is more than a restart of a node takes, and routeQuiet than the
-	// pause between two tries.
+	// routeGrace is longer than a node restart, and routeQuiet is longer than the pause
+	// between connection attempts.
 	routeGrace = 30 * time.Second
 	routeQuiet = 15 * time.Second
 )
 
-// unreachable takes a try to connect to another server that failed: there are
-// some each second, for as long as it is away and its route configured.
+// reportUnreachable records a failed attempt to connect to a peer. Several attempts fail
+// every second for as long as a configured peer is down.
 func (l *serverLog) unreachable(why string) {
 	route := ""
 	if m := dialed.FindStringSubmatch(why); m != nil {
@@ -112,21 +113,21 @@ func (l *serverLog) unreachable(why string) {
 		if l.routes == nil || len(l.routes) >= maxRoutes {
 			l.routes = make(map[string]*conditions.Condition)
 		}
-		c = l.log.New(conditions.Kind{Began: "a NATS server of the cluster is away; if it is gone for good, take it out of nats.routes",
-			Over: "the NATS server is back", Grace: routeGrace, Quiet: routeQuiet}, "route", route)
+		c = l.log.New(conditions.Kind{Began: "NATS cluster peer unreachable; if it is permanently gone, remove it from nats.routes",
+			Over: "NATS cluster peer reachable again", Grace: routeGrace, Quiet: routeQuiet}, "route", route)
 		l.routes[route] = c
 	}
 	l.mu.Unlock()
 	c.Report(errors.New(why))
 }
 
-// Debugf logs at level debug; the server calls it only where debugging is on.
+// Debugf logs at debug level. The server calls it only if debugging is enabled.
 func (l *serverLog) Debugf(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
 
-// Tracef logs at level debug; the server calls it only where debugging is on.
+// Tracef logs at debug level. The server calls it only if tracing is enabled.
 func (l *serverLog) Tracef(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
 
-// line is an attribute that is formatted only when the line is written.
+// line returns an attribute that is formatted only if the record is actually logged.
 func line(format string, v []any) slog.Attr { return slog.Any("line", lazyLine{format, v}) }
 
 type lazyLine struct {
@@ -137,8 +138,8 @@ type lazyLine struct {
 // LogValue implements slog.LogValuer.
 func (l lazyLine) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf(l.format, l.values...)) }
 
-// Fatalf remembers the first line. It does not end the process: only a start
-// is fatal, and Start returns it.
+// Fatalf records the first fatal message. It does not exit the process. Fatal errors occur
+// only during startup, and Start returns them.
 func (l *serverLog) Fatalf(format string, v ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

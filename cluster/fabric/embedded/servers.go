@@ -6,48 +6,50 @@ import (
 	"time"
 )
 
-// serverForget is after how long a server that is not heard no longer counts here.
-// By then JetStream knows itself whether it has a leader.
+// serverExpiry is how long a server may miss its heartbeats before it is no longer counted.
+// By then, JetStream's own leader state is reliable.
 const serverForget = 10 * time.Minute
 
-// Servers are the embedded servers of one NATS cluster, as this node hears
-// them. When the network between them is cut, the canary still passes in the
-// smaller part, and JetStream takes 10 s to notice (nats-server's
-// lostQuorumInterval). So a node that hears no majority of them is not ready.
+// Servers tracks the heartbeats of the embedded servers in a NATS cluster.
 //
-// Those that were heard count, not those of Cluster.Routes: plain NATS servers say
-// nothing, and one route may stand for many. Of two, neither is a majority alone, as in
-// JetStream.
+// In a network partition, the canary still works on the minority side, and JetStream takes
+// 10s to notice (lostQuorumInterval in nats-server). The heartbeats let a node in the
+// minority become unready sooner.
+//
+// The majority is computed from the servers that have sent heartbeats, not from
+// Cluster.Routes. Plain NATS servers send no heartbeats, and one route may lead to many
+// servers. As in JetStream, one of two servers is not a majority.
 type Servers struct {
 	// Immutable after newServers.
 	self    string
 	timeout time.Duration // Options.PeerTimeout
 
 	mu        sync.Mutex
-	cluster   string               // guarded by mu; the hawser cluster that this node is in; "" none yet
-	heard     map[string]time.Time // guarded by mu; by node id, without self
-	strangers map[string]bool      // guarded by mu; those heard that are of another hawser cluster
+	cluster   string               // ID of this node's hawser cluster, if known; guarded by mu
+	heard     map[string]time.Time // last heartbeat of each other node; guarded by mu
+	strangers map[string]bool      // nodes in a different hawser cluster; guarded by mu
 }
 
 func newServers(self string, timeout time.Duration) *Servers {
 	return &Servers{self: self, timeout: timeout, heard: make(map[string]time.Time), strangers: make(map[string]bool)}
 }
 
-// Cluster returns the hawser cluster that this node is in.
+// Cluster returns the ID of this node's hawser cluster.
 func (s *Servers) Cluster() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.cluster
 }
 
-// SetCluster sets the hawser cluster that this node is in.
+// SetCluster sets the ID of this node's hawser cluster.
 func (s *Servers) SetCluster(cluster string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cluster = cluster
 }
 
-// isOurs reports whether a node was heard lately, and is of no other cluster.
+// isOurs reports whether a node has sent a recent heartbeat and does not belong to another
+// hawser cluster.
 func (s *Servers) isOurs(node string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,14 +57,14 @@ func (s *Servers) isOurs(node string) bool {
 	return heard && !s.strangers[node]
 }
 
-// hearsMajority returns nil while this node hears a majority of the servers, without
-// those that were taken out of JetStream's group.
+// checkMajority returns nil if a majority of the servers are sending heartbeats. Servers
+// that have been removed from the JetStream cluster are not counted.
 func (e *Server) hearsMajority(now time.Time) error {
 	if e == nil {
 		return nil
 	}
 	err := e.servers.ready(now)
-	if err == nil || e.lastLed.Load() == nil { // without a leader since the start the group may not be complete
+	if err == nil || e.lastLed.Load() == nil { // the group may be incomplete until there has been a leader
 		return err
 	}
 	if group := e.Group(nil); group != nil {
@@ -71,8 +73,8 @@ func (e *Server) hearsMajority(now time.Time) error {
 	return e.servers.ready(now)
 }
 
-// IsUp reports whether a node's server is heard; known is false for one that was
-// never heard, or not for serverForget.
+// IsUp reports whether a node's server is sending heartbeats. known is false if the server
+// has never sent one, or has sent none for serverExpiry.
 func (e *Server) IsUp(node string) (up, known bool) {
 	if e == nil {
 		return false, false
@@ -80,7 +82,8 @@ func (e *Server) IsUp(node string) (up, known bool) {
 	return e.servers.isUp(node, time.Now())
 }
 
-// keep forgets the servers that are silent and not in the group.
+// pruneRemoved discards the servers that have stopped sending heartbeats and are not in
+// group.
 func (s *Servers) keep(group *Group, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,9 +95,9 @@ func (s *Servers) keep(group *Group, now time.Time) {
 	}
 }
 
-// Hear notes that the server of a node is up, and which hawser cluster the node is
-// in; "" none yet. It returns true for one that was silent: what was published there
-// meanwhile may not have come here.
+// RecordHeartbeat records a heartbeat from a node. cluster is the ID of the node's hawser
+// cluster, or "" if it has none yet. The result is true if the node had been unreachable,
+// in which case its publications may have been missed.
 func (s *Servers) Hear(node, cluster string, now time.Time) (back bool) {
 	if node == s.self {
 		return false
@@ -111,8 +114,8 @@ func (s *Servers) Hear(node, cluster string, now time.Time) (back bool) {
 	return known && now.Sub(before) > s.timeout
 }
 
-// ready returns nil while this node hears a majority of the servers, itself among
-// them.
+// ready returns nil if a majority of the servers, including this one, are sending
+// heartbeats.
 func (s *Servers) ready(now time.Time) error {
 	if s == nil {
 		return nil
@@ -121,11 +124,10 @@ func (s *Servers) ready(now time.Time) error {
 	if 2*there > all {
 		return nil
 	}
-	return fmt.Errorf("embedded NATS: this server hears %d of %d servers of its cluster, itself among them, and delivers to those only: see whether the others run and the network between them", there, all)
+	return fmt.Errorf("embedded NATS: only %d of %d servers in the cluster are reachable, including this one, so messages do not reach the others; check the other nodes and the network", there, all)
 }
 
-// isUp reports whether a node's server is heard; known is false for those that
-// were not heard for long, or never.
+// isUp implements Server.IsUp.
 func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	if s == nil || node == "" {
 		return false, false
@@ -139,7 +141,8 @@ func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	return known && now.Sub(at) <= s.timeout, known
 }
 
-// Count returns how many servers were heard lately, and how many there are.
+// Count returns the number of servers that are sending heartbeats, and the total number of
+// known servers.
 func (s *Servers) Count(now time.Time) (there, all int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Names below the data directory. Each mode has a directory of its own, with a
-// stamp that says what wrote it.
+// File names in the data directory. Each mode has its own subdirectory, which contains a
+// stamp file that records the mode.
 const (
 	dirStandalone = "nats-standalone"
 	dirCluster    = "nats-cluster"
@@ -20,23 +20,23 @@ const (
 	lockFile      = "hawser.lock"
 )
 
-// store is the stream directory of the embedded server, held by this process.
+// A store is the JetStream directory of the embedded server, locked by this process.
 //
-// The stamp guards against the loss that was measured with nats-server 2.15.2:
-// a store written standalone and then started in a cluster is taken for
-// orphaned streams, and deleted some 30 s later.
+// The stamp file prevents data loss. If a standalone store is started in a cluster,
+// nats-server 2.15.2 treats its streams as orphans and deletes them after about 30s.
 type store struct {
 	dir  string
-	lock *os.File // held until release
+	lock *os.File // open until release is called
 }
 
-// stamp is the content of the stamp file.
+// stamp holds the contents of the stamp file.
 type stamp struct {
 	mode     string // "standalone" or "cluster:<name>"
-	accepted string // the other mode's directory, if its streams were left behind knowingly
+	accepted string // the other mode's directory, if its streams were deliberately abandoned
 }
 
-// openStore makes or checks the store for the configured mode, and takes it.
+// openStore locks the store for the configured mode, creating it if necessary, and
+// validates its stamp.
 func openStore(e Config) (*store, error) {
 	mode, own, other := "standalone", dirStandalone, dirCluster
 	if e.Cluster.Name != "" {
@@ -44,11 +44,11 @@ func openStore(e Config) (*store, error) {
 	}
 	dir := filepath.Join(e.StoreDir, own)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("fabric: make the NATS store: %w", err)
+		return nil, fmt.Errorf("fabric: cannot create the NATS store: %w", err)
 	}
 	lock, err := lockStore(filepath.Join(dir, lockFile))
 	if err != nil {
-		return nil, fmt.Errorf("fabric: the NATS store %s is used by another process: stop it, or give each node its own data directory: %w", dir, err)
+		return nil, fmt.Errorf("fabric: NATS store %s is in use by another process; stop that process or give each node its own data directory: %w", dir, err)
 	}
 	s := &store{dir: dir, lock: lock}
 	if err := s.check(mode, filepath.Join(e.StoreDir, other), e.AcceptFreshStore); err != nil {
@@ -58,11 +58,10 @@ func openStore(e Config) (*store, error) {
 	return s, nil
 }
 
-// release lets another process take the store.
+// release unlocks the store.
 func (s *store) release() { _ = s.lock.Close() }
 
-// check compares the stamp with the mode of this start, and stamps a fresh
-// store.
+// check compares the stamp with the current mode, and writes the stamp of a new store.
 func (s *store) check(mode, other string, accept bool) error {
 	have, err := readStamp(s.dir)
 	if err != nil {
@@ -78,7 +77,7 @@ func (s *store) check(mode, other string, accept bool) error {
 	}
 	if left && have.accepted != filepath.Base(other) {
 		if !accept {
-			return fmt.Errorf("fabric: %s holds streams that this mode (%s) does not serve, so they would seem lost: start in the old mode, or copy them (nats stream backup, nats stream restore), or set nats.accept_fresh_store once to start without them", other, mode)
+			return fmt.Errorf("fabric: %s contains streams that are not served in the current mode (%s); start in the previous mode, copy the streams (nats stream backup, nats stream restore), or set nats.accept_fresh_store once to start without them", other, mode)
 		}
 		want.accepted = filepath.Base(other)
 	}
@@ -88,47 +87,47 @@ func (s *store) check(mode, other string, accept bool) error {
 	return writeStamp(s.dir, want)
 }
 
-// checkMode refuses a store that something else wrote.
+// checkMode returns an error if the store was written in a different or unknown mode.
 func (s *store) checkMode(have stamp, mode string) error {
 	if have.mode == mode {
 		return nil
 	}
 	if have.mode != "" {
-		return fmt.Errorf("fabric: the NATS store %s was written as %q, and this start is %q: NATS would delete its streams as orphans: start in the old mode, or use another data directory and copy the streams (nats stream backup, nats stream restore)", s.dir, have.mode, mode)
+		return fmt.Errorf("fabric: NATS store %s was written in mode %q but the current mode is %q, so NATS would delete its streams as orphans; start in the previous mode, or use another data directory and copy the streams (nats stream backup, nats stream restore)", s.dir, have.mode, mode)
 	}
 	streams, err := hasStreams(s.dir)
 	if err != nil {
 		return err
 	}
 	if streams {
-		return fmt.Errorf("fabric: the NATS store %s holds streams but no %s, so nothing says which mode wrote them; in the wrong one NATS deletes them: if it was %q, write the line mode=%s into that file", s.dir, stampFile, mode, mode)
+		return fmt.Errorf("fabric: NATS store %s contains streams but no %s, so its mode is unknown and NATS may delete the streams; if they were written in mode %q, add the line mode=%s to that file", s.dir, stampFile, mode, mode)
 	}
 	return nil
 }
 
-// hasStreams reports whether a store holds at least one stream, in
-// nats-server's layout: jetstream/<account>/streams/<stream>.
+// hasStreams reports whether a store contains any streams. nats-server keeps them in
+// jetstream/<account>/streams/<stream>.
 func hasStreams(dir string) (bool, error) {
 	found, err := filepath.Glob(filepath.Join(escapeGlob(dir), "jetstream", "*", "streams", "*"))
 	if err != nil {
-		return false, fmt.Errorf("fabric: look for streams in %s: %w", dir, err)
+		return false, fmt.Errorf("fabric: cannot list streams in %s: %w", dir, err)
 	}
 	return len(found) > 0, nil
 }
 
-// escapeGlob makes a path match only itself.
+// escapeGlob escapes the glob metacharacters in path.
 func escapeGlob(path string) string {
 	return strings.NewReplacer(`*`, `[*]`, `?`, `[?]`, `[`, `[[]`).Replace(path)
 }
 
-// readStamp returns a zero stamp when there is none.
+// readStamp reads the stamp file. It returns the zero stamp if the file does not exist.
 func readStamp(dir string) (stamp, error) {
 	content, err := os.ReadFile(filepath.Join(dir, stampFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return stamp{}, nil
 	}
 	if err != nil {
-		return stamp{}, fmt.Errorf("fabric: read the stamp of the NATS store: %w", err)
+		return stamp{}, fmt.Errorf("fabric: cannot read the stamp file of the NATS store: %w", err)
 	}
 	var s stamp
 	for line := range strings.Lines(string(content)) {
@@ -141,19 +140,19 @@ func readStamp(dir string) (stamp, error) {
 		}
 	}
 	if s.mode == "" {
-		return stamp{}, fmt.Errorf("fabric: %s has no line mode=: write mode=standalone or mode=cluster:NAME, by what wrote the store", filepath.Join(dir, stampFile))
+		return stamp{}, fmt.Errorf("fabric: %s has no mode= line; add mode=standalone or mode=cluster:NAME, depending on how the store was written", filepath.Join(dir, stampFile))
 	}
 	return s, nil
 }
 
-// writeStamp replaces the stamp.
+// writeStamp replaces the stamp file.
 func writeStamp(dir string, s stamp) error {
 	content := "mode=" + s.mode + "\n"
 	if s.accepted != "" {
 		content += "accepted=" + s.accepted + "\n"
 	}
 	if err := textfile.Replace(filepath.Join(dir, stampFile), []byte(content)); err != nil {
-		return fmt.Errorf("fabric: stamp the NATS store: %w", err)
+		return fmt.Errorf("fabric: cannot write the stamp file of the NATS store: %w", err)
 	}
 	return nil
 }

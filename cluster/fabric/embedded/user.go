@@ -7,31 +7,31 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// systemUser is the only user of the system account, which can take servers out
-// of JetStream: see expel.go. Its password is drawn at each start and never
-// leaves the process, and it is refused over the network.
+// systemUser is the only user of the system account, which is needed to remove servers and
+// move replicas. Its password is generated at each start and never leaves the process. It
+// cannot log in over the network.
 const systemUser = "hawser-system"
 
-// anonymous is the user of clients that name none, where none is configured.
+// anonymous is the user assigned to clients when no credentials are configured.
 const anonymous = "anonymous"
 
-// authentication is the client authentication of the embedded server of a
-// cluster: as configured, and systemUser beside it. nats-server has no users
-// together with a token.
+// authentication authenticates the clients of a clustered embedded server. It accepts the
+// configured credentials and systemUser. A custom implementation is needed because
+// nats-server cannot combine users with a token.
 type authentication struct {
 	user, password, token string
-	secret                string // of systemUser
+	secret                string // password of systemUser
 	server                *server.Server
 }
 
 var _ server.Authentication = (*authentication)(nil)
 
-// guard puts an authentication into options. The caller sets its server before
-// that starts.
+// installAuthentication adds the custom authentication to options. The caller must set the
+// result's server field before starting the server.
 func (e *Server) guard(options *server.Options) *authentication {
 	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret}
 	options.CustomClientAuthentication = a
-	if a.user == "" && a.token == "" { // else the server would ask clients to sign in
+	if a.user == "" && a.token == "" { // otherwise the server would require credentials
 		options.NoAuthUser, options.Users = anonymous, []*server.User{{Username: anonymous}}
 	}
 	return a
@@ -57,7 +57,7 @@ func (a *authentication) Check(c server.ClientAuthentication) bool {
 
 func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// system connects as systemUser. The caller closes the connection.
+// connectSystem connects as systemUser. The caller must close the connection.
 func (e *Server) system() (*nats.Conn, error) {
 	return nats.Connect("", nats.Name("hawser "+e.cfg.NodeID+" system"), nats.InProcessServer(e),
 		nats.UserInfo(systemUser, e.secret), nats.CustomInboxPrefix("_INBOX."+e.cfg.NodeID), nats.NoReconnect())

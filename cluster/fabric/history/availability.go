@@ -7,20 +7,24 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// Fault describes a stream that this node cannot use at the moment.
+// Fault describes a stream that this node currently cannot use.
 type Fault struct {
-	// Key identifies the stream and its channels. It is equal on nodes with the same rule.
+	// Key identifies the stream and its channel pattern. Nodes with the same channel rule
+	// use the same key.
 	Key string
 	Err error
-	// NoQuorum is true if most replicas are down, so that no election can end the fault.
+	// NoQuorum is true if too many replicas are down for the stream to elect a leader.
 	NoQuorum bool
 }
 
 func (s *Stream) key() string { return s.Name + " " + s.Class.Pattern }
 
-// Faults returns the streams that this node cannot use. It sends no request, but it schedules a
-// check of each stream whose state is in doubt, so a caller that polls it learns of a fault
-// within seconds even if no client uses the stream. isUp is as in States.
+// Faults returns the streams that this node cannot use. isUp has the same meaning as in
+// States.
+//
+// Faults does not block, but it schedules a check of each stream whose state is uncertain.
+// A caller that polls it therefore detects a fault within seconds, even if no client is
+// using the stream.
 func (h *History) Faults(isUp func(server string) (up, known bool)) (all []Fault) {
 	if h == nil {
 		return nil
@@ -37,21 +41,22 @@ func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
 	state, age := s.Report(), s.age()
 	copies := state.Copies.SeenBy(isUp)
 	_, heard := isUp(copies.Leader)
-	external := len(copies.Replicas) > 1 && !heard // only a request reveals that such servers have failed
+	external := len(copies.Replicas) > 1 && !heard // external servers send no heartbeats, so they must be polled
 	if state.Err == nil && (copies.IsWorse(state.Copies, age) || external && age >= streams.BrokenCheck) {
 		s.Suspect()
 	}
 	if up, all := copies.Up(), len(copies.Replicas); all > 0 && 2*up <= all {
-		return Fault{Key: s.key(), NoQuorum: true, Err: fmt.Errorf("stream %s has %d of %d replicas available, which is no majority", s.Name, up, all)}
+		return Fault{Key: s.key(), NoQuorum: true, Err: fmt.Errorf("stream %s has no quorum: %d of %d replicas are available", s.Name, up, all)}
 	}
 	return Fault{Key: s.key(), Err: state.Err}
 }
 
-// evidenceAge is how long a successful check of a stream proves that it works.
+// evidenceAge is how long a successful check counts as evidence that a stream works.
 const evidenceAge = 3 * time.Second
 
-// Serves reports whether a recent check found that the stream with the given Fault.Key works. It
-// schedules another check, so a caller that asks every second gets a current response.
+// Serves reports whether a recent check found that the stream with the given Fault.Key
+// works. It also schedules another check, so a caller that polls every second gets current
+// results.
 func (h *History) Serves(key string, isUp func(server string) (up, known bool)) bool {
 	if h == nil {
 		return false

@@ -12,53 +12,57 @@ import (
 	"hawser/proto/names"
 )
 
-// Limits of classes.
+// Limits for classes.
 const (
-	maxClasses = 256 // each with history has a stream and a goroutine
+	maxClasses = 256 // each class with history needs a stream and a goroutine
 )
 
-// Class says what becomes of the publications of the channels that match a
-// pattern. The first class that matches a channel decides; a channel that none
-// matches has no history.
+// A Class defines how publications are handled on the channels that match a pattern. The
+// first matching class applies. A channel that matches no class has no history.
 type Class struct {
-	// Pattern selects channels, as names.Match does. Required. Patterns of two
-	// classes with history must not have a channel in common: NATS refuses two
-	// streams for one subject.
+	// Pattern selects channels according to names.Match, and is required. The patterns of
+	// classes with history must not overlap, because NATS does not allow two streams to
+	// share a subject.
 	Pattern string
-	// History keeps publications in a stream. All below is for it.
+	// History enables storing publications in a stream. The remaining fields apply only if
+	// it is set.
 	History bool
-	// Name names the stream: HW_<prefix>_<Name>. Empty makes it of the pattern:
-	// chat_all for "chat.>". A class whose name stays keeps its stream when
-	// its pattern changes.
+	// Name sets the stream name to HW_<prefix>_<Name>. If it is empty, it is derived from
+	// the pattern, so "chat.>" becomes chat_all. A class with a fixed name keeps its stream
+	// when its pattern changes.
 	Name string
-	// MaxMessages is how many publications of each channel are kept. Required.
-	// It is how far a client may be behind and still catch up.
+	// MaxMessages is the number of publications retained per channel, and is required. It
+	// determines how far a client can fall behind and still recover.
 	MaxMessages int
-	// MaxAge is how long a publication is kept; 0: until the other limits. A
-	// channel that was silent for longer can be resumed only by a node that
-	// had it subscribed all the time.
+	// MaxAge is how long publications are retained, or 0 for no age limit. After a channel
+	// has been idle for longer than this, only a node that stayed subscribed to it can
+	// recover its clients.
 	MaxAge time.Duration
-	// MaxBytes bounds the whole stream. Required: it is what history may take of the disk
-	// or the memory of each server. The oldest publications go first.
+	// MaxBytes limits the size of the whole stream on each server, on disk or in memory,
+	// and is required. The oldest publications are removed first.
 	MaxBytes int64
-	// MaxChannels is how many channels the stream may have before clients can publish
-	// to those alone. 0: no limit. It is looked at twice a minute.
+	// MaxChannels limits the number of channels in the stream, or is 0 for no limit. At the
+	// limit, clients can publish only to channels that already have history. The channels
+	// are counted every 30s, and more often near the limit.
 	MaxChannels int
-	// Replicas is how many servers hold the stream. 0 is 3 at a cluster, or 1
-	// if that has too few servers for 10 s, until there are more. A stream keeps its
-	// replicas, unless the servers are inside the nodes and fewer for a minute.
+	// Replicas is the number of servers that store the stream. If it is 0, a NATS cluster
+	// uses 3. If the cluster has had too few servers for 10s, fewer are used until more
+	// servers join. The count is reduced automatically only if embedded servers have been
+	// fewer than the replicas for a minute.
 	Replicas int
-	// Memory keeps the stream in memory: faster, and lost with its servers.
+	// Memory stores the stream in memory. This is faster, but the history is lost if all of
+	// its servers stop.
 	Memory bool
 }
 
-// Classes is the list of Config.Classes.
+// Classes is an ordered list of classes.
 type Classes []Class
 
-// Validate reports the first class that cannot work, with its value and range.
+// Validate returns an error for the first invalid class. The error includes the value and
+// the accepted range.
 func (cs Classes) Validate() error {
 	if len(cs) > maxClasses {
-		return fmt.Errorf("fabric: Classes has %d entries: want at most %d", len(cs), maxClasses)
+		return fmt.Errorf("fabric: Classes has %d entries: at most %d are allowed", len(cs), maxClasses)
 	}
 	for i, c := range cs {
 		if err := c.validate(); err != nil {
@@ -85,35 +89,35 @@ func (c Class) validate() error {
 	}
 	switch {
 	case len(c.streamToken()) > names.MaxChannelBytes || !names.IsToken(c.streamToken()):
-		return fmt.Errorf(".Name %q: want letters, digits, _ and -", names.Clip(c.Name))
+		return fmt.Errorf(".Name %q: must contain only letters, digits, _ and -", names.Clip(c.Name))
 	case c.streamToken() == streams.JournalToken:
-		return fmt.Errorf(".Name %q: the journal of connections has this one: want another", streams.JournalToken)
+		return fmt.Errorf(".Name %q: this name is reserved for the connection journal", streams.JournalToken)
 	case c.MaxMessages < 1 || c.MaxMessages > 1_000_000:
-		return fmt.Errorf(".MaxMessages %d: want 1 to 1000000", c.MaxMessages)
+		return fmt.Errorf(".MaxMessages %d: must be between 1 and 1000000", c.MaxMessages)
 	case c.MaxAge != 0 && c.MaxAge < streams.MinMaxAge:
-		return fmt.Errorf(".MaxAge %v: want 0, or %v and more", c.MaxAge, streams.MinMaxAge)
+		return fmt.Errorf(".MaxAge %v: must be 0 or at least %v", c.MaxAge, streams.MinMaxAge)
 	case c.MaxBytes < 64<<10:
-		return fmt.Errorf(".MaxBytes %d: want 65536 or more", c.MaxBytes)
+		return fmt.Errorf(".MaxBytes %d: must be at least 65536", c.MaxBytes)
 	case c.MaxChannels < 0:
-		return fmt.Errorf(".MaxChannels %d: want 0 or more", c.MaxChannels)
+		return fmt.Errorf(".MaxChannels %d: must not be negative", c.MaxChannels)
 	case c.Replicas < 0 || c.Replicas > streams.MaxReplicas:
-		return fmt.Errorf(".Replicas %d: want 0 to %d", c.Replicas, streams.MaxReplicas)
+		return fmt.Errorf(".Replicas %d: must be between 0 and %d", c.Replicas, streams.MaxReplicas)
 	}
 	return nil
 }
 
-// clash reports why two classes with history cannot live side by side.
+// checkConflict returns an error if two classes with history cannot coexist.
 func (c Class) clash(other Class) error {
 	if names.Overlap(c.Pattern, other.Pattern) {
-		return fmt.Errorf("the patterns %q and %q have channels in common, and NATS keeps a subject in one stream only: want patterns that exclude each other", other.Pattern, c.Pattern)
+		return fmt.Errorf("patterns %q and %q overlap, but NATS can store a subject in only one stream; use patterns that do not overlap", other.Pattern, c.Pattern)
 	}
 	if c.streamToken() == other.streamToken() {
-		return fmt.Errorf("the patterns %q and %q make the same stream name %q: want a Name for one of them", other.Pattern, c.Pattern, c.streamToken())
+		return fmt.Errorf("patterns %q and %q both produce the stream name %q; give one of them an explicit name", other.Pattern, c.Pattern, c.streamToken())
 	}
 	return nil
 }
 
-// streamToken is the last part of the stream's name.
+// streamToken returns the last part of the stream's name.
 func (c Class) streamToken() string {
 	if c.Name != "" {
 		return c.Name
@@ -121,11 +125,11 @@ func (c Class) streamToken() string {
 	return strings.NewReplacer(".", "_", "*", "any", ">", "all").Replace(c.Pattern)
 }
 
-// StreamName returns what NATS knows the stream of a class with history by.
+// StreamName returns the name of the JetStream stream for a class with history.
 func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) + c.streamToken() }
 
-// amend returns have with everything set that the class decides. What it does
-// not decide, such as compression and placement, stays the operator's.
+// applyTo returns have with the class's settings applied. Other settings, such as
+// compression and placement, are left as the operator made them.
 func (c Class) amend(have jetstream.StreamConfig, prefix string) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{prefix + ".pub.*." + c.Pattern}
@@ -138,41 +142,44 @@ func (c Class) amend(have jetstream.StreamConfig, prefix string) jetstream.Strea
 	}
 	want.Duplicates = streams.DuplicateWindow
 	if c.MaxAge > 0 {
-		want.Duplicates = min(want.Duplicates, c.MaxAge) // NATS wants it so
+		want.Duplicates = min(want.Duplicates, c.MaxAge) // required by NATS
 	}
 	want.AllowDirect = true
 	want.RePublish = &jetstream.RePublish{Source: prefix + ".pub.>", Destination: prefix + ".live.>"}
-	// Removals other than of the oldest would look like "nothing is missing".
+	// Gap detection assumes that the oldest messages are removed first. Any other removal
+	// would go unnoticed.
 	want.AllowRollup, want.AllowMsgTTL = false, false
 	want.DenyDelete, want.DenyPurge = true, true
 	return want
 }
 
-// serves reports whether a stream with the configuration have can be read as
-// this package reads, whatever its limits are.
+// isUsable reports whether this package can read a stream with the configuration have. The
+// stream's limits do not matter.
 func serves(have, want jetstream.StreamConfig) bool {
 	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
 		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&
 		have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
 }
 
-// Mixed reports whether the pattern of class i has channels that an earlier class
-// of the other sort has.
+// Mixed reports whether class i overlaps an earlier class that has the opposite History
+// setting.
 func (cs Classes) Mixed(i int) bool {
 	return slices.ContainsFunc(cs[:i], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
 }
 
-// Hides reports whether a later class is mixed because of class i.
+// Shadows reports whether class i overlaps a later class that has the opposite History
+// setting.
 func (cs Classes) Hides(i int) bool {
 	return slices.ContainsFunc(cs[i+1:], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
 }
 
-// Keeps reports whether some class with history has a channel in its pattern.
+// MatchesHistory reports whether any class with history matches the channel, even if an
+// earlier class takes precedence.
 func (cs Classes) Keeps(channel string) bool {
 	return slices.ContainsFunc(cs, func(c Class) bool { return c.History && names.Match(c.Pattern, channel) })
 }
 
-// Forwards is Fabric.Forwards with a NATS cluster of its own.
+// Forwards is the equivalent of Fabric.Forwards for an external NATS cluster.
 func (cs Classes) Forwards(channel string) bool {
 	i := slices.IndexFunc(cs, func(c Class) bool { return names.Match(c.Pattern, channel) })
 	return i >= 0 && !cs.Mixed(i)

@@ -1,26 +1,31 @@
-// Package history has the streams of the channels with history, and reads them.
+// Package history maintains and reads the JetStream streams that store the history of
+// channels.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Class: what becomes of the publications of the channels that match a pattern.
-//     One with history has a stream.
-//   - Epoch: one life of a stream, from its creation to its loss. Positions name it, as
-//     Incarnation, the name that it has in the protocol.
-//   - Fetch: reading what came after a position, for a client that comes back.
-//   - Page: a part of a channel's history, for a client that looks back.
-//   - Sweep: reading many channels of one stream at a time.
-//   - Proof: why an answer is whole. Mostly that the message at the position is still
-//     there, as the oldest go first.
+//   - A class defines how publications are handled on the channels that match a pattern.
+//     Each class with history has one stream.
+//   - An epoch is one lifetime of a stream. It ends when the stream is deleted or loses its
+//     latest messages. Every position includes the epoch, which the client protocol calls
+//     the incarnation.
+//   - A stream check reads a stream's state from its leader. On the leader node, it also
+//     creates or updates the stream.
+//   - A fetch reads all publications after a position, for a client that resumes or for a
+//     gap repair.
+//   - A page is a part of a channel's history that a client has requested.
+//   - A sweep reads a stream once on behalf of the fetches of many channels.
+//   - A proof is the evidence that a result has no gaps. Streams remove their oldest
+//     messages first, so the usual proof is that the message at the position still exists.
 //
 // # Goroutines
 //
-// History.Run starts them, and Stop joins them:
+// History.Run starts these goroutines, and History.Stop waits for them:
 //
-//   - readLoop reads streams by direct get, and owns all requests to them.
-//   - streamLoop (one a class with history) looks at its stream, and makes and changes
-//     it on the node that leads.
+//   - readLoop reads streams with direct get requests, and owns the state of all reads.
+//   - streamLoop (one per stream) runs the stream checks.
 //
-// Retirer.Loop runs on a goroutine of its caller.
+// The caller runs Retirer.Loop.
 //
-// Fabric's doc.go lists the queues and their overflows.
+// The documentation of package fabric lists the queues and describes what happens when they
+// are full.
 package history

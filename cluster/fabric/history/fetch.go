@@ -11,25 +11,27 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// A read is tried this often, with pauses of 50, 100 and 200 ms: a replica that
-// answers may lag behind the stream's leader.
+// A read is attempted up to fetchTries times, with pauses of 50, 100 and 200ms, because the
+// responding replica may lag behind the leader.
 const (
 	fetchTries = 4
 	fetchPause = 50 * time.Millisecond
 )
 
-// FetchRequest asks for everything of a channel after since.
+// A FetchRequest requests all messages of a channel after the position Since.
 type FetchRequest struct {
 	Stream           *Stream
 	Subject, Channel string
-	// Epoch that since is of. Another one is not recovered.
+	// Epoch is the epoch of Since. The request is not recovered if the stream has a
+	// different epoch.
 	Epoch     string
 	Since     uint64
-	SinceTime string // the time that message since must have; empty: any
-	Through   uint64 // nothing is between since and it; 0: not known
-	Target    uint64 // the answer must go so far; 0: anywhere
-	// Splice is the message that the answer may end with when everything would be
-	// too much: the caller holds what follows. 0: the answer has to be complete.
+	SinceTime string // expected timestamp of message Since; empty means any
+	Through   uint64 // the channel has no messages from Since up to here; 0 if unknown
+	Target    uint64 // the result must reach this sequence number; 0 means any
+	// Splice is the sequence number at which the result may end if the complete result
+	// would be too large. The caller already has the messages after it. If Splice is 0, the
+	// result must be complete.
 	Splice uint64
 	Done   func(FetchAnswer)
 
@@ -38,18 +40,18 @@ type FetchRequest struct {
 	ended bool
 }
 
-// FetchAnswer is what came after since.
+// FetchResult is the result of a FetchRequest.
 type FetchAnswer struct {
-	Pubs      []*clientv1.Publication // shared: read only
-	LastTime  string                  // of the last of pubs
-	Recovered bool                    // pubs is all there was, or goes to Splice at least
-	Trimmed   bool                    // not recovered, but pubs is all that the stream has left
-	Rewound   bool                    // since is another message than it was
-	Short     bool                    // it ends before the target
-	Err       *status.Error           // nothing is known
+	Pubs      []*clientv1.Publication // shared; must not be modified
+	LastTime  string                  // timestamp of the last element of Pubs
+	Recovered bool                    // Pubs has no gaps, and reaches the end or at least Splice
+	Trimmed   bool                    // not recovered, but Pubs has everything that the stream retains
+	Rewound   bool                    // the message at Since has been replaced by a different one
+	Short     bool                    // the result ends before Target
+	Err       *status.Error           // if set, the other fields are meaningless
 }
 
-// finish calls done, once.
+// finish calls q.Done, unless it has been called already.
 func (q *FetchRequest) finish(a FetchAnswer) {
 	if !q.ended {
 		q.ended = true
@@ -57,27 +59,28 @@ func (q *FetchRequest) finish(a FetchAnswer) {
 	}
 }
 
-// fetch reads one channel for all requests that wait together: one round serves
-// those that came before it began. It belongs to readLoop.
+// A fetch reads one channel on behalf of all pending requests for it. It works in rounds,
+// and each round serves the requests that arrived before it started. It is owned by
+// readLoop.
 type fetch struct {
 	reader           *Reader
 	stream           *Stream
 	subject, channel string
-	waiting          []*FetchRequest // for the next round; Config.PendingFetches bounds all
+	waiting          []*FetchRequest // requests for the next round; bounded by Config.PendingFetches
 
-	// Of the round under way.
-	round  []*FetchRequest // by since
-	begun  time.Time       // the first of them
+	// State of the current round.
+	round  []*FetchRequest // sorted by Since
+	begun  time.Time       // arrival time of the oldest request
 	epoch  string
-	from   uint64 // where reading began
+	from   uint64 // sequence number at which reading started
 	target uint64
-	got    []streams.Message // at most Config.RecoveryMessages, and a page
-	bytes  int               // of got
-	wide   bool              // a page held one message only: ask without a limit
+	got    []streams.Message // at most Config.RecoveryMessages plus one page
+	bytes  int               // total payload size of messages
+	wide   bool              // the last page had no new message, so omit the byte limit
 	try    int
 }
 
-// Fetch queues a request. It runs on readLoop.
+// Fetch queues a request. It must be called on readLoop.
 func (r *Reader) Fetch(q *FetchRequest) {
 	q.begun = r.Now()
 	f := r.fetches[q.Subject]
@@ -89,12 +92,12 @@ func (r *Reader) Fetch(q *FetchRequest) {
 	f.waiting = append(f.waiting, q)
 }
 
-// begin starts a round for the requests that wait.
+// startRound starts a round for the pending requests of f.
 func (r *Reader) begin(f *fetch) {
 	r.rounds++
 	f.gather()
 	f.stream.use(f.begun, func(epoch string, err *status.Error) {
-		r.Do(func() { // else end fails them
+		r.Do(func() { // if readLoop has stopped, shutdown fails the requests
 			if f.ready(epoch, err) {
 				f.readFrom(f.round[0].Since)
 			}
@@ -102,15 +105,16 @@ func (r *Reader) begin(f *fetch) {
 	})
 }
 
-// gather makes a round of the requests that wait.
+// collectRound moves the pending requests into a new round.
 func (f *fetch) gather() {
 	f.round, f.waiting = f.waiting, nil
 	f.begun = slices.MinFunc(f.round, func(a, b *FetchRequest) int { return a.begun.Compare(b.begun) }).begun
 	slices.SortStableFunc(f.round, func(a, b *FetchRequest) int { return cmp.Compare(a.Since, b.Since) })
 }
 
-// ready goes on once the stream's epoch is known. False: the round has
-// ended, as no request in it can be served.
+// filterByEpoch completes the requests that belong to a different epoch as not recovered.
+// It returns false if the round has ended because of an error or because no requests
+// remain.
 func (f *fetch) ready(epoch string, err *status.Error) bool {
 	if err != nil {
 		f.fail(err)
@@ -132,19 +136,19 @@ func (f *fetch) ready(epoch string, err *status.Error) bool {
 	return true
 }
 
-// readFrom begins to read at a position, inclusive: the message there is the
-// proof that none after it was removed, as the oldest go first.
+// readFrom starts reading at seq, inclusive. If the message at seq still exists, no later
+// message can have been removed, because streams remove their oldest messages first.
 func (f *fetch) readFrom(seq uint64) {
 	f.reset(seq)
 	f.page()
 }
 
-// reset forgets what was read, to begin at seq.
+// reset discards the messages read so far and sets the starting position to seq.
 func (f *fetch) reset(seq uint64) {
 	f.from, f.got, f.bytes, f.wide, f.try = seq, nil, 0, false, 0
 }
 
-// page reads on, again inclusive.
+// readPage requests the next page, which overlaps the previous page by one message.
 func (f *fetch) page() {
 	request := streams.Query{Seq: max(1, f.cursor()), NextFor: f.subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
 	if f.wide {
@@ -153,7 +157,7 @@ func (f *fetch) page() {
 	f.reader.get(f.stream, request, f.answered)
 }
 
-// cursor is the message at which the next page begins.
+// cursor returns the sequence number at which the next page starts.
 func (f *fetch) cursor() uint64 {
 	if len(f.got) > 0 {
 		return f.got[len(f.got)-1].Seq
@@ -191,14 +195,14 @@ func (f *fetch) answered(a streams.Answer) {
 	}
 }
 
-// isFull reports whether what was read, with pending more messages, is more than a
-// client may be sent.
+// isFull reports whether the messages read so far, plus pending more, exceed the recovery
+// limits.
 func (f *fetch) isFull(pending int) bool {
 	limit := f.reader.limit
 	return len(f.got)+pending > limit.messages+1 || f.bytes > limit.bytes+f.anchorBytes()
 }
 
-// anchorBytes returns the size of the message at from, which is not part of an answer.
+// anchorBytes returns the size of the message at from, which is not included in any result.
 func (f *fetch) anchorBytes() int {
 	if f.isAnchored() {
 		return len(f.got[0].Data)
@@ -206,11 +210,12 @@ func (f *fetch) anchorBytes() int {
 	return 0
 }
 
-// isAnchored reports whether the message at from is there, which proves any part of
-// what follows.
+// isAnchored reports whether the message at from still exists. If so, no message after it
+// has been removed.
 func (f *fetch) isAnchored() bool { return len(f.got) > 0 && f.got[0].Seq == f.from }
 
-// again tries a page once more. err nil: the answer ends before the target.
+// retryPage requests the current page again, up to fetchTries attempts. A nil err means
+// that the last response ended before the target.
 func (f *fetch) again(err *status.Error) {
 	f.try++
 	if f.try < fetchTries {
@@ -224,9 +229,13 @@ func (f *fetch) again(err *status.Error) {
 	f.fail(err)
 }
 
-// tooMany refuses the requests that are too far behind; those with a Splice are
-// served there, or read on unless full. For the others it goes on in the middle of
-// them, so that a crowd of stragglers costs few reads.
+// handleOverflow is called when the round exceeds the recovery limits. It completes the
+// requests that are too far behind as not recovered. A request with a Splice is instead
+// served once reading reaches that point, provided that the messages up to there fit within
+// the limits.
+//
+// Reading then restarts at the median position of the remaining requests, so that many
+// lagging clients cost only a few reads.
 func (f *fetch) tooMany() {
 	f.round = slices.DeleteFunc(f.round, func(q *FetchRequest) bool {
 		switch splices := q.Splice > 0 && f.isAnchored(); {
@@ -249,8 +258,9 @@ func (f *fetch) tooMany() {
 	}
 }
 
-// middle is where reading goes on for the rest of a round: not behind a request with
-// a Splice, which is served only when reading began with it.
+// restartPosition returns the position at which to restart reading. It never skips a
+// request with a Splice, because such a request can be served only by a read that starts at
+// its position.
 func (f *fetch) middle() uint64 {
 	i := len(f.round) / 2
 	if first := slices.IndexFunc(f.round, func(q *FetchRequest) bool { return q.Splice > 0 }); first >= 0 {
@@ -259,7 +269,7 @@ func (f *fetch) middle() uint64 {
 	return f.round[i].Since
 }
 
-// publications returns what was read as clients get it.
+// publications converts the messages read so far to publications.
 func (f *fetch) publications() []*clientv1.Publication {
 	pubs := make([]*clientv1.Publication, len(f.got))
 	for i, m := range f.got {
@@ -268,7 +278,8 @@ func (f *fetch) publications() []*clientv1.Publication {
 	return pubs
 }
 
-// settle serves those whose position was read over; the rest has another round.
+// completeRound serves the requests that the read has covered, and queues the others for
+// the next round.
 func (f *fetch) settle(short bool) {
 	pubs := f.publications()
 	round := f.round
@@ -283,7 +294,7 @@ func (f *fetch) settle(short bool) {
 	f.end()
 }
 
-// serve answers one request from what was read.
+// serve completes one request from the messages read so far.
 func (f *fetch) serve(q *FetchRequest, pubs []*clientv1.Publication, short bool) {
 	i := sort.Search(len(f.got), func(i int) bool { return f.got[i].Seq >= q.Since })
 	a := FetchAnswer{Short: short}
@@ -310,7 +321,7 @@ func (f *fetch) serve(q *FetchRequest, pubs []*clientv1.Publication, short bool)
 	})
 }
 
-// unchanged reports whether the stream is still the one that was read.
+// isSameEpoch reports whether the stream's epoch is unchanged since the round started.
 func (f *fetch) unchanged() bool {
 	now, _ := f.stream.Current()
 	return now == f.epoch
@@ -330,7 +341,7 @@ func (f *fetch) fail(err *status.Error) {
 	f.end()
 }
 
-// end makes room for another channel's round.
+// endRound frees the round's slot, and queues another round if requests are pending.
 func (f *fetch) end() {
 	f.reader.rounds--
 	f.got = nil

@@ -13,20 +13,22 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Stored is one publication as its stream has it; the zero value is none.
+// StoredPublication describes one publication in a stream. The zero value means that none
+// was found.
 type Stored struct {
-	Stream string // its name in NATS
+	Stream string // name of the JetStream stream
 	Seq    uint64
 	Time   time.Time // when it was stored
-	ID     string    // its Nats-Msg-Id; empty without one
-	Sender string    // user that published it; empty for an application
+	ID     string    // its Nats-Msg-Id, if any
+	Sender string    // ID of the publishing user; empty for a backend
 	Bytes  int
 }
 
-// findPages bounds the search for an id, which reads all that is kept of the channel.
+// findPages is the maximum number of pages that a search by message ID reads.
 const findPages = 100
 
-// FindStored is Fabric.Stored for a channel of s, by its subject there.
+// FindStored implements Fabric.FindPublication. subject is the channel's subject in the
+// stream s.
 func (h *History) FindStored(ctx context.Context, s *Stream, subject string, seq uint64, ids ...string) (Stored, error) {
 	if !h.Admit() {
 		return Stored{}, status.ErrFetchesFull
@@ -48,19 +50,19 @@ type findAnswer struct {
 	err   *status.Error
 }
 
-// findQuery is one FindStored under way. It belongs to readLoop, which ends it also when its
-// caller has stopped waiting.
+// A findQuery is the state of one FindStored call. It is owned by readLoop, which completes
+// it even if the caller has stopped waiting.
 type findQuery struct {
 	reader  *Reader
 	stream  *Stream
 	subject string
-	seq     uint64          // that is looked for, or from where on the ids are
-	ids     []string        // none: seq says it all
-	answer  chan findAnswer // of capacity 1; gets one
+	seq     uint64          // sequence number to find, or next position of a search by ID
+	ids     []string        // if empty, search by seq
+	answer  chan findAnswer // capacity 1; receives exactly one value
 	dismiss func()
 
 	pages int
-	found []string // ids of the messages of this page
+	found []string // message IDs on the current page
 }
 
 func (q *findQuery) end(found Stored, err *status.Error) {
@@ -68,7 +70,7 @@ func (q *findQuery) end(found Stored, err *status.Error) {
 	q.answer <- findAnswer{found, err}
 }
 
-// read asks for the message, or for the next page of those that may be it.
+// read requests the message at seq, or the next page of a search by ID.
 func (q *findQuery) read() {
 	request := streams.Query{Seq: max(q.seq, 1), NextFor: q.subject, Batch: 1}
 	if len(q.ids) > 0 {
@@ -101,7 +103,7 @@ func (q *findQuery) take(a streams.Answer) {
 	q.read()
 }
 
-// is reports whether a message is the one that is looked for.
+// matches reports whether a message satisfies the query.
 func (q *findQuery) is(seq uint64, id string) bool {
 	if len(q.ids) == 0 {
 		return seq == q.seq

@@ -17,44 +17,45 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// History has the streams of the channels with history, and reads them over a link of
-// its own. A node without such channels has none: its methods take a nil *History.
+// History maintains the history streams and reads them over a dedicated NATS link. It is
+// nil on a node that has no channels with history, and the methods that such a node calls
+// accept a nil receiver.
 type History struct {
 	// Immutable after Open.
 	classes Classes
-	streams []*Stream // of the classes, in their order; nil for one without history
+	streams []*Stream // indexed like classes; nil for a class without history
 	Link    *bus.Link
 	Reader  *Reader
 	domain  string
 	max     int64 // Config.PendingFetches
 	api     jetstream.JetStream
 
-	Pending        atomic.Int64   // fetches that have no answer yet
-	Refused, Pages atomic.Uint64  // fetches over max, and pages that were accepted
+	Pending        atomic.Int64   // number of pending reads
+	Refused, Pages atomic.Uint64  // reads rejected at max, and page requests accepted
 	loops          sync.WaitGroup // readLoop, streamLoops
 }
 
-// Config tunes the history of a node: see fabric.Config.
+// Config configures a History. See fabric.Config for the meaning of the fields.
 type Config struct {
 	Prefix, JetStreamDomain         string
 	Classes                         Classes
 	RecoveryMessages, RecoveryBytes int
 	FetchRate                       int
 	PendingFetches                  int
-	Leads                           func() bool // this node makes and changes streams
+	Leads                           func() bool // reports whether this node creates and updates streams
 	Now                             func() time.Time
-	Removable                       bool // tests remove messages, as age does
+	Removable                       bool // lets tests delete messages to simulate expiry
 }
 
-// Node is what history uses of its node.
+// Node holds the dependencies that a History needs from its node.
 type Node struct {
 	Log      *conditions.Log
 	Outage   *bus.Outage
 	Replicas func(*bus.Link) streams.Replicas
-	OnChange func(*Stream) // a stream is another one than it was; must not block
+	OnChange func(*Stream) // called when a stream's epoch changes; must not block
 }
 
-// New returns nil when no class has history.
+// New returns a History for cfg, or nil if no class has history.
 func New(cfg Config, f Node) *History {
 	h := &History{classes: cfg.Classes, max: int64(cfg.PendingFetches), domain: cfg.JetStreamDomain}
 	h.streams = make([]*Stream, len(h.classes))
@@ -67,7 +68,7 @@ func New(cfg Config, f Node) *History {
 		return nil
 	}
 	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.reconnected}
-	h.Link.OnSlow = func(*nats.Subscription) {} // the answer is broken, and read again
+	h.Link.OnSlow = func(*nats.Subscription) {} // the incomplete response is detected and retried
 	h.Reader = newReader(cfg, h.Link)
 	retirer := NewRetirer(cfg, f.Log)
 	for _, s := range h.All() {
@@ -88,7 +89,7 @@ func New(cfg Config, f Node) *History {
 	return h
 }
 
-// All are the streams of the classes with history.
+// All returns the streams of all classes with history.
 func (h *History) All() []*Stream {
 	var all []*Stream
 	for _, s := range h.streams {
@@ -99,7 +100,7 @@ func (h *History) All() []*Stream {
 	return all
 }
 
-// Find is the stream of a channel; nil: it has no history.
+// Find returns the stream that stores a channel, or nil if the channel has no history.
 func (h *History) Find(channel string) *Stream {
 	if h == nil {
 		return nil
@@ -112,7 +113,8 @@ func (h *History) Find(channel string) *Stream {
 	return nil
 }
 
-// Open makes the fixed subscriptions, once the links are there.
+// Open creates the JetStream client and subscribes to read responses. The link must already
+// be open.
 func (h *History) Open() (err error) {
 	if h == nil {
 		return nil
@@ -123,7 +125,7 @@ func (h *History) Open() (err error) {
 	return h.Reader.open()
 }
 
-// Run starts the goroutines.
+// Run starts the goroutines, which run until ctx is canceled.
 func (h *History) Run(ctx context.Context) {
 	if h == nil {
 		return
@@ -134,7 +136,7 @@ func (h *History) Run(ctx context.Context) {
 	}
 }
 
-// reconnected is called when the link is up, again or for the first time.
+// handleConnect is called when the link connects or reconnects.
 func (h *History) reconnected() {
 	h.Reader.reconnected()
 	for _, s := range h.All() {
@@ -142,21 +144,21 @@ func (h *History) reconnected() {
 	}
 }
 
-// StreamState is the state of a class with history, for operators.
+// StreamState describes the stream of a class with history, for display to operators.
 type StreamState struct {
 	Pattern  string
-	Stream   string // its name in NATS
-	Epoch    string // as in positions; empty: never seen
-	Messages uint64 // when it was last looked at, at most 30s ago
+	Stream   string // name of the JetStream stream
+	Epoch    string // empty until the first successful check
+	Messages uint64 // as of the last check, normally at most 30s ago
 	Bytes    uint64
 	FirstSeq uint64
 	LastSeq  uint64
 	Copies   streams.Copies
-	Err      error // why history of these channels waits; nil: it works
+	Err      error // why the stream is unusable, or nil
 }
 
-// States returns the state of each class with history, in their order. isUp knows
-// servers that have gone since.
+// States returns the state of each history stream, in class order. isUp is used to detect
+// servers that have gone down since the last check.
 func (h *History) States(isUp func(server string) (up, known bool)) (all []StreamState) {
 	if h == nil {
 		return nil
@@ -172,7 +174,7 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 	return all
 }
 
-// Ready is nil when every stream was usable at the last look.
+// Ready returns nil if every stream was usable when it was last checked.
 func (h *History) Ready() error {
 	if h == nil {
 		return nil
@@ -185,7 +187,7 @@ func (h *History) Ready() error {
 	return nil
 }
 
-// Stop joins the loops, whose ctx has ended.
+// Stop waits for the goroutines to exit. The context passed to Run must have been canceled.
 func (h *History) Stop() {
 	if h == nil {
 		return
@@ -193,7 +195,7 @@ func (h *History) Stop() {
 	h.loops.Wait()
 }
 
-// Doubt has all streams looked at before they are used again.
+// Invalidate forces a check of every stream before its next use.
 func (h *History) Doubt() {
 	if h == nil {
 		return
@@ -203,7 +205,8 @@ func (h *History) Doubt() {
 	}
 }
 
-// Verified reports whether each stream has been seen since it was doubted.
+// Verified reports whether every stream has been checked successfully since it was last
+// invalidated.
 func (h *History) Verified() bool {
 	if h == nil {
 		return true
@@ -215,7 +218,7 @@ func (h *History) Verified() bool {
 	})
 }
 
-// Wake has each stream looked at now.
+// Wake schedules an immediate check of every stream.
 func (h *History) Wake() {
 	if h == nil {
 		return

@@ -8,17 +8,17 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// Kept is what a stream keeps of one channel.
+// Retained summarizes the publications that a stream retains for one channel.
 type Kept struct {
-	Stream    string    // its name in NATS
-	Messages  uint64    // that are kept; with 0, all below is zero
-	FirstSeq  uint64    // of the oldest
-	LastSeq   uint64    // of the newest
-	FirstTime time.Time // when the oldest was stored
-	LastTime  time.Time // when the newest was
+	Stream    string    // name of the JetStream stream
+	Messages  uint64    // if 0, the remaining fields are zero
+	FirstSeq  uint64    // sequence number of the oldest publication
+	LastSeq   uint64    // sequence number of the newest publication
+	FirstTime time.Time // when the oldest publication was stored
+	LastTime  time.Time // when the newest publication was stored
 }
 
-// Kept is Fabric.Kept for a channel of s, by its subject there.
+// Retained implements Fabric.Retained. subject is the channel's subject in the stream s.
 func (h *History) Kept(ctx context.Context, s *Stream, subject string) (Kept, error) {
 	if !h.Admit() {
 		return Kept{}, status.ErrFetchesFull
@@ -40,13 +40,13 @@ type keptAnswer struct {
 	err  *status.Error
 }
 
-// keptQuery is one Kept under way. It belongs to readLoop, which ends it also
-// when its caller has stopped waiting.
+// A retainedQuery is the state of one Retained call. It is owned by readLoop, which
+// completes it even if the caller has stopped waiting.
 type keptQuery struct {
 	reader  *Reader
 	stream  *Stream
 	subject string
-	answer  chan keptAnswer // of capacity 1; gets one
+	answer  chan keptAnswer // capacity 1; receives exactly one value
 	dismiss func()
 
 	kept Kept
@@ -57,7 +57,7 @@ func (q *keptQuery) end(err *status.Error) {
 	q.answer <- keptAnswer{q.kept, err}
 }
 
-// begin asks for the newest message.
+// start requests the channel's newest message, and then its oldest.
 func (q *keptQuery) begin() {
 	q.kept.Stream = q.stream.Name
 	q.reader.Last(q.stream, q.subject, func(a End, err *status.Error) {
@@ -66,7 +66,7 @@ func (q *keptQuery) begin() {
 			return
 		}
 		q.kept.LastSeq, q.kept.LastTime = a.Seq, storedAt(a.Time)
-		// The oldest comes with how many there are behind it.
+		// The response for the oldest message also includes the number of later messages.
 		q.reader.get(q.stream, streams.Query{Seq: 1, NextFor: q.subject, Batch: 1}, q.counted)
 	})
 }
@@ -79,8 +79,8 @@ func (q *keptQuery) counted(a streams.Answer) {
 	q.end(a.Err)
 }
 
-// storedAt reads the time of a message as the server writes it; zero when it
-// cannot be read.
+// storedAt parses a message timestamp from the server. It returns the zero time if the
+// timestamp is invalid.
 func storedAt(text string) time.Time {
 	at, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {

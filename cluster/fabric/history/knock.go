@@ -2,17 +2,19 @@ package history
 
 import "time"
 
-// A stream has an entry in the memory of its servers for each channel. Clients that
-// may publish to any name could make as many as they like. So once a stream has
-// Class.MaxChannels channels, clients can publish to those only.
+// NATS keeps an entry in memory for every channel in a stream, so clients that may publish
+// to arbitrary channel names could exhaust that memory. Once a stream has Class.MaxChannels
+// channels, clients can therefore publish only to existing channels.
 
-// MaxKnocks is how many publications may wait so for one stream; more get
-// ErrPublishFull. With edge.max_message_bytes of 64 KiB they are 64 MiB.
+// MaxChannelLookups is the maximum number of publications per stream that can wait for a
+// channel lookup. Further publications fail with ErrPublishFull. With an
+// edge.max_message_bytes of 64 KiB, they use up to 64 MiB.
 const MaxKnocks = 1024
 
-// Knock reports whether a client's publication has to wait until it is known whether
-// the stream has its channel. It also has to behind others that wait, for their
-// order. Each Knock that returned true needs an Enter.
+// BeginChannelLookup reports whether the caller must verify that a channel exists before
+// publishing to it for a client. That is necessary if the stream is at its channel limit.
+// It is also necessary while other lookups are pending, to keep publications in order. If
+// the result is true, the caller must call EndChannelLookup.
 func (s *Stream) Knock() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -25,12 +27,13 @@ func (s *Stream) Knock() bool {
 	return false
 }
 
-// recountPause is the least time between two counts of a stream's channels. Clients can exceed
-// Class.MaxChannels by the channels that they create within this time.
+// recountPause is the minimum interval between counts of a stream's channels. Clients can
+// exceed Class.MaxChannels by the number of channels that they create in this interval.
 const recountPause = 100 * time.Millisecond
 
-// recountIfFilling counts a publication that may create a channel. When such publications could have
-// filled the stream, it has the channels counted ahead of the periodic look. The caller holds mu.
+// recountIfFilling counts a publication that may create a channel. If such publications
+// could have reached the limit, it schedules an early stream check. The caller must hold
+// mu.
 func (s *Stream) recountIfFilling() {
 	s.uncounted++
 	if s.Class.MaxChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class.MaxChannels) {
@@ -42,14 +45,14 @@ func (s *Stream) recountIfFilling() {
 	}
 }
 
-// Enter ends a Knock that returned true.
+// EndChannelLookup completes a lookup that BeginChannelLookup required.
 func (s *Stream) Enter() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.knocks--
 }
 
-// IsCrowded reports whether more than MaxKnocks publications wait.
+// HasTooManyLookups reports whether more than MaxChannelLookups publications are waiting.
 func (s *Stream) IsCrowded() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,48 +7,49 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// Limits of reading where channels end.
+// Limits for looking up the last message of channels.
 const (
-	lastBatch    = 1000                   // subjects a request; nats-server answers at most 1024
-	LastRetry    = 250 * time.Millisecond // after a failed request
-	lastPatience = 5 * time.Second        // then the question ends with an error
+	lastBatch    = 1000                   // subjects per request; nats-server allows 1024
+	LastRetry    = 250 * time.Millisecond // pause after a failed request
+	lastPatience = 5 * time.Second        // total time allowed for retries
 )
 
-// End is where a channel ends.
+// End describes the last message of a channel.
 type End struct {
 	Epoch string
-	Seq   uint64 // of the newest message; 0: the stream holds none
-	Time  string // of that message
-	// UpTo is the number up to which this is so; 0: not known. The server
-	// reads both at once.
+	Seq   uint64 // sequence number of the last message, or 0 if there is none
+	Time  string // timestamp of that message
+	// UpTo is the stream sequence number as of which this information is valid, or 0 if it
+	// is unknown. The server reads it atomically with the message.
 	UpTo uint64
 }
 
-// IsEmpty reports whether the replica had no message of any subject it was
-// asked for: then it does not say how far it goes.
+// IsEmpty reports whether the response contains neither a message nor the stream's
+// position. This happens if the replica has no message for any of the requested subjects.
 func (a *End) IsEmpty() bool { return a.Seq == 0 && a.UpTo == 0 }
 
-// lastRequest is a question where one channel ends.
+// A lastRequest is a request for the last message of one channel.
 type lastRequest struct {
 	subject string
 	begun   time.Time
 	done    func(End, *status.Error)
 }
 
-// lasts asks one stream where channels end: many at once, as multi_last takes a
-// thousand subjects for the price of a few. It belongs to readLoop.
+// A lastBatcher combines the lastRequests for one stream, because a multi_last request for
+// 1000 subjects costs little more than one for a few. It is owned by readLoop.
 type lasts struct {
 	reader  *Reader
 	stream  *Stream
-	waiting []lastRequest // at most one for each interest
+	waiting []lastRequest // at most one per interest
 	busy    bool
-	// known is a subject that had a message: it is asked along, since an answer
-	// without any message does not say where the stream ends.
+	// knownSubject is a subject that recently had a message. It is added to every request,
+	// because a response without messages does not include the stream's last sequence
+	// number.
 	known string
 }
 
-// Last has done called on readLoop with the end of a channel, or with an error
-// after lastPatience. It runs on readLoop.
+// Last looks up the last message of a channel and calls done on readLoop. Failed requests
+// are retried for up to lastTimeout. Last must be called on readLoop.
 func (r *Reader) Last(s *Stream, subject string, done func(End, *status.Error)) {
 	q := r.lasts[s]
 	if q == nil {
@@ -96,10 +97,10 @@ func (q *lasts) send(batch []lastRequest, epoch string, err *status.Error) {
 
 func (q *lasts) answered(batch []lastRequest, epoch string, a streams.Answer) {
 	if now, _ := q.stream.Current(); a.Err == nil && now != epoch {
-		a.Err = status.ErrNoStream // it changed meanwhile: ask the new one
+		a.Err = status.ErrNoStream // the epoch has changed, so retry
 	}
 	if a.Err == nil && a.UpTo > 0 && q.stream.isBehind(a.UpTo) {
-		a.Err = status.ErrNoStream // it was made anew, and this node had not noticed
+		a.Err = status.ErrNoStream // the stream was recreated without this node noticing
 		q.stream.doubt()
 	}
 	if a.Err != nil {
@@ -116,7 +117,7 @@ func (q *lasts) answered(batch []lastRequest, epoch string, a streams.Answer) {
 		m := &a.Messages[i]
 		found[m.Subject], q.known = m, m.Subject
 	}
-	var again []lastRequest // a full page of others came first
+	var again []lastRequest // requests that did not fit in the response
 	for _, w := range batch {
 		switch m := found[w.subject]; {
 		case m != nil:
@@ -131,14 +132,15 @@ func (q *lasts) answered(batch []lastRequest, epoch string, a streams.Answer) {
 	q.add(again...)
 }
 
-// measure answers a batch for which the replica had no message at all. Up to the stream's
-// first number, nothing is left of any channel. Without that number a subscriber that
-// comes after a purge would begin at 0, and count what was purged as missing.
+// completeEmpty completes a batch for which the replica had no messages at all. It uses the
+// position just before the stream's first message, because no channel has anything older.
+// Otherwise a subscriber that joins after a purge would start at 0, and the purged messages
+// would count as a gap.
 func (q *lasts) measure(batch []lastRequest, epoch string) {
 	q.stream.Ask(func(v View, err *status.Error) {
 		sent := q.reader.Do(func() {
 			if err == nil && v.epoch != epoch {
-				err = status.ErrNoStream // it changed meanwhile: ask the new one
+				err = status.ErrNoStream // the epoch has changed, so retry
 			}
 			if err != nil {
 				q.failed(batch, err)
@@ -156,7 +158,8 @@ func (q *lasts) measure(batch []lastRequest, epoch string) {
 	})
 }
 
-// failed tries a batch again, without the requests that have waited for lastPatience.
+// retryBatch retries a failed batch. Requests that have waited longer than lastTimeout fail
+// instead.
 func (q *lasts) failed(batch []lastRequest, why *status.Error) {
 	var again []lastRequest
 	for _, w := range batch {
@@ -173,7 +176,7 @@ func (q *lasts) failed(batch []lastRequest, why *status.Error) {
 	})
 }
 
-// fail ends all that wait, for good.
+// fail fails all pending requests without retrying.
 func (q *lasts) fail(why *status.Error) {
 	waiting := q.waiting
 	q.waiting = nil

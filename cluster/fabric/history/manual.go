@@ -9,26 +9,27 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// Wire is JetStream as a history that is driven by hand sees it. No method may
-// call back at once: answers come later, or never.
+// Wire replaces JetStream for a Manual. Its methods must not call back synchronously.
+// Responses may arrive later or not at all.
 type Wire interface {
-	// Read is a direct get.
+	// Read performs a direct get.
 	Read(stream string, q streams.Query, answer func(streams.Answer))
-	// Look asks for the state of a stream. Unless renew is empty, a stream that
-	// is still of that epoch gets another one: it has lost its end.
+	// Look requests the state of a stream. If renew is not empty and equals the stream's
+	// epoch, the stream has lost its latest messages and must be given a new epoch.
 	Look(stream, renew string, answer func(StreamLook, bool))
 }
 
-// StreamLook is the state of a stream.
+// StreamLook is the state of a simulated stream.
 type StreamLook struct {
 	Epoch             string
 	Created           time.Time
 	FirstSeq, LastSeq uint64
 	MaxAge            time.Duration
-	MaxMessages       int64 // of one subject
+	MaxMessages       int64 // per subject
 }
 
-// Manual drives a history by hand, without NATS, goroutines and clock.
+// A Manual drives a History step by step for the simulator, without NATS, goroutines or a
+// real clock.
 type Manual struct {
 	// Immutable after NewManual.
 	history *History
@@ -38,16 +39,16 @@ type Manual struct {
 	now time.Time
 }
 
-// manualLook does for one stream what its streamLoop does.
+// A manualChecker replaces streamLoop for one stream.
 type manualLook struct {
 	stream *Stream
-	next   time.Time // when to look
-	due    time.Time // when the look under way has failed; zero: there is none
-	number int       // of the last look
+	next   time.Time // time of the next check
+	due    time.Time // deadline of the current check, or zero if there is none
+	number int       // number of the most recent check
 	asks   []ask
 }
 
-// NewManual returns a driver of h; nil: no channel has history.
+// NewManual returns a driver for h, or nil if h is nil.
 func NewManual(h *History, wire Wire) *Manual {
 	if h == nil {
 		return nil
@@ -60,14 +61,14 @@ func NewManual(h *History, wire Wire) *Manual {
 	return m
 }
 
-// Connect says that NATS is there, again or for the first time.
+// Connect simulates a connect or reconnect to NATS.
 func (m *Manual) Connect() {
 	if m != nil {
 		m.history.reconnected()
 	}
 }
 
-// Step does what is due, and returns when to come back.
+// Step performs all work that is due, and returns when it should be called next.
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	next = now.Add(time.Hour)
 	if m == nil {
@@ -80,7 +81,7 @@ func (m *Manual) Step(now time.Time) (next time.Time) {
 	return sooner(next, now.Add(m.history.Reader.step(now)))
 }
 
-// IsAsked reports whether there are tasks for the reader.
+// HasTasks reports whether any functions are waiting to run on the reader.
 func (m *Manual) IsAsked() bool {
 	if m == nil {
 		return false
@@ -95,7 +96,7 @@ func sooner(a, b time.Time) time.Time {
 	return a
 }
 
-// look does what streamLoop does, and returns when it has to again.
+// stepChecker performs one iteration of streamLoop, and returns when the next one is due.
 func (m *Manual) look(l *manualLook) time.Time {
 	if !l.due.IsZero() {
 		if m.now.Before(l.due) {
@@ -125,7 +126,7 @@ func (m *Manual) look(l *manualLook) time.Time {
 	}
 	m.wire.Look(l.stream.Name, renew, func(s StreamLook, ok bool) {
 		switch {
-		case l.due.IsZero() || l.number != number: // after its time
+		case l.due.IsZero() || l.number != number: // the check has already timed out
 		case !ok:
 			m.looked(l, View{}, status.ErrNoStream)
 		default:
@@ -145,14 +146,14 @@ func (m *Manual) looked(l *manualLook, v View, err error) {
 	l.next = m.history.Reader.Now().Add(l.stream.conclude(asks, v, err))
 }
 
-// read stands for Reader.request.
+// read replaces Reader.request.
 func (m *Manual) read(g *get) error {
 	r := m.history.Reader
 	id := g.id
 	m.wire.Read(g.stream.Name, g.request, func(a streams.Answer) {
 		r.Do(func() {
 			if r.inFlight[id] == nil {
-				return // after its deadline
+				return // the request has already timed out
 			}
 			r.finish(g, a)
 		})

@@ -7,29 +7,31 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// newestProbes bounds the search for where the newest messages of a channel
-// begin. The stream counts messages from a number on, but does not find the
-// number for a count; it is between two that are known, and mostly near where
-// a straight line between them says: 2 or 3 probes find it for a channel with an even
-// rate. To read the channel from its beginning would cost Class.MaxMessages each time.
+// newestProbes limits the search for the start of a page of the newest messages.
+//
+// A stream can count a channel's messages from a sequence number onwards, but cannot find
+// the sequence number for a given count. An interpolation search finds it in two or three
+// probes if the channel has a steady rate. The alternative, reading the channel from its
+// start, would cost up to Class.MaxMessages messages per page.
 const newestProbes = 12
 
-// span is a part of a stream that holds the beginning of a page of the newest:
-// more messages than the page takes come from lo on, and fewer from hi on.
+// A span is the range of sequence numbers that contains the start of a page of the newest
+// messages. Starting at lo would yield more messages than the page needs, and starting at
+// hi would yield fewer.
 type span struct {
 	lo, hi           uint64
 	countLo, countHi uint64
 	probes           int
-	want             uint64 // messages to read
-	beyond           uint64 // messages at or after the bound of the page; the counts exclude them
+	want             uint64 // number of messages to read
+	beyond           uint64 // messages at or after query.before, excluded from the counts
 }
 
-// findNewest looks where to begin, for a page of the newest messages.
+// findNewest searches for the start of a page of the newest messages.
 func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
 		p.got, p.later = nil, false
 		switch {
-		case err == status.ErrStopping: // maybe on another goroutine; pages.fail ends it
+		case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
 		case err != nil:
 			p.end(nil, err)
 		case a.Seq == 0:
@@ -46,9 +48,9 @@ func (p *page) findNewest() {
 	})
 }
 
-// countBeyond counts the messages at or after the bound of the page. The first of them also serves
-// as a sample of the size: without it, each page of large messages would read a thousand of them
-// and keep a few.
+// countBeyond counts the messages at or after query.before. It also uses the first of them
+// to estimate the message size. Without the estimate, a page of large messages could read a
+// thousand messages and return only a few.
 func (p *page) countBeyond() {
 	request := streams.Query{Seq: p.query.before, NextFor: p.query.subject, Batch: 1}
 	p.reader.get(p.stream, request, func(a streams.Answer) {
@@ -62,7 +64,7 @@ func (p *page) countBeyond() {
 	})
 }
 
-// probe asks how many messages there are from seq on.
+// probe requests the number of the channel's messages from seq onwards.
 func (p *page) probe(seq uint64) {
 	p.span.probes++
 	request := streams.Query{Seq: seq, NextFor: p.query.subject, Batch: 1}
@@ -74,7 +76,7 @@ func (p *page) probed(seq uint64, a streams.Answer) {
 		p.again(a.Err, func() { p.probe(seq) })
 		return
 	}
-	if len(a.Messages) == 0 { // trimmed since, or a replica that lags
+	if len(a.Messages) == 0 { // the messages were just removed, or the replica lags
 		p.again(status.ErrReadBroken, p.findNewest)
 		return
 	}
@@ -93,15 +95,16 @@ func (p *page) probed(seq uint64, a streams.Answer) {
 	p.probe(begin)
 }
 
-// narrow takes what a probe at seq has found: the first message from there on,
-// and the count from it. It returns where to read from (ok), or else the next
-// probe. Up to twice the page is read for want of a better place.
+// narrow updates the span with the result of a probe at seq. first is the first message
+// found, and count is the number of messages from there on. If ok is true, reading should
+// start at next. Otherwise next is the position to probe. A start that yields up to twice
+// the wanted count is accepted.
 func (s *span) narrow(seq, first, count, want uint64) (next uint64, ok bool) {
 	switch {
 	case count < want && seq > 1:
 		s.hi, s.countHi = seq, count
 	case count <= 2*want:
-		return first, true // all there are, at seq 1
+		return first, true // if seq is 1, this is the whole channel
 	default:
 		s.lo, s.countLo = first, count
 	}
@@ -111,8 +114,8 @@ func (s *span) narrow(seq, first, count, want uint64) (next uint64, ok bool) {
 	return s.middle(want + want/2), false
 }
 
-// middle is the next probe: on the straight line between the ends, or every
-// third time half-way, for channels that do not keep to lines.
+// nextProbe returns the next position to probe. It interpolates linearly, but bisects on
+// every third probe in case the channel's rate is uneven.
 func (s *span) middle(want uint64) uint64 {
 	part := 0.5
 	if s.probes%3 != 0 && s.countLo > s.countHi && want > s.countHi {

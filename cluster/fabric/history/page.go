@@ -9,12 +9,12 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// pageBytes bounds the data of one page of history: half of what an outbox
-// holds by default, as JSON adds a third. A longer publication has a page of
-// its own.
+// pageBytes limits the payload of one history page. It is half of the default outbox size,
+// because JSON encoding adds a third. A larger publication gets a page of its own.
 const pageBytes = 128 << 10
 
-// Admit takes one of Config.PendingFetches, unless there is none left.
+// AcquireSlot reserves one of the Config.PendingFetches slots. It returns false if none is
+// free.
 func (h *History) Admit() bool {
 	if h.Pending.Add(1) <= h.max {
 		return true
@@ -24,10 +24,10 @@ func (h *History) Admit() bool {
 	return false
 }
 
-// Dismiss gives back what Admit took.
+// ReleaseSlot frees a slot reserved by AcquireSlot.
 func (h *History) Dismiss() { h.Pending.Add(-1) }
 
-// Page is Fabric.History for a channel of s, by its subject there.
+// Page implements Fabric.History. subject is the channel's subject in the stream s.
 func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, done func(*clientv1.History, error)) {
 	if !h.Admit() {
 		done(nil, status.ErrFetchesFull)
@@ -44,14 +44,14 @@ func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, do
 	}
 }
 
-// pageQuery distinguishes one page from another.
+// A pageQuery identifies a page. It is used as a map key.
 type pageQuery struct {
 	subject, channel string
-	epoch            string // of since or before
+	epoch            string // epoch of since or before
 	since            uint64
-	after            bool // since counts
+	after            bool // since is set
 	newest           bool
-	before           uint64 // with newest, the page has only lower sequence numbers; 0: no bound
+	before           uint64 // exclusive upper bound if newest is set; 0 means none
 	limit            int
 }
 
@@ -64,12 +64,12 @@ func pageQueryOf(subject, channel string, q *clientv1.GetHistory) pageQuery {
 		after: q.GetSince() != nil, newest: q.GetNewest() && q.GetSince() == nil, limit: max(1, int(q.GetLimit()))}
 }
 
-// pages are the reads of pages. They belong to readLoop, and share its rate and
-// its rounds with fetches, which go first: a client that comes back waits with
-// less on its screen than one that looks back.
+// pages holds the page reads, and is owned by readLoop. Page reads share the rate limit and
+// the round slots with fetches. Fetches have priority, because recovering a client is more
+// urgent than browsing history.
 type pages struct {
-	waiting []*page             // not begun; history.max bounds all requests
-	open    map[pageQuery]*page // of waiting: equal questions share one
+	waiting []*page             // not started yet; bounded by History.max
+	open    map[pageQuery]*page // index of waiting, so that equal requests share a read
 	reading map[*page]struct{}
 }
 
@@ -87,7 +87,7 @@ func (ps *pages) add(r *Reader, s *Stream, q pageQuery, done func(*clientv1.Hist
 	p.asking = append(p.asking, done)
 }
 
-// begin starts those that wait, as far as there is room.
+// startWaiting starts queued page reads while slots are free.
 func (ps *pages) begin(r *Reader) {
 	for r.rounds < maxRounds && len(ps.waiting) > 0 {
 		p := ps.waiting[0]
@@ -100,7 +100,7 @@ func (ps *pages) begin(r *Reader) {
 	}
 }
 
-// fail ends all of them, for good.
+// fail fails all queued and running page reads without retrying.
 func (ps *pages) fail(why *status.Error) {
 	for _, p := range ps.waiting {
 		p.answer(nil, why)
@@ -111,8 +111,8 @@ func (ps *pages) fail(why *status.Error) {
 	}
 }
 
-// page is one read of a page, for all that asked for it. It belongs to
-// readLoop.
+// A page is one read of a history page, on behalf of all callers that requested it. It is
+// owned by readLoop.
 type page struct {
 	reader *Reader
 	stream *Stream
@@ -120,29 +120,30 @@ type page struct {
 	asking []func(*clientv1.History, *status.Error)
 
 	epoch  string
-	anchor uint64 // the message here is to come first; 0: none is
-	first  bool   // no answer has been taken yet
-	cursor uint64 // where the next answer begins, inclusive
-	wide   bool   // the message at cursor fills an answer: ask for the next whatever its size
+	anchor uint64 // expected sequence number of the first message, or 0
+	first  bool   // no response has been processed yet
+	cursor uint64 // start of the next read, inclusive
+	wide   bool   // the message at cursor fills a response, so omit the byte limit
 	gap    bool
 	got    []streams.Message
-	bytes  int // of got
+	bytes  int // total payload size of messages
 	more   bool
 	try    int
-	span   span // where the newest begin
-	// With newest: the channel's oldest sequence number, or 0 if it was not looked up, and whether
-	// the channel has a message at or after query.before.
+	span   span // search state for a page of the newest messages
+	// These fields are used if query.newest is set. oldest is the channel's oldest sequence
+	// number, or 0 if it has not been looked up. later is true if the channel has a message
+	// at or after query.before.
 	oldest uint64
 	later  bool
 }
 
 func (p *page) begin() {
 	p.stream.use(p.reader.Now(), func(epoch string, err *status.Error) {
-		p.reader.Do(func() { p.ready(epoch, err) }) // else pages.fail ends it
+		p.reader.Do(func() { p.ready(epoch, err) }) // if readLoop has stopped, pages.fail ends the read
 	})
 }
 
-// ready begins to read once the stream is known.
+// startInEpoch starts reading once the stream's epoch is known.
 func (p *page) ready(epoch string, err *status.Error) {
 	q := p.query
 	p.epoch = epoch
@@ -162,7 +163,7 @@ func (p *page) ready(epoch string, err *status.Error) {
 	}
 }
 
-// readFrom begins to read at seq, inclusive.
+// readFrom starts reading at seq, inclusive.
 func (p *page) readFrom(seq, anchor uint64) {
 	p.cursor, p.anchor, p.first = seq, anchor, true
 	p.got, p.bytes, p.more, p.wide = nil, 0, false, false
@@ -177,8 +178,9 @@ func (p *page) read() {
 	p.reader.get(p.stream, request, p.answered)
 }
 
-// answered takes one answer. Each but the first begins with the last message of
-// the one before, which proves that none between was removed.
+// handleResponse processes one read response. Every response after the first must start
+// with the last message of the previous one, which proves that nothing was removed in
+// between.
 func (p *page) answered(a streams.Answer) {
 	messages := a.Messages
 	switch {
@@ -197,14 +199,14 @@ func (p *page) answered(a streams.Answer) {
 	p.take(messages, a.Pending)
 }
 
-// prove asks whether anything is missing behind since, where there is no
-// message any more. A replica that lags looks the same as the end of a stream
-// that was lost, for a moment.
+// proveNoGap determines whether messages after since are missing, when there is no message
+// at since itself. A negative result is retried, because a lagging replica briefly looks
+// like a stream that has lost its latest messages.
 func (p *page) prove(a streams.Answer) {
 	count := len(a.Messages) + int(a.Pending)
 	p.reader.prove(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
 		switch {
-		case err == status.ErrStopping: // maybe on another goroutine; pages.fail ends it
+		case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
 		case err != nil:
 			p.again(err, p.read)
 		case proven:
@@ -214,14 +216,14 @@ func (p *page) prove(a streams.Answer) {
 		case len(a.Messages) > 0:
 			p.gap = true
 			p.take(a.Messages, a.Pending)
-		default: // since is beyond the end, or all that followed it is gone
+		default: // since is past the end, or all later messages are gone
 			p.gap = true
 			p.readFrom(1, 0)
 		}
 	})
 }
 
-// take keeps what fits, and reads on until the page is full.
+// addMessages adds the messages that fit, and continues reading until the page is full.
 func (p *page) take(messages []streams.Message, pending uint64) {
 	p.first = false
 	if p.wide = len(messages) == 0 && pending > 0; p.wide {
@@ -251,11 +253,11 @@ func (p *page) take(messages []streams.Message, pending uint64) {
 	p.finish()
 }
 
-// isPastBound reports whether a message is too new for a page with query.before.
+// isPastBound reports whether a message is excluded by query.before.
 func (p *page) isPastBound(seq uint64) bool { return p.query.before > 0 && seq >= p.query.before }
 
-// fits reports whether the page has room for m. A page of the newest messages
-// has room for each, at the cost of the oldest.
+// fits reports whether the page has room for m. A page of the newest messages always has
+// room, because it evicts its oldest messages.
 func (p *page) fits(m streams.Message) bool {
 	return p.query.newest || len(p.got) == 0 || len(p.got) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
 }
@@ -270,8 +272,8 @@ func (p *page) keep(m streams.Message) {
 	}
 }
 
-// again does a step once more, and gives up after fetchTries. err may be nil
-// for a step that knows what to do then.
+// retryStep retries step after a pause, and fails the page after fetchTries attempts. err
+// may be nil if the caller handles the last attempt itself.
 func (p *page) again(err *status.Error, step func()) {
 	p.try++
 	if p.try < fetchTries {
@@ -285,8 +287,8 @@ func (p *page) again(err *status.Error, step func()) {
 	p.end(nil, cmp.Or(err, status.ErrReadBroken))
 }
 
-// finish answers with what was read. An empty page whose beginning nothing
-// names has the position at which the channel is empty.
+// finish completes the page with the messages read so far. If the page is empty and the
+// query has no usable position, finish looks up the current end of the channel.
 func (p *page) finish() {
 	switch n := len(p.got); {
 	case n > 0:
@@ -300,10 +302,11 @@ func (p *page) finish() {
 	}
 }
 
-// empty takes the end of a channel that had no message. It may have one now.
+// handleEmpty processes the end of a channel that had no messages. If a message has arrived
+// in the meantime, the read starts again.
 func (p *page) empty(a End, err *status.Error) {
 	switch {
-	case err == status.ErrStopping: // maybe on another goroutine; pages.fail ends it
+	case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
 	case err != nil:
 		p.end(nil, err)
 	case a.Seq > 0:
@@ -313,7 +316,8 @@ func (p *page) empty(a End, err *status.Error) {
 	}
 }
 
-// conclude answers, if the stream is still the one that was read.
+// respondAt completes the page with the position seq. It fails if the stream's epoch
+// changed during the read.
 func (p *page) conclude(seq uint64) {
 	if now, _ := p.stream.Current(); now != p.epoch {
 		p.end(nil, status.ErrReadBroken)
@@ -335,7 +339,7 @@ func (p *page) ended() bool {
 	return !reading
 }
 
-// end makes room for another page, and answers, once.
+// complete frees the page's slot and calls the callbacks. Later calls do nothing.
 func (p *page) end(h *clientv1.History, err *status.Error) {
 	if p.ended() {
 		return

@@ -7,17 +7,20 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// proofSlack is how far the clocks of the NATS servers and of this node may be
-// apart when a message's age is part of a proof.
+// maxClockSkew is the clock skew between this node and the NATS servers that is tolerated
+// when a proof depends on the age of a message.
 const proofSlack = 5 * time.Second
 
-// prove finds out whether a stream still has all that came after a position in
-// a channel, when the message at the position itself is gone. count is how many
-// messages it has after the position. A message there would be the proof by
-// itself; without one it takes three facts: the stream's own beginning is not
-// after the position, the limit of messages was not reached, and no server can
-// have removed a message after it for its age, which each does by its own
-// clock. done is called on readLoop.
+// proveNoGap determines whether a stream still has all messages of a channel after
+// position, when there is no message at the position itself. count is the number of the
+// channel's messages after the position. done is called on readLoop.
+//
+// The proof requires all of the following:
+//
+//   - The stream has not removed any message after the position from its front.
+//   - The channel has not reached its message limit.
+//   - No message after the position can have expired on any server, each of which uses its
+//     own clock.
 func (r *Reader) prove(s *Stream, position uint64, count int, done func(proven bool, err *status.Error)) {
 	s.Ask(func(v View, err *status.Error) {
 		sent := r.Do(func() { r.weigh(s, v, err, position, count, done) })
@@ -27,11 +30,13 @@ func (r *Reader) prove(s *Stream, position uint64, count int, done func(proven b
 	})
 }
 
-// Excuse answers q as recovered, with nothing, when its position cannot be
-// proven only because this node has not come that far: the client got the
-// position from another node. What followed is on its way here, and this node
-// reports what it misses of that. A position beyond the stream's end stays
-// unproven: the end was lost.
+// AllowAhead marks q as coming from a client that is ahead of this node, because it got its
+// position from another node. If q cannot be recovered from the stream, it succeeds with no
+// publications instead. This is safe because the later publications have yet to reach this
+// node, which reports any that it misses.
+//
+// A position past the end of the stream is still not recovered, because it means that the
+// stream has lost messages.
 func (q *FetchRequest) Excuse() {
 	done := q.Done
 	q.Done = func(a FetchAnswer) {
@@ -45,7 +50,8 @@ func (q *FetchRequest) Excuse() {
 	}
 }
 
-// weigh is prove with a look at the stream, taken after the channel was read.
+// evaluateProof completes proveNoGap using a stream check that started after the channel
+// was read.
 func (r *Reader) weigh(s *Stream, v View, err *status.Error, position uint64, count int, done func(bool, *status.Error)) {
 	switch {
 	case err != nil:
@@ -60,11 +66,11 @@ func (r *Reader) weigh(s *Stream, v View, err *status.Error, position uint64, co
 	}
 }
 
-// young reports whether the first message after a position, of whatever
-// channel, is far from its end by age.
+// isFarFromExpiry reports whether the first message in a, which may belong to any channel,
+// is more than maxClockSkew away from expiring.
 func young(a streams.Answer, maxAge time.Duration, now time.Time) (bool, *status.Error) {
 	if a.Err == nil && len(a.Messages) == 0 {
-		a.Err = status.ErrReadBroken // a replica lags, or it was removed just now: another look shows which
+		a.Err = status.ErrReadBroken // the replica lags or the message was just removed, so retry
 	}
 	if a.Err != nil {
 		return false, a.Err
@@ -73,9 +79,9 @@ func young(a streams.Answer, maxAge time.Duration, now time.Time) (bool, *status
 	return err == nil && now.Sub(stored) < maxAge-proofSlack, nil
 }
 
-// Compare asks whether the stream still has a message of a subject as it was stored at
-// time. done is called on readLoop. It gets false when the number is that of another
-// one, and true also when it has been removed. It runs on readLoop.
+// Compare checks that the message at seq still has the given timestamp. same is false if a
+// different message now has that sequence number. It is true if the message is unchanged or
+// has been removed. Compare must be called on readLoop, and calls done there.
 func (r *Reader) Compare(s *Stream, subject string, seq uint64, time string, done func(same bool, err *status.Error)) {
 	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Answer) {
 		other := len(a.Messages) > 0 && a.Messages[0].Seq == seq && a.Messages[0].Time != time

@@ -19,24 +19,25 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Limits of what is read from streams at a time.
+// Limits on concurrent stream reads.
 const (
-	maxRounds    = 64 // channels that are read at the same time
+	maxRounds    = 64 // number of channels that can be read concurrently
 	replyBacklog = 2 * maxRounds * streams.PageMessages
 )
 
-// Reader reads from streams by direct get: no consumer is made. readLoop is its
-// only goroutine, and owns nearly all of it; History.Stop waits for it.
+// A Reader reads streams with direct get requests, without creating consumers. Its only
+// goroutine is readLoop, which owns most of its state. History.Stop waits for that
+// goroutine.
 type Reader struct {
 	// Immutable after newReader.
 	link    *bus.Link
-	prefix  string         // of subjects of JetStream's API
-	inbox   string         // subject prefix of answers, ends in a dot; set by open
-	replies chan *nats.Msg // never closed; overflow: the answer is broken and read again
-	kick    chan struct{}  // capacity 1; never closed
-	pace    *rate.Limiter  // of gets
+	prefix  string         // subject prefix of the JetStream API
+	inbox   string         // subject prefix for responses, with a trailing dot; set by open
+	replies chan *nats.Msg // never closed; if it overflows, the read is retried
+	kick    chan struct{}  // wakes readLoop; capacity 1, never closed
+	pace    *rate.Limiter  // limits the rate of direct gets
 	Now     func() time.Time
-	request func(*get) error // sends one to NATS
+	request func(*get) error // sends a direct get to NATS
 	limit   readLimit
 
 	Gets, Failures atomic.Uint64
@@ -44,26 +45,26 @@ type Reader struct {
 	// Owned by readLoop.
 	next     uint64
 	inFlight map[uint64]*get
-	started  []*get // in flight or ended, oldest first
-	queue    []*get // wait for a token
+	started  []*get // sent requests, oldest first; may include completed ones
+	queue    []*get // waiting for the rate limiter
 	timers   timers
-	rounds   int // fetches under way
+	rounds   int // fetch rounds and page reads in progress
 	waiting  []*fetch
-	fetches  map[string]*fetch // by subject
-	sweep    *sweep            // under way; nil: none
-	Crowd    int               // sweepFrom, unless a test lowers it
+	fetches  map[string]*fetch // keyed by subject
+	sweep    *sweep            // sweep in progress, or nil
+	Crowd    int               // defaultSweepThreshold, except in tests
 	lasts    map[*Stream]*lasts
 	pages    pages
 
 	mu    sync.Mutex
-	tasks []func() // for readLoop; at most a few for each channel or Fetch
+	tasks []func() // functions to run on readLoop; a few per channel or Fetch
 	ended bool
 }
 
-// readLimit is how much one client may be sent after a resume.
+// readLimit limits how much a resuming client can recover.
 type readLimit struct{ messages, bytes int }
 
-// get is one request to a stream and its answer so far.
+// A get is one direct get request and its partial response.
 type get struct {
 	id      uint64
 	stream  *Stream
@@ -83,7 +84,7 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 		Now:      now,
 		replies:  make(chan *nats.Msg, replyBacklog),
 		kick:     make(chan struct{}, 1),
-		pace:     rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // a burst is a tenth of a second
+		pace:     rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow bursts of a tenth of a second
 		limit:    readLimit{cfg.RecoveryMessages, cfg.RecoveryBytes},
 		Crowd:    sweepFrom,
 		inFlight: make(map[uint64]*get),
@@ -95,7 +96,7 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 	return r
 }
 
-// open subscribes to the answers.
+// open subscribes to the responses.
 func (r *Reader) open() error {
 	inbox := r.link.Connection.NewInbox()
 	r.inbox = inbox + "."
@@ -103,7 +104,7 @@ func (r *Reader) open() error {
 	return err
 }
 
-// Do has fn run on readLoop. It returns false once readLoop has ended.
+// Do schedules fn to run on readLoop. It returns false if readLoop has stopped.
 func (r *Reader) Do(fn func()) bool {
 	r.mu.Lock()
 	ended := r.ended
@@ -118,7 +119,7 @@ func (r *Reader) Do(fn func()) bool {
 	return !ended
 }
 
-// readLoop sends gets, takes their answers, and ends what waits too long.
+// readLoop sends direct gets, processes their responses and handles timeouts.
 func (r *Reader) readLoop(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -136,7 +137,7 @@ func (r *Reader) readLoop(ctx context.Context) {
 	}
 }
 
-// step does what is due, and returns when to come back.
+// step performs all work that is due, and returns the time until more is due.
 func (r *Reader) step(now time.Time) time.Duration {
 	for range len(r.replies) {
 		r.take(<-r.replies)
@@ -157,7 +158,7 @@ func (r *Reader) step(now time.Time) time.Duration {
 	return r.pause(now)
 }
 
-// pause is how long nothing will be due.
+// timeUntilDue returns the time until the next timer, deadline or rate limiter token.
 func (r *Reader) pause(now time.Time) time.Duration {
 	wait := time.Hour
 	if len(r.timers) > 0 {
@@ -168,12 +169,12 @@ func (r *Reader) pause(now time.Time) time.Duration {
 	}
 	if len(r.queue) > 0 {
 		missing := (1 - r.pace.TokensAt(now)) / float64(r.pace.Limit())
-		wait = min(wait, time.Duration(missing*float64(time.Second))+1) // rounded up
+		wait = min(wait, time.Duration(missing*float64(time.Second))+1) // round up
 	}
 	return max(wait, 0)
 }
 
-// WaitingTasks returns how many functions wait for readLoop.
+// WaitingTasks returns the number of functions waiting to run on readLoop.
 func (r *Reader) WaitingTasks() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,7 +189,7 @@ func (r *Reader) takeTasks() []func() {
 	return tasks
 }
 
-// end fails all that is under way. Nothing starts after it.
+// shutdown fails all reads in progress and rejects new ones.
 func (r *Reader) end() {
 	r.mu.Lock()
 	r.ended = true
@@ -206,27 +207,28 @@ func (r *Reader) end() {
 	r.pages.fail(status.ErrStopping)
 }
 
-// After has fn run on readLoop, d from now.
+// After schedules fn to run on readLoop after d. It must be called on readLoop.
 func (r *Reader) After(d time.Duration, fn func()) {
 	heap.Push(&r.timers, timed{r.Now().Add(d), fn})
 }
 
-// headers are the client that a message is from, and its tags.
+// parseHeaders returns the sender and the tags of a message.
 func (r *Reader) headers(h nats.Header) (*clientv1.Sender, map[string]string) {
 	return bus.ReadHeaders(h, r.link.Log)
 }
 
-// get queues one request. done is called on readLoop.
+// get queues a direct get. done is called on readLoop.
 func (r *Reader) get(s *Stream, request streams.Query, done func(streams.Answer)) {
 	r.getBy(s, request, r.headers, done)
 }
 
-// getBy is get with another way to read the headers of each message.
+// getWithParser is like get, but uses a custom function to parse the headers of each
+// message.
 func (r *Reader) getBy(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Answer)) {
 	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.Reply{Headers: headers}})
 }
 
-// send starts queued gets as the rate allows.
+// sendQueued sends as many queued requests as the rate limit allows.
 func (r *Reader) send(now time.Time) {
 	for len(r.queue) > 0 && r.pace.AllowN(now, 1) {
 		g := r.queue[0]
@@ -251,21 +253,21 @@ func (r *Reader) start(g *get, now time.Time) {
 	}
 }
 
-// ask sends a get to its stream.
+// publishRequest sends a direct get to NATS.
 func (r *Reader) ask(g *get) error {
 	payload, err := json.Marshal(g.request)
 	if err != nil {
-		panic("fabric: get request: " + err.Error()) // strings and numbers always marshal
+		panic("fabric: cannot encode direct get request: " + err.Error()) // encoding strings and numbers cannot fail
 	}
 	return r.link.Connection.PublishRequest(r.prefix+"DIRECT.GET."+g.stream.Name, r.inbox+strconv.FormatUint(g.id, 36), payload)
 }
 
-// take adds one message to the answer it belongs to.
+// handleReply adds a NATS message to the response that it belongs to.
 func (r *Reader) take(m *nats.Msg) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(m.Subject, r.inbox), 36, 64)
 	g := r.inFlight[id]
 	if err != nil || g == nil {
-		return // after its deadline
+		return // the request has already timed out
 	}
 	if a, whole := g.reply.Add(m); whole {
 		r.finish(g, a)
@@ -288,7 +290,7 @@ func (r *Reader) finish(g *get, a streams.Answer) {
 	g.done(a)
 }
 
-// expire ends the gets that had no answer in time.
+// expire fails the requests whose deadline has passed.
 func (r *Reader) expire(now time.Time) {
 	for len(r.started) > 0 && (r.started[0].ended || !r.started[0].due.After(now)) {
 		g := r.started[0]
@@ -298,8 +300,7 @@ func (r *Reader) expire(now time.Time) {
 	}
 }
 
-// failAll ends the gets that are sent or queued. What their owners do about it
-// may queue new ones.
+// failAll fails all sent and queued requests. Their callbacks may queue new ones.
 func (r *Reader) failAll(why *status.Error) {
 	all := append(r.started, r.queue...)
 	r.started, r.queue = nil, nil
@@ -308,30 +309,30 @@ func (r *Reader) failAll(why *status.Error) {
 	}
 }
 
-// reconnected fails the gets that are under way: the link is back, and answers
-// from before never come.
+// handleConnect fails the requests in progress, because responses to requests sent before a
+// reconnect never arrive.
 func (r *Reader) reconnected() {
 	r.Do(func() { r.failAll(status.ErrDown) })
 }
 
-// timed is a function that waits for its time.
+// A timerEntry is a function scheduled to run at a given time.
 type timed struct {
 	due time.Time
 	fn  func()
 }
 
-// timers is a heap of them, the earliest first.
+// timers is a min-heap of timer entries, ordered by due time.
 type timers []timed
 
-// Len, Less, Swap, Push and Pop make it a heap.Interface.
+// Len, Less, Swap, Push and Pop implement heap.Interface.
 func (t timers) Len() int           { return len(t) }
 func (t timers) Less(i, j int) bool { return t[i].due.Before(t[j].due) }
 func (t timers) Swap(i, j int)      { t[i], t[j] = t[j], t[i] }
 
-// Push is heap's; use heap.Push.
+// Push implements heap.Interface. Call heap.Push instead.
 func (t *timers) Push(x any) { *t = append(*t, x.(timed)) }
 
-// Pop is heap's; use heap.Pop.
+// Pop implements heap.Interface. Call heap.Pop instead.
 func (t *timers) Pop() any {
 	last := len(*t) - 1
 	x := (*t)[last]
@@ -340,7 +341,7 @@ func (t *timers) Pop() any {
 	return x
 }
 
-// run calls what is due.
+// run calls the functions that are due.
 func (t *timers) run(now time.Time) {
 	for len(*t) > 0 && !(*t)[0].due.After(now) {
 		heap.Pop(t).(timed).fn()

@@ -16,10 +16,11 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// madeForChannels begins the description of each stream that a class made.
+// descriptionPrefix starts the description of every history stream. It is stored in
+// JetStream and identifies the streams that hawser created, so it must not change.
 const madeForChannels = "hawser: channels "
 
-// Retirer takes their channels from the streams of classes that are gone.
+// A Retirer removes the subjects from history streams whose class no longer exists.
 type Retirer struct {
 	prefix, domain string
 	classes        Classes
@@ -27,23 +28,24 @@ type Retirer struct {
 	log            *conditions.Log
 }
 
-// NewRetirer returns the retirer of a node.
+// NewRetirer returns a Retirer for the classes in cfg.
 func NewRetirer(cfg Config, log *conditions.Log) *Retirer {
 	return &Retirer{prefix: cfg.Prefix, domain: cfg.JetStreamDomain, classes: cfg.Classes, leads: cfg.Leads, log: log}
 }
 
-// Loop has this node retire streams when it begins to lead.
+// Loop retires obsolete streams each time this node becomes the leader. It runs until ctx
+// is canceled.
 func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	api, err := streams.NewJetStream(connection, r.domain)
 	if err != nil {
-		r.log.Error("streams of earlier rules are not looked for", "err", err)
+		r.log.Error("cannot check for history streams of removed channel rules", "err", err)
 		return
 	}
 	ticker := time.NewTicker(streams.CheckEvery)
 	defer ticker.Stop()
 	for done := false; ; {
 		if leads := r.leads(); !leads || !done {
-			done = leads && r.retire(ctx, api) == nil // without JetStream there are none, and it is tried again
+			done = leads && r.retire(ctx, api) == nil // retried on failure, for example if JetStream is disabled
 		}
 		select {
 		case <-ctx.Done():
@@ -53,10 +55,13 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	}
 }
 
-// retire takes their subjects from streams of classes that are gone: they would
-// go on to acknowledge publications that reach no subscriber, and NATS lets no other stream have the
-// channels. What they hold stays until an operator deletes them. A class that comes
-// back finds its stream, with a new epoch: it missed what came meanwhile.
+// retire removes the subjects from streams whose class no longer exists. Otherwise those
+// streams would keep acknowledging publications that reach no subscriber, and would prevent
+// other streams from using the subjects.
+//
+// The stored messages remain until an operator deletes the stream. If the class is
+// restored, it reuses the stream with a new epoch, because the stream has missed
+// publications in the meantime.
 func (r *Retirer) retire(ctx context.Context, api jetstream.JetStream) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
 	defer cancel()
@@ -83,17 +88,17 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	}
 	config := have.CachedInfo().Config
 	if !strings.HasPrefix(config.Description, madeForChannels) {
-		return nil // hawser did not make it
+		return nil // not created by hawser
 	}
 	config.Subjects, config.RePublish = []string{"_" + r.prefix + ".retired." + name}, nil
 	if _, err := api.UpdateStream(ctx, renewed(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
-	r.log.Warn("no channel rule has this stream any more: it gets nothing more, and can be deleted", "stream", name)
+	r.log.Warn("history stream retired because no channel rule uses it; it can be deleted", "stream", name)
 	return nil
 }
 
-// renewed is a configuration that begins another epoch.
+// withNewEpoch returns a copy of c that starts a new epoch when it is applied.
 func renewed(c jetstream.StreamConfig) jetstream.StreamConfig {
 	c.Metadata = maps.Clone(c.Metadata)
 	if c.Metadata == nil {

@@ -17,12 +17,12 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// metadataEpoch is the key of the stream's metadata that is given a new value
-// when the stream has lost its end and numbers are given out a second time.
+// metadataEpoch is the stream metadata key whose value is changed to start a new epoch.
+// This happens when a stream has reused sequence numbers or is retired.
 const metadataEpoch = "hawser.epoch"
 
-// Stream is one class's stream as this node sees it. streamLoop is its only
-// goroutine; History.Stop waits for it.
+// A Stream is this node's view of the JetStream stream of one class. Its goroutine is
+// streamLoop, which History.Stop waits for.
 type Stream struct {
 	// Immutable after newStream.
 	Class  Class
@@ -31,42 +31,42 @@ type Stream struct {
 	log    *conditions.Log
 	broken *conditions.Condition
 	now    func() time.Time
-	kick   chan struct{} // capacity 1; never closed
-	// onChange is called from streamLoop when the stream is another one than
-	// it was, before the questions that wait are answered. It must not block.
+	kick   chan struct{} // wakes streamLoop; capacity 1, never closed
+	// onChange is called on streamLoop when the epoch changes, before any waiters are
+	// notified. It must not block.
 	onChange func(*Stream)
 
 	// Owned by streamLoop.
-	retry  time.Duration // until the next look after a failed one
+	retry  time.Duration // backoff after a failed check
 	keeper streams.Keeper
 
 	mu        sync.Mutex
-	verified  bool   // epoch is what a look after the last reconnect found
-	epoch     string // empty: never seen
+	verified  bool   // epoch has been confirmed since the last invalidation
+	epoch     string // empty until the first successful check
 	created   time.Time
-	info      jetstream.StreamState // of the last look
-	looked    time.Time             // when that was
-	suspected time.Time             // when Suspect last had it looked at
-	copies    streams.Copies        // at the last look
-	keeps     int64                 // messages of one channel, at the last look
-	problem   error                 // nil: the last look was good
-	failing   time.Time             // when problem began, without the time when NATS was away
+	info      jetstream.StreamState // as of the last successful check
+	looked    time.Time             // time of the last successful check
+	suspected time.Time             // when ScheduleCheck last triggered a check
+	copies    streams.Copies        // as of the last successful check
+	keeps     int64                 // message limit per channel, as of the last successful check
+	problem   error                 // error from the last check, or nil
+	failing   time.Time             // when checks started failing, excluding time without NATS
 	asks      []ask
-	knocks    int       // publications of clients that wait for whether it has their channel
-	uncounted uint64    // publications of clients that info may not include
-	recounted time.Time // when recountIfFilling last asked for a look
-	lost      bool      // numbers were given out twice: change the epoch
+	knocks    int       // client publications waiting for a channel lookup
+	uncounted uint64    // client publications that info may not include yet
+	recounted time.Time // when recountIfFilling last triggered a check
+	lost      bool      // sequence numbers were reused, so the epoch must change
 	closed    bool
 }
 
-// View is what a look at a stream found.
+// CheckResult is the result of a successful stream check.
 type View struct {
 	epoch       string
 	created     time.Time
 	State       jetstream.StreamState
 	copies      streams.Copies
 	maxAge      time.Duration
-	maxMessages int64 // of one channel
+	maxMessages int64 // per channel
 }
 
 func newStream(class Class, prefix string, log *conditions.Log) *Stream {
@@ -74,38 +74,40 @@ func newStream(class Class, prefix string, log *conditions.Log) *Stream {
 		kick: make(chan struct{}, 1), retry: streams.RetryFirst}
 	s.keeper = streams.Keeper{Name: s.Name, Description: madeForChannels + class.Pattern, Copies: class.Replicas, Serves: serves, Log: log,
 		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.amend(have, prefix) }}
-	s.broken = log.New(conditions.Kind{Began: "stream is not usable; history of its channels waits", Over: "stream is usable again",
+	s.broken = log.New(conditions.Kind{Began: "history stream unavailable", Over: "history stream available again",
 		Grace: conditions.DefaultGrace}, "stream", s.Name)
 	return s
 }
 
 const (
-	// election is how long a stream may be without a leader and heal by itself: NATS
-	// elects the next one 4 to 9 s after the last sign of the one before. Questions wait
-	// for that. A stream that has failed for longer refuses them at once.
+	// electionTime is how long a stream may need to elect a new leader. NATS holds the
+	// election 4 to 9s after it last heard from the old leader. Waiters are kept during
+	// this time. If the stream has been failing for longer, they fail after a single check.
 	election = 10 * time.Second
-	// patience is how long a question waits at most. Clients wait 10 s for an answer, and
-	// what they asked for may have yet to be read.
+	// waiterTimeout is the longest time that a waiter waits for a check. It is less than
+	// the clients' 10s timeout, to leave time for the read that follows.
 	patience = 8 * time.Second
-	// retryMost is the longest pause between looks that fail. Questions wait for it.
+	// maxCheckBackoff is the longest pause between failed checks. It is short because
+	// waiters are delayed by it.
 	retryMost = time.Second
 )
 
-// ask is a question that waits for a look.
+// A waiter is a callback that is waiting for a stream check.
 type ask struct {
 	since time.Time
 	fn    func(View, *status.Error)
 }
 
-// Ask has fn called with a look at the stream that begins after now. fn is
-// called once, from streamLoop, and must not block. It gets an error when the stream
-// has not been usable for longer than an election takes.
+// AfterCheck calls fn with the result of a stream check that starts after this call. fn is
+// called once, normally on streamLoop, and must not block. It receives an error if the
+// stream has been unusable for longer than an election takes.
 func (s *Stream) Ask(fn func(View, *status.Error)) { s.askSince(s.now(), fn) }
 
-// askSince is Ask for somebody who has waited since then, behind others. While the stream
-// fails it refuses at once who could not have a look begin in time.
+// afterCheckSince is like AfterCheck, for a request that has been queued since the given
+// time. While the stream is failing, it immediately fails a request that would time out
+// before the next check starts.
 func (s *Stream) askSince(since time.Time, fn func(View, *status.Error)) {
-	const turn = streams.LookTimeout + retryMost // until the next look begins
+	const turn = streams.LookTimeout + retryMost // longest time until the next check starts
 	late := s.now().Add(turn - patience)
 	s.mu.Lock()
 	if s.problem != nil && since.Before(late) {
@@ -124,13 +126,14 @@ func (s *Stream) askSince(since time.Time, fn func(View, *status.Error)) {
 	s.asks = append(s.asks, ask{since, fn})
 	failing := s.problem != nil
 	s.mu.Unlock()
-	if !failing { // else the loop comes round by itself, at its own pace
+	if !failing { // a failing loop retries on its own schedule
 		s.wake()
 	}
 }
 
-// use has fn called with the epoch: at once when it is known and
-// verified, else after the next look. since is as in askSince.
+// withEpoch calls fn with the stream's epoch. It does so immediately if the epoch is
+// verified, and otherwise after the next check. since has the same meaning as in
+// afterCheckSince.
 func (s *Stream) use(since time.Time, fn func(epoch string, err *status.Error)) {
 	s.mu.Lock()
 	epoch, known := s.epoch, s.verified && !s.closed
@@ -142,21 +145,23 @@ func (s *Stream) use(since time.Time, fn func(epoch string, err *status.Error)) 
 	s.askSince(since, func(v View, err *status.Error) { fn(v.epoch, err) })
 }
 
-// Current is the epoch that was seen last; empty: none.
+// Current returns the last known epoch and creation time of the stream. The epoch is empty
+// until the first successful check.
 func (s *Stream) Current() (epoch string, created time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.epoch, s.created
 }
 
-// limit is how many messages of one channel the stream keeps.
+// messageLimit returns the maximum number of messages that the stream retains per channel.
 func (s *Stream) limit() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.keeps
 }
 
-// doubt has the stream looked at before it is used again, as after a reconnect.
+// invalidate forces a check of the stream before its next use, for example after a
+// reconnect.
 func (s *Stream) doubt() {
 	s.mu.Lock()
 	s.verified = false
@@ -164,8 +169,9 @@ func (s *Stream) doubt() {
 	s.wake()
 }
 
-// Suspect has the stream looked at soon, as it did not answer. While it fails it is
-// looked at anyhow; else suspicions cause one look a second.
+// ScheduleCheck requests an early check of a stream that may be unhealthy. It triggers at
+// most one check per second. It does nothing if the stream is already failing, because
+// checks are then retried anyway.
 func (s *Stream) Suspect() {
 	s.mu.Lock()
 	now := s.now()
@@ -179,35 +185,38 @@ func (s *Stream) Suspect() {
 	}
 }
 
-// age returns how long ago the stream was last found well.
+// age returns the time since the last successful check.
 func (s *Stream) age() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now().Sub(s.looked)
 }
 
-// End is the number of the stream's last message at the last look.
+// End returns the stream's last sequence number as of the last successful check.
 func (s *Stream) End() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.info.LastSeq
 }
 
-// lagMost is how far a replica that answers may lag behind a look at its leader.
+// maxReplicaLag is how long a replica is allowed to lag behind the state that the leader
+// reported.
 const lagMost = time.Second
 
-// isBehind reports whether a stream that ends at UpTo is not the one that was
-// looked at, as that had gone further. While a channel of it is followed here
-// its numbers tell sooner.
+// isBehind reports whether upTo is lower than the last sequence number that an earlier
+// check found, for longer than replica lag can explain. This suggests that the stream has
+// been recreated. On a subscribed channel, the sequence numbers of live messages reveal
+// that sooner.
 func (s *Stream) isBehind(upTo uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return upTo < s.info.LastSeq && s.now().Sub(s.looked) > lagMost
 }
 
-// Rewound notes that the stream gave a number out twice: its end was lost, as
-// after a power failure. Unless it turns out to be another stream anyhow, it
-// gets a new epoch: positions in what was lost are then refused.
+// MarkRewound records that the stream has reused a sequence number. This means that it has
+// lost its latest messages, for example in a power failure. The next check starts a new
+// epoch, unless the epoch has already changed. Positions in the old epoch are then
+// rejected.
 func (s *Stream) Rewound() {
 	s.mu.Lock()
 	s.lost, s.verified = true, false
@@ -222,7 +231,7 @@ func (s *Stream) wake() {
 	}
 }
 
-// streamLoop looks at the stream now and then, and when kick asks for it.
+// streamLoop checks the stream periodically and whenever it is woken.
 func (s *Stream) streamLoop(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -238,8 +247,9 @@ func (s *Stream) streamLoop(ctx context.Context) {
 	}
 }
 
-// round looks once and answers the questions that came before, or ends them when they
-// have waited for too long. It returns when to look again.
+// runCheck performs one check and notifies the waiters that were registered before it
+// started. Waiters that time out during the check fail early. runCheck returns the time
+// until the next check.
 func (s *Stream) round(ctx context.Context) time.Duration {
 	var view View
 	var err error
@@ -256,7 +266,7 @@ func (s *Stream) round(ctx context.Context) time.Duration {
 	}
 }
 
-// expire ends the questions that have waited for too long, and returns the others.
+// expireWaiters fails the waiters that have timed out and returns the others.
 func (s *Stream) expire(asks []ask) []ask {
 	now := s.now()
 	return slices.DeleteFunc(asks, func(a ask) bool {
@@ -268,7 +278,7 @@ func (s *Stream) expire(asks []ask) []ask {
 	})
 }
 
-// oldest returns the time until the first of asks has waited for too long.
+// timeUntilExpiry returns the time until the first waiter times out.
 func (s *Stream) oldest(asks []ask) time.Duration {
 	left, now := patience, s.now()
 	for _, a := range asks {
@@ -277,7 +287,7 @@ func (s *Stream) oldest(asks []ask) time.Duration {
 	return left
 }
 
-// takeAsks returns the questions that need a look that begins after now.
+// takeWaiters removes and returns the waiters for the next check.
 func (s *Stream) takeAsks() []ask {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -286,10 +296,10 @@ func (s *Stream) takeAsks() []ask {
 	return asks
 }
 
-// conclude answers asks with what a look has found, and returns when to look
-// again.
+// finishCheck records the result of a check and notifies the waiters. It returns the time
+// until the next check.
 func (s *Stream) conclude(asks []ask, view View, err error) time.Duration {
-	var why *status.Error // clients get no details, as they can do nothing about it
+	var why *status.Error // clients get a generic error, since they cannot act on details
 	if err == nil {
 		s.note(view)
 	} else {
@@ -308,34 +318,34 @@ func (s *Stream) conclude(asks []ask, view View, err error) time.Duration {
 	return wait
 }
 
-// note takes over what a look found, and says so when it is another stream.
+// recordSuccess stores the result of a successful check and reports a change of epoch.
 func (s *Stream) note(v View) {
 	s.mu.Lock()
 	before := s.epoch
-	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // wraps around if the stream is new
+	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // wraps around if the stream was recreated
 	s.epoch, s.created, s.info, s.keeps = v.epoch, v.created, v.State, v.maxMessages
 	s.verified, s.problem, s.looked = true, nil, s.now()
 	s.copies = v.copies
-	late := len(s.asks) > 0 // since the look began: ask did not wake a loop that failed
+	late := len(s.asks) > 0 // waiters added during a retry did not wake the loop
 	s.mu.Unlock()
 	s.broken.Report(nil)
 	if late {
 		s.wake()
 	}
 	if before != "" && before != v.epoch {
-		s.log.Warn("history was lost: the stream is another one than before; clients are told", "stream", s.Name)
+		s.log.Warn("history lost because the stream was recreated or reset; notifying clients", "stream", s.Name)
 		s.onChange(s)
 	}
 }
 
-// fail notes that a look failed, and returns the questions that do not wait for the
-// next one.
+// recordFailure records a failed check. It requeues the waiters that can wait for the next
+// check, and returns the others.
 func (s *Stream) fail(err error, asks []ask) (ended []ask) {
 	linked := !errors.Is(err, streams.ErrNotLinked)
 	s.mu.Lock()
 	now := s.now()
 	if s.problem == nil || errors.Is(s.problem, streams.ErrNotLinked) {
-		s.failing = now // NATS itself is back only now, and may have yet to elect
+		s.failing = now // NATS may have just come back and may need an election
 	}
 	s.problem, s.verified = err, false
 	for _, a := range asks {
@@ -352,7 +362,7 @@ func (s *Stream) fail(err error, asks []ask) (ended []ask) {
 	return ended
 }
 
-// close answers all questions, also later ones, with ErrStopping.
+// close fails all current and future waiters with ErrStopping.
 func (s *Stream) close() {
 	s.mu.Lock()
 	asks := s.asks
@@ -363,7 +373,8 @@ func (s *Stream) close() {
 	}
 }
 
-// look reads the stream, and makes or changes it when this node leads.
+// fetchState reads the stream's state. On the leader node, it also creates or updates the
+// stream.
 func (s *Stream) look(ctx context.Context) (View, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
 	defer cancel()
@@ -380,8 +391,8 @@ func (s *Stream) look(ctx context.Context) (View, error) {
 	}, nil
 }
 
-// renew gives the stream a new epoch when it gave numbers out twice. A change
-// of the stream since then does as well.
+// renewEpoch starts a new epoch if the stream has reused sequence numbers, unless the epoch
+// has already changed.
 func (s *Stream) renew(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
 	s.mu.Lock()
 	lost, before := s.lost, s.epoch
@@ -395,7 +406,7 @@ func (s *Stream) renew(ctx context.Context, info *jetstream.StreamInfo) (*jetstr
 			return nil, err
 		}
 		info = changed
-		s.log.Error("stream lost its end: numbers were given out twice; was there a power failure?", "stream", s.Name)
+		s.log.Error("history stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
 	}
 	s.mu.Lock()
 	s.lost = false
@@ -403,15 +414,15 @@ func (s *Stream) renew(ctx context.Context, info *jetstream.StreamInfo) (*jetstr
 	return info, nil
 }
 
-// Epoch distinguishes a stream from another of its name, and from itself
-// after a loss.
+// Epoch returns the epoch of a stream. The epoch changes when the stream is recreated or
+// has lost messages.
 func Epoch(info *jetstream.StreamInfo) string {
 	h := fnv.New64a()
 	_, _ = fmt.Fprintf(h, "%s %d %s", info.Config.Name, info.Created.UnixNano(), info.Config.Metadata[metadataEpoch])
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
-// Report returns the state of the stream for operators.
+// Report returns the state of the stream for display to operators.
 func (s *Stream) Report() StreamState {
 	s.mu.Lock()
 	defer s.mu.Unlock()

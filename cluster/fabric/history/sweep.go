@@ -8,36 +8,41 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// Limits of a sweep.
+// Limits for sweeps.
 const (
-	// sweepFrom is how many channels of one stream must wait before their
-	// messages are read in one go. A read of one channel costs the server some
-	// 40 ns for each message of the stream between its first and its last one,
-	// as it looks at them all (nats-server 2.15.2, msgBlock.firstMatching); a
-	// swept message costs this node some 7 µs. They meet at 180 channels.
+	// defaultSweepThreshold is the number of channels of one stream that must be waiting
+	// before they are read in a single sweep.
+	//
+	// To read one channel, the server scans every message in the stream between the
+	// channel's first and last message (msgBlock.firstMatching in nats-server 2.15.2). That
+	// costs about 40ns per message, whereas a swept message costs this node about 7µs. The
+	// break-even point is about 180 channels.
 	sweepFrom = 256
 	sweepPage = 1000
-	sweepMost = 100_000  // messages of the stream; channels further behind are read alone
-	sweepHeld = 32 << 20 // bytes kept for all channels; over it they are read alone
+	sweepMost = 100_000  // channels that are further behind are read individually
+	sweepHeld = 32 << 20 // above this total, channels are read individually
 )
 
-// sweep reads many channels of a stream at a time: everything in it from the
-// oldest position on. It is for the crowd of a node that was lost, whose
-// channels no other node follows. What a sweep cannot prove to be whole is read
-// alone, as is everything when it fails. It belongs to readLoop.
+// A sweep serves the fetches of many channels by reading their stream once, starting at the
+// oldest requested position. It is meant for the clients of a failed node, whose channels
+// no other node may be tracking.
+//
+// If the sweep cannot prove that a channel is complete, that channel is read individually.
+// If the sweep fails, all channels are. A sweep is owned by readLoop.
 type sweep struct {
 	reader *Reader
 	stream *Stream
-	// members are sorted by where they begin.
+	// members is sorted by starting position.
 	members []*fetch
 	subject map[string]*fetch
-	cursor  uint64 // where the next page begins, inclusive
-	begun   bool   // a page was read: the next has to begin with its last
+	cursor  uint64 // start of the next page, inclusive
+	begun   bool   // a page has been read, so the next page must overlap it
 	bytes   int
 	try     int
 }
 
-// sweepUp begins a sweep when enough channels of the first one's stream wait.
+// maybeStartSweep starts a sweep if enough waiting fetches use the same stream as the first
+// one.
 func (r *Reader) sweepUp() {
 	if r.sweep != nil || len(r.waiting) < r.Crowd {
 		return
@@ -62,7 +67,7 @@ func (r *Reader) sweepUp() {
 	w := &sweep{reader: r, stream: s}
 	r.sweep = w
 	s.use(members[0].begun, func(epoch string, err *status.Error) {
-		r.Do(func() { w.verified(members, epoch, err) }) // else end fails them
+		r.Do(func() { w.verified(members, epoch, err) }) // if readLoop has stopped, shutdown fails the requests
 	})
 }
 
@@ -77,7 +82,7 @@ func (w *sweep) verified(members []*fetch, epoch string, err *status.Error) {
 	w.readFrom(0)
 }
 
-// readFrom sweeps for the members from i on; those before are read alone.
+// readFrom starts sweeping for members[i:]. The earlier members are read individually.
 func (w *sweep) readFrom(i int) {
 	for _, f := range w.members[:i] {
 		f.page()
@@ -95,9 +100,9 @@ func (w *sweep) readFrom(i int) {
 	w.page()
 }
 
-// page reads on. A page begins with the last message of the one before: while
-// that is there, none after it was removed for its age or for the stream's
-// size, as the oldest go first.
+// readPage requests the next page, which starts with the last message of the previous page.
+// If that message still exists, the stream's age and size limits cannot have removed any
+// later message.
 func (w *sweep) page() {
 	request := streams.Query{Seq: max(1, w.cursor), Batch: sweepPage, MaxBytes: streams.PageBytes}
 	w.reader.get(w.stream, request, w.answered)
@@ -107,7 +112,7 @@ func (w *sweep) answered(a streams.Answer) {
 	page := a.Messages
 	if a.Err == nil && w.begun {
 		if len(page) == 0 || page[0].Seq != w.cursor {
-			a.Err = status.ErrReadBroken // a replica lags, or the message was removed
+			a.Err = status.ErrReadBroken // the replica lags, or the message was removed
 		} else {
 			page = page[1:]
 		}
@@ -118,14 +123,14 @@ func (w *sweep) answered(a streams.Answer) {
 	case !w.begun && int(a.Pending) > sweepMost && len(w.members) > 1:
 		w.readFrom((len(w.members) + 1) / 2)
 	case len(page) == 0 && a.Pending > 0:
-		w.alone() // a message larger than a page
+		w.alone() // a message is larger than a page
 	default:
 		w.keep(page)
 		w.goOn(a.Pending > 0)
 	}
 }
 
-// keep hands out the messages of a page.
+// distribute adds the messages of a page to the fetches of their channels.
 func (w *sweep) keep(page []streams.Message) {
 	for _, m := range page {
 		w.cursor, w.begun = m.Seq, true
@@ -150,7 +155,8 @@ func (w *sweep) goOn(more bool) {
 	}
 }
 
-// again tries a page once more, as fetch.again does.
+// retryPage requests the current page again. After fetchTries attempts, it falls back to
+// individual reads.
 func (w *sweep) again() {
 	w.try++
 	if w.try < fetchTries {
@@ -160,7 +166,7 @@ func (w *sweep) again() {
 	w.alone()
 }
 
-// alone ends the sweep: its members are read one by one.
+// readIndividually ends the sweep and reads each of its channels separately.
 func (w *sweep) alone() {
 	members := w.members
 	w.end()
@@ -170,7 +176,7 @@ func (w *sweep) alone() {
 	}
 }
 
-// finish serves the members.
+// finish serves the channels that are complete, and reads the others individually.
 func (w *sweep) finish() {
 	members := w.members
 	w.end()
@@ -189,10 +195,10 @@ func (w *sweep) end() {
 	w.reader.sweep = nil
 }
 
-// whole reports whether a sweep has all of a channel. The sweep's pages were
-// read one after the other, so the channel's own limit may have removed some of
-// its messages before they were read; but then as many as the limit came after
-// those.
+// isCompleteAfterSweep reports whether a sweep has read all messages of the channel. The
+// per-channel limit may have removed messages between two pages. In that case the sweep has
+// read at least as many messages as the limit, so a lower count proves that none are
+// missing.
 func (f *fetch) whole() bool {
 	n, limit := len(f.got), f.reader.limit
 	return int64(n) < f.stream.limit() && n <= limit.messages && f.bytes <= limit.bytes && f.cursor() >= f.target

@@ -13,29 +13,29 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Account is what the journal says of one chapter.
+// Account summarizes one segment of the journal, as found by Audit.
 type Account struct {
 	Chapter
 	State     string            // open, fenced or sealed
-	Opened    uint64            // connections, by the last batch's count
-	Closed    uint64            // of them ended, by the last batch's count
-	Forgotten uint64            // of them the stream had not kept when the node was lost
-	Causes    map[string]uint64 // closings that the stream has, by cause
-	First     time.Time         // of the oldest batch that the stream has
-	Last      time.Time         // of the newest
-	Trimmed   bool              // the stream's limits took batches from its begin
-	Faults    []string          // what does not add up; at most maxFaults
+	Opened    uint64            // connections opened, according to the last batch
+	Closed    uint64            // connections closed, according to the last batch
+	Forgotten uint64            // connections whose open record had expired when the node was lost
+	Causes    map[string]uint64 // number of retained close records, by cause
+	First     time.Time         // time of the oldest retained batch
+	Last      time.Time         // time of the newest batch
+	Trimmed   bool              // the stream's limits have removed the oldest batches
+	Faults    []string          // inconsistencies found; at most maxFaults
 }
 
-// maxFaults is how many faults of one chapter an audit lists.
+// maxFaults is the maximum number of inconsistencies that Audit reports per segment.
 const maxFaults = 10
 
-// Open is how many connections have no end in the account.
+// Open returns the number of connections that are still open.
 func (a *Account) Open() uint64 { return a.Opened - a.Closed - a.Forgotten }
 
-// Audit reads the whole stream and checks every record: each connection was
-// opened once, and closed at most once, with one cause. It blocks; errors are
-// of code 503 for a second audit too many, and those of reading.
+// Audit reads the entire stream and verifies that each connection was opened once and
+// closed at most once. It blocks until it has finished. It returns an error if a read
+// fails, or an error with code 503 if too many scans are already running.
 func (j *Journal) Audit(ctx context.Context) ([]*Account, error) {
 	books, amended := make(map[Chapter]*book), make(map[Chapter][]string)
 	err := j.scanAll(ctx, func(b *storedBatch) error {
@@ -64,15 +64,15 @@ func (j *Journal) Audit(ctx context.Context) ([]*Account, error) {
 	return all, nil
 }
 
-// errTooManyScans is shared and must not be changed.
-var errTooManyScans = status.Unavailable("the journal is being read as a whole on this node: wait for it, or ask another node")
+// errTooManyScans is shared and must not be modified.
+var errTooManyScans = status.Unavailable("too many journal scans are running on this node; try again later or use another node")
 
-// scanAll reads the whole stream, at most maxScans at a time.
+// scanAll calls fn for every batch in the stream. At most maxScans scans can run at a time.
 func (j *Journal) scanAll(ctx context.Context, fn func(*storedBatch) error) error {
 	return j.scanLimited(ctx, streams.Query{Seq: 1}, fn)
 }
 
-// scanLimited is scanAll from where a query says.
+// scanLimited is like scanAll, but starts at the position given by from.
 func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*storedBatch) error) error {
 	select {
 	case j.scans <- struct{}{}:
@@ -88,15 +88,15 @@ func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*
 	return j.scanFrom(ctx, from, fn)
 }
 
-// book checks one chapter, record by record.
+// An auditor verifies one segment, record by record.
 type book struct {
 	Account
-	base   uint64 // connections that opened in batches which the stream has not kept
-	ended  uint64 // closings in them
-	next   uint64 // number of the next batch
-	opened uint64 // number of the last connection
+	base   uint64 // connections opened in batches that are no longer retained
+	ended  uint64 // connections closed in those batches
+	next   uint64 // expected number of the next batch
+	opened uint64 // number of the last connection opened
 	closed uint64
-	shut   []uint64 // a bit for each connection that is closed
+	shut   []uint64 // bitmap of closed connections
 }
 
 func newBook(c Chapter, first *clusterv1.JournalBatch) *book {
@@ -117,7 +117,7 @@ func newBook(c Chapter, first *clusterv1.JournalBatch) *book {
 
 func (b *book) add(m *clusterv1.JournalBatch) {
 	if m.GetNumber() != b.next {
-		b.fault("batch %d follows %d", m.GetNumber(), b.next-1)
+		b.fault("batch %d follows batch %d", m.GetNumber(), b.next-1)
 	}
 	if b.State == stateName(clusterv1.JournalState_JOURNAL_STATE_SEALED) {
 		b.fault("batch %d follows the seal", m.GetNumber())
@@ -129,14 +129,14 @@ func (b *book) add(m *clusterv1.JournalBatch) {
 	b.Opened, b.Closed, b.Forgotten = m.GetOpened(), m.GetClosed(), m.GetForgotten()
 	b.State, b.Last = stateName(m.GetState()), time.UnixMilli(m.GetTimeMs())
 	if b.opened != b.Opened || b.closed != b.Closed {
-		b.fault("batch %d counts %d opened and %d closed, the records %d and %d", m.GetNumber(), b.Opened, b.Closed, b.opened, b.closed)
+		b.fault("batch %d reports %d opened and %d closed connections, but the records show %d and %d", m.GetNumber(), b.Opened, b.Closed, b.opened, b.closed)
 	}
 }
 
 func (b *book) record(r *clusterv1.JournalRecord) {
 	if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
 		if b.opened++; r.GetConn() != b.opened {
-			b.fault("connection %d opened as number %d", r.GetConn(), b.opened)
+			b.fault("connection %d was opened out of order; expected connection %d", r.GetConn(), b.opened)
 		}
 		return
 	}
@@ -145,13 +145,13 @@ func (b *book) record(r *clusterv1.JournalRecord) {
 	b.Causes[row.Name]++
 	switch conn := r.GetConn(); {
 	case conn == 0 || conn > b.opened:
-		b.fault("connection %d closed, and never opened", conn)
+		b.fault("connection %d was closed but never opened", conn)
 	case b.mark(conn):
-		b.fault("connection %d closed twice, now as %s", conn, row.Name)
+		b.fault("connection %d was closed twice, the second time with cause %s", conn, row.Name)
 	}
 }
 
-// mark notes that a connection is closed, and reports whether it was.
+// markClosed marks a connection as closed, and reports whether it was already marked.
 func (b *book) mark(conn uint64) (before bool) {
 	word, bit := conn/64, uint64(1)<<(conn%64)
 	for uint64(len(b.shut)) <= word {
@@ -162,16 +162,16 @@ func (b *book) mark(conn uint64) (before bool) {
 	return before
 }
 
-// finish checks the sums.
+// finish verifies the totals.
 func (b *book) finish() {
 	if b.Closed+b.Forgotten > b.Opened {
-		b.fault("%d opened, and %d closed and %d forgotten", b.Opened, b.Closed, b.Forgotten)
+		b.fault("only %d connections were opened, but %d were closed and %d forgotten", b.Opened, b.Closed, b.Forgotten)
 	}
 	if b.State == stateName(clusterv1.JournalState_JOURNAL_STATE_SEALED) && b.Closed+b.Forgotten != b.Opened {
-		b.fault("sealed with %d connections open", b.Open())
+		b.fault("sealed with %d connections still open", b.Open())
 	}
 	if b.Forgotten > 0 && !b.Trimmed {
-		b.fault("%d connections forgotten, though the stream has all batches", b.Forgotten)
+		b.fault("%d connections are counted as forgotten although the stream has all batches", b.Forgotten)
 	}
 }
 
@@ -191,24 +191,26 @@ func stateName(s clusterv1.JournalState) string {
 	return "open"
 }
 
-// Happening is one record of a session, with its chapter and the node that wrote it.
+// Happening is one journal record of a session, together with its segment and its writer.
 type Happening struct {
 	Chapter
-	Writer string // another node than Node: the one that found Node dead
+	Writer string // differs from Node if another node closed the connection as lost
 	Record *clusterv1.JournalRecord
-	Break  cause.Break // of a close: what broke its TCP connection
-	// Corrected is true if this close replaces a node_lost record: other nodes had presumed the
-	// connection lost, and its own node later reported how it really ended.
+	Break  cause.Break // why the TCP connection failed; close records only
+	// Corrected is true if this close record replaces a node_lost record. Other nodes had
+	// presumed that the connection was lost, and its own node later reported the real
+	// cause.
 	Corrected bool
 }
 
-// maxHappenings is how many records of one session are returned: the newest.
+// maxSessionRecords is the maximum number of records returned for one session. The newest
+// are kept.
 const maxHappenings = 1000
 
-// Autopsy reads all that the journal has of a session, in the order of time.
-// more: there was more, and older. It blocks, and its errors are Audit's.
+// Autopsy returns the journal records of a session in chronological order. more is true if
+// older records were omitted. It blocks and fails in the same way as Audit.
 func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []Happening, more bool, err error) {
-	breaks := make(map[connKey]cause.Break) // of connections of the session
+	breaks := make(map[connKey]cause.Break) // only for this session's connections
 	amended := make(map[connKey]*clusterv1.JournalRecord)
 	err = j.scanAll(ctx, func(b *storedBatch) error {
 		chapter := Chapter{b.batch.GetNode(), b.batch.GetIncarnation()}
@@ -216,7 +218,7 @@ func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []
 			if r.GetTenant() == tenant && r.GetSession() == session {
 				found = append(found, Happening{Chapter: chapter, Writer: b.batch.GetWriter(), Record: r})
 				c := connKey{chapter, r.GetConn()}
-				breaks[c] = max(breaks[c], cause.BreakNone) // a break may stand before the close
+				breaks[c] = max(breaks[c], cause.BreakNone) // a break may precede its close record
 			}
 		}
 		for _, one := range b.batch.GetBreaks() {
@@ -241,7 +243,7 @@ func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []
 		}
 	}
 	found = amendHistory(found, amended)
-	// Nodes write side by side: the stream's order is not that of time.
+	// Nodes write concurrently, so stream order is not chronological.
 	slices.SortStableFunc(found, func(a, b Happening) int {
 		return cmp.Compare(a.Record.GetTimeMs(), b.Record.GetTimeMs())
 	})

@@ -5,10 +5,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Explain notes what broke the TCP connection of a ticket that has been Shut, where that
-// is learned later. It returns at once. The note is dropped when the connection belongs to
-// an earlier chapter or its opening has not been written yet, and beyond Config.Queue:
-// Stats.Unexplained.
+// Explain records why a TCP connection failed, if that becomes known after its close was
+// recorded. It does not block. The information is dropped and counted in Stats.Unexplained
+// if the connection belongs to an earlier segment, its open record is still queued, or
+// Config.Queue is exceeded.
 func (j *Journal) Explain(t *Ticket, how cause.Break) {
 	j.mu.Lock()
 	ok := t.volume != nil && t.volume == j.current && len(j.breaks) < j.cfg.Queue
@@ -23,18 +23,18 @@ func (j *Journal) Explain(t *Ticket, how cause.Break) {
 	nudge(j.kick)
 }
 
-// takeBreaks returns some of what waits. The caller has mu.
+// takeBreaks removes and returns the breaks for one batch. The caller must hold mu.
 func (j *Journal) takeBreaks() (all []*clusterv1.JournalBreak) {
 	n := min(len(j.breaks), journalBatch)
 	all = j.breaks[:n:n]
 	if j.breaks = j.breaks[n:]; len(j.breaks) == 0 {
-		j.breaks = nil // lets a large array go
+		j.breaks = nil // release the backing array
 	}
 	return all
 }
 
-// notes is how much can be written now that is no record: channels that the node follows,
-// breaks and corrections. The caller has mu.
+// pendingExtras returns the number of channel holds, breaks and corrections that can be
+// written now. The caller must hold mu.
 func (j *Journal) notes() int {
 	if j.current == nil || j.current.sealed {
 		return 0

@@ -1,38 +1,45 @@
-// Package journal keeps the account of all connections in a JetStream stream.
+// Package journal records the start and end of every client connection in a JetStream
+// stream.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Record: the begin or the end of one connection. Batch: some records in one
-//     message.
-//   - Chapter: the batches of one incarnation of a node, on a subject of their own,
-//     _hw.journal.<node>.<incarnation>.
-//   - Fence: a batch of another node, behind which the chapter's own may not write.
-//   - Seal: the last batch of a chapter.
-//   - Break: what broke the TCP connection of a record, learned after it was written.
-//   - Amendment: a record that supersedes a node_lost record of an earlier chapter, written by
-//     a node that was evicted but alive. It restores an open connection, or is a correction with
-//     the real end. Audit, Autopsy and Losses apply amendments.
-//   - Mark: how far a reader is that must miss nothing, in a stream of its own.
+//   - A record describes the opening or closing of one connection. A batch is a group of
+//     records in one message.
+//   - A segment consists of the batches of one incarnation of a node. Each segment has its
+//     own subject, _hw.journal.<node>.<incarnation>.
+//   - A fence is a batch that another node writes to a segment to stop the segment's own
+//     node from appending to it.
+//   - A seal is the final batch of a segment.
+//   - A break describes why a TCP connection failed. It is written separately, because it
+//     may become known after the close record.
+//   - An amendment is a record that supersedes a node_lost record in an earlier segment. A
+//     node writes amendments if it was evicted while still alive. An amendment either
+//     restores a connection that is still open or corrects the cause of its end. Audit,
+//     SessionHistory and Losses apply amendments.
+//   - A mark is the saved position of a reader that must not miss any records. Marks are
+//     kept in a separate stream.
 //
 // # Goroutines
 //
-// Close joins them:
+// Journal.Close waits for these goroutines:
 //
-//   - writeLoop appends one batch at a time and answers the openings in it. It owns
-//     what is known of the end of its chapters.
-//   - patienceLoop answers openings that have waited for Config.Wait.
-//   - keepLoop looks at the stream, and makes and changes it on the node that leads.
+//   - writeLoop appends one batch at a time and calls the callbacks of its open records. It
+//     owns the write position of each segment.
+//   - timeoutLoop calls the callbacks of open records that have waited for Config.Wait.
+//   - checkLoop checks the stream. On the leader node, it also creates and updates the
+//     stream.
 //
-// Marks have a keepLoop of their own, which Marks.Close joins.
+// Marks runs its own checkLoop, which Marks.Close waits for.
 //
-// Seal, Audit, Autopsy and Follow run on their caller's goroutine. The queue is guarded by
-// Journal.mu.
+// Seal, Audit, SessionHistory and Follow run on the caller's goroutine. Journal.mu guards
+// the write queue.
 //
-// # Queues and their overflows
+// # Queues and limits
 //
-//	openings         Config.Queue      Error 503 to the caller, or no account; Stats.Unrecorded
-//	reads of it all  maxScans          Error 503 to the caller
-//	session events   Config.EventRate  dropped; Stats.EventsDropped
-//	breaks of TCP    Config.Queue      dropped; Stats.Unexplained
-//	corrections      Config.Queue      dropped, so node_lost remains; Stats.Uncorrected
+//	queue           limit             when full
+//	open records    Config.Queue      error 503, or the connection is not recorded; Stats.Unrecorded
+//	full scans      maxScans          error 503
+//	session events  Config.EventRate  dropped; Stats.EventsDropped
+//	TCP breaks      Config.Queue      dropped; Stats.Unexplained
+//	corrections     Config.Queue      dropped, so node_lost remains; Stats.Uncorrected
 package journal

@@ -9,37 +9,39 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// SessionEvent is what applications get on hw.event.<tenant>.session.opened,
-// moved and closed, as JSON: once at most, after the journal has the record.
+// SessionEvent is the JSON message that backends receive on
+// hw.event.<tenant>.session.<event>. It is sent at most once, after the record has been
+// written to the journal.
 type SessionEvent struct {
-	// Event is opened, moved or closed: moved is opened on another node than
-	// the connection before.
+	// Event is "opened", "moved" or "closed". "moved" replaces "opened" if the session's
+	// previous connection was on another node.
 	Event      string `json:"event"`
 	Tenant     string `json:"tenant"`
 	Session    string `json:"session"`
 	User       string `json:"user,omitempty"`
 	Generation uint64 `json:"generation"`
-	// Node has or had the connection.
+	// Node is the node that handles or handled the connection.
 	Node   string `json:"node"`
 	TimeMs int64  `json:"time_ms"`
-	// AppClaims are those of the user's token that auth.app_claims names.
+	// AppClaims holds the token claims selected by auth.app_claims.
 	AppClaims json.RawMessage `json:"app_claims,omitempty"`
-	// Of opened and moved.
+	// These fields are set for opened and moved events.
 	Resumed bool   `json:"resumed,omitempty"`
 	From    string `json:"from,omitempty"`
 	Remote  string `json:"remote,omitempty"`
 	Client  string `json:"client,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Restored marks the opened event of a connection that was reported as node_lost, but stayed open.
+	// Restored is true in the opened event of a connection that was reported as node_lost
+	// but stayed open.
 	Restored bool `json:"restored,omitempty"`
-	// Of closed.
+	// These fields are set for closed events.
 	Cause   string `json:"cause,omitempty"`
 	Code    uint32 `json:"code,omitempty"`
 	EndedBy string `json:"ended_by,omitempty"`
 }
 
-// sendEvents sends the events of a batch, as far as the rate and the queue of the
-// control link allow.
+// sendEvents sends an event for each record in a batch. Events that exceed the rate limit
+// or the publish queue are dropped.
 func (j *Journal) sendEvents(b *clusterv1.JournalBatch) {
 	if !j.cfg.Events {
 		return
@@ -53,12 +55,12 @@ func (j *Journal) sendEvents(b *clusterv1.JournalBatch) {
 	}
 }
 
-// sendEvent sends the event of one record, and reports whether there was room for it.
+// sendEvent sends the event for one record, and reports whether it was queued.
 func (j *Journal) sendEvent(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) bool {
 	e := eventOf(b, r)
 	data, err := json.Marshal(e)
 	if err != nil {
-		panic("fabric: session event: " + err.Error()) // strings, numbers and valid JSON always marshal
+		panic("fabric: cannot encode session event: " + err.Error()) // encoding strings, numbers and valid JSON cannot fail
 	}
 	return j.publisher.Push(bus.Outgoing{Subject: j.events + r.GetTenant() + ".session." + e.Event, Data: data}) == nil
 }

@@ -11,16 +11,16 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Extent is what the stream has of the accounts of all nodes.
+// Extent is the range of batches in the journal stream.
 type Extent struct {
-	// Stream distinguishes the stream from another one that had its name before.
+	// Stream identifies this instance of the stream. It changes if the stream is recreated.
 	Stream string
-	// First and Last are the numbers of its oldest and its newest batch. First is
-	// above Last when there is none.
+	// First and Last are the sequence numbers of the oldest and newest batch. First is
+	// greater than Last if the stream is empty.
 	First, Last uint64
 }
 
-// Extent asks the stream's leader.
+// Extent requests the current range of batches from the stream's leader.
 func (j *Journal) Extent(ctx context.Context) (Extent, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
@@ -39,9 +39,9 @@ func createdText(info *jetstream.StreamInfo) string {
 	return info.Created.UTC().Format("2006-01-02T15:04:05.000000000Z")
 }
 
-// Follow calls fn for each batch of all nodes from a number on, in the order of the
-// stream, and returns at its end, or with the error of fn. The newest ones may be
-// missing; a later call has them.
+// Follow calls fn for every batch of every node in stream order, starting at the sequence
+// number from. It returns when it reaches the end of the stream or fn returns an error. It
+// may miss the newest batches, which a later call returns.
 func (j *Journal) Follow(ctx context.Context, from uint64, fn func(seq uint64, b *clusterv1.JournalBatch) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -4,21 +4,23 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// holdKey is a channel of a tenant.
+// holdKey identifies a channel of a tenant.
 type holdKey struct{ tenant, channel string }
 
-// holds are the channels that this node follows for its clients. They end with the
-// chapter, so the death of a node needs no record for each. What changed and changed
-// back before it was written is not written. It is guarded by Journal.mu.
+// holds tracks the channels that this node subscribes to on behalf of its clients. All
+// holds end when the segment is sealed, so a failed node needs no record per channel. A
+// change that is reverted before it has been written is omitted. holds is guarded by
+// Journal.mu.
 type holds struct {
-	now     map[holdKey]bool     // followed
-	written map[holdKey]bool     // of those, and of others, what the current chapter has
-	due     map[holdKey]struct{} // that may differ
-	since   uint64               // number in the stream from which on all of written is there
+	now     map[holdKey]bool     // channels currently subscribed
+	written map[holdKey]bool     // channels recorded as subscribed in the current segment
+	due     map[holdKey]struct{} // channels for which current and written may differ
+	since   uint64               // stream sequence number from which all of written is recorded
 }
 
-// Hold notes that the node has begun to follow a channel for its clients, or has
-// ceased to. Only webhooks need it, for the channels that they hear of. It returns at once.
+// Hold records that this node has subscribed to a channel for its clients, or has
+// unsubscribed from it. It needs to be called only for channels that webhooks report on. It
+// does not block.
 func (j *Journal) Hold(tenant, channel string, follows bool) {
 	key := holdKey{tenant, channel}
 	j.mu.Lock()
@@ -43,14 +45,14 @@ func (j *Journal) Hold(tenant, channel string, follows bool) {
 	nudge(j.kick)
 }
 
-// begin has all of now written in a new chapter.
+// startSegment schedules all current holds to be written to a new segment.
 func (h *holds) begin() {
 	clear(h.written)
 	clear(h.due)
 	h.restate()
 }
 
-// restate has all of now written again, before the stream forgets it.
+// rewriteAll schedules all current holds to be written again.
 func (h *holds) restate() {
 	for key := range h.now {
 		delete(h.written, key)
@@ -58,7 +60,7 @@ func (h *holds) restate() {
 	}
 }
 
-// take returns some of what is due, as if it were written.
+// takeDue returns up to most pending changes, and marks them as written.
 func (h *holds) take(most int) (all []*clusterv1.JournalHold) {
 	for key := range h.due {
 		if len(all) == most {
@@ -75,7 +77,7 @@ func (h *holds) take(most int) (all []*clusterv1.JournalHold) {
 	return all
 }
 
-// undo takes back what was not written after all.
+// undo reverts takeDue for changes that could not be written.
 func (h *holds) undo(all []*clusterv1.JournalHold) {
 	for _, one := range all {
 		key := holdKey{one.GetTenant(), one.GetChannel()}
@@ -92,8 +94,8 @@ func (h *holds) undo(all []*clusterv1.JournalHold) {
 	}
 }
 
-// refresh restates the channels when the stream has forgotten half of what it had
-// behind the last time.
+// refreshHolds writes the current holds again if they were last written in the older half
+// of a stream that is removing old batches. This keeps them from expiring.
 func (j *Journal) refresh(first, last uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

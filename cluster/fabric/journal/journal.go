@@ -21,7 +21,7 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultWait      = time.Second
 	DefaultMaxAge    = 7 * 24 * time.Hour
@@ -30,177 +30,185 @@ const (
 	DefaultEventRate = 5000
 )
 
-// Config tunes a Journal. Start from DefaultConfig.
+// Config configures a Journal. Use DefaultConfig as a starting point.
 type Config struct {
-	// Require refuses a connection whose opening cannot be written within Wait.
-	// Default false: it connects, and the record follows.
+	// Require rejects a connection if its open record cannot be written within Wait. By
+	// default the connection is accepted and the record is written later.
 	Require bool
-	// Wait is how long a connection waits for its opening to be written. Default
-	// 1s. Shorter hides a slow stream from clients, longer accounts for more of
-	// them when their node dies while NATS is slow. Without Require no more
-	// connections wait once one has in vain, or the stream has lost its leader, until
-	// the stream takes records again.
+	// Wait is how long a new connection waits for its open record to be written. The
+	// default is 1s. A shorter wait hides a slow stream from clients. A longer wait leaves
+	// fewer connections unrecorded if a node fails while NATS is slow.
+	//
+	// Unless Require is set, connections stop waiting after one has timed out or the stream
+	// has lost its leader. They wait again once the stream accepts records.
 	Wait time.Duration
-	// MaxAge and MaxBytes bound the stream; the oldest records go first. Defaults
-	// 7 days and 256 MiB. A dead node's journal is read as a whole: 256 MiB take some
-	// 3 s, and much more would break the promise to close its accounts within 10 s.
+	// MaxAge and MaxBytes limit the stream's retention. The oldest records are removed
+	// first. The defaults are 7 days and 256 MiB. Sealing a failed node's segment reads all
+	// of it, so a much larger limit would break the guarantee that its connections are
+	// closed within 10s.
 	MaxAge   time.Duration
 	MaxBytes int64
-	// Replicas is how many servers hold the stream; as Class.Replicas.
+	// Replicas is the number of servers that store the stream. See history.Class.Replicas.
 	Replicas int
-	// Queue is how many openings may wait to be written. Default 65536, some 30 MB. Beyond
-	// it a connection is refused with Require, and else not accounted for:
+	// Queue is the maximum number of open records waiting to be written. The default is
+	// 65536, which takes about 30 MB. When the queue is full, new connections are rejected
+	// if Require is set, and are otherwise not recorded. Both cases are counted in
 	// Stats.Unrecorded.
 	Queue int
-	// Events sends applications an event for each record, on hw.event.<tenant>.session.….
-	// Default true.
+	// Events enables sending a SessionEvent to backends for each record. The default is
+	// true.
 	Events bool
-	// EventRate is how many events a second this node sends. Default 5000. More
-	// are dropped: Stats.EventsDropped.
+	// EventRate is the maximum number of events that this node sends per second. The
+	// default is 5000. Excess events are dropped and counted in Stats.EventsDropped.
 	EventRate int
-	// OnFenced is called when other nodes hold an incarnation of this one for dead:
-	// nothing more is written under it. It is called once for each, on a
-	// goroutine of the journal, and must not block. Nil: nothing.
+	// OnFenced, if set, is called when another node has fenced one of this node's
+	// incarnations because it considered the node dead. Nothing more can be written under
+	// that incarnation. OnFenced is called once per incarnation on a journal goroutine, and
+	// must not block.
 	OnFenced func(incarnation uint64)
 }
 
-// DefaultConfig is a journal that never holds up a client for long.
+// DefaultConfig returns a configuration in which the journal never rejects a client or
+// delays it for long.
 func DefaultConfig() Config {
 	return Config{Wait: DefaultWait, MaxAge: DefaultMaxAge, MaxBytes: DefaultMaxBytes,
 		Queue: DefaultQueue, Events: true, EventRate: DefaultEventRate}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error for the first invalid field. The error includes the value and
+// the accepted range.
 func (c Config) Validate() error {
 	switch {
 	case c.Wait < time.Millisecond || c.Wait > time.Minute:
-		return fmt.Errorf("fabric: journal Wait %v: want 1ms to 1m", c.Wait)
+		return fmt.Errorf("fabric: journal Wait %v: must be between 1ms and 1m", c.Wait)
 	case c.MaxAge < streams.MinMaxAge:
-		return fmt.Errorf("fabric: journal MaxAge %v: want %v or more", c.MaxAge, streams.MinMaxAge)
+		return fmt.Errorf("fabric: journal MaxAge %v: must be at least %v", c.MaxAge, streams.MinMaxAge)
 	case c.MaxBytes < 1<<20:
-		return fmt.Errorf("fabric: journal MaxBytes %d: want 1048576 or more", c.MaxBytes)
+		return fmt.Errorf("fabric: journal MaxBytes %d: must be at least 1048576", c.MaxBytes)
 	case c.Replicas < 0 || c.Replicas > streams.MaxReplicas:
-		return fmt.Errorf("fabric: journal Replicas %d: want 0 to %d", c.Replicas, streams.MaxReplicas)
+		return fmt.Errorf("fabric: journal Replicas %d: must be between 0 and %d", c.Replicas, streams.MaxReplicas)
 	case c.Queue < 1 || c.Queue > 1<<24:
-		return fmt.Errorf("fabric: journal Queue %d: want 1 to %d", c.Queue, 1<<24)
+		return fmt.Errorf("fabric: journal Queue %d: must be between 1 and %d", c.Queue, 1<<24)
 	case c.EventRate < 1 || c.EventRate > 1<<20:
-		return fmt.Errorf("fabric: journal EventRate %d: want 1 to %d", c.EventRate, 1<<20)
+		return fmt.Errorf("fabric: journal EventRate %d: must be between 1 and %d", c.EventRate, 1<<20)
 	}
 	return nil
 }
 
-// Journal is the account of this node's connections in a stream, and what may
-// be read there of all nodes'. Its goroutines are writeLoop, patienceLoop and
-// keepLoop; Close joins them. Its methods may be called from any goroutine.
+// A Journal writes the records of this node's connections and reads the records of all
+// nodes. Its methods are safe for concurrent use. It runs writeLoop, timeoutLoop and
+// checkLoop, which Close waits for.
 type Journal struct {
-	// Immutable after OpenJournal.
+	// Immutable after Open.
 	cfg       Config
 	node      string
-	nonce     string // of this process
-	stream    string // name in NATS
-	prefix    string // of subjects of JetStream's API
-	subject   string // prefix of subjects, ends in a dot
+	nonce     string // identifies the batches written by this process
+	stream    string // name of the JetStream stream
+	prefix    string // subject prefix of the JetStream API
+	subject   string // subject prefix of segments, with a trailing dot
 	publisher *bus.Publisher
-	events    string // prefix of the subjects of events, ends in a dot
+	events    string // subject prefix of events, with a trailing dot
 	isUp      func(server string) (up, known bool)
 	log       *conditions.Log
 	unusable  *conditions.Condition
 	link      *bus.Link
 	api       jetstream.JetStream
-	kick      chan struct{} // to writeLoop; capacity 1, never closed
-	again     chan struct{} // to writeLoop: the stream may work again; capacity 1, never closed
-	impatient chan struct{} // to patienceLoop; capacity 1, never closed
-	doubt     chan struct{} // to keepLoop; capacity 1, never closed
-	scans     chan struct{} // one for each read of the whole stream under way; never closed
-	pace      *rate.Limiter // of events
+	kick      chan struct{} // wakes writeLoop; capacity 1, never closed
+	again     chan struct{} // cuts short writeLoop's backoff; capacity 1, never closed
+	impatient chan struct{} // wakes timeoutLoop; capacity 1, never closed
+	doubt     chan struct{} // wakes checkLoop; capacity 1, never closed
+	scans     chan struct{} // semaphore for full scans; never closed
+	pace      *rate.Limiter // limits the rate of events
 	count     journalCount
 	seals     sealMemory
 
 	newKeeper func(stream, description string, want func(jetstream.StreamConfig) jetstream.StreamConfig) streams.Keeper
-	keeper    streams.Keeper // owned by keepLoop
+	keeper    streams.Keeper // owned by checkLoop
 
-	// ctx ends with Close, and the loops with it; writing with what waited.
+	// Close cancels ctx, which stops the loops. writeLoop writes the queued records before
+	// it stops.
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	writing context.Context // ends when Close may wait no longer
+	writing context.Context // canceled when Close runs out of time
 	abandon context.CancelCauseFunc
-	loops   sync.WaitGroup // patienceLoop, keepLoop
+	loops   sync.WaitGroup // timeoutLoop, checkLoop
 	writes  sync.WaitGroup // writeLoop
 	closing sync.Once
 
 	mu          sync.Mutex
-	current     *volume                    // nil: no incarnation has begun
-	queue       []*unwritten               // what is not in the stream, in order
-	holds       holds                      // channels that the node follows
-	breaks      []*clusterv1.JournalBreak  // of connections of current, not in the stream
-	corrections []*clusterv1.JournalRecord // of connections of earlier chapters, not in the stream
-	opens       int                        // openings that are not in the stream
-	flying      int                        // records of the batch that is being written
-	waiting     []waiter                   // openings that may not have been answered, oldest first
-	futile      bool                       // the stream takes nothing: openings need not wait, unless Config.Require
-	problem     error                      // why the stream cannot be used; nil: it can
-	leaderless  streams.Leaderless         // the stream
-	copies      streams.Copies             // at the last look that found a leader
-	looked      time.Time                  // when that was
+	current     *volume                    // nil until Begin is called
+	queue       []*unwritten               // records waiting to be written, in order
+	holds       holds                      // channels that the node subscribes to
+	breaks      []*clusterv1.JournalBreak  // unwritten breaks for the current segment
+	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
+	opens       int                        // number of unwritten open records
+	flying      int                        // number of records in the batch being written
+	waiting     []waiter                   // connections that may be waiting, oldest first
+	futile      bool                       // the stream is failing, so connections do not wait; never set with Require
+	problem     error                      // why the stream is unusable, or nil
+	leaderless  streams.Leaderless         // when the stream lost its leader
+	copies      streams.Copies             // as of the last successful check
+	looked      time.Time                  // time of the last successful check
 }
 
-// volume is one incarnation of this node as writeLoop goes on with it.
+// segmentState is the write position in one of this node's segments.
 type volume struct {
 	incarnation uint64
 	subject     string
 
 	// Owned by writeLoop.
-	seq            uint64 // of its last batch in the stream
-	number         uint64 // of that batch
-	opened, closed uint64 // records up to that batch
-	missing        uint64 // batches that the stream lacked at the last look
+	seq            uint64 // stream sequence number of the last batch
+	number         uint64 // number of that batch within the segment
+	opened, closed uint64 // record totals up to that batch
+	missing        uint64 // number of written batches that the stream no longer has
 
-	sealed bool // guarded by Journal.mu: others hold the incarnation for dead
+	sealed bool // fenced by another node; guarded by Journal.mu
 }
 
-// Ticket is one connection in the journal: 32 bytes, and 16 for the reference to it.
-// What the client says of itself goes with its record. Its fields are guarded by
-// Journal.mu.
+// A Ticket represents one connection in the journal. It is kept for the life of the
+// connection, so it is small (32 bytes), and details about the client are kept only in the
+// record. Its fields are guarded by Journal.mu.
 type Ticket struct {
-	volume *volume     // nil: not in a batch yet
-	conn   uint64      // number in the chapter
-	done   func(error) // nil: answered
+	volume *volume     // nil until the open record is added to a batch
+	conn   uint64      // connection number within the segment
+	done   func(error) // nil after it has been called
 
-	network losses.Network // of the client
+	network losses.Network // the client's network
 }
 
-// waiter is an opening that is answered at due, written or not.
+// A waiter is a connection that waits until its open record is written, or at most until
+// due.
 type waiter struct {
 	ticket *Ticket
 	due    time.Time
 }
 
-// unwritten is one record in the queue.
+// A queuedRecord is a record waiting to be written.
 type unwritten struct {
 	ticket   *Ticket
 	record   *clusterv1.JournalRecord
-	restores bool // from Restore, and not yet known to be needed
+	restores bool // added by Restore and possibly unnecessary
 }
 
-// Node is what a journal uses of its node.
+// Node holds the dependencies that a Journal needs from its node.
 type Node struct {
 	ID, Prefix, JetStreamDomain string
 	Access                      bus.Access
 	Outage                      *bus.Outage
 	Publisher                   *bus.Publisher
 	Log                         *conditions.Log
-	Leads                       func() bool // this node makes and changes the stream
+	Leads                       func() bool // reports whether this node creates and updates the stream
 	Replicas                    func(*bus.Link) streams.Replicas
 	IsUp                        func(server string) (up, known bool)
 }
 
-// errJournalFull and errJournalWait are shared and must not be changed.
+// errJournalFull and errJournalWait are shared and must not be modified.
 var (
-	errJournalFull = status.Unavailable("too many connections wait to be written down on this node")
-	errJournalWait = status.Unavailable("the connection could not be written down in time")
+	errJournalFull = status.Unavailable("the connection journal queue on this node is full")
+	errJournalWait = status.Unavailable("timed out recording the connection in the journal")
 )
 
-// Open is fabric.Fabric.OpenJournal.
+// Open implements fabric.Fabric.OpenJournal.
 func Open(cfg Config, node Node) (*Journal, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -234,34 +242,35 @@ func newJournal(cfg Config, node Node) *Journal {
 		stream: streams.Prefix(node.Prefix) + streams.JournalToken, prefix: streams.APIPrefix(node.JetStreamDomain), subject: "_" + node.Prefix + ".journal.",
 		events: node.Prefix + ".event.", pace: rate.NewLimiter(rate.Limit(cfg.EventRate), cfg.EventRate),
 		kick: make(chan struct{}, 1), again: make(chan struct{}, 1), impatient: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
-		scans: make(chan struct{}, maxScans), problem: errors.New("not looked at yet"),
+		scans: make(chan struct{}, maxScans), problem: errors.New("stream has not been checked yet"),
 	}
 	j.link = &bus.Link{Name: "journal", Log: node.Log, Outage: node.Outage, InOrder: true, OnConnect: j.reconnected}
-	j.unusable = node.Log.New(conditions.Kind{Began: "the journal cannot be written; connections are accounted for when it can",
-		Over: "the journal is written again", Grace: conditions.DefaultGrace}, "stream", j.stream)
-	j.link.OnSlow = func(*nats.Subscription) {}                     // the read is broken, and says so
-	j.ctx, j.cancel = context.WithCancelCause(context.Background()) // a Journal is a lifetime: Close ends it
+	j.unusable = node.Log.New(conditions.Kind{Began: "journal stream unavailable; queueing connection records",
+		Over: "journal stream available again", Grace: conditions.DefaultGrace}, "stream", j.stream)
+	j.link.OnSlow = func(*nats.Subscription) {}                     // the affected read detects the loss
+	j.ctx, j.cancel = context.WithCancelCause(context.Background()) // canceled by Close
 	j.writing, j.abandon = context.WithCancelCause(context.Background())
 	return j
 }
 
-// Begin has connections that open from now on counted under a new incarnation
-// of this node. Those that are open stay in their chapter until Restore.
+// Begin starts a segment for a new incarnation of this node. New connections are recorded
+// in it. Existing connections stay in their old segment until Restore is called for them.
 func (j *Journal) Begin(incarnation uint64) {
 	j.mu.Lock()
 	j.current = &volume{incarnation: incarnation, subject: j.subjectOf(j.node, incarnation)}
 	j.holds.begin()
-	j.breaks = nil // of the chapter before
+	j.breaks = nil // they belong to the previous segment
 	j.mu.Unlock()
 	nudge(j.kick)
 }
 
-// Open accounts for a connection; r is an open record without its number.
-// done is called exactly once, on any goroutine, maybe before Open returns, and
-// must not block: without an error when the connection may go on, because it
-// is written down or has waited for that long enough; with an *Error of code
-// 503 when it must not, as Require says. The ticket is for Shut; nil: the
-// connection is not accounted for.
+// Open records a new connection. r is its open record, which the journal numbers. The
+// returned ticket is used to record the close. It is nil if the connection is not recorded.
+//
+// done is called exactly once, on any goroutine and possibly before Open returns, and must
+// not block. A nil error means that the connection may proceed, because the record has been
+// written or the wait has timed out. If Config.Require is set and the record cannot be
+// written in time, done receives a *status.Error with code 503.
 func (j *Journal) Open(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	t := &Ticket{done: done, network: losses.NetworkOfText(r.GetRemote())}
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_OPEN
@@ -294,7 +303,7 @@ func (j *Journal) Open(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	return t
 }
 
-// refusal is why with Require, and else nil.
+// errorIfRequired returns why if Config.Require is set, and nil otherwise.
 func (j *Journal) refusal(why *status.Error) error {
 	if j.cfg.Require {
 		return why
@@ -302,9 +311,9 @@ func (j *Journal) refusal(why *status.Error) error {
 	return nil
 }
 
-// Shut ends the account of a connection; r is a close record without its
-// number. It is called once for each ticket that is not nil, and returns at
-// once. Closings are never refused: there are no more of them than openings.
+// Shut records the end of a connection. r is its close record, which the journal numbers.
+// It must be called once for each non-nil ticket, and does not block. Close records are
+// never rejected, because their number is bounded by the open records.
 func (j *Journal) Shut(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_CLOSE
 	if losses.Counts(cause.Code(r.GetCause())) {
@@ -317,9 +326,9 @@ func (j *Journal) Shut(t *Ticket, r *clusterv1.JournalRecord) {
 	nudge(j.kick)
 }
 
-// Close writes what waits and a seal behind it, as long as ctx allows, and
-// joins the goroutines. An error says how much was left; another node then
-// closes those accounts.
+// Close writes the queued records, seals the segment, and waits for the goroutines to exit.
+// It stops writing when ctx is done, and then returns an error with the number of unwritten
+// records. Another node later closes the affected connections as node_lost.
 func (j *Journal) Close(ctx context.Context) error {
 	j.closing.Do(func() { j.cancel(status.ErrStopping) })
 	stop := context.AfterFunc(ctx, func() { j.abandon(context.Cause(ctx)) })
@@ -333,23 +342,24 @@ func (j *Journal) Close(ctx context.Context) error {
 	left := len(j.queue)
 	j.mu.Unlock()
 	if left > 0 {
-		return fmt.Errorf("fabric: journal: %d records were not written; the leading node closes these accounts as node_lost", left)
+		return fmt.Errorf("fabric: journal: %d records were not written; the leader will close their connections as node_lost", left)
 	}
 	return nil
 }
 
-// subjectOf is where an incarnation's batches are.
+// subjectOf returns the subject of a segment.
 func (j *Journal) subjectOf(node string, incarnation uint64) string {
 	return fmt.Sprintf("%s%s.%d", j.subject, node, incarnation)
 }
 
-// reconnected has everything tried at once.
+// handleConnect triggers an immediate write attempt and stream check.
 func (j *Journal) reconnected() {
 	nudge(j.again)
 	nudge(j.doubt)
 }
 
-// nudge wakes a loop; one that is awake comes round again.
+// wake signals a loop without blocking. A loop that is already running performs another
+// iteration.
 func nudge(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -10,25 +10,27 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Cursor is a place in the journal: behind a batch, or at a time.
+// A Cursor is a position in the journal, given either as a sequence number or as a time.
 type Cursor struct {
 	seq  uint64
 	time time.Time
 }
 
-// At is the Cursor of a time.
+// At returns a Cursor for the given time.
 func At(t time.Time) Cursor { return Cursor{time: t} }
 
-// Losses reads the connections of all nodes that were lost behind a Cursor: the newest,
-// twice losses.MaxLosses at most. total is how many there were, and next where to go on.
-// A node_lost record is left out if the same read finds that the connection was not lost.
-// It blocks, and its errors are Audit's; next is good then, too.
+// Losses returns the connections that were lost on any node after from. If there are many,
+// it returns only the newest, at most twice losses.MaxLosses. total is the full count, and
+// next is the cursor for the following call. A node_lost record is omitted if the same read
+// finds that the connection was not lost after all.
+//
+// Losses blocks and fails in the same way as Audit. next is valid even after an error.
 func (j *Journal) Losses(ctx context.Context, from Cursor) (lost []losses.Loss, total int, next Cursor, err error) {
 	return j.readLosses(ctx, from, func(string) {})
 }
 
-// LossesAndReplaced is Losses that also counts, by node, the connections that ended because
-// their client had resumed its session on a new connection.
+// LossesAndReplaced is like Losses, but also counts the connections per node that ended
+// because their client resumed its session on a new connection.
 func (j *Journal) LossesAndReplaced(ctx context.Context, from Cursor) (lost []losses.Loss, total int, replaced map[string]int, err error) {
 	replaced = make(map[string]int)
 	lost, total, _, err = j.readLosses(ctx, from, func(node string) { replaced[node]++ })
@@ -41,7 +43,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 		q.From = &from.time
 	}
 	next = from
-	var keys []connKey // of lost
+	var keys []connKey // parallel to lost
 	survived := make(map[connKey]bool)
 	err = j.scanLimited(ctx, q, func(b *storedBatch) error {
 		next = Cursor{seq: b.seq + 1}

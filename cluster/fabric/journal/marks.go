@@ -14,62 +14,65 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// marksToken ends the name of the stream of marks. No class of channels can have
-// it, as their names have no +.
+// marksToken is the last part of the name of the marks stream. It cannot clash with a
+// channel class, because class names cannot contain "+".
 const marksToken = streams.JournalToken + "+MARKS"
 
-// maxMarkBytes is the most of one mark, and MaxMarksBytes what the stream of all
-// reserves.
+// maxMarkBytes is the size limit of one mark. MaxMarksBytes is the storage that the marks
+// stream reserves.
 const (
 	maxMarkBytes  = 64 << 10
 	MaxMarksBytes = 4 << 20
 )
 
-// ErrOvertaken is returned by Marks.Save when another node has saved a mark since it
-// was loaded.
-var ErrOvertaken = errors.New("another node has saved this mark meanwhile")
+// ErrOvertaken is returned by Marks.Save if another node has saved the mark since it was
+// loaded.
+var ErrOvertaken = errors.New("the position was saved concurrently by another node")
 
-// Marks keeps how far the readers of the journal are: the last text that each
-// saved, in a stream of its own, which there is once a reader needs it. Its goroutine
-// is keepLoop; Close joins it. Its methods may be called from any goroutine.
+// Marks stores the positions of the journal's readers. It keeps the latest value for each
+// reader in a separate stream, which is created when it is first needed. Its methods are
+// safe for concurrent use. It runs checkLoop, which Close waits for.
 type Marks struct {
 	journal *Journal
 	stream  string
-	subject string // prefix of subjects, ends in a dot
+	subject string // subject prefix, with a trailing dot
 	keeper  streams.Keeper
-	needed  chan struct{} // closed by Need
-	doubt   chan struct{} // to keepLoop; capacity 1, never closed
+	needed  chan struct{} // closed when the stream is first needed
+	doubt   chan struct{} // wakes checkLoop; capacity 1, never closed
 	need    sync.Once
 	cancel  context.CancelFunc
 	loop    sync.WaitGroup
 
 	mu     sync.Mutex
-	copies streams.Copies // guarded by mu; at the last look that found a leader
-	looked time.Time      // guarded by mu; when that was
-	err    error          // guarded by mu; why the stream cannot be used
+	copies streams.Copies // as of the last successful check; guarded by mu
+	looked time.Time      // time of the last successful check; guarded by mu
+	err    error          // why the stream is unusable, or nil; guarded by mu
 }
 
-// OpenMarks opens the marks of this journal's readers. Close them before the journal.
+// OpenMarks opens the store for the positions of the journal's readers. Close it before
+// closing the journal.
 func (j *Journal) OpenMarks() *Marks {
 	m := &Marks{journal: j, stream: j.stream[:len(j.stream)-len(streams.JournalToken)] + marksToken,
-		subject: j.subject[:len(j.subject)-len("journal.")] + "mark.", needed: make(chan struct{}), doubt: make(chan struct{}, 1), err: errors.New("not looked at yet")}
+		subject: j.subject[:len(j.subject)-len("journal.")] + "mark.", needed: make(chan struct{}), doubt: make(chan struct{}, 1), err: errors.New("stream has not been checked yet")}
 	m.keeper = j.newKeeper(m.stream, "hawser: how far the readers of the journal are", m.want)
-	ctx, cancel := context.WithCancel(context.Background()) // Marks are a lifetime: Close ends it
+	ctx, cancel := context.WithCancel(context.Background()) // canceled by Close
 	m.cancel = cancel
 	m.loop.Go(func() { m.keepLoop(ctx) })
 	return m
 }
 
-// Need has the stream made.
+// Need starts maintaining the marks stream, which the leader node then creates. It does not
+// block.
 func (m *Marks) Need() { m.need.Do(func() { close(m.needed) }) }
 
-// Close joins the goroutine.
+// Close stops checkLoop and waits for it to exit.
 func (m *Marks) Close() {
 	m.cancel()
 	m.loop.Wait()
 }
 
-// keepLoop looks at the stream, and makes and changes it on the node that leads.
+// checkLoop checks the stream periodically. On the leader node, it also creates and updates
+// the stream.
 func (m *Marks) keepLoop(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -109,8 +112,8 @@ func (m *Marks) look(ctx context.Context) (next time.Duration, err error) {
 	return m.copies.NextLook(), err
 }
 
-// State returns the name of the stream, where its copies are, and why it cannot be
-// used; nil: it can. The name is empty while there need be none.
+// State returns the stream's name and replicas, and an error if the stream is unusable. The
+// name is empty if the stream has not been needed yet.
 func (m *Marks) State() (stream string, copies streams.Copies, err error) {
 	select {
 	case <-m.needed:
@@ -136,14 +139,15 @@ func (m *Marks) want(have jetstream.StreamConfig) jetstream.StreamConfig {
 	return want
 }
 
-// Load returns the last text that a reader saved, with its number for Save; "" and 0:
-// there is none. The name of a reader is a token: see proto/names.
+// Load returns the value that a reader last saved, and the sequence number to pass to Save.
+// It returns nil and 0 if nothing has been saved. reader must be a valid token according to
+// names.IsToken.
 func (m *Marks) Load(ctx context.Context, reader string) (text []byte, number uint64, err error) {
 	return m.journal.lastOf(ctx, m.stream, m.subject+reader)
 }
 
-// Save replaces the text that Load returned with number, and returns its own number.
-// ErrOvertaken: another node was faster.
+// Save replaces the value whose sequence number is number, and returns the new sequence
+// number. It returns ErrMarkConflict if another node has replaced the value first.
 func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uint64) (uint64, error) {
 	if !m.journal.link.IsConnected() {
 		return 0, status.ErrDown

@@ -17,12 +17,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// maxScans is how many reads of the whole stream this node does at a time. More
-// are refused with 503: each takes a core for as long as it lasts.
+// maxScans is the maximum number of concurrent full scans on this node. Each scan occupies
+// a CPU core. Further scans fail with code 503.
 const maxScans = 2
 
-// pageTries is how often a page is asked for when its answer is broken, as
-// after a change of the stream's leader.
+// pageTries is the number of attempts to read a page. A read can fail when the stream's
+// leader changes, for example.
 const pageTries = 5
 
 // A page is requested up to maxHedges times, hedgeDelay apart, until a replica responds.
@@ -31,18 +31,18 @@ const (
 	hedgeDelay = 120 * time.Millisecond
 )
 
-// storedBatch is a batch as the stream has it.
+// A storedBatch is a batch read from the stream.
 type storedBatch struct {
 	seq   uint64
 	bytes int
 	batch *clusterv1.JournalBatch
 }
 
-// apiNoMessage is the JetStream API's "no message found".
+// apiNoMessage is the JetStream API error code for "no message found".
 const apiNoMessage = 10037
 
-// last is the end of a subject as the stream's leader knows it; nil: the
-// stream has nothing there.
+// lastBatch reads the last batch on a subject from the stream's leader. It returns nil if
+// there is none.
 func (j *Journal) last(ctx context.Context, subject string) (*storedBatch, error) {
 	data, seq, err := j.lastOf(ctx, j.stream, subject)
 	if err != nil || seq == 0 {
@@ -51,8 +51,8 @@ func (j *Journal) last(ctx context.Context, subject string) (*storedBatch, error
 	return decodeBatch(seq, data)
 }
 
-// lastOf returns the newest message of a subject as the stream's leader knows it; 0:
-// the stream has none.
+// lastMessage reads the last message on a subject from the stream's leader. seq is 0 if
+// there is none.
 func (j *Journal) lastOf(ctx context.Context, stream, subject string) (data []byte, seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
@@ -60,7 +60,7 @@ func (j *Journal) lastOf(ctx context.Context, stream, subject string) (data []by
 	if err != nil {
 		return nil, 0, err
 	}
-	// Not a direct get: any replica answers that, and one may lag.
+	// A direct get is unsuitable, because a lagging replica could respond to it.
 	m, err := j.link.Connection.RequestWithContext(ctx, j.prefix+"STREAM.MSG.GET."+stream, question)
 	if err != nil {
 		return nil, 0, fmt.Errorf("journal: %w", streams.Plain(err))
@@ -94,20 +94,20 @@ func decodeBatch(seq uint64, data []byte) (*storedBatch, error) {
 	return &storedBatch{seq: seq, bytes: len(data), batch: b}, nil
 }
 
-// scan calls fn for each batch on the subjects of filter from a number on, in
-// order. It may read a replica that lags: then the last ones are missing.
+// scan calls fn in order for each batch whose subject matches filter, starting at the
+// sequence number from. It may miss the newest batches if it reads from a lagging replica.
 func (j *Journal) scan(ctx context.Context, filter string, from uint64, fn func(*storedBatch) error) error {
 	return j.scanFrom(ctx, streams.Query{Seq: max(from, 1), NextFor: filter}, fn)
 }
 
-// scanFrom is scan for a query that says where to begin.
+// scanFrom is like scan, but takes the starting position and the filter from q.
 func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*storedBatch) error) error {
 	inbox := j.link.Connection.NewInbox()
 	sub, err := j.link.Connection.SubscribeSync(inbox + ".*")
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only when the link is closed
+	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
 	q.Batch, q.MaxBytes = streams.PageMessages, streams.PageBytes
 	for page := 0; ; page++ {
 		a, err := j.page(ctx, sub, inbox, page, q)
@@ -131,7 +131,7 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 	}
 }
 
-// page reads one page by direct get, again if its answer is broken.
+// readPage reads one page with a direct get, and retries if the read fails.
 func (j *Journal) page(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Answer, error) {
 	var a streams.Answer
 	for try := range pageTries {
@@ -152,12 +152,12 @@ func (j *Journal) page(ctx context.Context, sub *nats.Subscription, inbox string
 	return a, a.Err
 }
 
-// getPage requests one page. NATS passes a request to any replica, including one that hangs, so
-// the request is repeated while no response has begun. The first response to begin is used.
+// getPage requests one page. NATS may route the request to an unresponsive replica, so the
+// request is repeated until a response starts. The first response to start is used.
 func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply string, request streams.Query) streams.Answer {
 	question, err := json.Marshal(request)
 	if err != nil {
-		panic("fabric: get request: " + err.Error()) // strings and numbers always marshal
+		panic("fabric: cannot encode direct get request: " + err.Error()) // encoding strings and numbers cannot fail
 	}
 	ctx, cancel := context.WithTimeout(ctx, streams.ReadTimeout)
 	defer cancel()
@@ -188,7 +188,8 @@ func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply str
 	}
 }
 
-// nextMessage returns the next message with a wanted subject, and discards late responses to other requests.
+// nextMessage returns the next message whose subject satisfies wanted. It discards late
+// responses to other requests.
 func nextMessage(ctx context.Context, sub *nats.Subscription, wanted func(subject string) bool) (*nats.Msg, error) {
 	for {
 		m, err := sub.NextMsgWithContext(ctx)
@@ -205,7 +206,7 @@ func failedPage(err error) streams.Answer {
 	return streams.Answer{Err: status.ErrReadTimeout}
 }
 
-// parseChapter reads the node and the incarnation of a subject.
+// parseSegment extracts the node and the incarnation from a segment's subject.
 func (j *Journal) parseChapter(subject string) (Chapter, bool) {
 	node, number, ok := strings.Cut(strings.TrimPrefix(subject, j.subject), ".")
 	incarnation, err := strconv.ParseUint(number, 10, 64)

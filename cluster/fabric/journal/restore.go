@@ -7,16 +7,16 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// When a node is evicted, the leader closes the accounts of its connections as node_lost. A
-// sealed chapter never changes. If the node is alive, its next chapter therefore refers to
-// those connections in one of two ways:
+// When a node is evicted, the leader closes its connections as node_lost and seals its
+// segment, which then never changes. If the node is still alive, it amends those records in
+// its next segment in one of two ways:
 //
-//   - A connection that is still open gets a new open record (Restore).
-//   - A connection that has ended gets a correction with its real cause and time.
+//   - A connection that is still open gets a new open record (see Restore).
+//   - A connection that has ended gets a correction with the real cause and time.
 
-// Restore continues the account of an open connection in the current chapter; r is an open
-// record without its number. It does nothing if the account is in that chapter already. It
-// returns at once, and must not be called after Shut.
+// Restore moves an open connection to the current segment. r is its open record, which the
+// journal numbers. Restore does nothing if the connection is already in that segment. It
+// does not block, and must not be called after the connection's close has been recorded.
 func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind, r.Network = clusterv1.JournalKind_JOURNAL_KIND_OPEN, uint64(t.network)
 	j.mu.Lock()
@@ -25,9 +25,9 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	nudge(j.kick)
 }
 
-// prepareRestore turns a restoring entry into an ordinary opening, and reports whether it is
-// needed. The connection's original opening was queued earlier, so the chapter that it was
-// written to is already known. The caller holds mu.
+// prepareRestore converts an entry from Restore to an ordinary open record, and reports
+// whether it needs to be written. The original open record was queued earlier, so its
+// segment is already known. The caller must hold mu.
 func (j *Journal) prepareRestore(e *unwritten) bool {
 	t := e.ticket
 	if t.volume == j.current {
@@ -39,8 +39,9 @@ func (j *Journal) prepareRestore(e *unwritten) bool {
 	return true
 }
 
-// addCorrection keeps a closing that its own chapter no longer accepts. Beyond Config.Queue
-// it is dropped, and node_lost remains. The caller has mu.
+// addCorrection queues a close record that its fenced segment can no longer accept. If
+// Config.Queue is exceeded, the record is dropped and the cause remains node_lost. The
+// caller must hold mu.
 func (j *Journal) addCorrection(e *unwritten) {
 	if len(j.corrections) >= j.cfg.Queue {
 		j.count.uncorrected.Add(1)
@@ -50,12 +51,13 @@ func (j *Journal) addCorrection(e *unwritten) {
 	j.corrections = append(j.corrections, e.record)
 }
 
-// takeCorrections returns the corrections for one batch. The caller has mu.
+// takeCorrections removes and returns the corrections for one batch. The caller must hold
+// mu.
 func (j *Journal) takeCorrections() []*clusterv1.JournalRecord {
 	n := min(len(j.corrections), journalBatch)
 	taken := j.corrections[:n:n]
 	if j.corrections = j.corrections[n:]; len(j.corrections) == 0 {
-		j.corrections = nil // releases a large array
+		j.corrections = nil // release the backing array
 	}
 	return taken
 }
@@ -66,8 +68,8 @@ type connKey struct {
 	number uint64
 }
 
-// amendments returns the records of a batch that supersede a node_lost record of an earlier
-// chapter, by the connection in that chapter.
+// amendments returns the records in a batch that supersede a node_lost record in an earlier
+// segment. Each is paired with the key of the connection in that segment.
 func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.JournalRecord] {
 	return func(yield func(connKey, *clusterv1.JournalRecord) bool) {
 		for _, records := range [][]*clusterv1.JournalRecord{b.GetRecords(), b.GetCorrections()} {
@@ -80,9 +82,10 @@ func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Journal
 	}
 }
 
-// amendHistory applies amendments to the history of a session. A restored connection appears
-// as the one connection that it was: its node_lost record and its second open record are left
-// out, and its close takes the chapter and number of its first open record.
+// amendHistory applies amendments to the records of a session, so that a restored
+// connection appears as a single connection. Its node_lost record and its second open
+// record are omitted, and its close record gets the segment and number of the first open
+// record.
 func amendHistory(found []Happening, amended map[connKey]*clusterv1.JournalRecord) []Happening {
 	first := make(map[connKey]connKey)
 	kept := found[:0]
@@ -112,10 +115,10 @@ func amendHistory(found []Happening, amended map[connKey]*clusterv1.JournalRecor
 	return kept
 }
 
-// restoredCause stands in Account.Causes for connections that continue in a later chapter.
+// restoredCause is the key in Causes for connections that continue in a later segment.
 const restoredCause = "restored"
 
-// amendCauses replaces node_lost in the account with the causes of its amendments.
+// amendCauses replaces node_lost in the cause counts with the causes from the amendments.
 func (a *Account) amendCauses(amended []string) {
 	lost := cause.NodeLost.String()
 	for _, name := range amended[:min(uint64(len(amended)), a.Causes[lost])] {

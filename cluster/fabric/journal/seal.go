@@ -19,35 +19,35 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Chapter names one incarnation of a node, whose connections one part of the
-// journal is about.
+// Chapter identifies the segment of the journal that belongs to one incarnation of a node.
 type Chapter struct {
 	Node        string
 	Incarnation uint64
 }
 
-// One batch that closes a lost node's accounts has at most so many records, some 80 KB,
-// and beside them about so many bytes of claims.
+// Limits for a batch that closes a failed node's connections. sealBatch is the maximum
+// number of records, which take about 80 KB. sealClaims is the approximate limit on the
+// additional bytes of claims.
 const (
 	sealBatch  = 1000
 	sealClaims = 256 << 10
 )
 
-// sealTries bounds how often a seal begins anew, because others wrote at the
-// same time. The writer it shuts out writes once in journalPace.
+// sealTries is the maximum number of attempts to seal a segment while other nodes are
+// writing to it. The node being fenced can write once every batchInterval.
 const sealTries = 20
 
-// sealMemory are the chapters that are known to be sealed, which they stay.
+// sealCache caches the segments that are known to be sealed. Sealing is permanent.
 type sealMemory struct {
 	mu    sync.Mutex
-	known map[Chapter]bool // guarded by mu; at most what the stream has
+	known map[Chapter]bool // only segments that are still in the stream; guarded by mu
 }
 
-// Unsealed are the chapters to which something may still be written, as far as
-// this node knows, in order. It asks the stream's leader.
+// Unsealed returns the segments that this node does not know to be sealed, in sorted order.
+// It requests the list of segments from the stream's leader.
 func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
-	// A question that is lost with its connection has no answer, and would hold up
-	// the next one for as long as ctx lasts.
+	// A request that is lost with its connection never gets a response. Without a timeout
+	// it would block until ctx is done.
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	s, err := j.api.Stream(ctx, j.stream)
@@ -91,12 +91,13 @@ func (j *Journal) remember(c Chapter) {
 	j.seals.known[c] = true
 }
 
-// Seal closes the accounts of a node's incarnation that is known to be dead,
-// with the cause node_lost, and returns how many. Should it live after all, it
-// is refused from the first moment: its writing fails. Several nodes may seal
-// one chapter at once; each account is closed once. It blocks until it is done,
-// ctx ends, or others write too often; what is done stays done, and a second
-// call goes on.
+// Seal closes all open connections of a dead node's incarnation with the cause node_lost,
+// and returns their number. It fences the segment first, so the node cannot write to it
+// even if it is still alive. Several nodes may seal a segment concurrently, and each
+// connection is still closed only once.
+//
+// Seal blocks until it has finished, ctx is done, or it has conflicted with other writers
+// too often. Partial progress is kept, and another call continues from there.
 func (j *Journal) Seal(ctx context.Context, c Chapter) (closed int, err error) {
 	for range sealTries {
 		n, err := j.sealOnce(ctx, c)
@@ -105,18 +106,19 @@ func (j *Journal) Seal(ctx context.Context, c Chapter) (closed int, err error) {
 			return closed, err
 		}
 	}
-	return closed, fmt.Errorf("journal: chapter %s/%d: others write to it all the time", c.Node, c.Incarnation)
+	return closed, fmt.Errorf("journal: cannot seal segment %s/%d: too many conflicting writes", c.Node, c.Incarnation)
 }
 
-// sealOnce goes on until another node writes: first a fence, which is quick,
-// then the closings of what is open.
+// sealOnce makes one attempt to seal a segment. It writes the fence first, because that is
+// quick, and then the close records. It returns errConflict if another node writes in
+// between.
 func (j *Journal) sealOnce(ctx context.Context, c Chapter) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	last, err := j.last(ctx, subject)
 	switch {
 	case err != nil:
 		return 0, err
-	case last == nil: // nothing was opened, or all of it is older than MaxAge
+	case last == nil: // the segment is empty or has expired
 		return 0, nil
 	case last.batch.GetState() == clusterv1.JournalState_JOURNAL_STATE_SEALED:
 		j.remember(c)
@@ -133,9 +135,9 @@ func (j *Journal) sealOnce(ctx context.Context, c Chapter) (closed int, err erro
 	return j.closeAll(ctx, c, last, left)
 }
 
-// follow appends a batch of this node behind last, to a chapter that is no longer
-// written. Its nonce is its own: the chapter may be one of this very process, which
-// others took for dead, and whose writeLoop must find the fence to be of another.
+// appendAsSealer appends a batch after last to a segment that is being sealed. It uses a
+// new nonce, because the segment may belong to this process if other nodes considered it
+// dead. writeLoop must then recognize the batch as a fence and not as its own.
 func (j *Journal) follow(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
 	b := last.batch
 	next := &clusterv1.JournalBatch{Node: b.GetNode(), Incarnation: b.GetIncarnation(), Number: b.GetNumber() + 1, TimeMs: time.Now().UnixMilli(),
@@ -150,7 +152,8 @@ func (j *Journal) follow(ctx context.Context, subject string, last *storedBatch,
 	return &storedBatch{seq: seq, batch: next}, nil
 }
 
-// leftOpen are the open records without a close up to a number, in order.
+// findOpenRecords returns the open records that have no close record up to the sequence
+// number through, ordered by connection.
 func (j *Journal) leftOpen(ctx context.Context, subject string, through uint64) ([]*clusterv1.JournalRecord, error) {
 	open, seen := make(map[uint64]*clusterv1.JournalRecord), uint64(0)
 	err := j.scan(ctx, subject, 1, func(b *storedBatch) error {
@@ -170,14 +173,15 @@ func (j *Journal) leftOpen(ctx context.Context, subject string, through uint64) 
 	case seen > through:
 		return nil, errMoved
 	case seen < through:
-		return nil, fmt.Errorf("journal: a replica of stream %s lags: try again", j.stream)
+		return nil, fmt.Errorf("journal: a replica of stream %s is lagging; try again", j.stream)
 	}
 	left := slices.Collect(maps.Values(open))
 	slices.SortFunc(left, func(a, b *clusterv1.JournalRecord) int { return cmp.Compare(a.GetConn(), b.GetConn()) })
 	return left, nil
 }
 
-// closeAll closes what is open behind last, and seals the chapter.
+// closeAll appends close records for the connections in left after the batch last, and
+// seals the segment.
 func (j *Journal) closeAll(ctx context.Context, c Chapter, last *storedBatch, left []*clusterv1.JournalRecord) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	for {
@@ -201,7 +205,7 @@ func (j *Journal) closeAll(ctx context.Context, c Chapter, last *storedBatch, le
 	}
 }
 
-// firstBatch are those of the records that go into the next batch.
+// firstBatch returns the leading records that fit in one batch.
 func firstBatch(left []*clusterv1.JournalRecord) []*clusterv1.JournalRecord {
 	size := 0
 	for i, r := range left {
@@ -213,7 +217,7 @@ func firstBatch(left []*clusterv1.JournalRecord) []*clusterv1.JournalRecord {
 	return left
 }
 
-// lostRecords close the accounts of connections whose node was lost.
+// lostRecords returns a node_lost close record for each open record.
 func lostRecords(open []*clusterv1.JournalRecord) []*clusterv1.JournalRecord {
 	records := make([]*clusterv1.JournalRecord, len(open))
 	now := time.Now().UnixMilli()

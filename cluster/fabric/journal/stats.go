@@ -7,7 +7,7 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// journalCount is what a journal counts.
+// journalCount holds the counters of a Journal.
 type journalCount struct {
 	opened, closed, unrecorded      atomic.Uint64
 	batches, records, retries, late atomic.Uint64
@@ -16,33 +16,34 @@ type journalCount struct {
 	unexplained, uncorrected        atomic.Uint64
 }
 
-// Stats is a snapshot of a Journal. Counters count since OpenJournal.
+// Stats is a snapshot of a Journal's counters and state. Counters are cumulative since
+// Open.
 type Stats struct {
-	Opened     uint64 // connections that were given a ticket
-	Closed     uint64 // of them ended
-	Unrecorded uint64 // connections without a ticket, over Config.Queue
-	Late       uint64 // connections whose record was not written within Config.Wait, or for want of a leader
-	Batches    uint64 // written, to the chapters of others too
-	Records    uint64 // of this node's connections, written
-	Retries    uint64 // tries to write a batch that failed
-	Fenced     uint64 // closings that others had written already, holding this node for dead
-	Sealed     uint64 // chapters of other nodes that this one sealed
-	NodeLost   uint64 // accounts that it closed there
-	Events     uint64 // sent to applications
-	// EventsDropped were over Config.EventRate, or the publish queue was
-	// full or NATS down.
+	Opened     uint64 // connections that received a ticket
+	Closed     uint64 // connections with a ticket that have ended
+	Unrecorded uint64 // connections that got no ticket because the queue was full
+	Late       uint64 // connections that stopped waiting before their record was written
+	Batches    uint64 // batches written, including to other nodes' segments
+	Records    uint64 // records written for this node's connections
+	Retries    uint64 // failed attempts to write a batch
+	Fenced     uint64 // close records that arrived after their segment was fenced
+	Sealed     uint64 // segments of failed nodes that this node has sealed
+	NodeLost   uint64 // connections closed while sealing those segments
+	Events     uint64 // events sent to backends
+	// EventsDropped is the number of events dropped because Config.EventRate was exceeded,
+	// the publish queue was full, or NATS was down.
 	EventsDropped uint64
-	Unexplained   uint64 // breaks that Explain dropped
-	Uncorrected   uint64 // corrections of node_lost records that were dropped, over Config.Queue
-	Pending       int    // records that wait to be written
-	Waiting       int    // connections that wait for their opening to be written
-	Usable        bool   // the stream can be written
-	Err           error  // why not; nil: Usable
+	Unexplained   uint64 // TCP breaks that could not be recorded
+	Uncorrected   uint64 // node_lost corrections dropped at Config.Queue
+	Pending       int    // records waiting to be written
+	Waiting       int    // connections waiting for their open record to be written
+	Usable        bool   // the stream is writable
+	Err           error  // why the stream is not usable, or nil
 	Stream        string
-	Copies        streams.Copies // of the stream
+	Copies        streams.Copies // the stream's replicas
 }
 
-// Stats returns the counters.
+// Stats returns the current statistics.
 func (j *Journal) Stats() Stats {
 	c := &j.count
 	s := Stats{

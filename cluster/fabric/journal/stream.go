@@ -10,7 +10,7 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// keepLoop looks at the stream now and then, and when it is in doubt.
+// checkLoop checks the stream periodically and whenever it is woken.
 func (j *Journal) keepLoop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -37,7 +37,7 @@ func (j *Journal) keepLoop() {
 	}
 }
 
-// noteProblem keeps why the stream cannot be used.
+// setProblem records why the stream is unusable. A nil err means that it is usable.
 func (j *Journal) noteProblem(err error) {
 	j.mu.Lock()
 	j.problem = err
@@ -48,15 +48,15 @@ func (j *Journal) noteProblem(err error) {
 	}
 }
 
-// noteCopies keeps where the copies are.
+// setReplicas records the state of the stream's replicas.
 func (j *Journal) noteCopies(c streams.Copies) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.copies, j.looked = c, time.Now()
 }
 
-// Ready is nil unless connections are refused for lack of the journal, as
-// Config.Require says, and its stream has had no leader for long.
+// Ready returns an error if Config.Require is set and the stream has had no leader for 30s,
+// because the node is then rejecting all connections.
 func (j *Journal) Ready() error {
 	if !j.cfg.Require {
 		return nil
@@ -66,8 +66,8 @@ func (j *Journal) Ready() error {
 	return j.leaderless.TooLong(j.stream, time.Now())
 }
 
-// keep looks at the stream, and makes or changes it if this node leads. It returns
-// where the copies are.
+// checkStream reads the stream's state and returns its replicas. On the leader node, it
+// also creates or updates the stream.
 func (j *Journal) keep(ctx context.Context) (streams.Copies, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
 	defer cancel()
@@ -79,7 +79,7 @@ func (j *Journal) keep(ctx context.Context) (streams.Copies, error) {
 	return j.keeper.CopiesAt(info, time.Now()), nil
 }
 
-// want returns have with everything set that the configuration decides.
+// desiredConfig returns have with the journal's settings applied.
 func (j *Journal) want(have jetstream.StreamConfig) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{j.subject + "*.*"}
@@ -88,6 +88,6 @@ func (j *Journal) want(have jetstream.StreamConfig) jetstream.StreamConfig {
 	want.MaxAge, want.MaxBytes = j.cfg.MaxAge, j.cfg.MaxBytes
 	want.Duplicates = min(streams.DuplicateWindow, j.cfg.MaxAge)
 	want.AllowDirect = true
-	want.DenyDelete, want.AllowRollup = true, false // an account is not corrected
+	want.DenyDelete, want.AllowRollup = true, false // records are immutable
 	return want
 }

@@ -9,20 +9,22 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// The journal outlives a node's count of its starts. A node with an empty disk, or of a
-// new cluster on the same NATS, counts from 1 again and finds its chapter already written.
+// The journal can outlive a node's incarnation counter. A node with an empty disk, or a
+// node of a new cluster on the same NATS, starts counting at 1 again and finds that its
+// segment already exists.
 
-// IsTaken reports whether the chapter of incarnation rejected the first batch of this
-// process. In that case the chapter belongs to an earlier process, no connection of this
-// process was closed in the journal, and all records wait for the next call of Begin.
+// IsTaken reports whether the segment for incarnation rejected the first batch from this
+// process. If so, the segment belongs to an earlier process. No connection of this process
+// has been closed in the journal, and all records wait for the next call to Begin.
 func (j *Journal) IsTaken(incarnation uint64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	c := j.current
-	return c != nil && c.incarnation == incarnation && c.sealed && c.number == 0 // writeLoop does not change a sealed volume
+	return c != nil && c.incarnation == incarnation && c.sealed && c.number == 0 // writeLoop does not modify a sealed segment
 }
 
-// LastIncarnation returns the greatest incarnation of this node that has a chapter, or 0.
+// LastIncarnation returns the highest incarnation of this node that has a segment, or 0 if
+// there is none.
 func (j *Journal) LastIncarnation(ctx context.Context) (last uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()

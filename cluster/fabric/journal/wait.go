@@ -2,7 +2,8 @@ package journal
 
 import "time"
 
-// patienceLoop answers openings that have waited long enough.
+// timeoutLoop releases the connections whose open record was not written within
+// Config.Wait.
 func (j *Journal) patienceLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -17,7 +18,8 @@ func (j *Journal) patienceLoop() {
 	}
 }
 
-// releaseDue answers what is due, and returns when the next one is.
+// releaseDue releases the connections whose wait has timed out, and returns the time until
+// the next timeout.
 func (j *Journal) releaseDue(now time.Time) time.Duration {
 	for {
 		done, next := j.takeDue(now)
@@ -29,7 +31,8 @@ func (j *Journal) releaseDue(now time.Time) time.Duration {
 	}
 }
 
-// takeDue takes the oldest opening without an answer, if it is due.
+// takeDue returns the callback of the oldest waiting connection if its wait is over.
+// Otherwise it returns the time until then.
 func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -37,7 +40,7 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 		j.dropWaiting()
 	}
 	if len(j.waiting) == 0 {
-		j.waiting = nil // lets a large array go
+		j.waiting = nil // release the backing array
 		return nil, time.Hour
 	}
 	w := j.waiting[0]
@@ -50,9 +53,10 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 	return done, 0
 }
 
-// letGo has no opening wait for a stream that has lost its leader: an election takes
-// JetStream seconds. A new stream is there much sooner. With Require they wait, as
-// they would be refused.
+// stopWaiting releases all waiting connections when the stream has lost its leader, because
+// an election takes seconds. It does not apply to a stream that has yet to be created,
+// which is much quicker. With Config.Require, connections keep waiting, because the
+// alternative is to reject them.
 func (j *Journal) letGo() {
 	j.mu.Lock()
 	j.futile = !j.cfg.Require && len(j.copies.Replicas) > 0
@@ -60,13 +64,13 @@ func (j *Journal) letGo() {
 	nudge(j.impatient)
 }
 
-// dropWaiting forgets the oldest. The caller has mu.
+// dropWaiting removes the oldest waiter. The caller must hold mu.
 func (j *Journal) dropWaiting() {
 	j.waiting[0] = waiter{}
 	j.waiting = j.waiting[1:]
 }
 
-// release answers an opening that is in the stream.
+// release calls the callback of a connection whose open record has been written.
 func (j *Journal) release(t *Ticket) {
 	j.mu.Lock()
 	done := t.done
@@ -77,5 +81,5 @@ func (j *Journal) release(t *Ticket) {
 	}
 }
 
-// releaseAll answers all openings that still wait, at the end.
+// releaseAll releases all connections that are still waiting when the journal closes.
 func (j *Journal) releaseAll() { j.releaseDue(time.Now().Add(2 * j.cfg.Wait)) }

@@ -15,33 +15,34 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Writing.
+// Limits and timing for writes.
 const (
-	// journalBatch is the most records of one batch: some 30 KB.
+	// journalBatch is the maximum number of records in a batch, which then takes about 30
+	// KB.
 	journalBatch = 256
-	// journalPace is the least time between two batches that are not full. The
-	// first record after a pause waits for nothing; in a crowd a batch of many
-	// costs the stream what a batch of one does.
+	// batchInterval is the minimum interval between batches that are not full. The first
+	// record after an idle period is written immediately. Under load, batching is cheap
+	// because a large batch costs the stream about as much as a single record.
 	journalPace = 5 * time.Millisecond
-	// journalTimeout bounds one try to append a batch.
+	// journalTimeout is the timeout for one attempt to append a batch.
 	journalTimeout    = 2 * time.Second
 	journalRetryFirst = 50 * time.Millisecond
 	journalRetryMost  = time.Second
 )
 
-// batch is some records on their way into the stream, all of one chapter.
+// A batch is a group of records from one segment that is being written.
 type batch struct {
 	volume  *volume
 	entries []*unwritten
-	opens   uint64 // of entries
+	opens   uint64 // number of open records in entries
 	message *clusterv1.JournalBatch
 }
 
-// errFenced is a chapter to which its own node may not write any more.
-var errFenced = errors.New("others hold this incarnation for dead")
+// errFenced indicates that another node has fenced this node's segment.
+var errFenced = errors.New("this incarnation has been fenced by another node")
 
-// writeLoop appends what waits, one batch at a time, until Close; then what is
-// left, and a seal.
+// writeLoop appends the queued records, one batch at a time. After Close is called, it
+// writes the remaining records and seals the segment.
 func (j *Journal) writeLoop() {
 	for j.await() {
 		j.write(j.writing, j.take())
@@ -52,7 +53,8 @@ func (j *Journal) writeLoop() {
 	j.sealOwn()
 }
 
-// await waits for something to write, at journalPace; false: Close was called.
+// waitForBatch waits until the next batch is due. It returns false if Close has been
+// called.
 func (j *Journal) await() bool {
 	pace := time.NewTimer(journalPace)
 	defer pace.Stop()
@@ -74,7 +76,7 @@ func (j *Journal) await() bool {
 	return false
 }
 
-// awaitFirst waits for the first record after a pause.
+// waitForFirstRecord waits for the first record after an idle period.
 func (j *Journal) awaitFirst() bool {
 	for j.writable() == 0 {
 		select {
@@ -86,7 +88,7 @@ func (j *Journal) awaitFirst() bool {
 	return true
 }
 
-// writable is how many records wait that may be written now.
+// countWritable returns the number of queued items that can be written now.
 func (j *Journal) writable() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -99,7 +101,8 @@ func (j *Journal) writable() int {
 	return len(j.queue)
 }
 
-// volumeOf is where a record belongs; nil: nowhere yet. The caller has mu.
+// segmentFor returns the segment that a record belongs to, or nil if no segment can accept
+// it yet. The caller must hold mu.
 func (j *Journal) volumeOf(e *unwritten) *volume {
 	if e.ticket.volume != nil {
 		return e.ticket.volume
@@ -110,7 +113,8 @@ func (j *Journal) volumeOf(e *unwritten) *volume {
 	return j.current
 }
 
-// take makes a batch of what is first in the queue; nil: there is nothing.
+// nextBatch builds a batch from the front of the queue. It returns nil if there is nothing
+// to write.
 func (j *Journal) take() *batch {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -137,18 +141,19 @@ func (j *Journal) take() *batch {
 	return b
 }
 
-// pop takes the first entry. The caller has mu.
+// pop removes and returns the first entry of the queue. The caller must hold mu.
 func (j *Journal) pop() *unwritten {
 	e := j.queue[0]
 	j.queue[0] = nil
 	if j.queue = j.queue[1:]; len(j.queue) == 0 {
-		j.queue = nil // lets a large array go
+		j.queue = nil // release the backing array
 	}
 	return e
 }
 
-// dropFenced removes entries from the front of the queue that their chapter does not take:
-// closings that others have written, and restorations that are not needed. The caller has mu.
+// dropFenced removes the entries at the front of the queue that cannot be written as they
+// are. Close records for a fenced segment become corrections, and unnecessary entries from
+// Restore are discarded. The caller must hold mu.
 func (j *Journal) dropFenced() {
 	for len(j.queue) > 0 {
 		if j.queue[0].restores && !j.prepareRestore(j.queue[0]) {
@@ -167,7 +172,8 @@ func (e *unwritten) isOpen() bool {
 	return e.record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN
 }
 
-// add numbers a connection that opens, as the next one of its chapter.
+// add appends a record to the batch. An open record is assigned the segment's next
+// connection number.
 func (b *batch) add(e *unwritten) {
 	if e.isOpen() {
 		e.ticket.volume = b.volume
@@ -178,7 +184,7 @@ func (b *batch) add(e *unwritten) {
 	b.entries = append(b.entries, e)
 }
 
-// seal makes the message of the batch.
+// buildMessage builds the protobuf message for the batch.
 func (b *batch) seal(j *Journal) *batch {
 	c := b.volume
 	b.message = &clusterv1.JournalBatch{Node: j.node, Incarnation: c.incarnation, Number: c.number + 1, TimeMs: time.Now().UnixMilli(),
@@ -190,7 +196,7 @@ func (b *batch) seal(j *Journal) *batch {
 	return b
 }
 
-// write appends a batch, however long it takes, and answers its openings.
+// write appends a batch, retrying until it succeeds, the segment is fenced, or ctx is done.
 func (j *Journal) write(ctx context.Context, b *batch) {
 	if b == nil {
 		return
@@ -214,7 +220,8 @@ func (j *Journal) write(ctx context.Context, b *batch) {
 	}
 }
 
-// pause waits for d, or until the stream may work again; false: ctx ended.
+// backOff waits for d, or until there is a sign that the stream works again. It returns
+// false if ctx is done.
 func (j *Journal) pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -227,8 +234,8 @@ func (j *Journal) pause(ctx context.Context, d time.Duration) bool {
 	return true
 }
 
-// appendOwn appends a message of this node to its chapter. It may be called
-// again with the same message, which is then written once.
+// appendOwn appends a batch to one of this node's segments. It is idempotent, so it can be
+// retried with the same message.
 func (j *Journal) appendOwn(ctx context.Context, c *volume, m *clusterv1.JournalBatch) error {
 	seq, err := j.append(ctx, c.subject, c.seq, m)
 	if errors.Is(err, errMoved) {
@@ -237,17 +244,17 @@ func (j *Journal) appendOwn(ctx context.Context, c *volume, m *clusterv1.Journal
 	if err != nil {
 		return err
 	}
-	if c.missing > 0 { // a majority has it so
-		j.log.Error("the journal's stream has lost accounts of this node: was there a power failure?", "stream", j.stream, "batches", c.missing)
+	if c.missing > 0 { // a quorum accepted the append, which confirms the loss
+		j.log.Error("journal stream lost records from this node; a NATS server may have lost power", "stream", j.stream, "batches", c.missing)
 	}
 	c.seq, c.number, c.opened, c.closed, c.missing = seq, m.GetNumber(), m.GetOpened(), m.GetClosed(), 0
 	return nil
 }
 
-// reconsider finds out what it means that the end of a chapter is not where
-// this node left it. Where the stream lacks something it goes on behind what is
-// there. That is no loss yet: a NATS server that was frozen takes itself for the
-// leader until it hears of the new one; the next append shows it.
+// resolveConflict determines why a segment does not end with the batch that this node wrote
+// last. If the stream is missing batches, writing continues after the last one that it has.
+// This does not prove a loss yet, because a paused NATS server may wrongly act as the
+// leader. The next append settles the question.
 func (j *Journal) reconsider(ctx context.Context, c *volume, m *clusterv1.JournalBatch) (uint64, error) {
 	last, err := j.last(ctx, c.subject)
 	if err != nil {
@@ -260,30 +267,29 @@ func (j *Journal) reconsider(ctx context.Context, c *volume, m *clusterv1.Journa
 		return 0, errFenced
 	case last.batch.GetNumber() == m.GetNumber():
 		c.missing = 0
-		return last.seq, nil // the answer to an earlier try was lost
+		return last.seq, nil // an earlier attempt succeeded, but its ack was lost
 	default:
 		c.seq, c.missing = last.seq, c.number-min(c.number, last.batch.GetNumber())
 	}
 	return 0, errMoved
 }
 
-// errMoved is a subject that does not end where the writer thought.
-var errMoved = errors.New("the chapter does not end where it did")
+// errConflict indicates that the last sequence number of a subject is not the expected one.
+var errMoved = errors.New("the journal segment has an unexpected last sequence number")
 
-// Codes of the JetStream API, nats-server's errors.json.
+// JetStream API error codes, from errors.json in nats-server.
 const (
 	apiWrongLast     = 10071 // wrong last sequence
-	apiWrongLastFast = 10164 // the same, for want of a constant answer
+	apiWrongLastFast = 10164 // variant without the actual sequence number
 )
 
-// isWrongLast reports whether err says that a subject does not end where the writer
-// thought.
+// isWrongLast reports whether err is a JetStream "wrong last sequence" error.
 func isWrongLast(err error) bool {
 	return streams.HasCode(err, apiWrongLast) || streams.HasCode(err, apiWrongLastFast)
 }
 
-// append writes one message behind seq, the last of its subject; errMoved:
-// that is not the last.
+// append writes one batch on the condition that seq is the last sequence number of its
+// subject. Otherwise it returns errConflict.
 func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clusterv1.JournalBatch) (uint64, error) {
 	data, err := proto.Marshal(m)
 	if err != nil {
@@ -306,12 +312,13 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 	case errors.Is(err, jetstream.ErrNoStreamResponse):
 		j.letGo()
 		nudge(j.doubt)
-		return 0, fmt.Errorf("there is no stream %s yet; the node that leads makes it", j.stream)
+		return 0, fmt.Errorf("stream %s is not available yet; waiting for the leader node to create it", j.stream)
 	}
 	return 0, streams.Plain(err)
 }
 
-// written answers the openings of a batch and sends its events.
+// finishBatch releases the connections in a batch that has been written, and sends its
+// events.
 func (j *Journal) written(b *batch) {
 	j.count.records.Add(uint64(len(b.entries)))
 	j.mu.Lock()
@@ -325,7 +332,7 @@ func (j *Journal) written(b *batch) {
 	j.sendEvents(b.message)
 }
 
-// undo puts a batch back to the front of the queue.
+// requeue puts the contents of a batch back at the front of the queue.
 func (j *Journal) undo(b *batch) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -342,21 +349,23 @@ func (j *Journal) undo(b *batch) {
 	}
 }
 
-// fenced gives a chapter up: others have closed its accounts, or will. What
-// opened in the batch was never in the stream, and goes into the next chapter.
+// handleFenced abandons a segment that another node has fenced. That node closes the
+// segment's connections. The open records in b were never written, so they go into the next
+// segment.
 func (j *Journal) fenced(b *batch) {
 	j.mu.Lock()
 	b.volume.sealed = true
 	j.mu.Unlock()
 	j.undo(b)
-	j.log.Warn("other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined",
+	j.log.Warn("other nodes recorded this node's connections as lost; the journal will be corrected after the node rejoins",
 		"node", j.node, "incarnation", b.volume.incarnation)
 	if j.cfg.OnFenced != nil {
 		j.cfg.OnFenced(b.volume.incarnation)
 	}
 }
 
-// sealOwn ends the chapter of a node that closes all its accounts itself.
+// sealOwn seals this node's segment at shutdown, provided that all of its connections have
+// been closed.
 func (j *Journal) sealOwn() {
 	j.mu.Lock()
 	c := j.current

@@ -1,5 +1,5 @@
-// Package natstest has NATS servers, applications and waits for the tests of fabric and
-// the packages below it.
+// Package natstest provides NATS servers, client connections and wait helpers for the tests
+// of package fabric and its subpackages.
 package natstest
 
 import (
@@ -18,60 +18,61 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Patience bounds every wait of a test.
+// Patience is the timeout for every wait in a test.
 const Patience = testkit.Patience
 
-// Poll is testkit.Poll.
+// Poll calls testkit.Poll.
 func Poll(condition func() bool) bool { return testkit.Poll(condition) }
 
-// Eventually is testkit.Eventually.
+// Eventually calls testkit.Eventually.
 func Eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	testkit.Eventually(t, what, condition)
 }
 
-// Take receives from c or fails the test.
+// Take receives a value from c, and fails the test if none arrives in time.
 func Take[T any](t *testing.T, what string, c <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-c:
 		return v
 	case <-time.After(Patience):
-		t.Fatalf("nothing came: %s", what)
+		t.Fatalf("timed out waiting for %s", what)
 		panic("unreachable")
 	}
 }
 
-// Connect returns an application's plain NATS client, until the test ends.
+// Connect returns a plain NATS connection, such as a backend would use. It is closed when
+// the test ends.
 func Connect(t *testing.T, url string) *nats.Conn {
 	t.Helper()
 	connection, err := nats.Connect(url, nats.Timeout(Patience), nats.MaxReconnects(-1), nats.ReconnectWait(10*time.Millisecond))
 	if err != nil {
-		t.Fatalf("connect application: %v", err)
+		t.Fatalf("cannot connect to NATS: %v", err)
 	}
 	t.Cleanup(connection.Close)
 	return connection
 }
 
-// Flush waits until the server has all that connection sent.
+// Flush waits until the server has received everything that was sent on connection.
 func Flush(t *testing.T, connection *nats.Conn) {
 	t.Helper()
 	if err := connection.Flush(); err != nil {
-		t.Fatalf("flush application: %v", err)
+		t.Fatalf("cannot flush NATS connection: %v", err)
 	}
 }
 
-// Service answers requests on subject with answer, until the test ends.
+// Service calls answer for each request on subject until the test ends.
 func Service(t *testing.T, connection *nats.Conn, subject string, answer func(*nats.Msg)) {
 	t.Helper()
 	if _, err := connection.Subscribe(subject, answer); err != nil {
-		t.Fatalf("subscribe service: %v", err)
+		t.Fatalf("cannot subscribe to service subject: %v", err)
 	}
 	Flush(t, connection)
 }
 
-// RunServer runs a NATS server outside the fabric, at the address of the test. Port -1
-// picks one, which is free for the next server after this one.
+// RunServer starts an external NATS server on the test's own address. If port is -1, a free
+// port is chosen. Another server can reuse that port after this one has stopped.
 func RunServer(t *testing.T, port int, change func(*server.Options)) *server.Server {
 	t.Helper()
 	options := &server.Options{Host: testkit.Host(t), Port: port, NoSigs: true, NoLog: true, ServerName: "external"}
@@ -80,11 +81,11 @@ func RunServer(t *testing.T, port int, change func(*server.Options)) *server.Ser
 	}
 	s, err := server.NewServer(options)
 	if err != nil {
-		t.Fatalf("external server: %v", err)
+		t.Fatalf("cannot create external NATS server: %v", err)
 	}
 	s.Start()
 	if !s.ReadyForConnections(Patience) {
-		t.Fatal("external server does not listen")
+		t.Fatal("external NATS server did not start listening")
 	}
 	t.Cleanup(func() { StopServer(s) })
 	return s
@@ -95,7 +96,7 @@ func StopServer(s *server.Server) {
 	s.WaitForShutdown()
 }
 
-// Log takes log lines from any goroutine.
+// Log collects log output. It is safe for concurrent use.
 type Log struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -117,7 +118,7 @@ func (b *Log) Logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(b, nil))
 }
 
-// StacksWith counts the goroutines whose stack mentions part.
+// StacksWith returns the number of goroutines whose stack trace contains part.
 func StacksWith(part string) int {
 	n := 0
 	for stack := range strings.SplitSeq(stacks(), "\n\n") {
@@ -128,20 +129,20 @@ func StacksWith(part string) int {
 	return n
 }
 
-// stacks are those of all goroutines, clipped at 4 MiB.
+// stacks returns the stack traces of all goroutines, truncated to 4 MiB.
 func stacks() string {
 	buf := make([]byte, 4<<20)
 	return string(buf[:runtime.Stack(buf, true)])
 }
 
-// RunTests is testkit.Run for tests with a nats-server, which forgets what a store
-// started that it made just as it was stopped.
+// RunTests calls testkit.Run for tests that use nats-server. It ignores the goroutines that
+// the server leaks if it creates a store while shutting down.
 func RunTests(m *testing.M) int {
 	const server = "github.com/nats-io/nats-server/v2/server"
 	return testkit.Run(m, server+".(*fileStore).flushStreamStateLoop", server+"/ats.Register.func1")
 }
 
-// StreamOf returns a stream that is there.
+// StreamOf returns the named stream, and fails the test if it does not exist.
 func StreamOf(t *testing.T, nc *nats.Conn, name string) jetstream.Stream {
 	t.Helper()
 	js, err := jetstream.New(nc)

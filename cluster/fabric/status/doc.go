@@ -1,3 +1,4 @@
-// Package status has the errors of fabric: a message for the client, a code of
-// HTTP and whether the same call may work later.
+// Package status defines the errors returned by package fabric. Each error has an HTTP
+// status code, a message for the client, and a flag that indicates whether a retry may
+// succeed.
 package status

@@ -7,91 +7,94 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Codes of Error. They are HTTP's, as in the client protocol.
+// Values of Error.Code. Like the client protocol, they follow HTTP status codes.
 const (
-	CodeBadName     = 400 // a tenant, channel, method, user or session name is bad
-	CodeForbidden   = 403 // NATS permissions refuse this node the subject
-	CodeNotFound    = 404 // the channel keeps nothing
-	CodeTooLarge    = 413 // the payload is larger than the server's max_payload
-	CodeService     = 500 // a service failed without a usable code
-	CodeUnavailable = 503 // no NATS, no service, or a full queue
-	CodeTimeout     = 504 // the service did not answer in time
+	CodeBadName     = 400 // invalid tenant, channel, method, user or session name
+	CodeForbidden   = 403 // NATS denies this node access to the subject
+	CodeNotFound    = 404 // the channel has no history
+	CodeTooLarge    = 413 // the payload exceeds the server's max_payload
+	CodeService     = 500 // a service failed without a valid error code
+	CodeUnavailable = 503 // NATS or the service is unavailable, or a queue is full
+	CodeTimeout     = 504 // the service did not respond in time
 )
 
-// Error says how to answer a client. It is the one error type that Fabric
-// methods return, and what they hand to callbacks.
+// Error is an error that can be sent to a client. Fabric methods return errors of this type
+// and pass them to callbacks.
 type Error struct {
-	Code      uint32 // as in HTTP
-	Message   string // for the client; names no internals
-	Temporary bool   // the same call may work later
-	// FromService is set if a service responded with this error, and not the node or NATS.
+	Code      uint32 // HTTP status code
+	Message   string // shown to the client, so it must not reveal internals
+	Temporary bool   // a retry may succeed
+	// FromService is true if the error came from a service rather than from the node or
+	// NATS.
 	FromService bool
 }
 
-// Error makes e an error.
+// Error implements the error interface.
 func (e *Error) Error() string {
 	return fmt.Sprintf("fabric: %d: %s", e.Code, e.Message)
 }
 
-// Status makes e an actors.StatusError by shape.
+// Status returns the fields to send to a client. It implements the actors' StatusError
+// interface.
 func (e *Error) Status() (code uint32, message string, temporary bool) {
 	return e.Code, e.Message, e.Temporary
 }
 
-// Errors without data of their own. They are shared and must not be changed.
+// Predefined errors. They are shared and must not be modified.
 var (
-	ErrDown         = Unavailable("the node has no NATS connection")
-	ErrSilent       = Unavailable("NATS does not answer this node: subscribe again later")
-	ErrStopping     = Unavailable("the node is stopping")
-	ErrPublishFull  = Unavailable("too many messages wait for NATS on this node")
+	ErrDown         = Unavailable("the node is not connected to NATS")
+	ErrSilent       = Unavailable("NATS is not responding; try subscribing again later")
+	ErrStopping     = Unavailable("the node is shutting down")
+	ErrPublishFull  = Unavailable("the node's NATS publish queue is full")
 	ErrRequestsFull = Unavailable("too many requests in flight on this node")
-	ErrInterestFull = Unavailable("too many channels on this node")
-	ErrLaneFull     = Unavailable("NATS takes no more channels of this node")
-	ErrChannelsFull = Unavailable("too many channels have history: publish to one that is in use, or later")
-	ErrFetchesFull  = Unavailable("too many clients catch up on this node")
-	ErrNoSubscriber = Unavailable("the publication was not delivered: no application is subscribed to receive it")
-	ErrNoStream     = Unavailable("the stream of the channel does not answer")
-	ErrUnusable     = Unavailable("the history of the channel does not work at the moment")
-	ErrReadBroken   = Unavailable("the stream of the channel could not be read")
-	ErrReadTimeout  = Unavailable("the stream of the channel did not answer in time")
-	ErrAckLost      = Unavailable("the connection to NATS broke before the stream answered, so the outcome is unknown: it may have the publication or not")
-	ErrAckUnknown   = Unavailable("the stream did not answer in time, so the outcome is unknown: it may have the publication or not")
+	ErrInterestFull = Unavailable("this node has reached its channel limit")
+	ErrLaneFull     = Unavailable("this node has reached its NATS subscription limit")
+	ErrChannelsFull = Unavailable("too many channels have history; publish to an existing channel or try again later")
+	ErrFetchesFull  = Unavailable("too many pending history requests on this node")
+	ErrNoSubscriber = Unavailable("the publication was not delivered because no backend is subscribed to receive it")
+	ErrNoStream     = Unavailable("the channel's history stream is not responding")
+	ErrUnusable     = Unavailable("the channel's history is temporarily unavailable")
+	ErrReadBroken   = Unavailable("cannot read the channel's history stream")
+	ErrReadTimeout  = Unavailable("timed out reading the channel's history stream")
+	ErrAckLost      = Unavailable("the NATS connection was lost before the publication was acknowledged; it may or may not have been stored")
+	ErrAckUnknown   = Unavailable("the publication was not acknowledged in time; it may or may not have been stored")
 	ErrNoHistory    = &Error{Code: CodeNotFound, Message: "the channel has no history"}
-	ErrDenied       = &Error{Code: CodeForbidden, Message: "NATS does not allow this node to read the channel"}
+	ErrDenied       = &Error{Code: CodeForbidden, Message: "this node does not have NATS permission to subscribe to the channel"}
 )
 
-// Unavailable is an error of what may work later.
+// Unavailable returns a temporary error with code 503.
 func Unavailable(message string) *Error {
 	return &Error{Code: CodeUnavailable, Message: message, Temporary: true}
 }
 
-// TimedOut is an error of what did not answer in time.
+// TimedOut returns a temporary error with code 504.
 func TimedOut(message string) *Error {
 	return &Error{Code: CodeTimeout, Message: message, Temporary: true}
 }
 
-// BadName is an error of a name that no call can have.
+// BadName returns a permanent error with code 400 for an invalid name.
 func BadName(err error) *Error {
 	return &Error{Code: CodeBadName, Message: err.Error()}
 }
 
-// TooLarge is an error of a message of size bytes where most are allowed.
+// TooLarge returns an error with code 413 for a message of size bytes that exceeds the
+// limit most.
 func TooLarge(size, most int64) *Error {
-	return &Error{Code: CodeTooLarge, Message: fmt.Sprintf("message of %d bytes is above the NATS limit of %d", size, most)}
+	return &Error{Code: CodeTooLarge, Message: fmt.Sprintf("message of %d bytes exceeds the NATS limit of %d bytes", size, most)}
 }
 
-// OfPublish maps what nats.go says of a publish to an Error.
+// OfPublish converts an error from publishing with nats.go to an Error.
 func OfPublish(err error) *Error {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload):
-		return &Error{Code: CodeTooLarge, Message: "message is above the NATS limit"}
+		return &Error{Code: CodeTooLarge, Message: "message exceeds the NATS size limit"}
 	case errors.Is(err, nats.ErrBadSubject):
-		return &Error{Code: CodeBadName, Message: "bad subject"}
+		return &Error{Code: CodeBadName, Message: "invalid subject"}
 	}
 	return ErrDown
 }
 
-// OrNil keeps a nil *Error from becoming a non-nil error.
+// OrNil converts e to an error. It returns an untyped nil if e is nil.
 func OrNil(e *Error) error {
 	if e == nil {
 		return nil

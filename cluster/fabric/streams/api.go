@@ -11,19 +11,19 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Timings of the loop that looks at a stream.
+// Timing of the periodic stream checks.
 const (
-	// CheckEvery is how often a stream is looked at when nothing calls for it.
+	// CheckEvery is the interval between routine checks of a healthy stream.
 	CheckEvery = 30 * time.Second
-	// LookTimeout bounds one look. A stream that lost its leader answers
-	// after some 6s; then the next look finds it.
+	// CheckTimeout is the timeout for one check. A stream that has lost its leader responds
+	// again after about 6s, so a later check succeeds.
 	LookTimeout = 3 * time.Second
-	// RetryFirst and RetryMost are the pauses after a look that failed.
+	// RetryFirst and RetryMax are the initial and maximum backoff after a failed check.
 	RetryFirst = 250 * time.Millisecond
 	RetryMost  = 2 * time.Second
 )
 
-// Codes of the JetStream API, nats-server's errors.json.
+// JetStream API error codes, from errors.json in nats-server.
 const (
 	CodeNotClustered = 10074 // replicas > 1 not supported in non-clustered mode
 	CodeOverlap      = 10065 // subjects overlap with an existing stream
@@ -33,34 +33,38 @@ const (
 	CodeMoving       = 10124 // stream move already in progress
 )
 
-// HasCode reports whether err is that of the JetStream API with code.
+// HasCode reports whether err is a JetStream API error with the given code.
 func HasCode(err error, code jetstream.ErrorCode) bool {
 	var api *jetstream.APIError
 	return errors.As(err, &api) && api.ErrorCode == code
 }
 
-// IsOfLeader reports whether the state of a stream comes from its leader. While there
-// is none, replicas answer (nats-server 2.15.2, jsStreamInfoRequest); they may lack
-// the last messages, which is no loss. A replica lists the leader among the others.
+// IsFromLeader reports whether stream info came from the stream's leader.
+//
+// While a stream has no leader, its followers respond instead (see jsStreamInfoRequest in
+// nats-server 2.15.2). A follower may lack the latest messages even though they have not
+// been lost. A follower's response can be recognized because it lists the leader among the
+// other replicas.
 func IsOfLeader(c *jetstream.ClusterInfo) bool {
 	return c == nil || c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
 }
 
-// Why a stream does not answer: it has no leader, or JetStream has none.
+// Errors that explain why a stream is not responding.
 var (
 	ErrLeaderless = errors.New("has no leader")
-	errNoAnswer   = errors.New("no answer in time; has the stream a leader?")
-	errNoAPI      = errors.New("JetStream is off, or has no leader yet")
-	ErrNotLinked  = errors.New("this node is not connected to NATS") // whose log lines say more
+	errNoAnswer   = errors.New("request timed out; the stream may have no leader")
+	errNoAPI      = errors.New("JetStream is disabled or has no leader yet")
+	ErrNotLinked  = errors.New("this node is not connected to NATS") // the link logs the cause
 )
 
-// isSilence reports whether err says that a leader is missing, and not what is wrong
-// with the stream.
+// isLeaderError reports whether err indicates a missing leader, as opposed to a problem
+// with the stream itself.
 func isSilence(err error) bool {
 	return errors.Is(err, ErrLeaderless) || errors.Is(err, errNoAnswer) || errors.Is(err, errNoAPI)
 }
 
-// Plain returns err in plain words if it is that of a request without an answer.
+// ExplainError replaces the generic errors for an unanswered request with more helpful
+// ones. It returns other errors unchanged.
 func Plain(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -73,14 +77,16 @@ func Plain(err error) error {
 	return err
 }
 
-// silentMost is how long a stream that had a leader may be without one before
-// the node is not ready. A new one is elected within ten seconds.
+// maxLeaderless is how long a stream that once had a leader may be without one before the
+// node becomes unready. An election normally takes less than 10 seconds.
 const silentMost = 30 * time.Second
 
-// Leaderless knows since when a stream has no leader. Zero: it has one, or never had.
+// Leaderless records when a stream lost its leader. The zero value means that the stream
+// has a leader or has never had one.
 type Leaderless struct{ since time.Time }
 
-// See notes the outcome of a look. worked: an earlier look was good.
+// Observe records the result of a stream check. worked is true if an earlier check
+// succeeded.
 func (l *Leaderless) See(err error, worked bool, now time.Time) {
 	switch {
 	case !isSilence(err):
@@ -90,27 +96,30 @@ func (l *Leaderless) See(err error, worked bool, now time.Time) {
 	}
 }
 
-// TooLong returns nil until the stream has had no leader for silentMost.
+// TooLong returns an error if the stream has had no leader for at least maxLeaderless.
 func (l *Leaderless) TooLong(stream string, now time.Time) error {
 	if l.since.IsZero() || now.Sub(l.since) < silentMost {
 		return nil
 	}
-	return fmt.Errorf("stream %s has had no leader for %s: its channels get nothing; see whether most of the NATS servers with a copy are up, and have space on their disks",
+	return fmt.Errorf("stream %s has had no leader for %s and cannot accept messages; check that a majority of the NATS servers with a replica are running and have free disk space",
 		stream, now.Sub(l.since).Round(time.Second))
 }
 
-// Prefix returns what the names of hawser's streams begin with.
+// Prefix returns the common prefix of the names of hawser's streams.
 func Prefix(prefix string) string { return "HW_" + prefix + "_" }
 
-// Limits of streams.
+// Stream limits.
 const (
-	// DuplicateWindow is how long NATS knows a Nats-Msg-Id again, its default.
+	// DuplicateWindow is how long NATS remembers a Nats-Msg-Id for deduplication. It equals
+	// the NATS default.
 	DuplicateWindow = 2 * time.Minute
-	MaxReplicas     = 5 // nats-server's own limit
-	// MinMaxAge is more than twice the time between two checks of a silent
-	// channel: else what a check proved is gone before the next.
+	MaxReplicas     = 5 // limit imposed by nats-server
+	// MinMaxAge is the shortest allowed retention. It is more than twice the interval
+	// between checks of an idle channel, so that messages cannot expire unnoticed between
+	// two checks.
 	MinMaxAge = 2 * time.Minute
 )
 
-// JournalToken ends the name of the journal's stream. No class may have it.
+// JournalToken is the last part of the name of the journal stream. Channel classes must not
+// use it as their name.
 const JournalToken = "JOURNAL"

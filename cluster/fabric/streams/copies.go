@@ -8,29 +8,29 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Copies are the replicas of one stream.
+// Copies describes the replicas of a stream.
 type Copies struct {
-	Leader   string // server that leads; "" none
-	Want     int    // as the stream is configured
+	Leader   string // name of the leader's server, or "" if there is none
+	Want     int    // configured number of replicas
 	Replicas []Replica
 }
 
-// Replica is one server's copy of a stream.
+// Replica describes one server's replica of a stream.
 type Replica struct {
-	Server string // "" for a NATS server that stands alone
+	Server string // empty for a standalone NATS server
 	Up     bool
-	Lag    uint64 // operations that it is behind
-	Whole  bool   // it is up and has everything, but for what came just now
+	Lag    uint64 // number of operations behind the leader
+	Whole  bool   // online and caught up, apart from the latest writes
 }
 
-// Flow is how fast a stream grows, from one look to the next. NATS counts what a
-// majority has and a copy has not, and a busy stream always has some of that.
+// RateMeter measures a stream's message rate between checks. The rate is needed to
+// interpret replica lag, because the replicas of a busy stream always lag slightly.
 type Flow struct {
-	last uint64 // number of the last message
+	last uint64 // sequence number of the last message
 	at   time.Time
 }
 
-// Next returns how many messages came in a second since the last look, rounded up.
+// Next returns the number of messages per second since the previous call, rounded up.
 func (f *Flow) Next(state jetstream.StreamState, now time.Time) (perSecond uint64) {
 	if took := now.Sub(f.at); !f.at.IsZero() && took > 0 && state.LastSeq > f.last {
 		perSecond = uint64(math.Ceil(float64(state.LastSeq-f.last) / max(1, took.Seconds())))
@@ -39,8 +39,8 @@ func (f *Flow) Next(state jetstream.StreamState, now time.Time) (perSecond uint6
 	return perSecond
 }
 
-// CopiesOf returns the copies of a stream from its leader's answer. One that is up and
-// lags by no more than late operations is whole.
+// ReplicaSetOf returns the replicas listed in stream info from the leader. A replica counts
+// as current if it is online and lags by at most late operations.
 func CopiesOf(info *jetstream.StreamInfo, late uint64) Copies {
 	c := Copies{Want: max(1, info.Config.Replicas)}
 	if info.Cluster == nil {
@@ -59,13 +59,13 @@ func CopiesOf(info *jetstream.StreamInfo, late uint64) Copies {
 	return c
 }
 
-// Missing is how many copies are down, behind, or not there at all.
+// Missing returns the number of replicas that are offline, lagging or absent.
 func (c Copies) Missing() int { return max(c.Want, len(c.Replicas)) - c.whole() }
 
-// Spare is how many servers with a copy may fail while the stream still works.
+// Spare returns the number of replicas that can fail before the stream loses its quorum.
 func (c Copies) Spare() int { return max(0, c.whole()-(max(c.Want, len(c.Replicas))/2+1)) }
 
-// Up is the number of replicas whose server is up.
+// Up returns the number of replicas whose server is up.
 func (c Copies) Up() (n int) {
 	for _, r := range c.Replicas {
 		if r.Up {
@@ -84,20 +84,22 @@ func (c Copies) whole() (n int) {
 	return n
 }
 
-// IsWorse reports whether c lacks more copies than a look of that age found: another
-// server may have one by now, so the stream is to be looked at.
+// IsWorse reports whether the stream should be checked again. That is the case if c is
+// missing more replicas than the last check found, and the age of that check is at least
+// BrokenCheck. NATS may have placed a replica on another server since then.
 func (c Copies) IsWorse(found Copies, age time.Duration) bool {
 	return c.Missing() > found.Missing() && age >= BrokenCheck
 }
 
 const (
-	// BrokenCheck is how often a stream is looked at that lacks a copy.
+	// BrokenCheck is the interval between checks of a stream that is missing a replica.
 	BrokenCheck = 5 * time.Second
-	// behindCheck is the same while all copies are up: they catch up soon.
+	// behindCheck is the interval between checks while all replicas are online but some are
+	// still catching up.
 	behindCheck = time.Second
 )
 
-// NextLook is when a stream that works is looked at again.
+// NextCheck returns the time until the next check of a working stream.
 func (c Copies) NextLook() time.Duration {
 	switch {
 	case c.Missing() == 0:
@@ -108,8 +110,8 @@ func (c Copies) NextLook() time.Duration {
 	return behindCheck
 }
 
-// SeenBy returns c without the servers that have gone since the stream was looked
-// at, as far as IsUp knows.
+// WithLiveness returns a copy of c in which replicas are marked as down if isUp reports
+// that their server is down.
 func (c Copies) SeenBy(isUp func(server string) (up, known bool)) Copies {
 	c.Replicas = slices.Clone(c.Replicas)
 	for i := range c.Replicas {

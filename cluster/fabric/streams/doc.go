@@ -1,5 +1,7 @@
-// Package streams has what all JetStream streams of hawser have in common: how many
-// copies they get and where these are, what an answer of JetStream's API means, and
-// since when a stream has no leader. Its only goroutines are the requests of one look,
-// which Keeper.Look joins.
+// Package streams contains the code that all of hawser's JetStream streams share. It
+// creates and updates streams, chooses their replica count, tracks the health of their
+// replicas, and interprets JetStream API responses.
+//
+// The only goroutines that it starts are the concurrent requests of Keeper.Reconcile, which
+// waits for them before it returns.
 package streams

@@ -10,61 +10,63 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Streams are read by direct get, ADR-31, which any replica answers. No consumer is
-// made.
+// Limits for reading streams. Streams are read with direct get requests (ADR-31), which any
+// replica can serve, so no consumers are created.
 const (
-	ReadTimeout  = 2 * time.Second // of one answer, from the request to its end
-	PageMessages = 256             // a page; measured best
-	PageBytes    = 1 << 20         // a page
+	ReadTimeout  = 2 * time.Second // for a complete response
+	PageMessages = 256             // messages per page; the fastest size in benchmarks
+	PageBytes    = 1 << 20         // bytes per page
 )
 
-// Message is one message of a stream.
+// Message is a message stored in a stream.
 type Message struct {
-	Subject string // in the stream
+	Subject string // subject under which it is stored
 	Seq     uint64
-	// Prev is the number of the newest message of the subject that the stream held
-	// when it stored this one; 0: none. Known of live messages only.
+	// Prev is the sequence number of the newest message that the stream held for the same
+	// subject when it stored this message, or 0 if it held none. It has this meaning only
+	// for live messages.
 	Prev uint64
-	// Time is when it was stored, as the server writes it: time.RFC3339Nano. With seq
-	// it distinguishes a message from another one that got its number after a loss.
+	// Time is the server's timestamp for the message, in time.RFC3339Nano format. It
+	// distinguishes two messages that were given the same sequence number after data loss.
 	Time string
-	From *clientv1.Sender // nil: the application
+	From *clientv1.Sender // nil if published by a backend
 	Tags map[string]string
-	// Trace is the traceparent of a live message; "" without.
+	// Trace is the trace carrier of a live message, or "" if it has none.
 	Trace string
 	Data  []byte
 }
 
-// Query is a direct get, nats-server's JSApiMsgGetRequest: up to Batch messages
-// from Seq or From on, of the subject NextFor unless that is empty; or the last one of each of
-// MultiLast.
+// Query is a direct get request (JSApiMsgGetRequest in nats-server). It requests up to
+// Batch messages starting at Seq or From, restricted to the subject NextFor if that is set.
+// Alternatively, it requests the last message of each subject in MultiLast.
 type Query struct {
 	Seq       uint64     `json:"seq,omitempty"`
-	From      *time.Time `json:"start_time,omitempty"` // only without Seq
+	From      *time.Time `json:"start_time,omitempty"` // must be nil if Seq is set
 	NextFor   string     `json:"next_by_subj,omitempty"`
 	MultiLast []string   `json:"multi_last,omitempty"`
 	Batch     int        `json:"batch,omitempty"`
-	MaxBytes  int        `json:"max_bytes,omitempty"` // 0: any; the first message comes in any case
+	MaxBytes  int        `json:"max_bytes,omitempty"` // 0 means no limit; the first message is always returned
 }
 
-// Answer is the whole answer to a Query, or why there is none.
+// Answer is the complete response to a Query, or the error that prevented it.
 type Answer struct {
-	Messages []Message // in order of seq; empty: none found
-	Pending  uint64    // that fit the request and were not sent
-	UpTo     uint64    // for MultiLast: the end of the stream; 0: no message was found
+	Messages []Message // in sequence order; empty if none matched
+	Pending  uint64    // number of matching messages that were not returned
+	UpTo     uint64    // for MultiLast, the stream's last sequence number; 0 if nothing matched
 	Err      *status.Error
 }
 
-// Reply puts the answer to a Query together.
+// Reply assembles the response to a Query from its individual NATS messages.
 type Reply struct {
-	Headers func(nats.Header) (*clientv1.Sender, map[string]string) // reads the client that a message is from, and its tags; nil: not needed
+	Headers func(nats.Header) (*clientv1.Sender, map[string]string) // parses the sender and tags; may be nil
 
 	messages []Message
-	last     uint64 // of messages
-	broken   bool   // a part of the answer was lost
+	last     uint64 // sequence number of the last element of messages
+	broken   bool   // part of the response was lost
 }
 
-// Add takes the next message. whole: it was the last one, and a is the answer.
+// Add processes the next NATS message of the response. If it was the last one, Add returns
+// the complete response and true.
 func (r *Reply) Add(m *nats.Msg) (a Answer, whole bool) {
 	p, ok := ReadMessage(m)
 	if !ok {
@@ -74,13 +76,14 @@ func (r *Reply) Add(m *nats.Msg) (a Answer, whole bool) {
 		p.From, p.Tags = r.Headers(m.Header)
 	}
 	p.Subject = ServerHeader(m.Header, headerSubject)
-	r.broken = r.broken || p.Prev != r.last // the one before in the answer, not in its channel
+	r.broken = r.broken || p.Prev != r.last // here Prev is the previous message of the response
 	r.last = p.Seq
 	r.messages = append(r.messages, p)
 	return Answer{}, false
 }
 
-// end reads the message that ends an answer; statuses as of ADR-31.
+// finish processes the status message that ends a response. ADR-31 defines the status
+// codes.
 func (r *Reply) end(m *nats.Msg) Answer {
 	switch m.Header.Get("Status") {
 	case "204":
@@ -103,8 +106,8 @@ func (r *Reply) end(m *nats.Msg) Answer {
 	return Answer{Err: status.ErrReadBroken}
 }
 
-// Headers that a stream adds to what it republishes and answers; see
-// nats-server, JSStream and below.
+// Headers that a stream adds to republished messages and direct get responses. See JSStream
+// and the constants after it in nats-server.
 const (
 	HeaderStream   = "Nats-Stream"
 	headerSubject  = "Nats-Subject"
@@ -115,8 +118,9 @@ const (
 	headerUpTo     = "Nats-UpTo-Sequence"
 )
 
-// ServerHeader is the value that the server wrote. It appends its headers to
-// the publisher's, which may have the same names: the last counts.
+// ServerHeader returns the value that the server set for a header. This is the last value,
+// because the server appends its headers after the publisher's, which may have the same
+// names.
 func ServerHeader(h nats.Header, key string) string {
 	values := h[key]
 	if len(values) == 0 {
@@ -125,14 +129,14 @@ func ServerHeader(h nats.Header, key string) string {
 	return values[len(values)-1]
 }
 
-// serverNumber is ServerHeader for a number.
+// serverNumber is like ServerHeader but parses the value as a number.
 func serverNumber(h nats.Header, key string) (uint64, bool) {
 	n, err := strconv.ParseUint(ServerHeader(h, key), 10, 64)
 	return n, err == nil
 }
 
-// ReadMessage reads a message that a stream republished or answered, but for
-// its sender and tags.
+// ReadMessage parses a republished message or a direct get response. It does not parse the
+// sender or the tags.
 func ReadMessage(m *nats.Msg) (p Message, ok bool) {
 	seq, ok := serverNumber(m.Header, HeaderSequence)
 	prev, chained := serverNumber(m.Header, HeaderLast)

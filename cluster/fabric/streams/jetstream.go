@@ -9,7 +9,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// NewJetStream returns JetStream over a connection, in a domain unless that is empty.
+// NewJetStream returns a JetStream client for the connection. An empty domain selects the
+// server's own domain.
 func NewJetStream(connection *nats.Conn, domain string) (jetstream.JetStream, error) {
 	if domain != "" {
 		return jetstream.NewWithDomain(connection, domain)
@@ -17,7 +18,7 @@ func NewJetStream(connection *nats.Conn, domain string) (jetstream.JetStream, er
 	return jetstream.New(connection)
 }
 
-// APIPrefix is what subjects of JetStream's API begin with.
+// APIPrefix returns the subject prefix of the JetStream API in the given domain.
 func APIPrefix(domain string) string {
 	if domain != "" {
 		return "$JS." + domain + ".API."
@@ -25,22 +26,22 @@ func APIPrefix(domain string) string {
 	return "$JS.API."
 }
 
-// leastServer is the first nats-server that answers direct gets of several
-// messages, by which history is read.
+// minServerVersion is the first nats-server version that supports batched direct gets,
+// which are needed to read history.
 var leastServer = [2]int{2, 11}
 
-// CheckVersion refuses a server that stores publications and cannot be asked for
-// them. Without a connection it says nothing.
+// CheckVersion returns an error if the server is too old to serve history. It returns nil
+// if there is no connection.
 func CheckVersion(connection *nats.Conn) error {
 	if connection == nil || !isTooOld(connection.ConnectedServerVersion()) {
 		return nil
 	}
-	return fmt.Errorf("nats-server %s is too old for history: want %d.%d or later at %s",
+	return fmt.Errorf("nats-server %s is too old for history: version %d.%d or later is required at %s",
 		connection.ConnectedServerVersion(), leastServer[0], leastServer[1], connection.ConnectedUrlRedacted())
 }
 
-// isTooOld reports whether a version is below leastServer. One that cannot be read
-// is not.
+// isTooOld reports whether version is older than minServerVersion. It returns false if the
+// version cannot be parsed.
 func isTooOld(version string) bool {
 	major, rest, _ := strings.Cut(version, ".")
 	minor, _, _ := strings.Cut(rest, ".")

@@ -14,30 +14,33 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Keeper makes a stream and keeps it as it is wanted, on the node that leads. On the
-// others it only looks. It belongs to one goroutine.
+// A Keeper maintains one stream. On the leader node it creates the stream and keeps its
+// configuration up to date. On other nodes it only reads the stream's state. It is not safe
+// for concurrent use.
 type Keeper struct {
-	// Immutable after the first Look.
+	// Immutable after the first call to Reconcile.
 	Name        string
-	Description string // of a stream that is made
+	Description string // used when the stream is created
 	API         func() jetstream.JetStream
-	Check       func() error // why the NATS server will not do; nil: it is not asked
-	Leads       func() bool  // this node makes and changes streams
-	Copies      int          // as configured; 0: see Replicas
+	Check       func() error // validates the NATS server; may be nil
+	Leads       func() bool  // reports whether this node creates and updates streams
+	Copies      int          // configured replica count; 0 lets Replicas choose
 	Replicas    Replicas
-	// Want returns have with all that the configuration decides, but the name and
-	// the number of copies. What it does not decide stays the operator's.
+	// Want returns have with hawser's settings applied, except for the name and the replica
+	// count. It leaves all other settings as the operator made them.
 	Want func(have jetstream.StreamConfig) jetstream.StreamConfig
-	// Serves reports whether a stream can be used that is not as wanted; nil: it can.
+	// IsUsable reports whether a stream can be used although its configuration differs from
+	// the desired one. If IsUsable is nil, any configuration is usable.
 	Serves func(have, want jetstream.StreamConfig) bool
-	// Free takes the subjects from streams that had them before; nil: none had.
+	// FreeSubjects removes this stream's subjects from obsolete streams. It may be nil.
 	Free func(context.Context) error
 	Log  *conditions.Log
 
 	flow Flow
 }
 
-// Look returns the stream as it is after this node did what it may.
+// Reconcile creates or updates the stream if this node is the leader, and returns the
+// stream's current info.
 func (k *Keeper) Look(ctx context.Context, now time.Time) (*jetstream.StreamInfo, error) {
 	if k.Check != nil {
 		if err := k.Check(); err != nil {
@@ -47,14 +50,14 @@ func (k *Keeper) Look(ctx context.Context, now time.Time) (*jetstream.StreamInfo
 	stream, err := k.find(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		if !k.Leads() {
-			return nil, fmt.Errorf("there is no stream %s yet; the node that leads makes it", k.Name)
+			return nil, fmt.Errorf("stream %s does not exist yet; waiting for the leader node to create it", k.Name)
 		}
 		want := k.want(jetstream.StreamConfig{})
 		want.Description = k.Description
 		return k.apply(ctx, now, want, 1, k.API().CreateStream, "stream created")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("stream %s does not answer: %w", k.Name, Plain(err))
+		return nil, fmt.Errorf("stream %s is not responding: %w", k.Name, Plain(err))
 	}
 	info := stream.CachedInfo()
 	if !IsOfLeader(info.Cluster) {
@@ -65,15 +68,15 @@ func (k *Keeper) Look(ctx context.Context, now time.Time) (*jetstream.StreamInfo
 	case isSame(have, want):
 		return info, nil
 	case !k.Leads() && (k.Serves == nil || k.Serves(have, want)):
-		return info, nil // the limits are the leading node's business
+		return info, nil // the leader node updates the limits
 	case !k.Leads():
-		return nil, fmt.Errorf("stream %s is not set up for hawser; the node that leads does it", k.Name)
+		return nil, fmt.Errorf("stream %s is not configured for hawser; waiting for the leader node to update it", k.Name)
 	case have.Storage != want.Storage:
-		return nil, fmt.Errorf("stream %s is kept in %v and cannot change to %v: delete it (its history is lost), or give the class another Name", k.Name, have.Storage, want.Storage)
+		return nil, fmt.Errorf("cannot change the storage of stream %s from %v to %v: delete the stream (which discards its history) or use a different stream name", k.Name, have.Storage, want.Storage)
 	}
 	changed, err := k.apply(ctx, now, want, have.Replicas, k.API().UpdateStream, "")
 	if HasCode(err, CodeMoving) && (k.Serves == nil || k.Serves(have, want)) {
-		return info, nil // NATS does not change the number of replicas during a move; a later check does
+		return info, nil // NATS cannot change the replica count during a move; retry at a later check
 	}
 	if err == nil && !isSame(have, changed.Config) {
 		k.Log.Info("stream updated", "stream", k.Name, "replicas", changed.Config.Replicas)
@@ -81,11 +84,12 @@ func (k *Keeper) Look(ctx context.Context, now time.Time) (*jetstream.StreamInfo
 	return changed, err
 }
 
-// askEvery is the time between two requests for one look.
+// resendInterval is the interval between repeated info requests within one check.
 const askEvery = time.Second
 
-// find asks for the stream until one of its requests is answered: while there is no
-// leader nobody answers, and the next one knows of no earlier request.
+// fetchStream requests the stream's info repeatedly until one request completes. Requests
+// sent while there is no leader never get a response, not even after a new leader has been
+// elected.
 func (k *Keeper) find(ctx context.Context) (stream jetstream.Stream, err error) {
 	found, once := make(chan struct{}), sync.Once{}
 	asking, cancel := context.WithCancel(ctx)
@@ -107,7 +111,7 @@ func (k *Keeper) find(ctx context.Context) (stream jetstream.Stream, err error) 
 	}
 }
 
-// Update changes the stream to a configuration.
+// Update applies a new configuration to the stream.
 func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
 	changed, err := k.API().UpdateStream(ctx, to)
 	if err != nil {
@@ -116,7 +120,8 @@ func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstr
 	return changed.CachedInfo(), nil
 }
 
-// CopiesAt returns where the copies are by info, the state of the stream now.
+// ReplicaSetAt returns the state of the replicas according to info, which was fetched at
+// time now.
 func (k *Keeper) CopiesAt(info *jetstream.StreamInfo, now time.Time) Copies {
 	return CopiesOf(info, k.flow.Next(info.State, now))
 }
@@ -127,15 +132,16 @@ func (k *Keeper) want(have jetstream.StreamConfig) jetstream.StreamConfig {
 	return want
 }
 
-// isSame reports whether two configurations differ in nothing but what NATS notes in
-// their metadata.
+// isSame reports whether two configurations are equal, ignoring the metadata, to which NATS
+// adds its own entries.
 func isSame(a, b jetstream.StreamConfig) bool {
 	a.Metadata, b.Metadata = nil, nil
 	return reflect.DeepEqual(a, b)
 }
 
-// apply makes or changes the stream with send, and frees its subjects before if
-// another stream has them. done is logged; "": nothing is.
+// apply creates or updates the stream by calling send. If another stream has the subjects,
+// apply frees them and tries again. On success it logs the message done, unless done is
+// empty.
 func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error), done string) (*jetstream.StreamInfo, error) {
 	stream, err := k.Replicas.Apply(ctx, now, k.Copies, least, want, send)
@@ -155,7 +161,7 @@ func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.Stream
 	return info, nil
 }
 
-// refused says what to do about an answer of the JetStream API.
+// explainRejection adds advice for the operator to a JetStream API error.
 func (k *Keeper) refused(want jetstream.StreamConfig, err error) error {
 	var api *jetstream.APIError
 	if !errors.As(err, &api) {
@@ -163,13 +169,13 @@ func (k *Keeper) refused(want jetstream.StreamConfig, err error) error {
 	}
 	switch api.ErrorCode {
 	case CodeOverlap:
-		return fmt.Errorf("stream %s: another stream, which hawser did not make, has subjects of %q: change its subjects, or delete it: %w", k.Name, strings.Join(want.Subjects, " "), err)
+		return fmt.Errorf("stream %s: subjects %q overlap with a stream that hawser did not create; change that stream's subjects or delete it: %w", k.Name, strings.Join(want.Subjects, " "), err)
 	case CodeNoResources, CodeOutOfStorage:
-		return fmt.Errorf("stream %s: NATS has no room for %d bytes: raise its store limit, lower MaxBytes, or delete streams that no rule has any more: %w", k.Name, want.MaxBytes, err)
+		return fmt.Errorf("stream %s: NATS cannot reserve %d bytes; increase the NATS storage limit, reduce the stream's size limit, or delete streams that no channel rule uses: %w", k.Name, want.MaxBytes, err)
 	case CodeNoPeers:
-		return fmt.Errorf("stream %s: NATS has too few servers up: %w", k.Name, err)
+		return fmt.Errorf("stream %s: not enough NATS servers are available: %w", k.Name, err)
 	case CodeNotClustered:
-		return fmt.Errorf("stream %s: %d replicas want a NATS cluster, and this server is none: set replicas: 1 in the channel rule: %w", k.Name, k.Copies, err)
+		return fmt.Errorf("stream %s: %d replicas require a NATS cluster, but this server is standalone; set replicas: 1 in the channel rule: %w", k.Name, k.Copies, err)
 	}
 	return fmt.Errorf("stream %s: %w", k.Name, err)
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// AutoReplicas is how many are asked for when a configuration names no number.
-// How many servers there are a client cannot know: they need not advertise each
-// other, and have more than one address. See replicas.apply for those with fewer.
+// AutoReplicas returns the replica count to request if none is configured. A client cannot
+// reliably count the servers, because they need not advertise each other and may have
+// several addresses. ReplicaPolicy.Apply handles clusters that turn out to be too small.
 func AutoReplicas(connection *nats.Conn) int {
 	if connection.ConnectedClusterName() == "" {
 		return 1
@@ -18,27 +18,29 @@ func AutoReplicas(connection *nats.Conn) int {
 	return mostReplicas
 }
 
-// mostReplicas is how many copies a stream gets by itself.
+// defaultReplicas is the highest replica count that is chosen automatically.
 const mostReplicas = 3
 
-// replicasWithin is how long servers may take to come up before a stream has
-// fewer replicas than AutoReplicas.
+// serverStartGrace is how long to wait for more servers to start before creating a stream
+// with fewer replicas than AutoReplicas.
 const replicasWithin = 10 * time.Second
 
-// fewerAfter is how long there must be fewer servers than a stream has copies
-// before it is given fewer: a node that is replaced has one meanwhile.
+// shrinkDelay is how long there must be fewer servers than replicas before a stream is
+// scaled down. The delay allows time for a node to be replaced.
 const fewerAfter = time.Minute
 
-// Replicas settles for fewer of them where NATS has too few servers.
+// ReplicaPolicy chooses the replica count of a stream, and falls back to a lower count if
+// NATS has too few servers.
 type Replicas struct {
-	Number  func() int // AutoReplicas
-	Servers func() int // those inside the nodes; 0, or nil: NATS is elsewhere
-	since   time.Time  // when NATS began to have too few; zero: it has enough, or was not asked
-	fewer   time.Time  // when there began to be fewer servers than copies; zero: there are not
+	Number  func() int // normally calls AutoReplicas
+	Servers func() int // counts the embedded servers; nil or 0 if NATS is external
+	since   time.Time  // when placement first failed for lack of servers, or zero
+	fewer   time.Time  // when the server count fell below the replica count, or zero
 }
 
-// Want is how many replicas a stream is to have that has some: a number that
-// was configured, or as many as there are servers, up to mostReplicas.
+// Want returns the desired replica count for a stream that currently has have replicas.
+// This is the configured count if there is one, and otherwise the number of servers, up to
+// defaultReplicas.
 func (r *Replicas) Want(configured, have int) int {
 	if configured > 0 {
 		return configured
@@ -60,9 +62,9 @@ func (r *Replicas) Want(configured, have int) int {
 	return servers
 }
 
-// Apply makes or changes a stream with send. It is tried with as many replicas as
-// least when NATS has had too few servers for a while, or is none of several. More
-// come with a later look, once there are servers for them.
+// Apply creates or updates a stream by calling send. If NATS is standalone or has had too
+// few servers for serverStartGrace, Apply retries with fewer replicas, down to least. A
+// later check adds replicas when more servers are available.
 func (r *Replicas) Apply(ctx context.Context, now time.Time, configured, least int, want jetstream.StreamConfig,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)) (jetstream.Stream, error) {
 	done, err := send(ctx, want)
@@ -85,7 +87,7 @@ func (r *Replicas) Apply(ctx context.Context, now time.Time, configured, least i
 	}
 }
 
-// count is how many servers there are, as far as is known; 0: it is not.
+// serverCount returns the number of servers, or 0 if it is unknown.
 func (r *Replicas) count() int {
 	if r.Servers == nil {
 		return 0

@@ -8,36 +8,38 @@ import (
 	"hawser/cluster/fabric/embedded"
 )
 
-// Access is how a node connects to NATS: to Server, or to URL.
+// Access describes how a node connects to NATS, either to an embedded Server or to an
+// external URL.
 type Access struct {
 	NodeID string
-	Server *embedded.Server // nil: an external NATS
+	Server *embedded.Server // nil if NATS is external
 
-	URL             string // several with commas between
+	URL             string // comma-separated list of servers
 	CredentialsFile string
 	User, Password  string
 	Token           string
 	TLS             TLS
-	Dialer          nats.CustomDialer // nil: net.Dialer
+	Dialer          nats.CustomDialer // if nil, a net.Dialer is used
 }
 
-// TLS has the PEM files for an external NATS. All empty leaves it to URL's
-// scheme and the system's authorities.
+// TLS names the PEM files used to connect to an external NATS server. If all fields are
+// empty, the URL scheme determines whether TLS is used, and the system's root certificates
+// are trusted.
 type TLS struct {
-	CAFile            string // authorities that sign the servers' certificates
-	CertFile, KeyFile string // this node's certificate; both or none
+	CAFile            string // CAs that sign the servers' certificates
+	CertFile, KeyFile string // client certificate; set both or neither
 }
 
-// options are those of every link.
+// options returns the connection options that all links share.
 func (a Access) options() []nats.Option {
 	options := []nats.Option{
 		nats.CustomInboxPrefix("_INBOX." + a.NodeID),
 		nats.RetryOnFailedConnect(true), // nodes and NATS may start in any order
-		nats.MaxReconnects(-1),          // a node outlives an outage of NATS
-		nats.IgnoreAuthErrorAbort(),     // two refusals would close it for good; the password may be put right at the server
+		nats.MaxReconnects(-1),          // keep retrying throughout a NATS outage
+		nats.IgnoreAuthErrorAbort(),     // by default, two rejections close the connection permanently
 		nats.ReconnectWait(reconnectWait),
 		nats.ReconnectJitter(reconnectSpan, reconnectSpan),
-		nats.ReconnectBufSize(-1), // fail at once: no burst of stale messages later
+		nats.ReconnectBufSize(-1), // fail immediately instead of sending stale messages later
 		nats.Timeout(DialTimeout),
 		nats.PingInterval(pingInterval),
 		nats.MaxPingsOutstanding(2),
@@ -51,9 +53,10 @@ func (a Access) options() []nats.Option {
 		options = append(options, nats.Token(a.Token))
 	}
 	if a.Server != nil {
-		// It uses net.Pipe, which has no buffer. That cannot deadlock: the server's read
-		// loop never writes (nats-server 2.15.2, flushClients(0)), and data links never
-		// publish. Check both again with a new version of NATS.
+		// An in-process connection uses net.Pipe, which is unbuffered. This cannot
+		// deadlock, because the server's read loop never writes (see flushClients(0) in
+		// nats-server 2.15.2) and data links never publish. Verify both assumptions when
+		// upgrading NATS.
 		return append(options, nats.InProcessServer(a.Server))
 	}
 	if a.CredentialsFile != "" {

@@ -13,42 +13,46 @@ import (
 	"hawser/proto/names"
 )
 
-// JetStream acknowledges whatever has a reply subject and is in a stream. So an
-// application's archive over hw.rpc.> answers each call before the service does.
-// Archives finds out which streams do, by the names in their acknowledgements.
+// Archives caches the subjects of the JetStream streams that have acknowledged requests
+// from this node.
+//
+// JetStream acknowledges every stored message that has a reply subject. If a backend
+// archives hw.rpc.> in a stream, the acknowledgement arrives before the service's real
+// response. The cached subjects are used to tell the two apart.
 type Archives struct {
-	Ask func(StreamID, func([]byte, error)) // asks JetStream for the state of a stream; done is called once
+	Ask func(StreamID, func([]byte, error)) // requests a stream's info; calls back once
 
 	mu      sync.Mutex
-	Streams map[StreamID]*Archive // at most maxArchives
+	Streams map[StreamID]*Archive // at most maxArchives entries
 }
 
-// StreamID names the stream of an acknowledgement.
+// StreamID identifies the JetStream stream that sent an acknowledgement.
 type StreamID struct{ Stream, Domain string }
 
-// Archive is what is known of one stream.
+// Archive is the cache entry for one stream.
 type Archive struct {
-	until    time.Time // to ask again from then on; zero: it was not answered yet
-	subjects []string  // what it stores
-	known    bool      // false: JetStream does not say
+	until    time.Time // zero while the lookup is in progress
+	subjects []string  // subjects that the stream stores
+	known    bool      // false if the lookup failed
 	waiting  []func(*Archive)
 }
 
 const (
-	// maxArchives bounds the streams that are remembered. Applications have a few.
+	// maxArchives is the maximum number of cached streams. Backends typically have only a
+	// few.
 	maxArchives = 64
-	// archiveAge is how long it takes until a change of a stream is seen.
+	// archiveTTL is how long a stream's subjects are cached.
 	archiveAge = time.Minute
-	// maxAck is longer than any acknowledgement: names of streams have at most 255
-	// bytes.
+	// maxAck is an upper bound on the size of an acknowledgement. Stream names are at most
+	// 255 bytes long.
 	maxAck = 1 << 10
 )
 
-// readAck returns the stream that a message without headers says it is from; false:
-// it is no acknowledgement.
+// parseAck parses data as a JetStream acknowledgement and returns the stream that it names.
+// It returns false if data is not an acknowledgement.
 func readAck(data []byte) (StreamID, bool) {
 	if len(data) > maxAck || !bytes.HasPrefix(data, []byte("{")) || !bytes.Contains(data, []byte(`"stream":`)) {
-		return StreamID{}, false // most answers: they are not parsed
+		return StreamID{}, false // fast path for ordinary responses
 	}
 	var ack struct {
 		Stream, Domain string
@@ -60,12 +64,12 @@ func readAck(data []byte) (StreamID, bool) {
 	return StreamID{ack.Stream, ack.Domain}, true
 }
 
-// isOneToken reports whether a name of NATS, which may have more characters than ours,
-// is one part of a subject.
+// isOneToken reports whether name is a single NATS subject token. NATS allows more
+// characters in its names than hawser does.
 func isOneToken(name string) bool { return name != "" && !strings.ContainsAny(name, ".*> \t\r\n\x00") }
 
-// find calls done once with what is known of a stream, from the goroutine of the
-// caller or of answers.
+// lookup calls done once with the cache entry for the stream, fetching it if necessary.
+// done runs either on the caller's goroutine or on the goroutine that handles responses.
 func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
 	a.mu.Lock()
 	entry := a.Streams[s]
@@ -75,12 +79,12 @@ func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
 		done(entry)
 		return
 	case entry != nil && entry.until.IsZero():
-		entry.waiting = append(entry.waiting, done) // as many as there are calls in flight
+		entry.waiting = append(entry.waiting, done) // bounded by the number of requests in flight
 		a.mu.Unlock()
 		return
 	}
 	if len(a.Streams) >= maxArchives {
-		clear(a.Streams) // those that are asked for keep their entry
+		clear(a.Streams) // pending lookups keep a reference to their entry
 	}
 	entry = &Archive{waiting: []func(*Archive){done}}
 	a.Streams[s] = entry
@@ -90,7 +94,7 @@ func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
 		a.mu.Lock()
 		waiting := entry.waiting
 		entry.until, entry.subjects, entry.known, entry.waiting = now, subjects, known, nil
-		if known { // else the next call asks again
+		if known { // failures are not cached
 			entry.until = now.Add(archiveAge)
 		}
 		a.mu.Unlock()
@@ -100,7 +104,7 @@ func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
 	})
 }
 
-// readStream returns the subjects of a stream from what JetStream says of it.
+// parseStreamInfo extracts the subjects from a JetStream stream info response.
 func readStream(answer []byte, err error) (subjects []string, known bool) {
 	var info struct {
 		Error  *struct{ Code int }
@@ -115,16 +119,18 @@ func readStream(answer []byte, err error) (subjects []string, known bool) {
 	return info.Config.Subjects, true
 }
 
-// has reports whether the stream stores what is published to subject.
+// stores reports whether the stream stores messages published to subject.
 func (a *Archive) has(subject string) bool {
 	return slices.ContainsFunc(a.subjects, func(pattern string) bool { return names.Match(pattern, subject) })
 }
 
-// isArchived reports whether an answer looks like the acknowledgement of a stream.
-// If that stream stores the call's subject, the service's answer is still to come.
-// Else the service itself gave this answer, as one does that passes on an
-// acknowledgement. Until JetStream has said which it is, the answer is kept, and is
-// used if no other comes.
+// handleStreamAck handles m if it looks like a JetStream acknowledgement, and reports
+// whether it did.
+//
+// If the named stream stores the request's subject, m is discarded and the request keeps
+// waiting for the service. Otherwise the service has forwarded an acknowledgement as its
+// own response, and m completes the request. While the stream is being looked up, m is kept
+// as a fallback in case no other response arrives.
 func (r *Requests) isArchived(id uint64, m *nats.Msg) bool {
 	if r.Archives == nil || len(m.Header) > 0 {
 		return false
@@ -155,7 +161,8 @@ func (r *Requests) subjectOf(id uint64) string {
 	return ""
 }
 
-// hold keeps data as the answer for when the call is due; nil: there is none.
+// setFallback sets the response to use if the request reaches its deadline. Passing nil
+// clears it.
 func (r *Requests) hold(id uint64, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

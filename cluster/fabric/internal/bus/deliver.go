@@ -9,15 +9,17 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// deliveryMark distinguishes the reply subject of a delivery from that of a request.
+// deliveryMark distinguishes the reply subjects used by Deliver from the reply subjects of
+// ordinary requests.
 const deliveryMark = "_"
 
-// Deliver publishes o and calls done once, with status.ErrNoSubscriber if nothing was subscribed
-// to its subject. Subscribers do not have to reply.
+// Deliver publishes o and calls done once. The error is status.ErrNoSubscriber if the
+// subject had no subscribers. Subscribers do not have to reply.
 //
-// NATS reports a missing subscriber only on a reply subject, and never reports success. So the
-// message gets a reply subject, and is followed by an empty message to that subject. The server
-// handles both in order: if the empty message arrives first, there was a subscriber.
+// NATS reports a missing subscriber only on a reply subject, and it never reports success.
+// Deliver therefore gives the message a reply subject and then sends an empty message to
+// that subject. The server processes the two in order, so if the empty message comes back
+// first, there was a subscriber.
 func (r *Requests) Deliver(o Outgoing, now time.Time, done func(error)) {
 	id, refused := r.begin(&call{method: "NATS", delivery: true, done: func(_ []byte, err error) { done(err) }}, now)
 	if refused != nil {
@@ -30,10 +32,11 @@ func (r *Requests) Deliver(o Outgoing, now time.Time, done func(error)) {
 	}
 }
 
-// finishDelivery ends a delivery with the first message on its reply subject.
+// finishDelivery completes a Deliver call when the first message arrives on its reply
+// subject.
 func (r *Requests) finishDelivery(id uint64, m *nats.Msg) {
 	switch c := r.take(id); {
-	case c == nil: // the echo after a report, or the reply of a subscriber
+	case c == nil: // already completed by an earlier message
 	case len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder:
 		c.done(nil, status.ErrNoSubscriber)
 	default:

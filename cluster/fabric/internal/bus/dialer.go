@@ -6,12 +6,12 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// prompt dials for nats.go and has connections end at once. When nats.go gives
-// one up that has gone silent, the kernel would go on for minutes trying to
-// send what waits in it: a publication of a channel without history then comes
-// behind later ones, which went over the next connection. So Close discards
-// that data. It loses nothing that nats.go has not given up: Fabric.Close
-// flushes first.
+// abortingDialer creates TCP connections that discard unsent data when they are closed.
+//
+// When nats.go abandons an unresponsive connection, the kernel would normally keep
+// retransmitting its data for minutes. A publication to a channel without history could
+// then arrive after later publications that were sent over the next connection. A normal
+// shutdown loses nothing, because Fabric.Close flushes first.
 type prompt struct{ nats.CustomDialer }
 
 // Dial implements nats.CustomDialer.
@@ -22,7 +22,7 @@ func (d prompt) Dial(network, address string) (net.Conn, error) {
 	}
 	if tcp, ok := conn.(interface{ SetLinger(seconds int) error }); ok {
 		if err := tcp.SetLinger(0); err != nil {
-			_ = conn.Close() // it is broken already
+			_ = conn.Close() // the connection is already broken
 			return nil, err
 		}
 	}

@@ -1,25 +1,29 @@
-// Package bus carries messages over NATS: between nodes, and between a node and the
-// applications.
+// Package bus carries messages over NATS, both between nodes and between a node and the
+// backends.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Link: one NATS connection with its state. The control link publishes, requests
-//     and takes answers; data links only receive.
-//   - Lane: one data link, its bounded channel and its dispatcher. A channel always
-//     uses the same lane, so its messages keep their order.
-//   - Interest: one NATS subscription for one (tenant, channel), shared by all its
-//     subscribers, and kept for a linger after the last one left.
-//   - Confirmed: the server answered a round trip after the last (re)connect, so it
-//     holds every interest that was sent before.
-//   - Requests: a table of numbered requests, each of which ends once.
-//   - Nodes: what nodes say to each other, by Tell, Ask and Listen.
-//   - Follower, Followed: what a lane knows of channels with history.
+//   - A link is one NATS connection and its state. The control link publishes messages,
+//     sends requests and receives their responses. Data links only receive.
+//   - A lane is a data link together with its bounded queue and its dispatch goroutine. A
+//     channel always uses the same lane, which preserves the order of its messages.
+//   - An interest is the NATS subscription for one channel of one tenant. All local
+//     subscribers of the channel share it. It lingers for a while after the last subscriber
+//     has left.
+//   - A link is confirmed once the server has completed a round trip since the link last
+//     connected. The server then has every subscription that was sent before the round
+//     trip.
+//
+// [Requests] tracks the requests that are waiting for a response. [Nodes] carries messages
+// between the nodes of a cluster. [HistoryHandler] and [HistoryChannel] connect a lane to
+// the code that handles channels with history.
 //
 // # Goroutines
 //
-// Each loop is started, and joined, by the owner of its value: Lane.InterestLoop,
-// Publisher.PublishLoop, Requests.ReplyLoop and Nodes.ListenLoop. The tables are
-// guarded by their own mutexes.
+// This package starts no goroutines. The caller runs Lane.InterestLoop,
+// Publisher.PublishLoop, Requests.ReplyLoop and Nodes.ListenLoop, and waits for them to
+// return. Each table is guarded by its own mutex.
 //
-// Fabric's doc.go lists the queues and their overflows.
+// The documentation of package fabric lists the queues and describes what happens when they
+// are full.
 package bus

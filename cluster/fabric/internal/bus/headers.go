@@ -24,9 +24,9 @@ func ReadTrace(h nats.Header) string {
 	return trace.Extract(h.Values)
 }
 
-// ReadHeaders is what the headers of a publication say: the client that it is from, nil
-// for one of the application alone, and its tags. What an application has set wrongly
-// is left out.
+// ReadHeaders returns the sender and the tags from the headers of a publication. The sender
+// is nil if the publication is not attributed to a client. Invalid headers are logged and
+// ignored.
 func ReadHeaders(h nats.Header, log *conditions.Log) (from *clientv1.Sender, all map[string]string) {
 	if len(h) == 0 {
 		return nil, nil
@@ -34,7 +34,7 @@ func ReadHeaders(h nats.Header, log *conditions.Log) (from *clientv1.Sender, all
 	return ReadSender(h, log), readTags(h, log)
 }
 
-// WriteTags is the header for tags; "" for none.
+// WriteTags encodes tags as a header value. It returns "" if there are no tags.
 func WriteTags(all map[string]string) string {
 	if len(all) == 0 {
 		return ""
@@ -49,14 +49,14 @@ func readTags(h nats.Header, log *conditions.Log) map[string]string {
 	}
 	all, err := tags.Read([]byte(text[0]))
 	if err != nil {
-		log.Warn("a publication has no tags: its header Hw-Tags cannot be used", "err", err)
+		log.Warn("invalid Hw-Tags header; delivering publication without tags", "err", err)
 		return nil
 	}
 	return all
 }
 
-// ReadSender is the client that a message is from, as its headers say; nil for
-// one of the application alone. What an application has set wrongly is left out.
+// ReadSender returns the client that a message's headers name as its sender, or nil if they
+// name none. Invalid headers are logged and ignored.
 func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
 	if len(h) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
 	from := new(clientv1.Sender)
 	if len(user) > 0 && user[0] != "" {
 		if err := names.CheckUser(user[0]); err != nil {
-			log.Warn("a publication names no sender: its header Hw-User is no user id", "err", err)
+			log.Warn("invalid user ID in Hw-User header; delivering publication without a sender", "err", err)
 			return nil
 		}
 		from.User = user[0]
@@ -76,7 +76,7 @@ func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
 	if len(claims) > 0 && claims[0] != "" {
 		from.Claims = []byte(claims[0])
 		if err := codec.CheckClaims(from.Claims); err != nil {
-			log.Warn("a publication has a sender without claims: its header Hw-Claims cannot be used", "err", err)
+			log.Warn("invalid Hw-Claims header; delivering publication without the sender's claims", "err", err)
 			from.Claims = nil
 		}
 	}

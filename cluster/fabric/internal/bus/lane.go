@@ -12,104 +12,108 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// settleRetry is how long the interest loop waits after a round trip that
-// failed although the link still looks connected.
+// confirmRetry is how long InterestLoop waits before it retries a failed round trip.
 const settleRetry = 100 * time.Millisecond
 
-// interestWait is how long subscribers wait for a silent NATS: well below the
-// 10s that clients give a command.
+// interestWait is how long a subscriber waits for an unresponsive NATS server. It is well
+// below the clients' 10s command timeout.
 const interestWait = 5 * time.Second
 
-// Lane is one data link with its channel. InterestLoop and the fabric's
-// dispatchLoop are its only goroutines; Fabric.Close waits for both.
+// A Lane is a data link together with its message queue and its subscriptions. Two
+// goroutines serve it: InterestLoop and the fabric's dispatchLoop. Fabric.Close waits for
+// both.
 type Lane struct {
 	// Immutable after NewLane.
 	Link       *Link
 	linger     time.Duration
-	wait       time.Duration // interestWait
+	wait       time.Duration // normally interestWait
 	now        func() time.Time
 	count      *InterestCount  // shared by all lanes of the fabric
-	In         chan *nats.Msg  // never closed; a nil message ends dispatchLoop
-	kick       chan struct{}   // capacity 1; work for InterestLoop, never closed
-	LastCanary atomic.Int64    // when the last canary came back, after the fabric's start
-	ctx        context.Context // the life of InterestLoop
-	posts      posts           // for dispatchLoop
+	In         chan *nats.Msg  // never closed; a nil message stops dispatchLoop
+	kick       chan struct{}   // wakes InterestLoop; capacity 1, never closed
+	LastCanary atomic.Int64    // arrival of the last canary, in nanoseconds since the fabric started
+	ctx        context.Context // stops InterestLoop when canceled
+	posts      posts           // functions to run on dispatchLoop
 
-	Follower Follower // nil without history; immutable once messages come
+	Follower Follower // nil without history; must be set before messages arrive
 
 	// Owned by InterestLoop.
-	sent      []*interest // NATS has the SUB, the round trip is missing
-	due       time.Time   // of the round trip for sent
-	confirmed uint64      // the last session that was confirmed
+	sent      []*interest // sent to NATS but not yet confirmed
+	due       time.Time   // deadline for confirming sent
+	confirmed uint64      // number of the last confirmed link session
 
 	mu        sync.Mutex
-	interests map[string]*interest // by subject
-	fresh     []*interest          // to be sent by InterestLoop; at most len(interests)
-	idle      []lingering          // oldest first; one entry an interest at most
+	interests map[string]*interest // keyed by subject
+	fresh     []*interest          // waiting for InterestLoop; at most len(interests)
+	idle      []lingering          // oldest first; at most one entry per interest
 	slow      map[*nats.Subscription]uint64
-	dropped   uint64 // by subscriptions that are gone, or already counted from slow
+	dropped   uint64 // total of the drop counts collected so far
 	closed    bool
 }
 
-// LaneConfig tunes a lane.
+// LaneConfig configures a Lane.
 type LaneConfig struct {
-	Linger  time.Duration // how long an interest is kept without a holder
-	Wait    time.Duration // how long a subscriber waits for a silent NATS; 0: interestWait
-	Pending int           // messages that may wait in the lane
+	Linger  time.Duration // how long an interest is kept after its last subscriber leaves
+	Wait    time.Duration // subscribe timeout; 0 means interestWait
+	Pending int           // capacity of the message queue
 	Now     func() time.Time
 }
 
-// Follower is the part of a lane that knows its channels with history. It is called
-// on the lane's dispatch goroutine.
+// A HistoryHandler handles a lane's channels with history. Its methods are called on the
+// lane's dispatch goroutine.
 type Follower interface {
-	// Receive takes a message of a live subject. Both are false for a channel that
-	// is not followed any more; foreign: the message is from no stream of hawser.
+	// Receive handles a message on a live subject. foreign is true if the message did not
+	// come from one of hawser's streams. Both results are false if the channel is no longer
+	// tracked.
 	Receive(m *nats.Msg) (taken, foreign bool)
-	// CheckAll compares all channels with their streams: messages may be missing.
+	// CheckAll compares every channel with its stream. It is called when messages may have
+	// been missed.
 	CheckAll()
-	// End answers all that wait: the lane has ended.
+	// End fails all pending subscriptions. It is called when the lane stops.
 	End()
 }
 
-// Followed is a channel with history. It is called on the lane's dispatch goroutine.
+// A HistoryChannel is a channel with history. Its methods are called on the lane's dispatch
+// goroutine.
 type Followed interface {
-	// Track begins to follow it: its interest is about to be sent.
+	// Track starts tracking the channel. It is called when the channel's interest is
+	// created.
 	Track()
-	// Forget ends that: the interest is gone.
+	// Untrack stops tracking the channel. It is called after the interest has been removed.
 	Forget()
 }
 
-// interest is one NATS subscription and its holders. All fields but sub
-// are guarded by lane.mu.
+// An interest is a reference-counted NATS subscription. All fields except sub are guarded
+// by Lane.mu.
 type interest struct {
 	subject string
-	channel Followed           // with history; nil: none
+	channel Followed           // nil if the channel has no history
 	sub     *nats.Subscription // owned by InterestLoop
 	refs    int
-	live    bool // the server has it
-	queued  bool // in lane.idle
+	live    bool // confirmed by the server
+	queued  bool // has an entry in Lane.idle
 	idle    time.Time
-	waiting []func(error) // until live
+	waiting []func(error) // callbacks waiting for confirmation
 }
 
-// lingering is an interest that may be due for removal.
+// An idleEntry schedules an unused interest for removal.
 type lingering struct {
 	interest *interest
 	due      time.Time
 }
 
-// InterestCount bounds the interests of all lanes together.
+// InterestCount limits the total number of interests across all lanes.
 type InterestCount struct {
 	Max     int64
 	now     atomic.Int64
 	Refused atomic.Uint64
 }
 
-// Lanes are those of one node.
+// Lanes holds all lanes of a node.
 type Lanes []*Lane
 
-// IndexOf returns which lane a subject takes. FNV-1a: all messages of a channel must
-// take the same lane, for their order; which one does not matter.
+// IndexOf returns the index of the lane that carries subject. It hashes the subject with
+// FNV-1a, so that all messages of a channel use the same lane and stay in order.
 func (ls Lanes) IndexOf(subject string) int {
 	const offset, prime = 2166136261, 16777619
 	hash := uint32(offset)
@@ -119,11 +123,11 @@ func (ls Lanes) IndexOf(subject string) int {
 	return int(hash % uint32(len(ls)))
 }
 
-// Of returns the lane of a subject.
+// Of returns the lane that carries subject.
 func (ls Lanes) Of(subject string) *Lane { return ls[ls.IndexOf(subject)] }
 
-// NewLane returns the lane of a link that is not open yet; count is shared by all
-// lanes of a node, and ctx ends InterestLoop.
+// NewLane returns a lane for l, which must not be open yet. All lanes of a node share
+// count. Canceling ctx stops InterestLoop.
 func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount) *Lane {
 	n := &Lane{
 		Link:      l,
@@ -142,12 +146,15 @@ func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount)
 	return n
 }
 
-// Subscribe adds one holder of subject and calls ready once: now when the
-// answer is known, else from InterestLoop. A refusal while NATS is down comes
-// before Subscribe returns, so no caller can mistake it for a later one. A
-// subscription that is waiting when NATS goes down becomes ready when NATS is
-// back, or is refused after interestWait. c is followed from then on, unless
-// subject has an interest; nil: the channel has no history.
+// Subscribe adds a subscriber to subject and calls ready once. ready is called immediately
+// if the result is already known, and otherwise from InterestLoop.
+//
+// If NATS is down, ready is called with an error before Subscribe returns. If NATS goes
+// down while the subscription is pending, the subscription succeeds when NATS comes back,
+// or fails after interestWait.
+//
+// c is tracked from now on, unless subject already has an interest. c is nil for a channel
+// without history.
 func (n *Lane) Subscribe(subject string, c Followed, ready func(error)) {
 	n.mu.Lock()
 	answered, err := n.hold(subject, c, ready)
@@ -163,7 +170,8 @@ func (n *Lane) Subscribe(subject string, c Followed, ready func(error)) {
 	ready(nil)
 }
 
-// hold is Subscribe under the lock; answered is false when ready has to wait.
+// addSubscriber is the part of Subscribe that runs with mu held. answered is false if ready
+// has been queued.
 func (n *Lane) hold(subject string, c Followed, ready func(error)) (answered bool, err error) {
 	if n.closed {
 		return true, status.ErrStopping
@@ -189,16 +197,16 @@ func (n *Lane) hold(subject string, c Followed, ready func(error)) (answered boo
 	return false, nil
 }
 
-// track has dispatchLoop follow the channel of a new interest, before NATS
-// knows of it; mu is held.
+// startTracking tells dispatchLoop to track the channel of a new interest before the
+// subscription is sent to NATS. The caller must hold mu.
 func (n *Lane) track(it *interest) {
 	if it.channel != nil {
 		n.Post(it.channel.Track)
 	}
 }
 
-// Unsubscribe drops one holder. A subject without holders is ignored: its
-// interest may just have been refused.
+// Unsubscribe removes one subscriber from subject. It does nothing if there are no
+// subscribers, which can happen when the interest has just been rejected.
 func (n *Lane) Unsubscribe(subject string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -212,7 +220,7 @@ func (n *Lane) Unsubscribe(subject string) {
 	}
 	it.idle = n.now()
 	if it.queued {
-		return // its entry finds out when it is due
+		return // the existing entry is rescheduled when it expires
 	}
 	it.queued = true
 	n.idle = append(n.idle, lingering{it, it.idle.Add(n.linger)})
@@ -221,7 +229,7 @@ func (n *Lane) Unsubscribe(subject string) {
 	}
 }
 
-// wake has InterestLoop look for work. It never blocks.
+// wake wakes InterestLoop. It never blocks.
 func (n *Lane) wake() {
 	select {
 	case n.kick <- struct{}{}:
@@ -229,9 +237,9 @@ func (n *Lane) wake() {
 	}
 }
 
-// InterestLoop is the only goroutine that subscribes and unsubscribes at
-// NATS, which may block on the socket. Being one, it also keeps the order: an
-// old SUB of a subject is gone before a new one is made.
+// InterestLoop creates and removes the lane's NATS subscriptions, which may block on the
+// socket. Doing this on a single goroutine ensures that an old subscription to a subject is
+// removed before a new one is created.
 func (n *Lane) InterestLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -251,15 +259,15 @@ func (n *Lane) InterestLoop() {
 	}
 }
 
-// Settle sends fresh interests and waits one round trip for all that were
-// sent. It returns false when it has to be called again soon.
+// ConfirmInterests sends the new subscriptions to NATS and confirms all pending
+// subscriptions with a single round trip. It returns false if it must be called again soon.
 func (n *Lane) Settle() bool {
 	before := n.Link.Connection.LastError()
 	n.sendFresh()
 	session, connected := n.Link.state()
 	if !connected {
 		n.giveUp()
-		return len(n.sent) == 0 // the reconnect wakes us
+		return len(n.sent) == 0 // a reconnect wakes the loop
 	}
 	if len(n.sent) == 0 && n.Link.IsConfirmed() {
 		return true
@@ -279,15 +287,15 @@ func (n *Lane) Settle() bool {
 	return true
 }
 
-// roundTrip returns when the server has handled all that was sent, or when due.
+// roundTrip waits until the server has processed everything sent so far, or until n.due.
 func (n *Lane) roundTrip() error {
 	ctx, cancel := context.WithDeadline(n.ctx, n.due)
 	defer cancel()
 	return n.Link.Flush(ctx)
 }
 
-// giveUp refuses all subscribers that wait once the server has not answered in time: it is
-// silent, or away.
+// failOverdue fails all pending subscriptions if the server has not confirmed them by their
+// deadline.
 func (n *Lane) giveUp() {
 	if len(n.sent) == 0 || time.Now().Before(n.due) {
 		return
@@ -301,8 +309,8 @@ func (n *Lane) giveUp() {
 	}
 }
 
-// compare has the channels with history compared with their streams after a
-// reconnect, when every interest is back.
+// checkAfterReconnect schedules a check of all channels with history if the link has
+// reconnected. It is called after the subscriptions have been confirmed again.
 func (n *Lane) compare(session uint64) {
 	again := n.confirmed != 0 && n.confirmed != session
 	n.confirmed = session
@@ -311,8 +319,8 @@ func (n *Lane) compare(session uint64) {
 	}
 }
 
-// sendFresh makes the NATS subscriptions. While disconnected nats.go only
-// notes them, and sends them on reconnect.
+// sendNew creates the NATS subscriptions for new interests. While the link is down, nats.go
+// records them and sends them after it reconnects.
 func (n *Lane) sendFresh() {
 	n.mu.Lock()
 	fresh := n.fresh
@@ -336,7 +344,7 @@ func (n *Lane) send(it *interest) (err error) {
 	return err
 }
 
-// complete marks interests live and calls their subscribers back.
+// markLive marks the interests as confirmed and notifies their subscribers.
 func (n *Lane) complete(sent []*interest) {
 	for _, it := range sent {
 		n.mu.Lock()
@@ -349,8 +357,8 @@ func (n *Lane) complete(sent []*interest) {
 	}
 }
 
-// refuse removes an interest that was never live, with all its holders, and
-// tells them why.
+// rejectInterest removes an interest that was never confirmed and reports the error to its
+// subscribers.
 func (n *Lane) refuse(it *interest, why *status.Error) {
 	if it.sub != nil {
 		_ = it.sub.Unsubscribe()
@@ -365,7 +373,7 @@ func (n *Lane) refuse(it *interest, why *status.Error) {
 	}
 }
 
-// refuseAll ends the lane for subscribers.
+// rejectAll fails all pending subscriptions and rejects new ones.
 func (n *Lane) refuseAll() {
 	n.mu.Lock()
 	n.closed = true
@@ -380,14 +388,14 @@ func (n *Lane) refuseAll() {
 	}
 }
 
-// expire drops the interests that lingered long enough, and returns when to
-// look again.
+// expireIdle removes the interests whose linger time has elapsed. It returns the time until
+// the next interest expires.
 func (n *Lane) expire(now time.Time) time.Duration {
 	const later = time.Hour
 	for {
 		n.mu.Lock()
 		if len(n.idle) == 0 {
-			n.idle = nil // lets a large array go
+			n.idle = nil // release the backing array
 			n.mu.Unlock()
 			return later
 		}
@@ -401,14 +409,15 @@ func (n *Lane) expire(now time.Time) time.Duration {
 		gone := n.retire(head.interest, now)
 		n.mu.Unlock()
 		if gone {
-			// A closed connection has dropped it already.
+			// This fails only if the connection is closed, which also ends the
+			// subscription.
 			_ = head.interest.sub.Unsubscribe()
 		}
 	}
 }
 
-// retire decides on one interest whose linger is due; mu is held. It returns
-// true when the interest is out of the table.
+// removeIfIdle removes or reschedules an interest whose idle entry has expired, and reports
+// whether it was removed. The caller must hold mu.
 func (n *Lane) retire(it *interest, now time.Time) bool {
 	it.queued = false
 	if it.refs > 0 || n.interests[it.subject] != it {
@@ -416,7 +425,8 @@ func (n *Lane) retire(it *interest, now time.Time) bool {
 	}
 	due := it.idle.Add(n.linger)
 	if due.After(now) || !it.live {
-		// It was wanted again meanwhile, or the server has yet to answer.
+		// The interest was used again in the meantime, or the server has not confirmed it
+		// yet.
 		if !due.After(now) {
 			due = now.Add(settleRetry)
 		}
@@ -428,7 +438,7 @@ func (n *Lane) retire(it *interest, now time.Time) bool {
 	return true
 }
 
-// remove takes an interest out of the table; mu is held.
+// remove deletes an interest from the table. The caller must hold mu.
 func (n *Lane) remove(it *interest) {
 	if n.interests[it.subject] != it {
 		return
@@ -444,8 +454,8 @@ func (n *Lane) remove(it *interest) {
 	}
 }
 
-// markSlow notes a subscription that began to drop; nats.go says so once per
-// spell, so the count is read later.
+// markSlow records that a subscription has started to drop messages. nats.go reports only
+// the first drop of a series, so the count is read again later.
 func (n *Lane) markSlow(sub *nats.Subscription) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -454,21 +464,22 @@ func (n *Lane) markSlow(sub *nats.Subscription) {
 	}
 	n.collect(sub)
 	if n.Follower != nil {
-		n.Post(n.Follower.CheckAll) // what was dropped may have been a channel's last
+		n.Post(n.Follower.CheckAll) // no later message may arrive to reveal the gap
 	}
 }
 
-// collect adds what sub dropped since the last time; mu is held.
+// collectDrops adds the messages that sub has dropped since the previous call to the lane's
+// total. The caller must hold mu.
 func (n *Lane) collect(sub *nats.Subscription) {
 	count, err := sub.Dropped()
 	if err != nil || count < 0 {
-		return // unsubscribed meanwhile
+		return // already unsubscribed
 	}
 	n.dropped += uint64(count) - n.slow[sub]
 	n.slow[sub] = uint64(count)
 }
 
-// Drops returns how many messages NATS dropped at this lane so far.
+// Drops returns the total number of messages that nats.go has dropped on this lane.
 func (n *Lane) Drops() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -478,7 +489,7 @@ func (n *Lane) Drops() uint64 {
 	return n.dropped
 }
 
-// Sizes returns how many interests there are, and how many have no holder.
+// Sizes returns the number of interests, and how many of them have no subscribers.
 func (n *Lane) Sizes() (interests, lingering int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -490,7 +501,8 @@ func (n *Lane) Sizes() (interests, lingering int) {
 	return len(n.interests), lingering
 }
 
-// add takes one place, or counts a refusal.
+// add reserves capacity for one interest. If the limit has been reached, it counts a
+// rejection and returns false.
 func (c *InterestCount) add() bool {
 	if c.now.Add(1) <= c.Max {
 		return true

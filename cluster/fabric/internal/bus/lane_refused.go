@@ -8,23 +8,25 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// denied reports whether NATS refused a subscription since before for lack of a
-// permission. A round trip does not show it: the server answers -ERR, and then the
-// PONG. nats.go keeps only the last error, as a new value each time.
+// wasDenied reports whether NATS has reported a permission violation since the connection's
+// last error was before. A round trip does not reveal this, because the server sends -ERR
+// and then a normal PONG. nats.go keeps only the most recent error, but creates a new value
+// for each violation.
 func (n *Lane) denied(before error) bool {
 	last := n.Link.Connection.LastError()
 	return last != before && errors.Is(last, nats.ErrPermissionViolation)
 }
 
-// isFull reports whether the server takes no more subscriptions on the connection,
-// as max_subscriptions of an account or a user says. The error is the same value each
-// time, so from the first one on it asks.
+// isAtSubscriptionLimit reports whether the connection has reached the max_subscriptions
+// limit of its account or user. nats.go uses the same error value for every occurrence, so
+// after the first one the limit has to be probed.
 func (n *Lane) isFull() bool {
 	return errors.Is(n.Link.Connection.LastError(), nats.ErrMaxSubscriptionsExceeded) && !n.hasRoom()
 }
 
-// hasRoom makes one more subscription and sends itself a message by it. It also
-// returns true when the connection breaks: all is sent anew then.
+// probeSubscription reports whether the server accepts another subscription. It creates a
+// temporary subscription and sends a message to it. It also returns true if the connection
+// breaks, because all subscriptions are then sent again.
 func (n *Lane) hasRoom() bool {
 	nc := n.Link.Connection
 	got := make(chan *nats.Msg, 1)
@@ -34,13 +36,14 @@ func (n *Lane) hasRoom() bool {
 		return true
 	}
 	defer func() { _ = probe.Unsubscribe() }()
-	// What comes back is here before the answer to the flush.
+	// If the subscription exists, the message arrives before the flush completes.
 	return nc.Publish(subject, nil) != nil || n.Link.Flush(n.ctx) != nil || len(got) > 0
 }
 
-// sendEach sends interests again, each with a round trip of its own, and refuses
-// those that NATS does not take: the refusal of a batch does not say which. Only a
-// node with wrong permissions or too low a limit pays for it.
+// sendEach resends the interests with one round trip each, and rejects any that NATS does
+// not accept. This is necessary because an error for a batch does not identify the
+// subscription. The extra round trips occur only if permissions are wrong or the
+// subscription limit is too low.
 func (n *Lane) sendEach(sent []*interest) (taken []*interest) {
 	for _, it := range sent {
 		_ = it.sub.Unsubscribe()

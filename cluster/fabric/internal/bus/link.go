@@ -15,48 +15,47 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Timings of a NATS connection. nats.go's own defaults are for programs that
-// may wait: it gives up after 60 tries, finds a dead peer after 4 minutes, and waits
-// a minute for a stuck socket.
+// Timeouts for NATS connections. The nats.go defaults are too slow for a server. They give
+// up after 60 attempts, detect a dead peer after 4 minutes, and wait a minute for a blocked
+// socket.
 const (
 	DialTimeout   = 2 * time.Second        // per server address
-	pingInterval  = 5 * time.Second        // two missed: the peer is dead after 10 to 15s
-	writeTimeout  = 5 * time.Second        // of one flush to the socket; then reconnect
-	reconnectWait = 250 * time.Millisecond // plus jitter, once all servers were tried
-	reconnectSpan = 750 * time.Millisecond // jitter: a cluster must not come back at once
+	pingInterval  = 5 * time.Second        // two missed pings detect a dead peer in 10 to 15s
+	writeTimeout  = 5 * time.Second        // per flush; the link reconnects on timeout
+	reconnectWait = 250 * time.Millisecond // pause after all servers have been tried
+	reconnectSpan = 750 * time.Millisecond // jitter, so that nodes do not all reconnect at once
 )
 
-// Link is one NATS connection and what is known of its state. nats.go changes
-// the state on its callback goroutine, in order.
+// A Link is a NATS connection and its state. nats.go reports state changes in order on its
+// callback goroutine.
 type Link struct {
 	// Immutable after Open.
-	Name       string // in logs and Ready: "control", "data 0"
+	Name       string // used in logs and errors, such as "control" or "data 0"
 	Log        *conditions.Log
-	Outage     *Outage // of all links; nil: not logged
+	Outage     *Outage // shared by all links; if nil, outages are not logged
 	Connection *nats.Conn
-	// InOrder is set for a link that sends its SUBs ahead of everything that
-	// needs them, on the same connection: it is confirmed as soon as it is
-	// connected.
+	// InOrder is set if the link's subscriptions and the messages that depend on them
+	// travel over the same connection. Such a link is confirmed as soon as it connects.
 	InOrder   bool
-	OnConnect func()                   // after each (re)connect; must not block
-	OnDown    func()                   // after the link went down; nil: nothing; must not block
-	OnSlow    func(*nats.Subscription) // a subscription began to drop; must not block
+	OnConnect func()                   // called after each connect; must not block
+	OnDown    func()                   // called after a disconnect, if not nil; must not block
+	OnSlow    func(*nats.Subscription) // called when a subscription starts dropping; must not block
 
 	Reconnects atomic.Uint64
-	Breaks     atomic.Uint64 // how often the connection has ended
-	maxPayload atomic.Int64  // bytes; of the server last connected to
+	Breaks     atomic.Uint64 // number of disconnects
+	maxPayload atomic.Int64  // limit of the most recent server, in bytes
 
 	mu        sync.Mutex
-	session   uint64 // counts connects; 0: never connected
+	session   uint64 // number of successful connects
 	connected bool
-	confirmed bool // the server answered a round trip in this session
+	confirmed bool // a round trip has completed since the last connect
 	since     time.Time
 	lastErr   error
 	closing   bool
 }
 
-// Open connects. A server that cannot be reached is no error; nats.go then goes
-// on trying until Close.
+// Open connects to NATS. An unreachable server is not an error, because nats.go keeps
+// retrying until Close is called.
 func (l *Link) Open(access Access) error {
 	l.since = time.Now()
 	connection, err := nats.Connect(access.URL, append(access.options(),
@@ -69,20 +68,20 @@ func (l *Link) Open(access Access) error {
 		nats.ErrorHandler(l.handleError),
 	)...)
 	if err != nil {
-		return fmt.Errorf("fabric: connect %s link: %w", l.Name, err)
+		return fmt.Errorf("fabric: cannot open NATS link %s: %w", l.Name, err)
 	}
 	l.Connection = connection
 	access.Server.AddClient(connection)
 	if connection.IsConnected() {
-		// The handler is called too, but later, and a caller may publish as soon
-		// as Open has returned.
+		// The connect handler runs asynchronously, but the caller may publish as soon as
+		// Open returns.
 		l.connect(connection, false)
 	}
 	return nil
 }
 
-// Close ends the connection at once; what was not flushed is lost. No message
-// is put on a channel after it.
+// Close closes the connection immediately and discards unflushed data. No messages are
+// queued after it returns.
 func (l *Link) Close() {
 	l.mu.Lock()
 	l.closing, l.connected, l.confirmed = true, false, false
@@ -92,21 +91,21 @@ func (l *Link) Close() {
 	}
 }
 
-// Flush does one round trip, at most writeTimeout long.
+// Flush performs a round trip to the server. It waits for at most writeTimeout.
 func (l *Link) Flush(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return l.Connection.FlushWithContext(ctx)
 }
 
-// state returns the running session, and whether it is connected.
+// state returns the current session number and whether the link is connected.
 func (l *Link) state() (session uint64, connected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.session, l.connected
 }
 
-// confirm records a round trip that began in session.
+// confirm records the completion of a round trip that started in the given session.
 func (l *Link) confirm(session uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,23 +114,23 @@ func (l *Link) confirm(session uint64) {
 	}
 }
 
-// IsConfirmed reports whether the server holds every interest that was sent
-// before the last round trip.
+// IsConfirmed reports whether a round trip has completed since the link last connected. If
+// so, the server has all subscriptions that were sent before that round trip.
 func (l *Link) IsConfirmed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.confirmed
 }
 
-// IsConnected reports whether publishing has a chance.
+// IsConnected reports whether the link is currently connected.
 func (l *Link) IsConnected() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.connected
 }
 
-// Ready is nil while the link is connected and confirmed; else it says what
-// is wrong since when.
+// Ready returns nil if the link is connected and confirmed. Otherwise the error describes
+// the problem and when it started.
 func (l *Link) Ready(now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +139,7 @@ func (l *Link) Ready(now time.Time) error {
 	}
 	what := "not connected"
 	if l.connected {
-		what = "connected, but no answer yet"
+		what = "connected but not responding"
 	}
 	err := fmt.Errorf("NATS link %s: %s since %s (%s)", l.Name, what,
 		l.since.UTC().Format(time.RFC3339), now.Sub(l.since).Round(100*time.Millisecond))
@@ -150,11 +149,11 @@ func (l *Link) Ready(now time.Time) error {
 	return err
 }
 
-// handleConnect is nats.go's callback for a connect and a reconnect.
+// handleConnect is called by nats.go after a connect or reconnect.
 func (l *Link) handleConnect(connection *nats.Conn) { l.connect(connection, true) }
 
-// connect records that the connection is up. The first connect may be
-// reported twice, by open and by nats.go.
+// connect records that the connection is up. The first connect may be reported twice, once
+// by Open and once by nats.go.
 func (l *Link) connect(connection *nats.Conn, wake bool) {
 	l.maxPayload.Store(connection.MaxPayload())
 	l.mu.Lock()
@@ -171,7 +170,7 @@ func (l *Link) connect(connection *nats.Conn, wake bool) {
 	}
 	if session > 1 {
 		l.Reconnects.Add(1)
-		l.Log.Debug("nats link is back", "link", l.Name, "server", connection.ConnectedUrlRedacted())
+		l.Log.Debug("NATS link reconnected", "link", l.Name, "server", connection.ConnectedUrlRedacted())
 	}
 	l.Outage.end(l.Name)
 	if wake {
@@ -192,56 +191,56 @@ func (l *Link) handleDisconnect(_ *nats.Conn, err error) {
 	if closing {
 		return
 	}
-	l.Log.Debug("nats link is down", "link", l.Name, "err", err)
+	l.Log.Debug("NATS link disconnected", "link", l.Name, "err", err)
 	l.Outage.report(l.Name, err)
 	if l.OnDown != nil {
 		l.OnDown()
 	}
 }
 
-// handleRetry is called for each failed try to connect.
+// handleRetry is called after each failed connection attempt.
 func (l *Link) handleRetry(_ *nats.Conn, err error) {
 	l.mu.Lock()
 	l.lastErr = err
 	l.mu.Unlock()
 	if errors.Is(err, embedded.ErrHeld) {
-		return // what it waits for is logged
+		return // the reason for the wait is logged elsewhere
 	}
 	l.Outage.report(l.Name, err)
 }
 
-// handleClosed is called when nats.go gives a connection up for good, which
-// it does on a few protocol errors only. Readiness stays red from then on, so
-// that a supervisor restarts the node.
+// handleClosed is called when nats.go closes the connection permanently. Apart from Close,
+// only a few protocol errors cause this. The node then remains unready, so that a
+// supervisor can restart it.
 func (l *Link) handleClosed(connection *nats.Conn) {
 	l.mu.Lock()
 	closing := l.closing
 	l.connected, l.confirmed = false, false
 	if !closing {
 		l.since = time.Now()
-		l.lastErr = fmt.Errorf("closed for good, restart the node: %w", connection.LastError())
+		l.lastErr = fmt.Errorf("connection closed permanently; restart the node: %w", connection.LastError())
 	}
 	l.mu.Unlock()
 	if !closing {
-		l.Log.Error("nats link is closed for good; restart the node", "link", l.Name, "err", connection.LastError())
+		l.Log.Error("NATS link closed permanently; restart the node", "link", l.Name, "err", connection.LastError())
 	}
 }
 
-// handleError is nats.go's callback for what has no caller to return to.
+// handleError is called by nats.go for asynchronous errors.
 func (l *Link) handleError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	if errors.Is(err, nats.ErrSlowConsumer) && sub != nil {
 		l.OnSlow(sub)
-		l.Log.Error("messages dropped: this node delivers too slowly", "link", l.Name, "subject", sub.Subject)
+		l.Log.Error("NATS messages dropped because this node is a slow consumer", "link", l.Name, "subject", sub.Subject)
 		return
 	}
 	if errors.Is(err, nats.ErrMaxSubscriptionsExceeded) {
-		l.Log.Error("NATS takes no more subscriptions: raise max_subscriptions of this node's user and account, or nats.data_connections", "link", l.Name)
+		l.Log.Error("NATS subscription limit reached; increase max_subscriptions for this node's NATS user and account, or increase nats.data_connections", "link", l.Name)
 		return
 	}
 	var broken *net.OpError
-	if errors.As(err, &broken) { // handleDisconnect comes next, unless the reader saw it first
-		l.Log.Debug("nats link breaks off", "link", l.Name, "err", err)
+	if errors.As(err, &broken) { // handleDisconnect reports this failure
+		l.Log.Debug("network error on NATS link", "link", l.Name, "err", err)
 		return
 	}
-	l.Log.Error("nats error", "link", l.Name, "err", err)
+	l.Log.Error("NATS error", "link", l.Name, "err", err)
 }

@@ -6,34 +6,33 @@ import (
 	"time"
 )
 
-// LaneWire is NATS as a lane that is driven by hand sees it. No method may call back
-// at once.
+// LaneWire replaces NATS for a ManualLane. Its methods must not call back synchronously.
 type LaneWire interface {
-	// Interest says that the node wants the messages of a live subject, or does
-	// not any more.
+	// Interest subscribes to a live subject if on is true, and unsubscribes otherwise.
 	Interest(subject string, on bool)
-	// RoundTrip calls back when the server has handled all that was said before.
+	// RoundTrip calls back after the server has processed all earlier calls.
 	RoundTrip(back func())
 }
 
-// ManualLane drives a lane by hand, without NATS, goroutines and clock.
+// ManualLane drives a lane step by step for the simulator, without NATS, goroutines or a
+// real clock.
 type ManualLane struct {
 	// Immutable after NewManualLane.
 	lane *Lane
 	wire LaneWire
 
-	told     map[string]bool // subjects that the server has interest in
-	waiting  []*interest     // for the round trip under way
-	trip     int             // number of that round trip; 0: none
+	told     map[string]bool // subjects that the server has a subscription for
+	waiting  []*interest     // interests waiting for the current round trip
+	trip     int             // number of the current round trip, or 0
 	lastTrip int
 }
 
-// NewManualLane returns a driver of a lane whose goroutines do not run.
+// NewManualLane returns a driver for n. The lane's goroutines must not be running.
 func NewManualLane(n *Lane, wire LaneWire) *ManualLane {
 	return &ManualLane{lane: n, wire: wire, told: make(map[string]bool)}
 }
 
-// Connect says all interests again, as nats.go does.
+// Connect resends all subscriptions, as nats.go does after a reconnect.
 func (m *ManualLane) Connect() {
 	m.lane.mu.Lock()
 	subjects := slices.Sorted(maps.Keys(m.lane.interests))
@@ -44,20 +43,20 @@ func (m *ManualLane) Connect() {
 	}
 }
 
-// Disconnect gives up the round trip under way.
+// Disconnect abandons the current round trip.
 func (m *ManualLane) Disconnect() {
 	m.lane.sent = append(m.waiting, m.lane.sent...)
 	m.waiting, m.trip = nil, 0
 }
 
-// RunPosts does what was posted to the lane.
+// RunPosts runs the functions that have been posted to the lane.
 func (m *ManualLane) RunPosts() { m.lane.RunPosts() }
 
-// IsPosted reports whether there is more of that.
+// IsPosted reports whether any posted functions are waiting to run.
 func (m *ManualLane) IsPosted() bool { return m.lane.posts.pending.Load() }
 
-// Settle does what Lane.Settle does, but neither waits for the round trip nor
-// gives it up.
+// ConfirmInterests is like Lane.ConfirmInterests, but it does not wait for the round trip
+// and never times out.
 func (m *ManualLane) Settle() {
 	n := m.lane
 	n.mu.Lock()
@@ -80,7 +79,7 @@ func (m *ManualLane) Settle() {
 	m.trip, m.waiting, n.sent = trip, n.sent, nil
 	m.wire.RoundTrip(func() {
 		if m.trip != trip {
-			return // the connection broke
+			return // the connection was lost in the meantime
 		}
 		sent := m.waiting
 		m.trip, m.waiting = 0, nil
@@ -90,8 +89,8 @@ func (m *ManualLane) Settle() {
 	})
 }
 
-// Expire drops the interests that have lingered, and returns when to look
-// again.
+// Expire removes the interests whose linger time has elapsed, and returns when it should be
+// called next.
 func (m *ManualLane) Expire(now time.Time) time.Time {
 	n := m.lane
 	before, _ := n.Sizes()
@@ -108,13 +107,13 @@ func (m *ManualLane) Expire(now time.Time) time.Time {
 	return next
 }
 
-// SetUp says whether a link without a connection is up.
+// SetConnected sets the state of a simulated link, which has no real connection.
 func (l *Link) SetUp(up bool) {
 	l.mu.Lock()
 	l.connected, l.confirmed = up, up && l.InOrder
 	if up {
 		l.session++
-		l.maxPayload.Store(1 << 20) // NATS' default
+		l.maxPayload.Store(1 << 20) // the NATS default
 	} else {
 		l.Breaks.Add(1)
 	}

@@ -13,51 +13,51 @@ import (
 	"hawser/proto/names"
 )
 
-// maxInternal is how many messages from other nodes, and answers of theirs,
-// may wait for ListenLoop. A voter of a thousand nodes gets a thousand
-// heartbeats a second; a full queue therefore means that a listener blocks.
-// NATS then drops the newest: Stats.Dropped, and an error line.
+// maxInternal is the maximum number of messages and responses from other nodes that can
+// wait for ListenLoop. In a cluster of 1000 nodes, a voter receives 1000 heartbeats per
+// second, so a full queue indicates a blocked listener. New messages are then dropped,
+// logged and counted in Stats.Dropped.
 const maxInternal = 8192
 
-// maxAsks is how many Asks may wait for their answer. More are refused with
-// 503: only a node that asks in a loop gets there.
+// maxNodeRequests is the maximum number of Ask calls that can wait for a response. Further
+// calls fail with code 503. Only a node that sends requests in a loop reaches this limit.
 const maxAsks = 1024
 
-// Nodes is what the nodes of a cluster say to each other, on subjects that
-// begin with "_" and the prefix. It shares the control link only with answers
-// and with what this node sends, so a flood of publications to clients does not
+// Nodes carries messages between the nodes of a cluster, on subjects that start with an
+// underscore and the prefix. It uses the control link, which otherwise carries only
+// responses and outgoing messages. A flood of incoming publications therefore does not
 // delay it.
 type Nodes struct {
 	// Immutable after Open.
-	ctx       context.Context // the life of the fabric
-	prefix    string          // "_hw."
+	ctx       context.Context // canceled when the fabric closes
+	prefix    string          // for example "_hw."
 	link      *Link
 	publisher *Publisher
 	Asks      *Requests
-	In        chan *nats.Msg // never closed; a nil message ends ListenLoop
+	In        chan *nats.Msg // never closed; a nil message stops ListenLoop
 
 	mu        sync.Mutex
 	listeners map[*nats.Subscription]func(*nats.Msg)
 	closed    bool
-	dropped   uint64 // of subscriptions that are gone
+	dropped   uint64 // messages dropped by removed subscriptions
 }
 
-// NewNodes returns the conversation of nodes with a prefix over the control link,
-// until ctx ends. It needs an Open.
+// NewNodes returns a Nodes that uses the control link until ctx is canceled. Call Open
+// before using it.
 func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *Nodes {
 	n := &Nodes{ctx: ctx, prefix: "_" + prefix + ".", link: control, publisher: p,
-		Asks:      NewRequests(p, maxAsks, 0, func() {}), // each ends with its caller's ctx
+		Asks:      NewRequests(p, maxAsks, 0, func() {}), // requests expire with the caller's context
 		In:        make(chan *nats.Msg, maxInternal),
 		listeners: make(map[*nats.Subscription]func(*nats.Msg)),
 	}
-	n.Asks.full = status.Unavailable("too many questions to other nodes wait for their answer")
+	n.Asks.full = status.Unavailable("too many pending requests to other nodes")
 	n.Asks.Nobody = func(subject string) *status.Error {
-		return status.Unavailable("no node listens on " + subject + ": see whether the voters run and reach NATS")
+		return status.Unavailable("no node is listening on " + subject + "; check that the voters are running and connected to NATS")
 	}
 	return n
 }
 
-// Open makes the subscription for answers to Ask.
+// Open subscribes to the responses to Ask.
 func (n *Nodes) Open() error {
 	inbox := n.link.Connection.NewInbox()
 	n.Asks.Inbox = inbox + "."
@@ -68,7 +68,7 @@ func (n *Nodes) Open() error {
 	return n.listen(sub, n.Asks.answer)
 }
 
-// Tell is fabric.Fabric.Tell.
+// Tell implements fabric.Fabric.Tell.
 func (n *Nodes) Tell(subject string, data []byte) error {
 	if err := checkInternal(subject, false); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (n *Nodes) Tell(subject string, data []byte) error {
 	return status.OrNil(n.publisher.Push(Outgoing{Subject: n.prefix + subject, Data: data}))
 }
 
-// Ask is fabric.Fabric.Ask.
+// Ask implements fabric.Fabric.Ask.
 func (n *Nodes) Ask(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	if err := checkInternal(subject, false); err != nil {
 		return nil, err
@@ -95,19 +95,19 @@ func (n *Nodes) Ask(ctx context.Context, subject string, data []byte) ([]byte, e
 	case a := <-answers:
 		return a.data, a.err
 	case <-ctx.Done():
-		return nil, status.TimedOut("no node answered " + subject + " in time: see whether the voters run and reach NATS")
+		return nil, status.TimedOut("no node responded to " + subject + " in time; check that the voters are running and connected to NATS")
 	case <-n.ctx.Done():
 		return nil, status.ErrStopping
 	}
 }
 
-// Listen is fabric.Fabric.Listen.
+// Listen implements fabric.Fabric.Listen.
 func (n *Nodes) Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error) {
 	if err := checkInternal(subject, true); err != nil {
 		return nil, err
 	}
 	if queue != "" && !names.IsToken(queue) {
-		return nil, status.BadName(fmt.Errorf("queue %q: want letters, digits, _ and -", names.Clip(queue)))
+		return nil, status.BadName(fmt.Errorf("invalid queue name %q: must contain only letters, digits, _ and -", names.Clip(queue)))
 	}
 	if n.ctx.Err() != nil {
 		return nil, status.ErrStopping
@@ -122,15 +122,16 @@ func (n *Nodes) Listen(subject, queue string, fn func(subject string, data []byt
 	return func() { n.unlisten(sub) }, err
 }
 
-// reply answers an Ask. Only nodes may publish internal subjects, but
-// the reply subject of a message is checked all the same: see IsInbox.
+// reply sends the response to an Ask. Only nodes should be able to publish on internal
+// subjects, but the reply subject is validated anyway. See IsInbox.
 func (n *Nodes) reply(reply string, answer []byte) {
 	if IsInbox(reply) {
 		_ = n.publisher.Push(Outgoing{Subject: reply, Data: answer})
 	}
 }
 
-// ListenLoop hands messages to their listeners until a nil message comes.
+// ListenLoop passes incoming messages to their listeners. It returns when it receives a nil
+// message.
 func (n *Nodes) ListenLoop() {
 	for m := range n.In {
 		if m == nil {
@@ -148,13 +149,13 @@ func (n *Nodes) listener(sub *nats.Subscription) func(*nats.Msg) {
 	return n.listeners[sub]
 }
 
-// listen registers fn. A message that came before is not lost when the
-// listener is new, as no sender could count on it yet; it is ignored.
+// listen registers fn as the listener for sub. Messages that arrive before the registration
+// are ignored, because no sender can rely on the listener yet.
 func (n *Nodes) listen(sub *nats.Subscription, fn func(*nats.Msg)) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
-		return status.ErrStopping // the link closes, and the subscription with it
+		return status.ErrStopping // closing the link also removes the subscription
 	}
 	n.listeners[sub] = fn
 	return nil
@@ -169,11 +170,11 @@ func (n *Nodes) unlisten(sub *nats.Subscription) {
 	}
 	n.mu.Unlock()
 	if known {
-		_ = sub.Unsubscribe() // fails only when the link is closed
+		_ = sub.Unsubscribe() // fails only if the link is closed
 	}
 }
 
-// Close refuses further Asks and listeners.
+// Close fails all pending requests, and rejects new requests and listeners.
 func (n *Nodes) Close() {
 	n.mu.Lock()
 	n.closed = true
@@ -181,7 +182,7 @@ func (n *Nodes) Close() {
 	n.Asks.Close()
 }
 
-// Drops is how many messages NATS dropped because In was full.
+// Drops returns the number of messages that nats.go has dropped because In was full.
 func (n *Nodes) Drops() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -200,17 +201,18 @@ func droppedOf(sub *nats.Subscription) uint64 {
 	return uint64(count)
 }
 
-// checkInternal reports why subject cannot be one: 1 to 200 bytes of tokens
-// of [A-Za-z0-9_-] with dots between, in a pattern also * and a last >.
+// checkInternal validates an internal subject. A valid subject is 1 to 200 bytes long and
+// consists of dot-separated tokens of [A-Za-z0-9_-]. A pattern may also contain * tokens
+// and end with >.
 func checkInternal(subject string, pattern bool) error {
 	if len(subject) > names.MaxChannelBytes {
-		return status.BadName(fmt.Errorf("subject has %d bytes: want 1 to %d", len(subject), names.MaxChannelBytes))
+		return status.BadName(fmt.Errorf("subject is %d bytes long: must be between 1 and %d bytes", len(subject), names.MaxChannelBytes))
 	}
 	tokens := strings.Split(subject, ".")
 	for i, token := range tokens {
 		wild := pattern && (token == "*" || token == ">" && i == len(tokens)-1)
 		if !wild && !names.IsToken(token) {
-			return status.BadName(fmt.Errorf("subject %q: want letters, digits, _ and - with dots between", names.Clip(subject)))
+			return status.BadName(fmt.Errorf("invalid subject %q: must be dot-separated tokens of letters, digits, _ and -", names.Clip(subject)))
 		}
 	}
 	return nil

@@ -10,32 +10,33 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Outage is one condition for all links: when NATS goes, they all do.
+// Outage logs a single condition for all links, because they all fail together when NATS
+// goes down.
 type Outage struct {
 	condition *conditions.Condition
 
 	mu   sync.Mutex
-	down map[string]bool // by the link's name
+	down map[string]bool // keyed by link name
 }
 
-// NewOutage returns the condition of links that are all up.
+// NewOutage returns an Outage in which all links are up.
 func NewOutage(log *conditions.Log) *Outage {
 	return &Outage{down: make(map[string]bool), condition: log.New(conditions.Kind{
-		Began: "no connection to NATS", Over: "connected to NATS again", Brief: "no connection to NATS for a moment",
+		Began: "NATS connection lost", Over: "NATS connection restored", Brief: "NATS connection briefly interrupted",
 		Grace: conditions.DefaultGrace,
 	})}
 }
 
-// report notes that a link is down; nil: for no known reason.
+// markDown records that a link is down. err is nil if the cause is unknown.
 func (o *Outage) report(link string, err error) {
 	if o == nil {
 		return
 	}
 	switch {
 	case err == nil:
-		err = errors.New("the connection ended")
+		err = errors.New("connection closed")
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
-		err = conditions.Permanent(fmt.Errorf("%w: give nats.user and nats.password, nats.token or nats.credentials_file as the NATS server has them", err))
+		err = conditions.Permanent(fmt.Errorf("%w: set nats.user and nats.password, nats.token or nats.credentials_file to match the NATS server's configuration", err))
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -43,7 +44,7 @@ func (o *Outage) report(link string, err error) {
 	o.condition.Report(err)
 }
 
-// end says that a link is up.
+// markUp records that a link is up.
 func (o *Outage) end(link string) {
 	if o == nil {
 		return

@@ -7,23 +7,23 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// WakeMessage is put on a lane's channel to have its dispatchLoop look at its
-// posts. It carries nothing.
+// WakeMessage is an empty message that is queued on a lane to make its dispatchLoop run the
+// posted functions.
 var WakeMessage = &nats.Msg{}
 
-// posts are calls for a dispatchLoop from other goroutines. They run between
-// two messages, in order. One channel with history has a few of them at most,
-// and each Fetch has one.
+// A taskQueue holds the functions that other goroutines have posted to a dispatchLoop. They
+// run in order, between messages. There are at most a few per channel with history, plus
+// one per Fetch.
 type posts struct {
-	pending atomic.Bool // list is not empty
+	pending atomic.Bool // true if list is not empty
 
 	mu    sync.Mutex
 	list  []func()
 	ended bool
 }
 
-// Post has fn called on the lane's dispatchLoop. It never blocks. It returns
-// false once the loop has ended.
+// Post schedules fn to run on the lane's dispatchLoop. It never blocks. It returns false if
+// the loop has stopped.
 func (n *Lane) Post(fn func()) bool {
 	n.posts.mu.Lock()
 	ended := n.posts.ended
@@ -37,13 +37,13 @@ func (n *Lane) Post(fn func()) bool {
 	if !n.posts.pending.Swap(true) {
 		select {
 		case n.In <- WakeMessage:
-		default: // it is full: the next message wakes the loop as well
+		default: // the queue is full, so the loop wakes up anyway
 		}
 	}
 	return true
 }
 
-// RunPosts calls what was posted. dispatchLoop calls it before each message.
+// RunPosts runs the posted functions. dispatchLoop calls it before handling each message.
 func (n *Lane) RunPosts() {
 	if !n.posts.pending.Load() {
 		return
@@ -54,7 +54,8 @@ func (n *Lane) RunPosts() {
 	}
 }
 
-// takePosts empties the list; end refuses further ones.
+// takePosts removes and returns the posted functions. If end is true, later calls to Post
+// fail.
 func (n *Lane) takePosts(end bool) []func() {
 	n.posts.mu.Lock()
 	defer n.posts.mu.Unlock()
@@ -64,7 +65,8 @@ func (n *Lane) takePosts(end bool) []func() {
 	return list
 }
 
-// EndPosts runs what was posted and refuses the rest: the lane has ended.
+// EndPosts runs the remaining posted functions and rejects new ones. It is called when the
+// lane stops.
 func (n *Lane) EndPosts() {
 	for _, fn := range n.takePosts(true) {
 		fn()

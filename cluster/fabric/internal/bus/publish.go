@@ -11,37 +11,37 @@ import (
 	"hawser/proto/trace"
 )
 
-// Headers that say which client a message is from. On their way to an
-// application they are always there but for what a comment says. On their way to
-// subscribers there are the user and the claims, where the channel's rule asks for
-// them; applications may set the same.
+// Headers that describe the client a message came from. Messages to a backend always carry
+// them, except as noted below. Publications to subscribers carry the user and the claims if
+// the channel rule requires it. Backends may set the same headers on their own
+// publications.
 const (
-	HeaderUser    = "Hw-User"    // to an application: absent for an anonymous client; to subscribers: empty then
-	HeaderSession = "Hw-Session" // to an application only
-	HeaderClaims  = "Hw-Claims"  // absent where the user has none that others may see
-	HeaderPath    = "Hw-Path"    // of an rpc, where the client connected to more than its tenant
-	HeaderTrace   = trace.Header // absent for what is in no trace
-	HeaderTags    = "Hw-Tags"    // of a publication, for filters; absent where it has none
+	HeaderUser    = "Hw-User"    // if anonymous: omitted for backends, empty for subscribers
+	HeaderSession = "Hw-Session" // sent only to backends
+	HeaderClaims  = "Hw-Claims"  // omitted if the user has no public claims
+	HeaderPath    = "Hw-Path"    // RPC only, if the connection's path names more than the tenant
+	HeaderTrace   = trace.Header // omitted if the message is not traced
+	HeaderTags    = "Hw-Tags"    // publication tags for filtering; omitted if there are none
 )
 
-// Outgoing is one message that waits for the control link.
+// Outgoing is a message waiting to be sent on the control link.
 type Outgoing struct {
 	Subject, Reply string
-	User, Session  string      // headers; empty: absent, but for user with client
-	Claims, Tags   string      // headers; empty: absent
-	Path           string      // header; empty: absent
-	Trace          string      // carrier of the trace headers; empty: absent
-	Client         bool        // it is from a client, also when that has no user
-	Header         nats.Header // all headers, instead of those above; nil: those
-	Data           []byte      // ours
-	Echo           bool        // an empty message to Reply follows it; see Requests.Deliver
-	Asker          *Requests   // has the request to fail when it cannot be sent; nil: it is none
-	Request        uint64      // its number there
-	Sent           func(error) // called once it was sent, or could not be; nil: nothing waits for that
+	User, Session  string      // headers; omitted if empty, except User when Client is set
+	Claims, Tags   string      // headers; omitted if empty
+	Path           string      // header; omitted if empty
+	Trace          string      // carrier of the trace headers; omitted if empty
+	Client         bool        // the sender is a client, possibly anonymous
+	Header         nats.Header // if not nil, replaces the header fields above
+	Data           []byte      // copied by Publisher.Push
+	Echo           bool        // also send an empty message to Reply; see Requests.Deliver
+	Asker          *Requests   // notified if sending fails; nil if this is not a request
+	Request        uint64      // ID of the request in Requests
+	Sent           func(error) // if not nil, called after the attempt to send
 }
 
-// AddHeader adds a header to those of the client that o is from, which are in Header
-// from then on.
+// AddHeader adds a header to o. The first call moves the individual header fields into
+// Header.
 func (o *Outgoing) AddHeader(name, value string) {
 	if o.Header == nil {
 		o.Header = make(nats.Header)
@@ -55,7 +55,8 @@ func (o *Outgoing) AddHeader(name, value string) {
 	o.Header[name] = []string{value}
 }
 
-// Fail reports that o was not sent: to the request, if it is one, and to Sent.
+// Fail reports that o could not be sent. It fails the associated request and calls Sent, if
+// they are set.
 func (o *Outgoing) Fail(why *status.Error) {
 	if o.Asker != nil {
 		o.Asker.fail(o.Request, why)
@@ -65,8 +66,8 @@ func (o *Outgoing) Fail(why *status.Error) {
 	}
 }
 
-// headerBytes is what the headers add on the wire: "NATS/1.0\r\n", a line
-// each, and an empty line.
+// headerBytes returns the size of the headers on the wire. This includes the "NATS/1.0\r\n"
+// line, one line per header and the final empty line.
 func (o *Outgoing) headerBytes() int {
 	if o.Header != nil {
 		n := len("NATS/1.0\r\n\r\n")
@@ -89,7 +90,8 @@ func (o *Outgoing) headerBytes() int {
 	return n
 }
 
-// header is one header of a message; an empty value is left out unless always.
+// A header is a single message header. It is omitted if its value is empty, unless always
+// is set.
 type header struct {
 	name, value string
 	always      bool
@@ -101,13 +103,13 @@ func (o *Outgoing) headers() [7]header {
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false}}
 }
 
-// isPlain reports whether o needs no headers but those of Header.
+// isPlain reports whether o has no headers other than the ones in Header.
 func (o *Outgoing) isPlain() bool {
 	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == ""
 }
 
-// Publisher is the queue before the control link. Callers must not block, and
-// nats.go's own Publish does when the socket is stuck.
+// Publisher queues outgoing messages for the control link. Its callers must not block,
+// whereas Publish in nats.go blocks when the socket is stalled.
 type Publisher struct {
 	// Immutable after NewPublisher.
 	link               *Link
@@ -115,19 +117,20 @@ type Publisher struct {
 	kick               chan struct{} // capacity 1; never closed
 
 	// Owned by PublishLoop.
-	message nats.Msg // reused
+	message nats.Msg // reused for every message
 	header  nats.Header
 
 	Published, Refused, Lost atomic.Uint64
-	Full                     atomic.Uint64 // refused because the queue was full; also counted in Refused
+	Full                     atomic.Uint64 // rejected because the queue was full; included in Refused
 
 	mu     sync.Mutex
 	queue  []Outgoing
-	bytes  int // of data in queue
+	bytes  int // total payload size of queue
 	closed bool
 }
 
-// NewPublisher makes the queue of a link, for so many messages and bytes of data.
+// NewPublisher returns a Publisher that queues at most maxCount messages and maxBytes bytes
+// of payload.
 func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 	return &Publisher{
 		link:     control,
@@ -138,9 +141,9 @@ func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 	}
 }
 
-// Push queues o with a copy of its data. It never blocks. It fails at once
-// while NATS is down, when the queue is full, and for data that NATS would
-// refuse; then nothing was queued.
+// Push queues o with a copy of its data. It never blocks. It returns an error and queues
+// nothing if NATS is down, the queue is full, or the message exceeds the server's maximum
+// payload.
 func (p *Publisher) Push(o Outgoing) *status.Error {
 	if !p.link.IsConnected() {
 		p.Refused.Add(1)
@@ -169,7 +172,7 @@ func (p *Publisher) append(o Outgoing) *status.Error {
 	if p.closed {
 		return status.ErrStopping
 	}
-	// One message of any size passes an empty queue.
+	// An empty queue accepts a message of any size.
 	if len(p.queue) >= p.maxCount || len(p.queue) > 0 && p.bytes+len(o.Data) > p.maxBytes {
 		p.Full.Add(1)
 		return status.ErrPublishFull
@@ -179,15 +182,15 @@ func (p *Publisher) append(o Outgoing) *status.Error {
 	return nil
 }
 
-// PublishLoop writes the queue to the link until ctx ends; then it writes
-// what is left.
+// PublishLoop writes queued messages to the link. When ctx is canceled, it writes the
+// remaining messages and returns.
 func (p *Publisher) PublishLoop(ctx context.Context) {
 	var batch []Outgoing
 	for {
 		batch = p.Take(batch)
 		for i := range batch {
 			p.send(&batch[i])
-			batch[i] = Outgoing{} // lets the data go
+			batch[i] = Outgoing{} // release the payload
 		}
 		if len(batch) > 0 {
 			continue
@@ -202,7 +205,8 @@ func (p *Publisher) PublishLoop(ctx context.Context) {
 	}
 }
 
-// Take swaps the queue for an empty one, which reuses batch's array.
+// Take removes and returns all queued messages. The new queue reuses the backing array of
+// batch.
 func (p *Publisher) Take(batch []Outgoing) []Outgoing {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -211,7 +215,7 @@ func (p *Publisher) Take(batch []Outgoing) []Outgoing {
 	return full
 }
 
-// close refuses further pushes; it returns true when nothing is left to send.
+// close makes later calls to Push fail, and reports whether the queue is empty.
 func (p *Publisher) close() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -219,8 +223,7 @@ func (p *Publisher) close() bool {
 	return len(p.queue) == 0
 }
 
-// send hands one message to nats.go, which may block on the socket for
-// writeTimeout.
+// send passes one message to nats.go, which may block on the socket for up to writeTimeout.
 func (p *Publisher) send(o *Outgoing) {
 	err := p.link.Connection.PublishMsg(p.build(o))
 	if err == nil && o.Echo {
@@ -237,7 +240,8 @@ func (p *Publisher) send(o *Outgoing) {
 	}
 }
 
-// build fills the reused message. nats.go copies it before PublishMsg returns.
+// build converts o to a nats.Msg. The result can be reused, because nats.go copies it
+// before PublishMsg returns.
 func (p *Publisher) build(o *Outgoing) *nats.Msg {
 	p.message = nats.Msg{Subject: o.Subject, Reply: o.Reply, Header: o.Header, Data: o.Data}
 	if o.isPlain() {
@@ -262,7 +266,7 @@ func (p *Publisher) setHeader(h header) {
 	p.header[h.name] = []string{h.value}
 }
 
-// Pending returns how many messages wait for PublishLoop.
+// Pending returns the number of queued messages.
 func (p *Publisher) Pending() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// Headers and values of answers. The service headers are those of the NATS
-// micro protocol, ADR-32; the status is the server's own, ADR-4.
+// Response headers and their values. The service headers are defined by the NATS micro
+// protocol (ADR-32). The status header is set by the server (ADR-4).
 const (
 	headerStatus      = "Status"
 	headerServiceText = "Nats-Service-Error"
@@ -22,69 +22,72 @@ const (
 	statusNoResponder = "503"
 )
 
-// Requests is the table of requests in flight. Each ends once: by an answer,
-// by its deadline, or by Close.
+// Requests tracks the requests in flight. Each request completes exactly once, when its
+// response arrives, its deadline passes, or Close is called.
 type Requests struct {
-	// Immutable once the first is asked.
+	// Immutable after the first request.
 	publisher *Publisher
 	max       int
-	full      *status.Error // over max
+	full      *status.Error // returned when max is exceeded
 	timeout   time.Duration
-	Inbox     string                     // subject prefix of answers, ends in a dot
-	Replies   chan *nats.Msg             // never closed; a nil message ends ReplyLoop
-	wake      func()                     // a deadline was added to an empty table
-	Nobody    func(string) *status.Error // the error of a method without a service
+	Inbox     string                     // subject prefix for responses, with a trailing dot
+	Replies   chan *nats.Msg             // never closed; a nil message stops ReplyLoop
+	wake      func()                     // called when the first deadline is added to an empty table
+	Nobody    func(string) *status.Error // builds the error for a method that has no service
 
-	Archives *Archives // nil: an acknowledgement of JetStream is the answer
+	Archives *Archives // if nil, a JetStream acknowledgement counts as the response
 
 	Timeouts, Refused, Late atomic.Uint64
 
 	mu      sync.Mutex
 	next    uint64
-	pending map[uint64]*list.Element // of *call
-	order   list.List                // oldest first; all wait equally long
+	pending map[uint64]*list.Element // the elements hold *call values
+	order   list.List                // oldest first, which is also deadline order
 	closed  bool
-	// deliveries counts the pending calls of Deliver. They have a limit of their own, so that
-	// slow services cannot block publications.
+	// deliveries is the number of pending Deliver calls. They have a separate limit, so
+	// that slow services cannot block publications.
 	deliveries int
 }
 
-// call is one request in flight.
+// A call is a request in flight.
 type call struct {
 	id      uint64
 	method  string
-	subject string // where it was sent; empty: an acknowledgement of JetStream is its answer
+	subject string // if empty, a JetStream acknowledgement counts as the response
 	due     time.Time
 	done    func([]byte, error)
-	held    []byte // the answer, unless a better one comes; guarded by Requests.mu
+	held    []byte // response to use at the deadline; guarded by Requests.mu
 
 	delivery bool // see Deliver
 }
 
-// NewRequests returns a table for most requests at a time, each of which ends after
-// timeout. wake is called when there is a first one to expire; it must not block.
+// NewRequests returns a table that allows up to most concurrent requests, each with the
+// given timeout. wake is called when a request is added to an empty table, and must not
+// block.
 func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Requests {
 	return &Requests{
 		publisher: p,
 		max:       most,
 		full:      status.ErrRequestsFull,
 		timeout:   timeout,
-		Nobody:    func(method string) *status.Error { return status.Unavailable("no service answers " + method) },
-		// Twice the table, which holds most requests and most deliveries: a reply that
-		// comes late, or twice, must not push a valid one out.
+		Nobody:    func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
+		// The table holds up to most requests plus most deliveries. The channel is twice
+		// that size, so that late or duplicate replies do not displace valid ones.
 		Replies: make(chan *nats.Msg, 4*most),
 		wake:    wake,
 		pending: make(map[uint64]*list.Element),
 	}
 }
 
-// Ask publishes o and calls done once, with its answer or an *status.Error. method names
-// it in errors. It returns the number of the request; 0: done was called.
+// Send publishes o as a request and calls done once with the response or a *status.Error.
+// method is the name used in error messages. Send returns the request ID, or 0 if the
+// request failed immediately.
 func (r *Requests) Ask(o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
 	return r.AskAt("", o, method, now, done)
 }
 
-// AskAt is Ask for a request to subject, which a stream may store as well.
+// SendTo is like Send, for a subject that a backend's JetStream stream may also store. That
+// stream's acknowledgement is not mistaken for the response.
 func (r *Requests) AskAt(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
 	id, refused := r.begin(&call{method: method, subject: subject, done: done}, now)
 	if refused != nil {
@@ -99,7 +102,7 @@ func (r *Requests) AskAt(subject string, o Outgoing, method string, now time.Tim
 	return id
 }
 
-// begin registers a call and returns its number, which is never 0.
+// register adds a call to the table and returns its ID, which is never 0.
 func (r *Requests) begin(c *call, now time.Time) (uint64, *status.Error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +125,8 @@ func (r *Requests) begin(c *call, now time.Time) (uint64, *status.Error) {
 	return c.id, nil
 }
 
-// take ends a call; nil means that it ended before.
+// removeByID removes a call from the table and returns it. It returns nil if the call has
+// already completed.
 func (r *Requests) take(id uint64) *call {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,7 +137,7 @@ func (r *Requests) take(id uint64) *call {
 	return r.remove(element)
 }
 
-// remove requires that r.mu is held.
+// remove removes a call from the table and returns it. The caller must hold mu.
 func (r *Requests) remove(element *list.Element) *call {
 	c := r.order.Remove(element).(*call)
 	delete(r.pending, c.id)
@@ -143,14 +147,14 @@ func (r *Requests) remove(element *list.Element) *call {
 	return c
 }
 
-// fail ends a call with an error, if it is still there.
+// fail completes a call with an error, unless it has already completed.
 func (r *Requests) fail(id uint64, why *status.Error) {
 	if c := r.take(id); c != nil {
 		c.done(nil, why)
 	}
 }
 
-// ReplyLoop hands answers to their callers until a nil message comes.
+// ReplyLoop passes responses to their callers. It returns when it receives a nil message.
 func (r *Requests) ReplyLoop() {
 	for m := range r.Replies {
 		if m == nil {
@@ -177,11 +181,11 @@ func (r *Requests) answer(m *nats.Msg) {
 	r.Finish(id, m)
 }
 
-// Finish ends a call with its answer.
+// Finish completes the request with the given ID, using m as its response.
 func (r *Requests) Finish(id uint64, m *nats.Msg) {
 	c := r.take(id)
 	if c == nil {
-		r.Late.Add(1) // after its deadline, or the second answer
+		r.Late.Add(1) // late or duplicate response
 		return
 	}
 	if len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder {
@@ -195,7 +199,8 @@ func (r *Requests) Finish(id uint64, m *nats.Msg) {
 	c.done(m.Data, nil)
 }
 
-// answerError is what the headers of an answer say went wrong, or nil.
+// serviceError returns the error described by the headers of a response, or nil if there is
+// none.
 func answerError(method string, m *nats.Msg) *status.Error {
 	if len(m.Header) == 0 {
 		return nil
@@ -216,8 +221,8 @@ func answerError(method string, m *nats.Msg) *status.Error {
 	return failure
 }
 
-// serviceCode reads a service's own code. Below 400 is no error code of the
-// client protocol.
+// serviceCode parses a service's error code. Invalid codes and codes below 400, which are
+// not errors in the client protocol, map to status.CodeService.
 func serviceCode(s string) uint32 {
 	code, err := strconv.ParseUint(strings.TrimSpace(s), 10, 32)
 	if err != nil || code < 400 {
@@ -226,7 +231,8 @@ func serviceCode(s string) uint32 {
 	return uint32(code)
 }
 
-// Expire ends the calls that are due, and returns when the next one is.
+// Expire completes the requests whose deadline has passed. It returns the next deadline, if
+// there is one.
 func (r *Requests) Expire(now time.Time) (next time.Time, more bool) {
 	for {
 		c, next, more := r.takeDue(now)
@@ -238,12 +244,12 @@ func (r *Requests) Expire(now time.Time) (next time.Time, more bool) {
 			continue
 		}
 		r.Timeouts.Add(1)
-		c.done(nil, status.TimedOut(c.method+" did not answer in time"))
+		c.done(nil, status.TimedOut(c.method+" did not respond in time"))
 	}
 }
 
-// takeDue ends and returns the oldest call when it is due; else it returns
-// when it will be.
+// popExpired removes and returns the oldest call if its deadline has passed. Otherwise it
+// returns that deadline.
 func (r *Requests) takeDue(now time.Time) (due *call, next time.Time, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -258,7 +264,7 @@ func (r *Requests) takeDue(now time.Time) (due *call, next time.Time, more bool)
 	return r.remove(front), time.Time{}, false
 }
 
-// Close ends all calls and refuses further ones.
+// Close fails all pending requests and rejects new ones.
 func (r *Requests) Close() {
 	r.mu.Lock()
 	r.closed = true
@@ -266,7 +272,8 @@ func (r *Requests) Close() {
 	r.FailAll(status.ErrStopping)
 }
 
-// FailAll ends all calls: their answers cannot come any more.
+// FailAll fails all pending requests. It is called when their responses can no longer
+// arrive.
 func (r *Requests) FailAll(why *status.Error) {
 	r.mu.Lock()
 	var calls []*call
@@ -282,7 +289,7 @@ func (r *Requests) FailAll(why *status.Error) {
 	}
 }
 
-// InFlight returns how many requests have no answer yet.
+// InFlight returns the number of requests that are waiting for a response.
 func (r *Requests) InFlight() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

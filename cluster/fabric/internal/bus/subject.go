@@ -10,16 +10,16 @@ import (
 	"hawser/proto/names"
 )
 
-// Subjects makes and reads the subjects of one prefix. It is immutable.
+// Subjects builds and parses the NATS subjects under one prefix. It is immutable.
 type Subjects struct {
-	Fire, In, Rpc, User, Session string // each ends in a dot
-	Pub, Live                    string // into a stream, and out of it; the same
-	Canary                       string // whole subject
-	Stray                        string // ends in a dot; see mapStrays
-	Stream                       string // what the names of hawser's own streams begin with
+	Fire, In, Rpc, User, Session string // prefixes, each with a trailing dot
+	Pub, Live                    string // prefixes for a history stream's input and output
+	Canary                       string // complete subject
+	Stray                        string // prefix with a trailing dot; see Fabric.mapStrays
+	Stream                       string // prefix of the names of hawser's JetStream streams
 }
 
-// NewSubjects returns the subjects of a prefix, and of a node's canary.
+// NewSubjects returns the subjects for the given prefix and node.
 func NewSubjects(prefix, node string) Subjects {
 	return Subjects{
 		Fire:    prefix + ".fire.",
@@ -35,22 +35,22 @@ func NewSubjects(prefix, node string) Subjects {
 	}
 }
 
-// Kind is what a subject that came in is about.
+// Kind classifies the subject of an incoming message.
 type Kind uint8
 
-// The kinds.
+// The kinds of subjects.
 const (
-	KindForeign Kind = iota // none of ours, or malformed
+	KindForeign Kind = iota // malformed, or not a hawser subject
 	KindFire
-	KindPub // only strays
+	KindPub // received only when forwarding misdirected publications
 	KindUser
 	KindSession
 	KindCanary
 )
 
-// Parse splits a subject that came in. Any client of NATS that may publish below
-// our prefix chooses it, so everything is checked; name is the channel, the user id or
-// the session id.
+// Parse splits the subject of an incoming message. name is a channel, a user ID or a
+// session ID. Every part is validated, because any NATS client that may publish under the
+// prefix can choose the subject.
 func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	switch {
 	case strings.HasPrefix(subject, s.Fire):
@@ -77,7 +77,7 @@ func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	case KindSession:
 		err = CheckSession(name)
 	case KindUser:
-		name, err = names.UnescapeUser(name) // dots in it are its own
+		name, err = names.UnescapeUser(name) // a user ID may contain dots
 	}
 	if err != nil {
 		return KindForeign, "", ""
@@ -85,12 +85,13 @@ func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	return k, tenant, name
 }
 
-// FireSubject is the subject of a channel, or why there is none.
+// FireSubject returns the subject of a channel without history, or an error if a name is
+// invalid.
 func (s *Subjects) FireSubject(tenant, channel string) (string, *status.Error) {
 	return JoinSubject(s.Fire, tenant, channel, names.CheckChannel)
 }
 
-// JoinSubject joins prefix, tenant and name when both are good.
+// JoinSubject validates tenant and name, and appends them to prefix.
 func JoinSubject(prefix, tenant, name string, check func(string) error) (string, *status.Error) {
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", status.BadName(err)
@@ -101,16 +102,16 @@ func JoinSubject(prefix, tenant, name string, check func(string) error) (string,
 	return prefix + tenant + "." + name, nil
 }
 
-// CheckSession reports why s cannot be a session id.
+// CheckSession returns an error if s is not a valid session ID.
 func CheckSession(s string) error {
-	const most = 128 // bytes; subjects stay below 256
+	const most = 128 // keeps subjects shorter than 256 bytes
 	if len(s) > most || !names.IsToken(s) {
-		return fmt.Errorf("session %q: want 1 to %d letters, digits, _ and -", names.Clip(s), most)
+		return fmt.Errorf("invalid session ID %q: must be 1 to %d letters, digits, _ or -", names.Clip(s), most)
 	}
 	return nil
 }
 
-// CheckSender reports why a user and a session cannot be headers.
+// CheckSender returns an error if the user ID or session ID cannot be sent as a header.
 func CheckSender(user, session string) *status.Error {
 	if err := CheckSession(session); err != nil {
 		return status.BadName(err)
@@ -118,8 +119,9 @@ func CheckSender(user, session string) *status.Error {
 	return CheckUser(user)
 }
 
-// CheckUser reports why a user cannot be a header; an anonymous one can. NATS
-// trims header values, so " ann" would reach the others as "ann".
+// CheckUser returns an error if the user ID cannot be sent as a header. The empty ID of an
+// anonymous client is valid. Leading and trailing spaces are rejected, because NATS trims
+// header values and " ann" would arrive as "ann".
 func CheckUser(user string) *status.Error {
 	if user == "" {
 		return nil
@@ -128,21 +130,21 @@ func CheckUser(user string) *status.Error {
 		return status.BadName(err)
 	}
 	if strings.TrimSpace(user) != user {
-		return status.BadName(fmt.Errorf("user %q begins or ends with a space", names.Clip(user)))
+		return status.BadName(fmt.Errorf("user ID %q starts or ends with a space", names.Clip(user)))
 	}
 	return nil
 }
 
-// IsInbox reports whether an answer may go to subject. The publisher chooses the
-// reply subject, and this node has more rights: an answer to any subject could reach
-// another tenant's channels, or $JS.API. _R_ is what NATS makes of an inbox across
-// accounts.
+// IsInbox reports whether it is safe to send a response to subject. The publisher chooses
+// the reply subject, and this node has more permissions than the publisher. Replying to an
+// arbitrary subject could therefore reach another tenant's channels or $JS.API. NATS uses
+// the prefix _R_ for inboxes that cross accounts.
 func IsInbox(subject string) bool {
 	return strings.HasPrefix(subject, "_INBOX") || strings.HasPrefix(subject, "_R_.")
 }
 
-// CheckDirect reports why subject leads to no user and no session; nil when it
-// is of another kind.
+// CheckDirect returns an error if subject is a user or session subject that contains an
+// invalid name. It returns nil for all other subjects.
 func (s *Subjects) CheckDirect(subject string) error {
 	check := CheckSession
 	rest, direct := strings.CutPrefix(subject, s.Session)

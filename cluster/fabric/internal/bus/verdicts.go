@@ -6,18 +6,20 @@ import (
 	"time"
 )
 
-// maxVerdicts is how many direct messages may wait for GoneDelay. At the
-// default delay that is 80,000 requests per second.
+// maxPendingDirects is the maximum number of direct messages that can wait for GoneDelay to
+// elapse. With the default delay, this allows 80,000 requests per second.
 const maxVerdicts = 16384
 
-// Verdicts remembers the direct messages that may have to be answered "gone",
-// by their reply subject. A node that holds the target answers at once; the
-// arbiter answers when no node did, as far as it can know: it waits GoneDelay,
-// and the requester takes the first answer.
+// PendingDirects tracks the direct messages that may need a "gone" response, keyed by reply
+// subject.
+//
+// A node that has the target user or session responds immediately. One node, the arbiter,
+// responds "gone" after GoneDelay unless it has already responded itself. The requester
+// uses the first response that it receives.
 type Verdicts struct {
-	// Immutable after NewVerdicts.
+	// Immutable after NewPendingDirects.
 	delay time.Duration
-	wake  func() // a deadline was added to an empty table
+	wake  func() // called when the first deadline is added to an empty table
 
 	Gone, Dropped atomic.Uint64
 
@@ -26,22 +28,22 @@ type Verdicts struct {
 	order []*verdict // oldest first
 }
 
-// verdict is one direct message with a reply subject.
+// A pendingDirect is a direct message that has a reply subject.
 type verdict struct {
 	reply    string
 	due      time.Time
-	arbiter  bool // this node was picked
-	answered bool // this node answered
+	arbiter  bool // this node is the arbiter
+	answered bool // this node has already responded
 }
 
-// NewVerdicts returns an empty table, in which each message waits for delay. wake is
-// called when there is a first one to expire; it must not block.
+// NewPendingDirects returns an empty table whose entries expire after delay. wake is called
+// when an entry is added to an empty table, and must not block.
 func NewVerdicts(delay time.Duration, wake func()) *Verdicts {
 	return &Verdicts{delay: delay, wake: wake, open: make(map[string]*verdict)}
 }
 
-// Note records that this node is the arbiter of reply, or answered it. When
-// the table is full the message gets no "gone": the requester times out.
+// Record records that this node is the arbiter for reply, or that it has responded to it.
+// If the table is full, no "gone" response is sent and the requester times out.
 func (v *Verdicts) Note(reply string, now time.Time, arbiter, answered bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -62,7 +64,8 @@ func (v *Verdicts) Note(reply string, now time.Time, arbiter, answered bool) {
 	d.answered = d.answered || answered
 }
 
-// Expire answers what is due by send, and returns when the next one is.
+// Expire removes the expired entries and calls send for each one that needs a "gone"
+// response. It returns the next deadline, if there is one.
 func (v *Verdicts) Expire(now time.Time, send func(reply string)) (next time.Time, more bool) {
 	for {
 		d, next, more := v.takeDue(now)
@@ -80,7 +83,7 @@ func (v *Verdicts) takeDue(now time.Time) (due *verdict, next time.Time, more bo
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.order) == 0 {
-		v.order = nil // lets a large array go
+		v.order = nil // release the backing array
 		return nil, time.Time{}, false
 	}
 	d := v.order[0]
@@ -93,7 +96,7 @@ func (v *Verdicts) takeDue(now time.Time) (due *verdict, next time.Time, more bo
 	return d, time.Time{}, false
 }
 
-// Size returns how many direct messages wait for their verdict.
+// Size returns the number of entries in the table.
 func (v *Verdicts) Size() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()

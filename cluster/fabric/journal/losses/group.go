@@ -14,59 +14,63 @@ import (
 )
 
 const (
-	// MaxLosses is how many Groups looks at: of more, the newest.
+	// MaxLosses is the maximum number of losses that Groups analyzes. It uses the newest
+	// ones.
 	MaxLosses = 20_000
-	// leastLosses make a group, and also a hundredth of all: less is coincidence.
+	// A group needs at least leastLosses losses and at least 1/leastShare of all losses.
+	// Smaller groups are treated as coincidence.
 	leastLosses, leastShare = 10, 100
-	// networkShare is which part of the losses of one kind a network must have to be
-	// their reason. When a node dies, each large network has some of its clients.
+	// A network must account for at least 1/networkShare of the losses of one kind to be
+	// considered their cause. A threshold is needed because a failed node loses some
+	// clients from every large network.
 	networkShare = 20
-	// maxPoints bounds the comparisons: each point is compared with all others of its
-	// kind and provider. Where there are more, first durations are told apart less
-	// finely, then nodes not at all, and then networks less finely.
+	// maxPoints limits the cost of clustering, which compares every pair of points of the
+	// same kind and provider. Above the limit, points are merged by coarsening durations
+	// first, then ignoring nodes, and finally coarsening networks.
 	maxPoints = 2000
-	// finest is how many steps of duration a factor of two has at first. After coarsest
-	// rounds one point is a whole provider.
+	// finest is the initial number of duration buckets per doubling. After coarsest rounds
+	// of merging, each point covers a whole provider.
 	finest, coarsest = 8, 7
-	// reach is the distance at which two losses are neighbours.
+	// maxDistance is the greatest distance at which two losses are neighbours.
 	reach = 0.3
 )
 
-// Group is what some losses have in common.
+// Group describes a set of similar losses.
 type Group struct {
 	Count    int
 	Code     cause.Code
 	End      cause.End
-	Network  netip.Prefix   // of all clients; invalid: of many networks
-	Nodes    map[string]int // how many each node lost
-	From, To time.Time      // of the first and the last loss
-	Shortest time.Duration  // that a connection lasted: of all but a twentieth
-	Longest  time.Duration  // the same; below 0: unknown
+	Network  netip.Prefix   // common network of the clients; invalid if there is none
+	Nodes    map[string]int // number of losses per node
+	From, To time.Time      // times of the first and last loss
+	Shortest time.Duration  // 5th percentile of the connection lifetimes
+	Longest  time.Duration  // 95th percentile; negative if unknown
 
-	// Spread is the time over which the connections ended, without the first and last twentieth.
+	// Spread is the time span in which the connections ended, excluding the first and last
+	// 5%.
 	Spread time.Duration
-	// Successive is true if many connections began after many others had ended, so that no single
-	// event can have broken all of them.
+	// Successive is true if many connections started after many others had ended, so that a
+	// single event cannot explain all of them.
 	Successive bool
 }
 
-// kind is how a connection ended: losses of two kinds are never in one group.
+// kind describes how a connection ended. A group contains losses of only one kind.
 type kind struct {
 	code cause.Code
 	end  cause.End
 }
 
-// point is all losses that are the same but for their time.
+// A point represents all losses that differ only in when they happened.
 type point struct {
 	kind
 	network  Network
 	node     string
-	duration int // 2^(duration/steps) seconds
+	duration int // logarithmic bucket for about 2^(duration/steps) seconds
 }
 
-// Groups finds the losses that are alike, the most numerous ones first. It first looks
-// for networks that stand out, and then for what the rest has in common whatever its
-// networks: else a dead node would be as many groups as there are networks.
+// Groups clusters similar losses and returns the groups, largest first. It first looks for
+// networks with unusually many losses, and then clusters the remaining losses without
+// regard to network. Otherwise a failed node would produce one group per network.
 func Groups(all []Loss) []Group {
 	if len(all) > MaxLosses {
 		all = slices.Clone(all)
@@ -104,8 +108,9 @@ func Groups(all []Loss) []Group {
 	return groups
 }
 
-// cluster is DBSCAN of losses of one kind. byNetwork: of one provider, and its networks
-// count. left are the losses in no group.
+// cluster runs DBSCAN on losses of one kind, and returns the groups and the ungrouped
+// losses. If byNetwork is true, all losses must belong to one provider, and their networks
+// affect the distance.
 func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, left []Loss) {
 	if len(all) < least {
 		return nil, all
@@ -133,8 +138,8 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 	return groups, left
 }
 
-// fold puts the losses together that are the same. steps is how many steps of duration a
-// factor of two has.
+// mergePoints merges equivalent losses into points. steps is the resulting number of
+// duration buckets per doubling.
 func fold(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps float64) {
 	for coarse := 0; ; coarse++ {
 		points, steps = make(map[point][]Loss), float64(max(1, finest>>coarse))
@@ -156,9 +161,10 @@ func fold(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps fl
 	}
 }
 
-// distance is between two losses of one kind and provider, as Gower has it: each
-// property adds its weight times how far apart they are. By itself, a factor of two in
-// duration is just near enough, and so are the first and last network of a provider.
+// distance returns the Gower distance between two points of the same kind and provider,
+// which is a weighted sum of their differences. Two points are just within maxDistance if
+// they differ only by a factor of two in duration, or only by being at opposite ends of a
+// provider's address range.
 func distance(a, b *point, steps float64) float64 {
 	d := 0.3 * math.Abs(float64(a.duration-b.duration)) / steps
 	if a.node != b.node {
@@ -172,8 +178,9 @@ func distance(a, b *point, steps float64) float64 {
 	return d
 }
 
-// dbscan returns the groups of n points. weight is how many losses one is. A point with
-// least of them around it belongs to a group, with all of those.
+// dbscan clusters n points and returns the indexes in each cluster. weight returns the
+// number of losses in a point. A point whose neighbours have a total weight of least or
+// more forms a cluster with them.
 func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (groups [][]int) {
 	around := func(i int) (list []int, total int) {
 		for j := range n {
@@ -202,7 +209,7 @@ func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (group
 			}
 			taken[j] = true
 			group = append(group, j)
-			if looked[j] && j != i { // it has too few around it
+			if looked[j] && j != i { // border point with too few neighbours
 				continue
 			}
 			looked[j] = true
@@ -215,7 +222,7 @@ func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (group
 	return groups
 }
 
-// describe sums up the losses of a group, of which there is one at least.
+// describe summarizes the losses in a group, which must not be empty.
 func describe(k kind, of []Loss, byNetwork bool) Group {
 	g := Group{Count: len(of), Code: k.code, End: k.end, Nodes: map[string]int{}, From: of[0].Time, To: of[0].Time}
 	lived := make([]time.Duration, len(of))
@@ -244,17 +251,19 @@ func describe(k kind, of []Loss, byNetwork bool) Group {
 	return g
 }
 
-// trimmedRange sorts all, and returns its range without the lowest and the highest 1/part.
+// trimmedRange sorts all and returns its range, excluding the lowest and highest 1/part of
+// the values.
 func trimmedRange(all []time.Duration, part int) (low, high time.Duration) {
 	slices.Sort(all)
 	return all[len(all)/part], all[len(all)-1-len(all)/part]
 }
 
-// mostly is how many tenths of a group have to be alike to name the group after
-// them.
+// dominantTenths is the share of a group, in tenths, that must be on one node for the group
+// to be attributed to that node.
 const mostly = 9
 
-// Node is the one that had nearly all of them, or "".
+// Node returns the node that had at least 90% of the group's connections, or "" if there is
+// none.
 func (g Group) Node() string {
 	for node, n := range g.Nodes {
 		if n*10 >= g.Count*mostly {
@@ -264,32 +273,36 @@ func (g Group) Node() string {
 	return ""
 }
 
-// instant is the Spread up to which connections count as lost at the same time.
+// instant is the greatest Spread at which connections count as lost simultaneously.
 const instant = 5 * time.Second
 
 // isSimultaneous reports whether the connections ended at the same time.
 func (g Group) isSimultaneous() bool { return g.Spread <= instant && !g.Successive }
 
-// steady reports whether the connections had lasted equally long, as they do with a timeout. That is
-// no evidence if they ended at the same time, or if the time is only when the loss of a node was noticed.
+// hasUniformLifetime reports whether the connections all lasted about equally long, which
+// suggests a timeout. It returns false if they ended simultaneously, or if their end time
+// is merely when a node failure was detected.
 func (g Group) steady() bool {
 	return g.Shortest >= time.Second && g.Longest < g.Shortest*3/2 && !g.isSimultaneous() && g.End != cause.EndNodeLost
 }
 
-// suggestsTimeout reports whether a timeout explains a steady group as well as a single event does.
-// The node detects a dead path by its own timers, which run from the start of each connection, so
-// only an end that came from the client's side counts.
+// suggestsTimeout reports whether a timeout explains a uniform lifetime at least as well as
+// a single event does. Only closes from the client's side count. The node detects a dead
+// path with its own timers, which run from the start of each connection and would produce
+// the same pattern.
 func (g Group) suggestsTimeout() bool {
 	return (g.End == cause.EndFIN || g.End == cause.EndReset) && g.Spread >= g.Longest-g.Shortest
 }
 
-// Telling reports whether the group says more than that connections end: its clients
-// have a network in common, a duration, the time of their end, or a reason that is not their own.
+// Telling reports whether the group is worth reporting. That is the case if its connections
+// share a network, a lifetime or an end time, or if they were on one node and were not
+// closed from the client's side.
 func (g Group) Telling() bool {
 	return g.Network.IsValid() || g.steady() || g.isSimultaneous() || g.End != cause.EndFIN && g.End != cause.EndReset && g.Node() != ""
 }
 
-// Key names the group as long as more of its kind are lost.
+// Key returns an identifier for the group that stays the same while similar losses
+// continue.
 func (g Group) Key() string {
 	key := g.Code.String() + " " + g.End.String()
 	if g.Network.IsValid() {
@@ -301,25 +314,25 @@ func (g Group) Key() string {
 	return key
 }
 
-// phrases say how a client was lost.
+// phrases describes each way in which a connection can be lost.
 var phrases = map[cause.End]string{
-	cause.EndFIN:         "by FIN without a close frame",
-	cause.EndReset:       "by reset",
-	cause.EndUnacked:     "by unacknowledged data",
-	cause.EndKeepalive:   "by unanswered keepalive probes",
-	cause.EndSilence:     "by silence of their programs",
-	cause.EndUnreachable: "as they were unreachable",
-	cause.EndDestroyed:   "by destroyed sockets",
-	cause.EndRelay:       "by a broken connection between nodes",
+	cause.EndFIN:         "after a FIN without a close frame",
+	cause.EndReset:       "after a TCP reset",
+	cause.EndUnacked:     "after data went unacknowledged",
+	cause.EndKeepalive:   "after unanswered keepalive probes",
+	cause.EndSilence:     "after they stopped responding",
+	cause.EndUnreachable: "after they became unreachable",
+	cause.EndDestroyed:   "after their sockets were destroyed",
+	cause.EndRelay:       "after a connection between nodes failed",
 }
 
-// String is the group in a sentence without its end: "412 clients of 203.0.113.0/24
-// lost by unacknowledged data since 2026-12-20 14:02:07 UTC, all through node-2".
+// String describes the group in a phrase, such as "412 clients in 203.0.113.0/24 lost after
+// a TCP reset since 2026-12-20 14:02:07 UTC, all on node-2".
 func (g Group) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d clients", g.Count)
 	if g.Network.IsValid() {
-		fmt.Fprintf(&b, " of %s", g.Network)
+		fmt.Fprintf(&b, " in %s", g.Network)
 	}
 	if how := phrases[g.End]; how != "" {
 		fmt.Fprintf(&b, " lost %s", how)
@@ -332,9 +345,9 @@ func (g Group) String() string {
 	switch node := g.Node(); {
 	case node == "":
 	case g.Nodes[node] == g.Count:
-		fmt.Fprintf(&b, ", all through %s", node)
+		fmt.Fprintf(&b, ", all on %s", node)
 	default:
-		fmt.Fprintf(&b, ", nearly all through %s", node)
+		fmt.Fprintf(&b, ", nearly all on %s", node)
 	}
 	switch typical := ((g.Shortest + g.Longest) / 2).Round(time.Second); {
 	case g.End == cause.EndNodeLost:
@@ -343,7 +356,7 @@ func (g Group) String() string {
 	case g.steady() && g.Successive:
 		fmt.Fprintf(&b, ", each after about %s", typical)
 	case g.steady() && g.suggestsTimeout():
-		fmt.Fprintf(&b, ", each after about %s (unsure whether a timeout or one event, because all were open at the same time)", typical)
+		fmt.Fprintf(&b, ", each after about %s (either a timeout or a single event, because all were open at the same time)", typical)
 	}
 	return b.String()
 }

@@ -1,15 +1,13 @@
-// Package losses finds what many lost connections have in common: a network, a node,
-// the time after which they broke.
+// Package losses finds what lost connections have in common, such as a network, a node or a
+// lifetime.
 //
-// # Vocabulary
+// A loss is a connection that ended unexpectedly, and not because of its client, an
+// operator or routine cluster activity. A group is a set of similar losses. Each loss
+// belongs to at most one group.
 //
-//   - Loss: a connection that ended though neither its client, an operator nor the
-//     cluster's own work wanted it.
-//   - Group: losses that are alike. A loss is in one group at most.
-//
-// Groups is DBSCAN over how a connection ended, the client's network, the node and how
-// long it had lasted, in bounded time: DESIGN.md of package fabric has the journal that
-// losses come from.
+// [Groups] clusters losses with DBSCAN in bounded time. It compares how each connection
+// ended, the client's network, the node and the connection's lifetime. The losses come from
+// the journal, which is described in cluster/fabric/DESIGN.md.
 package losses
 
 import (
@@ -19,17 +17,17 @@ import (
 	"hawser/proto/cause"
 )
 
-// Loss is the end of one connection.
+// Loss describes one connection that ended unexpectedly.
 type Loss struct {
 	Node    string
 	Network Network
 	Code    cause.Code
 	End     cause.End
-	Time    time.Time     // of the end
-	Lived   time.Duration // of the connection; below 0: unknown
+	Time    time.Time     // when the connection ended
+	Lived   time.Duration // lifetime of the connection; negative if unknown
 }
 
-// Counts reports whether a connection that ended so is a loss.
+// Counts reports whether a connection that ended with the given cause is a loss.
 func Counts(code cause.Code) bool {
 	row := cause.Of(code)
 	switch row.Code {
@@ -39,12 +37,13 @@ func Counts(code cause.Code) bool {
 	return row.Who != cause.Client
 }
 
-// Network is that of a client: its /24, or /48 for IPv6. 0: unknown. The journal stores
-// it.
+// Network is a client's /24 IPv4 or /48 IPv6 network, or 0 if it is unknown. Its values are
+// stored in the journal.
 type Network uint64
 
-// The lengths of networks, and of what is held for one provider's. Behind the mark, a
-// Network has the first 48 bits of the address.
+// Prefix lengths of a network (bits) and of the address range attributed to one provider
+// (near). A Network holds the first 48 bits of the address, and a mark for the address
+// family above them.
 const (
 	bits4, near4 = 24, 16
 	bits6, near6 = 48, 32
@@ -66,22 +65,22 @@ func NetworkOf(a netip.Addr) Network {
 	return 0
 }
 
-// NetworkOfText is NetworkOf for an address in text, with or without a port.
+// NetworkOfText is like NetworkOf, but parses an address with or without a port.
 func NetworkOfText(text string) Network {
 	if a, err := netip.ParseAddr(text); err == nil {
 		return NetworkOf(a)
 	}
-	a, _ := netip.ParseAddrPort(text) // else the zero address, which has no network
+	a, _ := netip.ParseAddrPort(text) // an error yields the zero address, whose network is 0
 	return NetworkOf(a.Addr())
 }
 
-// prefix is the network, cut to its first bits.
+// prefix returns the network truncated to the given number of bits.
 func (n Network) prefix(bits int) netip.Prefix {
 	b := [6]byte{byte(n >> 40), byte(n >> 32), byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}
 	var p netip.Prefix
 	switch n >> 48 << 48 {
 	case mark4:
-		p, _ = netip.AddrFrom4([4]byte(b[:4])).Prefix(min(bits, bits4)) // the length is one that it can have
+		p, _ = netip.AddrFrom4([4]byte(b[:4])).Prefix(min(bits, bits4)) // the length is always valid
 	case mark6:
 		var all [16]byte
 		copy(all[:], b[:])
@@ -90,8 +89,8 @@ func (n Network) prefix(bits int) netip.Prefix {
 	return p
 }
 
-// near is how many first bits two networks of one provider share, and whole the length
-// of a network.
+// prefixLengths returns the prefix length of a provider and of a single network in n's
+// address family.
 func (n Network) near() (near, whole int) {
 	if n>>48<<48 == mark6 {
 		return near6, bits6
