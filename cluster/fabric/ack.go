@@ -20,8 +20,8 @@ import (
 const ackTimeout = 5 * time.Second
 
 // publish stores a client's publication in s, enforcing the stream's channel limit.
-func (h *following) publish(s *history.Stream, o bus.Outgoing, done func(error)) {
-	if s.Knock() {
+func (h *historyClient) publish(s *history.Stream, o bus.Outgoing, done func(error)) {
+	if s.BeginChannelLookup() {
 		h.storeIfKnown(s, o, done)
 		return
 	}
@@ -30,24 +30,24 @@ func (h *following) publish(s *history.Stream, o bus.Outgoing, done func(error))
 
 // store publishes o to the stream s. done is called once, on any goroutine, with nil if the
 // stream has stored the publication.
-func (h *following) store(s *history.Stream, o bus.Outgoing, done func(error)) {
+func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error)) {
 	h.storeAfter(0, s, o, done)
 }
 
 // storeAfter implements store. waited is the time already spent waiting for an in-flight
 // publication with the same message ID. That publication may still be lost, so o is resent
 // until the stream stores it or reports a duplicate.
-func (h *following) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
-	h.acks.Ask(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
+func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
+	h.acks.Send(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
 		err = ackError(&h.fabric.subjects, answer, err)
 		if pause := min(max(waited, minDuplicatePause), maxDuplicatePause); err == errDuplicatePending && waited+pause <= maxDuplicateWait {
 			time.AfterFunc(pause, func() { h.storeAfter(waited+pause, s, o, done) }) // fails immediately if the fabric has closed
 			return
 		}
 		if err == status.ErrNoStream || err == status.ErrAckUnknown {
-			s.Suspect()
+			s.ScheduleCheck()
 		}
-		done(h.fabric.explain(err))
+		done(h.fabric.explainPublishError(err))
 	})
 }
 
@@ -85,7 +85,7 @@ func ackError(s *bus.Subjects, answer []byte, err error) error {
 	switch err := json.Unmarshal(answer, &ack); {
 	case err != nil || ack.Error == nil && ack.Stream == "":
 		return status.ErrAckUnknown
-	case ack.Error == nil && string(answer) != notKept && !strings.HasPrefix(ack.Stream, s.Stream):
+	case ack.Error == nil && string(answer) != ackNotStored && !strings.HasPrefix(ack.Stream, s.Stream):
 		return status.Unavailable(fmt.Sprintf("the channel's publications are captured by stream %s, which does not belong to hawser; remove %s from that stream's subjects", names.Clip(ack.Stream), s.Pub+">"))
 	case ack.Error == nil:
 		return nil
@@ -99,4 +99,4 @@ func ackError(s *bus.Subjects, answer []byte, err error) error {
 
 // ackNotStored is the response to a JetStream publish on a channel without history. The
 // subscribers receive the publication, but no stream stores it.
-const notKept = `{"stream":"none","seq":0}`
+const ackNotStored = `{"stream":"none","seq":0}`

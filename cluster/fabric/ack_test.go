@@ -30,9 +30,9 @@ func TestPendingDuplicateIsSentAgain(t *testing.T) {
 		done := make(chan error, 1)
 		stream, o, report := f.history.Find("h.news"), bus.Outgoing{Subject: "replicated", Data: []byte("a")}, func(err error) { done <- err }
 		if test.waited {
-			f.following.storeAfter(maxDuplicateWait-maxDuplicatePause, stream, o, report)
+			f.historyClient.storeAfter(maxDuplicateWait-maxDuplicatePause, stream, o, report)
 		} else {
-			f.following.store(stream, o, report)
+			f.historyClient.store(stream, o, report)
 		}
 		if err := natstest.Take(t, "the result", done); err != test.want {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)

@@ -28,7 +28,7 @@ import (
 // control link, which gives the caller backpressure.
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(error)) {
 	channel := p.Channel
-	o, bad := f.publication(tenant, p)
+	o, bad := f.buildPublication(tenant, p)
 	if bad != nil {
 		done(bad)
 		return
@@ -46,7 +46,7 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
 		o.Data = bytes.Clone(o.Data) // it may be resent later
 	}
-	f.following.store(stream, o, done)
+	f.historyClient.store(stream, o, done)
 }
 
 // keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS
@@ -93,7 +93,7 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 		return
 	}
 	subject := prefix + tenant + "." + name
-	f.requests.AskAt(subject, bus.Outgoing{Subject: subject, Data: data}, "the cluster", time.Now(), func(answer []byte, err error) {
+	f.requests.SendTo(subject, bus.Outgoing{Subject: subject, Data: data}, "the cluster", time.Now(), func(answer []byte, err error) {
 		if err != nil {
 			done(false, err)
 			return
@@ -111,5 +111,5 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 // the trace carrier, or "" if there is none. Data is copied, and done is called as
 // described for Request.
 func (f *Fabric) Question(subject, trace string, data []byte, done func([]byte, error)) {
-	f.requests.AskAt(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)
+	f.requests.SendTo(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)
 }

@@ -233,10 +233,10 @@ func benchHistory(b *testing.B, change func(*Config)) (f *Fabric, at *clientv1.P
 func BenchmarkDispatchHistory(b *testing.B) {
 	f, at := benchHistory(b, nil)
 	n := f.lanes.Of("hw.live.acme.room.0")
-	c := &channel{tenant: "acme", name: "room.1", stream: f.history.All()[0], state: stateLive, proven: time.Now()}
+	c := &channel{tenant: "acme", name: "room.1", stream: f.history.All()[0], state: stateLive, verifiedAt: time.Now()}
 	c.chain.through = at.Seq
-	l := newLive(n, f.history.Reader, f.receiver, &f.following.live)
-	n.Follower, l.channels["hw.live.acme.room.1"] = l, c
+	l := newTracker(n, f.history.Reader, f.receiver, &f.historyClient.counters)
+	n.History, l.channels["hw.live.acme.room.1"] = l, c
 	const stored = "2026-11-22T17:00:00.123456789Z"
 	m := &nats.Msg{Subject: "hw.live.acme.room.1", Data: make([]byte, 128), Header: nats.Header{
 		streams.HeaderStream: {"HW_hw_room_all"}, streams.HeaderSequence: {""}, streams.HeaderLast: {""}, streams.HeaderTime: {stored}}}

@@ -24,7 +24,7 @@ func (f *Fabric) canaryLoop(ctx context.Context) {
 	defer ticker.Stop()
 	for number := uint64(1); ; number++ {
 		f.sendCanary(number)
-		f.tellServers()
+		f.announceServer()
 		select {
 		case <-ctx.Done():
 			return
@@ -45,7 +45,7 @@ func (f *Fabric) sendCanary(number uint64) {
 }
 
 // receiveCanary records the arrival of a canary on lane n.
-func (f *Fabric) takeCanary(n *bus.Lane, m *nats.Msg) {
+func (f *Fabric) receiveCanary(n *bus.Lane, m *nats.Msg) {
 	fields := bytes.Fields(m.Data)
 	if len(fields) != 3 {
 		f.foreign.Add(1)
@@ -53,7 +53,7 @@ func (f *Fabric) takeCanary(n *bus.Lane, m *nats.Msg) {
 	}
 	if string(fields[0]) != f.nonce {
 		f.foreign.Add(1)
-		f.limit.Error("another process is using this node ID; give each node a unique ID, or wait for the old process to stop",
+		f.limitedLog.Error("another process is using this node ID; give each node a unique ID, or wait for the old process to stop",
 			"node", f.cfg.NodeID)
 		return
 	}
@@ -134,7 +134,7 @@ func (f *Fabric) Halted() error {
 }
 
 // explainPublishError replaces err with embedded.ErrDiskFull if a full disk is the cause.
-func (f *Fabric) explain(err error) error {
+func (f *Fabric) explainPublishError(err error) error {
 	if errors.Is(err, status.ErrNoStream) && f.Halted() != nil {
 		return embedded.ErrDiskFull
 	}

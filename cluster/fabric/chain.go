@@ -18,37 +18,37 @@ type chain struct {
 	through uint64
 	// start is the position at which the node began to track the channel. The node has no
 	// information about messages that were removed before then.
-	begun uint64
+	start uint64
 }
 
 // An action says how to handle a live message.
-type judgement uint8
+type action uint8
 
 // The actions.
 const (
-	judgeDeliver judgement = iota // the message is the next in sequence
-	judgeDrop                     // the message is a duplicate
-	judgeHeal                     // earlier messages may be missing
-	judgeDoubt                    // the stream may have been replaced or rewound
+	actionDeliver action = iota // the message is the next in sequence
+	actionDrop                  // the message is a duplicate
+	actionRepair                // earlier messages may be missing
+	actionVerify                // the stream may have been replaced or rewound
 )
 
 // classify returns the action to take for a live message. fresh is true if the chain was
 // verified so recently that no later message can have expired from the stream.
-func (c *chain) judge(p *streams.Message, fresh bool) judgement {
+func (c *chain) classify(p *streams.Message, fresh bool) action {
 	switch {
 	case p.Seq <= c.last:
 		if isLater(p.Time, c.lastTime) {
-			return judgeDoubt // the sequence number was reused
+			return actionVerify // the sequence number was reused
 		}
-		return judgeDrop
+		return actionDrop
 	case p.Seq <= c.through:
-		return judgeDoubt // the stream had no such message for this channel
+		return actionVerify // the stream had no such message for this channel
 	case p.Prev == c.last && (p.Prev != 0 || fresh):
-		return judgeDeliver
+		return actionDeliver
 	}
 	// Prev is 0 if all earlier messages of the channel have been removed, usually because
 	// they expired. They may include a message that this node never saw.
-	return judgeHeal
+	return actionRepair
 }
 
 // advance records the delivery of a message.
@@ -69,7 +69,7 @@ func (c *chain) anchor() (seq uint64, time string) {
 // isEnd reports whether the chain has no messages after position seq. As long as last is in
 // the stream, so is everything after it. An empty channel, however, may have lost messages
 // from before the chain started.
-func (c *chain) isEnd(seq uint64) bool { return seq >= max(c.last, c.begun) && seq <= c.through }
+func (c *chain) isEnd(seq uint64) bool { return seq >= max(c.last, c.start) && seq <= c.through }
 
 // isAhead reports whether the chain is ahead of the replica that returned a. A response
 // that does not include the replica's position counts as being behind.
@@ -112,7 +112,7 @@ func (q *heldQueue) push(p streams.Message) bool {
 }
 
 // takeAll removes and returns all messages.
-func (q *heldQueue) take() []streams.Message {
+func (q *heldQueue) takeAll() []streams.Message {
 	list := q.list
 	*q = heldQueue{}
 	return list

@@ -12,37 +12,37 @@ import (
 
 // tick runs the channel checks that are due. It skips channels that have received a message
 // recently, because their sequence numbers would have revealed a gap.
-func (l *live) tick(now time.Time) {
+func (l *tracker) tick(now time.Time) {
 	l.now = now
-	if !l.second.IsZero() && !l.second.After(now) {
-		l.second = time.Time{}
-		l.checkByLook()
+	if !l.recheckAt.IsZero() && !l.recheckAt.After(now) {
+		l.recheckAt = time.Time{}
+		l.checkAgainstLeaders()
 	}
-	for len(l.young) > 0 && !l.young[0].due.After(now) {
-		c := l.young[0].channel
-		l.young = l.young[1:]
-		l.check(c)
-		l.quiet = append(l.quiet, dueCheck{c, now.Add(checkQuiet)})
+	for len(l.firstChecks) > 0 && !l.firstChecks[0].due.After(now) {
+		c := l.firstChecks[0].channel
+		l.firstChecks = l.firstChecks[1:]
+		l.checkChannel(c)
+		l.idleChecks = append(l.idleChecks, dueCheck{c, now.Add(idleCheckInterval)})
 	}
-	for len(l.quiet) > 0 && !l.quiet[0].due.After(now) {
-		c := l.quiet[0].channel
-		l.quiet[0] = dueCheck{}
-		l.quiet = l.quiet[1:]
+	for len(l.idleChecks) > 0 && !l.idleChecks[0].due.After(now) {
+		c := l.idleChecks[0].channel
+		l.idleChecks[0] = dueCheck{}
+		l.idleChecks = l.idleChecks[1:]
 		if l.channels[c.subject] != c {
 			continue
 		}
-		if now.Sub(c.proven) >= checkQuiet/2 {
-			l.check(c)
+		if now.Sub(c.verifiedAt) >= idleCheckInterval/2 {
+			l.checkChannel(c)
 		}
-		l.quiet = append(l.quiet, dueCheck{c, now.Add(checkQuiet)})
+		l.idleChecks = append(l.idleChecks, dueCheck{c, now.Add(idleCheckInterval)})
 	}
 }
 
 // checkChannels compares every channel with history against its stream.
 func (f *Fabric) checkChannels() {
 	for _, n := range f.lanes {
-		if n.Follower != nil {
-			n.Post(n.Follower.CheckAll)
+		if n.History != nil {
+			n.Post(n.History.CheckAll)
 		}
 	}
 }
@@ -51,33 +51,33 @@ func (f *Fabric) checkChannels() {
 // missing messages have reached every replica by now. It repeats the check shortly
 // afterwards, because the subscriptions may not have reached all servers yet and the
 // responding replica may lag.
-func (l *live) CheckAll() {
-	for _, c := range l.inOrder() {
-		l.check(c)
+func (l *tracker) CheckAll() {
+	for _, c := range l.sortedChannels() {
+		l.checkChannel(c)
 	}
-	l.second = l.now.Add(checkYoung)
+	l.recheckAt = l.now.Add(firstCheckDelay)
 }
 
 // checkAgainstLeaders fetches the state of each stream from its leader and then checks the
 // stream's channels. The leader's last sequence number is used to recognize responses from
 // lagging replicas.
-func (l *live) checkByLook() {
+func (l *tracker) checkAgainstLeaders() {
 	var asked []*history.Stream
-	for _, c := range l.inOrder() {
+	for _, c := range l.sortedChannels() {
 		s := c.stream
 		if slices.Contains(asked, s) {
 			continue
 		}
 		asked = append(asked, s)
-		s.Ask(func(_ history.View, err *status.Error) {
+		s.AfterCheck(func(_ history.CheckResult, err *status.Error) {
 			l.lane.Post(func() {
 				if err != nil && err != status.ErrStopping {
-					l.second = l.now.Add(checkYoung)
+					l.recheckAt = l.now.Add(firstCheckDelay)
 					return
 				}
-				for _, c := range l.inOrder() {
+				for _, c := range l.sortedChannels() {
 					if c.stream == s {
-						l.check(c)
+						l.checkChannel(c)
 					}
 				}
 			})
@@ -87,7 +87,7 @@ func (l *live) checkByLook() {
 
 // sortedChannels returns the channels sorted by subject, so that requests are sent in a
 // deterministic order.
-func (l *live) inOrder() []*channel {
+func (l *tracker) sortedChannels() []*channel {
 	all := slices.Collect(maps.Values(l.channels))
 	slices.SortFunc(all, func(a, b *channel) int { return strings.Compare(a.subject, b.subject) })
 	return all
@@ -96,7 +96,7 @@ func (l *live) inOrder() []*channel {
 // checkChannel compares a live channel with its stream. If a check is already running or
 // the channel is not live, the check is postponed. It cannot be skipped, because the read
 // in progress may predate the missing messages or cover only one message.
-func (l *live) check(c *channel) {
+func (l *tracker) checkChannel(c *channel) {
 	if c.state == stateIdle || l.channels[c.subject] != c {
 		return
 	}
@@ -108,8 +108,8 @@ func (l *live) check(c *channel) {
 	l.count.checks.Add(1)
 	known, breaks := c.chain.last, l.lane.Link.Breaks.Load()
 	asked := l.reader.Do(func() {
-		l.reader.Last(c.stream, c.stored, func(a history.End, err *status.Error) {
-			l.lane.Post(func() { l.checked(c, known, breaks, a, err) })
+		l.reader.Last(c.stream, c.storedSubject, func(a history.End, err *status.Error) {
+			l.lane.Post(func() { l.handleCheck(c, known, breaks, a, err) })
 		})
 	})
 	if !asked {
@@ -123,17 +123,17 @@ func (l *live) check(c *channel) {
 //
 // A failed check is retried soon, so that a missing message does not have to wait for the
 // next periodic check.
-func (l *live) checked(c *channel, asked, breaks uint64, a history.End, err *status.Error) {
+func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, err *status.Error) {
 	c.checking = false
 	switch {
 	case c.state != stateLive || l.channels[c.subject] != c:
-		l.check(c) // postponed until the channel is live
+		l.checkChannel(c) // postponed until the channel is live
 		return
 	case err != nil:
 		l.checkLater(c)
 		return
 	case c.recheck:
-		defer l.check(c)
+		defer l.checkChannel(c)
 	}
 	if a.Epoch != c.epoch {
 		return
@@ -141,56 +141,56 @@ func (l *live) checked(c *channel, asked, breaks uint64, a history.End, err *sta
 	known := c.chain.last
 	switch {
 	case a.Seq > known:
-		c.wanted = max(c.wanted, a.Seq)
-		l.await(c)
+		c.target = max(c.target, a.Seq)
+		l.awaitTarget(c)
 	case a.UpTo > 0 && a.UpTo < asked:
-		l.doubt(c) // the stream was rewound or the replica lags
+		l.verifyStream(c) // the stream was rewound or the replica lags
 	case a.Seq == known && a.Time != c.chain.lastTime, a.Seq > 0 && a.Seq < known && a.UpTo >= known:
-		l.rewound(c) // the oldest are removed first, so known was never in this stream
+		l.handleRewind(c) // the oldest are removed first, so known was never in this stream
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
 		l.checkLater(c) // the replica lags and may lack the missing messages
 	case a.Seq == known || a.Seq == 0 && a.UpTo >= known:
 		c.chain.through = max(c.chain.through, a.UpTo)
-		c.proven, c.provenIn = l.now, max(c.provenIn, breaks)
+		c.verifiedAt, c.breaksAtVerify = l.now, max(c.breaksAtVerify, breaks)
 	}
 }
 
 // checkLater schedules another check of the channel after repairRetry.
-func (l *live) checkLater(c *channel) {
+func (l *tracker) checkLater(c *channel) {
 	l.reader.Do(func() {
-		l.reader.After(healRetry, func() { l.lane.Post(func() { l.check(c) }) })
+		l.reader.After(repairRetry, func() { l.lane.Post(func() { l.checkChannel(c) }) })
 	})
 }
 
 // awaitTarget allows a short time for a message that a check found in the stream to arrive
 // live.
-func (l *live) await(c *channel) {
+func (l *tracker) awaitTarget(c *channel) {
 	if c.awaiting {
 		return
 	}
 	c.awaiting = true
 	last := c.chain.last
 	l.reader.Do(func() {
-		l.reader.After(checkGrace, func() { l.lane.Post(func() { l.overdue(c, last) }) })
+		l.reader.After(checkGrace, func() { l.lane.Post(func() { l.repairIfOverdue(c, last) }) })
 	})
 }
 
 // repairIfOverdue starts a gap repair if the message that a check found has not arrived,
 // and neither has any other. While messages keep arriving, their sequence numbers reveal
 // any gap, and the stream may already have removed messages that are still in transit.
-func (l *live) overdue(c *channel, since uint64) {
+func (l *tracker) repairIfOverdue(c *channel, since uint64) {
 	c.awaiting = false
 	switch {
-	case c.state != stateLive || c.wanted <= c.chain.last:
+	case c.state != stateLive || c.target <= c.chain.last:
 	case c.chain.last > since:
-		l.await(c)
+		l.awaitTarget(c)
 	default:
-		l.healOn(c)
+		l.continueRepair(c)
 	}
 }
 
 // End implements bus.HistoryHandler.
-func (l *live) End() {
+func (l *tracker) End() {
 	for _, c := range l.channels {
 		joins := c.joins
 		c.joins = nil

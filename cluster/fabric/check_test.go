@@ -41,13 +41,13 @@ func TestCheckAgain(t *testing.T) {
 			natstest.Eventually(t, "the stream is looked at", func() bool { return f.Streams()[0].LastSeq == 2 })
 			before := f.Stats().HistoryChecks
 			lane.Post(func() {
-				l := lane.Follower.(*live)
+				l := lane.History.(*tracker)
 				if outcome.overtaken {
 					l.CheckAll()
 				}
-				l.young, l.quiet, l.second = nil, nil, l.now.AddDate(1, 0, 0) // those that are due by the clock
+				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, l.now.AddDate(1, 0, 0) // those that are due by the clock
 				c := l.channels["hw.live.acme.h.room"]
-				l.checked(c, c.chain.last, 0, history.End{Epoch: c.epoch, UpTo: outcome.upTo}, outcome.err)
+				l.handleCheck(c, c.chain.last, 0, history.End{Epoch: c.epoch, UpTo: outcome.upTo}, outcome.err)
 			})
 			natstest.Eventually(t, "another check follows", func() bool { return f.Stats().HistoryChecks > before })
 		})
@@ -57,17 +57,17 @@ func TestCheckAgain(t *testing.T) {
 // TestCheckWhenLiveAgain: a channel that is not live when its link is back has missed what
 // was published until then, as others have, and is checked when it is live.
 func TestCheckWhenLiveAgain(t *testing.T) {
-	for name, state := range map[string]channelState{"comparing": stateComparing, "healing": stateHealing, "doubt": stateDoubt} {
+	for name, state := range map[string]channelState{"comparing": stateComparing, "healing": stateRepairing, "doubt": stateVerifying} {
 		t.Run(name, func(t *testing.T) {
 			f, lane := unchecked(t)
 			before := f.Stats().HistoryChecks
 			lane.Post(func() {
-				l := lane.Follower.(*live)
+				l := lane.History.(*tracker)
 				c := l.channels["hw.live.acme.h.room"]
 				c.state, c.checking = state, false
 				l.CheckAll()
-				l.young, l.quiet, l.second = nil, nil, time.Time{} // those that are due by the clock
-				l.resume(c)
+				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // those that are due by the clock
+				l.resumeDelivery(c)
 			})
 			natstest.Eventually(t, "a check follows", func() bool { return f.Stats().HistoryChecks > before })
 		})
@@ -81,13 +81,13 @@ func wantCheckAfterSilence(t *testing.T, f *Fabric, other string) {
 	for _, n := range f.lanes {
 		idle := make(chan struct{})
 		n.Post(func() {
-			l := n.Follower.(*live)
-			l.young, l.quiet, l.second = nil, nil, time.Time{} // those that are due by the clock
+			l := n.History.(*tracker)
+			l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // those that are due by the clock
 			close(idle)
 		})
 		<-idle
 	}
 	before := f.Stats().HistoryChecks
-	f.server.Servers().Hear(other, "", time.Now().Add(-time.Hour))
+	f.server.Servers().RecordHeartbeat(other, "", time.Now().Add(-time.Hour))
 	natstest.Eventually(t, "the channels are checked", func() bool { return f.Stats().HistoryChecks > before })
 }

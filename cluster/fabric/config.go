@@ -190,7 +190,7 @@ func DefaultConfig() Config {
 }
 
 // serverOptions returns the options for the embedded server.
-func (c Config) server() embedded.Options {
+func (c Config) serverOptions() embedded.Options {
 	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout}
 }
 
@@ -201,7 +201,7 @@ func (c Config) access(server *embedded.Server) bus.Access {
 }
 
 // leaderFunc returns a function that reports whether this node creates and updates streams.
-func (c Config) leads() func() bool {
+func (c Config) leaderFunc() func() bool {
 	if c.Reconcile == nil {
 		return func() bool { return true }
 	}
@@ -209,10 +209,10 @@ func (c Config) leads() func() bool {
 }
 
 // historyConfig returns the configuration for package history.
-func (c Config) history() history.Config {
+func (c Config) historyConfig() history.Config {
 	return history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
 		RecoveryBytes: c.RecoveryBytes, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
-		Leads: c.leads(), Now: c.clock(), Removable: c.removable}
+		IsLeader: c.leaderFunc(), Now: c.clock(), Removable: c.removable}
 }
 
 // clock returns the time source for the components that a Manual can drive.

@@ -15,10 +15,10 @@ const arbiterQueue = "hawser"
 
 // responseGone is the response to a direct message whose target is not connected to any
 // node.
-const answerGone = `{"status":"gone"}`
+const responseGone = `{"status":"gone"}`
 
 // handleDirect handles a message addressed to a user or a session.
-func (f *Fabric) direct(m *nats.Msg, k bus.Kind, tenant, name string) {
+func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string) {
 	arbiter := m.Sub.Queue != ""
 	if m.Reply != "" && !bus.IsInbox(m.Reply) {
 		if !arbiter {
@@ -28,12 +28,12 @@ func (f *Fabric) direct(m *nats.Msg, k bus.Kind, tenant, name string) {
 	}
 	if arbiter {
 		if m.Reply != "" {
-			f.verdicts.Note(m.Reply, time.Now(), true, false)
+			f.directs.Record(m.Reply, time.Now(), true, false)
 		}
 		return
 	}
 	f.countIn(m)
-	sessions := f.hand(k, tenant, name, m.Data)
+	sessions := f.deliverDirect(k, tenant, name, m.Data)
 	if m.Reply == "" {
 		return
 	}
@@ -41,17 +41,17 @@ func (f *Fabric) direct(m *nats.Msg, k bus.Kind, tenant, name string) {
 	case sessions > 0:
 		f.respond(m.Reply, `{"status":"delivered","sessions":`+strconv.Itoa(sessions)+`}`)
 	case f.server.IsAlone(m.Subject):
-		f.verdicts.Gone.Add(1)
-		f.respond(m.Reply, answerGone)
+		f.directs.Gone.Add(1)
+		f.respond(m.Reply, responseGone)
 	default:
 		return
 	}
-	f.verdicts.Note(m.Reply, time.Now(), false, true)
+	f.directs.Record(m.Reply, time.Now(), false, true)
 }
 
 // rejectDirect responds with an error if the subject contains an invalid user or session
 // ID. Only the arbiter calls it.
-func (f *Fabric) refuseDirect(m *nats.Msg) {
+func (f *Fabric) rejectDirect(m *nats.Msg) {
 	if !bus.IsInbox(m.Reply) {
 		return
 	}
@@ -63,7 +63,7 @@ func (f *Fabric) refuseDirect(m *nats.Msg) {
 
 // deliverDirect passes a direct message to the Receiver and returns the number of sessions
 // that received it.
-func (f *Fabric) hand(k bus.Kind, tenant, name string, data []byte) int {
+func (f *Fabric) deliverDirect(k bus.Kind, tenant, name string, data []byte) int {
 	if k == bus.KindUser {
 		return f.receiver.DeliverUser(tenant, name, data)
 	}

@@ -84,8 +84,8 @@ func TestDirectGoneAtOnceWhenAlone(t *testing.T) {
 	f := openFabric(t, cfg, newRecorder())
 	nc := natstest.Connect(t, f.URL())
 	for _, subject := range []string{"hw.user.acme.ann", "hw.session.acme.s1"} {
-		if a := ask(t, nc, subject); a != answerGone {
-			t.Errorf("%s: got %s, want %s", subject, a, answerGone)
+		if a := ask(t, nc, subject); a != responseGone {
+			t.Errorf("%s: got %s, want %s", subject, a, responseGone)
 		}
 	}
 	if n := f.Stats().GoneAnswers; n != 2 {
@@ -128,14 +128,14 @@ func TestDirectToNoneOfTwoNodes(t *testing.T) {
 	const lost = 10
 	before := a.Stats().GoneAnswers + b.Stats().GoneAnswers
 	for range lost {
-		if got := ask(t, nc, "hw.session.acme.s3"); got != answerGone {
-			t.Fatalf("got %s, want %s", got, answerGone)
+		if got := ask(t, nc, "hw.session.acme.s3"); got != responseGone {
+			t.Fatalf("got %s, want %s", got, responseGone)
 		}
 	}
 	if n := a.Stats().GoneAnswers + b.Stats().GoneAnswers; n < before+lost {
 		t.Errorf("got %d gone answers, want at least %d", n, before+lost)
 	}
-	natstest.Eventually(t, "no verdict is left", func() bool { return a.verdicts.Size()+b.verdicts.Size() == 0 })
+	natstest.Eventually(t, "no verdict is left", func() bool { return a.directs.Size()+b.directs.Size() == 0 })
 }
 
 // One arbiter answers, not every node.
@@ -151,7 +151,7 @@ func TestDirectGoneIsSaidOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Take(t, "answer", answers)
-	natstest.Eventually(t, "no verdict is left", func() bool { return a.verdicts.Size()+b.verdicts.Size() == 0 })
+	natstest.Eventually(t, "no verdict is left", func() bool { return a.directs.Size()+b.directs.Size() == 0 })
 	if n := a.Stats().GoneAnswers + b.Stats().GoneAnswers; n != 1 {
 		t.Errorf("got %d answers, want 1", n)
 	}

@@ -101,16 +101,16 @@ func TestCloseWhileDisconnected(t *testing.T) {
 // gate is a dialer whose connections can be made to hold what the server
 // sends, and then to break.
 type gate struct {
-	mu      sync.Mutex
-	changed *sync.Cond
-	holding bool
-	dials   int
-	conns   []*gatedConn // made since the last cut
+	mu                sync.Mutex
+	handleEpochChange *sync.Cond
+	holding           bool
+	dials             int
+	conns             []*gatedConn // made since the last cut
 }
 
 func newGate() *gate {
 	g := &gate{}
-	g.changed = sync.NewCond(&g.mu)
+	g.handleEpochChange = sync.NewCond(&g.mu)
 	return g
 }
 
@@ -151,7 +151,7 @@ func (g *gate) cut() {
 		_ = c.Conn.Close()
 	}
 	g.conns = nil
-	g.changed.Broadcast()
+	g.handleEpochChange.Broadcast()
 }
 
 type gatedConn struct {
@@ -165,7 +165,7 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	c.gate.mu.Lock()
 	defer c.gate.mu.Unlock()
 	for c.gate.holding {
-		c.gate.changed.Wait()
+		c.gate.handleEpochChange.Wait()
 	}
 	if c.broken {
 		return 0, io.EOF
@@ -408,11 +408,11 @@ func TestClusterOfEmbeddedServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the arbiter answers when the delay is over", func() bool {
-		a.sweep(time.Now().Add(cfg.GoneDelay))
-		b.sweep(time.Now().Add(cfg.GoneDelay))
+		a.expirePending(time.Now().Add(cfg.GoneDelay))
+		b.expirePending(time.Now().Add(cfg.GoneDelay))
 		return len(answers) > 0
 	})
-	if answer := string((<-answers).Data); answer != answerGone {
-		t.Errorf("got %s, want %s", answer, answerGone)
+	if answer := string((<-answers).Data); answer != responseGone {
+		t.Errorf("got %s, want %s", answer, responseGone)
 	}
 }

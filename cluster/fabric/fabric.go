@@ -55,27 +55,27 @@ type Receiver interface {
 // Close, they fail with code 503.
 type Fabric struct {
 	// Immutable after Open.
-	cfg       Config
-	receiver  Receiver
-	log       *slog.Logger
-	limit     *conditions.Log // rate-limited log
-	closeLog  func()
-	outage    *bus.Outage
-	subjects  bus.Subjects
-	nonce     string // identifies canaries from this Fabric, even if the node ID is duplicated
-	start     time.Time
-	server    *embedded.Server // nil if NATS is external
-	control   *bus.Link
-	answers   *nats.Subscription // inbox subscription on the control link
-	lanes     bus.Lanes
-	count     *bus.InterestCount
-	publisher *bus.Publisher
-	requests  *bus.Requests
-	verdicts  *bus.Verdicts
-	nodes     *bus.Nodes
-	history   *history.History // nil if no class has history
-	following *following       // nil if no class has history
-	sweepKick chan struct{}    // wakes expiryLoop; capacity 1, never closed
+	cfg           Config
+	receiver      Receiver
+	log           *slog.Logger
+	limitedLog    *conditions.Log // rate-limited log
+	closeLog      func()
+	outage        *bus.Outage
+	subjects      bus.Subjects
+	nonce         string // identifies canaries from this Fabric, even if the node ID is duplicated
+	start         time.Time
+	server        *embedded.Server // nil if NATS is external
+	control       *bus.Link
+	replySub      *nats.Subscription // inbox subscription on the control link
+	lanes         bus.Lanes
+	count         *bus.InterestCount
+	publisher     *bus.Publisher
+	requests      *bus.Requests
+	directs       *bus.PendingDirects
+	nodes         *bus.Nodes
+	history       *history.History // nil if no class has history
+	historyClient *historyClient   // nil if no class has history
+	expiryKick    chan struct{}    // wakes expiryLoop; capacity 1, never closed
 
 	// Close cancels ctx, which stops the loops. PublishLoop sends the remaining messages
 	// before it stops.
@@ -120,34 +120,34 @@ func Open(ctx context.Context, cfg Config, receiver Receiver) (*Fabric, error) {
 
 func newFabric(cfg Config, receiver Receiver) *Fabric {
 	f := &Fabric{
-		cfg:       cfg,
-		receiver:  receiver,
-		log:       cfg.Logger,
-		subjects:  bus.NewSubjects(cfg.Prefix, cfg.NodeID),
-		nonce:     nuid.Next(),
-		start:     time.Now(),
-		count:     &bus.InterestCount{Max: int64(cfg.MaxInterests)},
-		sweepKick: make(chan struct{}, 1),
-		closed:    make(chan struct{}),
+		cfg:        cfg,
+		receiver:   receiver,
+		log:        cfg.Logger,
+		subjects:   bus.NewSubjects(cfg.Prefix, cfg.NodeID),
+		nonce:      nuid.Next(),
+		start:      time.Now(),
+		count:      &bus.InterestCount{Max: int64(cfg.MaxInterests)},
+		expiryKick: make(chan struct{}, 1),
+		closed:     make(chan struct{}),
 	}
-	f.limit, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
-	f.outage = bus.NewOutage(f.limit)
+	f.limitedLog, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
+	f.outage = bus.NewOutage(f.limitedLog)
 	// The fabric outlives the context passed to Open, which applies only to startup.
 	f.ctx, f.cancel = context.WithCancelCause(context.Background())
-	f.verdicts = bus.NewVerdicts(cfg.GoneDelay, f.wakeSweep)
-	f.control = &bus.Link{Name: "control", Log: f.limit, Outage: f.outage, InOrder: true, OnConnect: func() {}}
+	f.directs = bus.NewPendingDirects(cfg.GoneDelay, f.wakeExpiry)
+	f.control = &bus.Link{Name: "control", Log: f.limitedLog, Outage: f.outage, InOrder: true, OnConnect: func() {}}
 	f.control.OnSlow = func(*nats.Subscription) {} // Stats reads the drop count directly
 	f.publisher = bus.NewPublisher(f.control, cfg.PendingPublishes, cfg.PendingPublishBytes)
-	f.requests = bus.NewRequests(f.publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeSweep)
-	f.requests.Archives = &bus.Archives{Ask: f.askStream, Streams: make(map[bus.StreamID]*bus.Archive)}
+	f.requests = bus.NewRequests(f.publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeExpiry)
+	f.requests.Archives = &bus.Archives{FetchInfo: f.fetchStreamInfo, Streams: make(map[bus.StreamID]*bus.Archive)}
 	f.nodes = bus.NewNodes(f.ctx, cfg.Prefix, f.control, f.publisher)
 	tuning := bus.LaneConfig{Linger: cfg.InterestLinger, Wait: cfg.interestWait, Pending: cfg.PendingMessages, Now: cfg.clock()}
 	for i := range cfg.DataConns {
-		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: f.limit, Outage: f.outage}
+		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: f.limitedLog, Outage: f.outage}
 		f.lanes = append(f.lanes, bus.NewLane(f.ctx, tuning, l, f.count))
 	}
-	f.history = history.New(cfg.history(), history.Node{Log: f.limit, Outage: f.outage, Replicas: f.replicas, OnChange: func(s *history.Stream) { f.following.changed(s) }})
-	f.following = newFollowing(f)
+	f.history = history.New(cfg.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: func(s *history.Stream) { f.historyClient.handleEpochChange(s) }})
+	f.historyClient = newHistoryClient(f)
 	f.strays.subjects, f.strays.kick = f.straySubjects(), make(chan struct{}, 1)
 	return f
 }
@@ -156,7 +156,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 // creates the permanent subscriptions.
 func (f *Fabric) open(ctx context.Context) (err error) {
 	if f.cfg.URL == "" {
-		if f.server, err = embedded.Start(ctx, f.cfg.server(), f.limit); err != nil {
+		if f.server, err = embedded.Start(ctx, f.cfg.serverOptions(), f.limitedLog); err != nil {
 			return err
 		}
 		if err = f.mapStrays(); err != nil {
@@ -175,7 +175,7 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 		return fmt.Errorf("fabric: open: %w", err)
 	}
 	for _, n := range f.lanes {
-		n.Settle()
+		n.ConfirmInterests()
 	}
 	return nil
 }
@@ -184,8 +184,8 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 func (f *Fabric) subscribeFixed() (err error) {
 	inbox := f.control.Connection.NewInbox()
 	f.requests.Inbox = inbox + "."
-	f.answers, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
-	err = errors.Join(err, f.nodes.Open(), f.listenServers(), f.history.Open(), f.following.open(), f.listenStrays(), f.followStrays(time.Now()))
+	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
+	err = errors.Join(err, f.nodes.Open(), f.listenForServers(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.updateForwarding(time.Now()))
 	for _, n := range f.lanes {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
@@ -215,13 +215,13 @@ func (f *Fabric) run() {
 	f.dispatches.Go(f.nodes.ListenLoop)
 	f.publishing.Go(func() { f.publisher.PublishLoop(f.ctx) })
 	f.history.Run(f.ctx)
-	if f.following != nil {
-		f.dispatches.Go(f.following.acks.ReplyLoop)
-		f.history.Reader.Do(f.following.tick)
+	if f.historyClient != nil {
+		f.dispatches.Go(f.historyClient.acks.ReplyLoop)
+		f.history.Reader.Do(f.historyClient.tick)
 	}
-	f.loops.Go(func() { f.sweepLoop(f.ctx) })
+	f.loops.Go(func() { f.expiryLoop(f.ctx) })
 	f.loops.Go(func() { f.canaryLoop(f.ctx) })
-	retirer := history.NewRetirer(f.cfg.history(), f.limit)
+	retirer := history.NewRetirer(f.cfg.historyConfig(), f.limitedLog)
 	f.loops.Go(func() { retirer.Loop(f.ctx, f.control.Connection) })
 	f.loops.Go(func() { f.strayLoop(f.ctx) })
 }
@@ -251,8 +251,8 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.closeLog()
 	f.loops.Wait()
 	f.history.Stop()
-	if f.following != nil {
-		f.following.acks.Close()
+	if f.historyClient != nil {
+		f.historyClient.acks.Close()
 	}
 	f.requests.Close()
 	f.nodes.Close()
@@ -270,8 +270,8 @@ func (f *Fabric) shutdown(ctx context.Context) {
 		n.In <- nil
 	}
 	f.requests.Replies <- nil
-	if f.following != nil {
-		f.following.acks.Replies <- nil
+	if f.historyClient != nil {
+		f.historyClient.acks.Replies <- nil
 	}
 	f.nodes.In <- nil
 	f.dispatches.Wait()
@@ -329,7 +329,7 @@ func (f *Fabric) Subscribe(tenant, channel string, ready func(p *clientv1.Positi
 		return
 	}
 	if s := f.history.Find(channel); s != nil {
-		f.following.subscribe(s, tenant, channel, ready)
+		f.historyClient.subscribe(s, tenant, channel, ready)
 		return
 	}
 	f.lanes.Of(subject).Subscribe(subject, nil, func(err error) { ready(nil, err) })
@@ -359,7 +359,7 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // the stream has stored the publication. After an error with code 503, the publication may
 // have been stored anyway. The error message says so if that is the case.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
-	o, bad := f.publication(tenant, p)
+	o, bad := f.buildPublication(tenant, p)
 	if bad != nil {
 		done(bad)
 		return
@@ -370,12 +370,12 @@ func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done fun
 		return
 	}
 	o.Subject = f.subjects.Pub + tenant + "." + p.Channel
-	f.following.publish(s, o, done)
+	f.historyClient.publish(s, o, done)
 }
 
 // buildPublication converts p to a NATS message on the channel's hw.fire subject. It
 // returns an error if a name is invalid.
-func (f *Fabric) publication(tenant string, p *clientv1.Publication) (bus.Outgoing, *status.Error) {
+func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.Outgoing, *status.Error) {
 	subject, bad := f.subjects.FireSubject(tenant, p.Channel)
 	from := p.Sender
 	if bad == nil {
@@ -402,7 +402,7 @@ func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session stri
 		Tags: bus.WriteTags(p.Tags), Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
 	f.requests.Deliver(o, time.Now(), func(err error) {
 		if err == status.ErrNoSubscriber {
-			f.limit.Warn("client publications rejected because no backend is subscribed to their NATS subject; "+"start the backend, or set publish_to in the channel rule to channel or hook", conditions.Detail("subject", subject))
+			f.limitedLog.Warn("client publications rejected because no backend is subscribed to their NATS subject; "+"start the backend, or set publish_to in the channel rule to channel or hook", conditions.Detail("subject", subject))
 		}
 		done(err)
 	})
@@ -419,13 +419,13 @@ func (f *Fabric) Request(tenant, method, user, session, path, trace string, data
 		done(nil, bad)
 		return
 	}
-	f.requests.AskAt(subject, f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data}), method, time.Now(), done)
+	f.requests.SendTo(subject, f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data}), method, time.Now(), done)
 }
 
 // fetchStreamInfo requests the info of a backend's JetStream stream.
-func (f *Fabric) askStream(s bus.StreamID, done func([]byte, error)) {
+func (f *Fabric) fetchStreamInfo(s bus.StreamID, done func([]byte, error)) {
 	prefix := streams.APIPrefix(cmp.Or(s.Domain, f.cfg.JetStreamDomain))
-	f.requests.Ask(bus.Outgoing{Subject: prefix + "STREAM.INFO." + s.Stream}, "JetStream", time.Now(), done)
+	f.requests.Send(bus.Outgoing{Subject: prefix + "STREAM.INFO." + s.Stream}, "JetStream", time.Now(), done)
 }
 
 // dispatchLoop passes the messages of one lane to the Receiver. It returns when it receives
@@ -444,8 +444,8 @@ func (f *Fabric) dispatchLoop(n *bus.Lane) {
 }
 
 func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
-	if n.Follower != nil && strings.HasPrefix(m.Subject, f.subjects.Live) {
-		taken, foreign := n.Follower.Receive(m)
+	if n.History != nil && strings.HasPrefix(m.Subject, f.subjects.Live) {
+		taken, foreign := n.History.Receive(m)
 		if taken {
 			f.countIn(m)
 		}
@@ -455,7 +455,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 		return
 	}
 	if m.Sub.Queue == strayQueue {
-		f.forward(m)
+		f.forwardStray(m)
 		return
 	}
 	k, tenant, name := f.subjects.Parse(m.Subject)
@@ -464,18 +464,18 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 		f.countIn(m)
 		p := &clientv1.Publication{Channel: name, Data: m.Data}
 		p.Traceparent, p.Tracestate = trace.Split(bus.ReadTrace(m.Header))
-		p.Sender, p.Tags = bus.ReadHeaders(m.Header, f.limit)
+		p.Sender, p.Tags = bus.ReadHeaders(m.Header, f.limitedLog)
 		f.receiver.Deliver(tenant, p)
 	case bus.KindUser, bus.KindSession:
-		f.direct(m, k, tenant, name)
+		f.handleDirect(m, k, tenant, name)
 	case bus.KindCanary:
-		f.takeCanary(n, m)
+		f.receiveCanary(n, m)
 	default:
 		if m.Sub.Queue == "" { // do not count the arbiter's copy as well
 			f.foreign.Add(1)
 			return
 		}
-		f.refuseDirect(m)
+		f.rejectDirect(m)
 	}
 }
 
@@ -486,48 +486,48 @@ func (f *Fabric) countIn(m *nats.Msg) {
 
 // expiryLoop expires pending requests, acknowledgements and direct messages. It sleeps
 // until the earliest deadline.
-func (f *Fabric) sweepLoop(ctx context.Context) {
+func (f *Fabric) expiryLoop(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-f.sweepKick:
+		case <-f.expiryKick:
 		case <-timer.C:
 		}
-		timer.Reset(f.sweep(time.Now()))
+		timer.Reset(f.expirePending(time.Now()))
 	}
 }
 
 // expirePending handles the deadlines that have passed and returns the time until the next
 // one.
-func (f *Fabric) sweep(now time.Time) time.Duration {
+func (f *Fabric) expirePending(now time.Time) time.Duration {
 	wait := time.Hour
 	if next, more := f.requests.Expire(now); more {
 		wait = min(wait, next.Sub(now))
 	}
-	if next, more := f.following.expire(now); more {
+	if next, more := f.historyClient.expire(now); more {
 		wait = min(wait, next.Sub(now))
 	}
-	gone := func(reply string) { f.respond(reply, answerGone) }
-	if next, more := f.verdicts.Expire(now, gone); more {
+	gone := func(reply string) { f.respond(reply, responseGone) }
+	if next, more := f.directs.Expire(now, gone); more {
 		wait = min(wait, next.Sub(now))
 	}
 	return wait
 }
 
-func (f *Fabric) wakeSweep() {
+func (f *Fabric) wakeExpiry() {
 	select {
-	case f.sweepKick <- struct{}{}:
+	case f.expiryKick <- struct{}{}:
 	default:
 	}
 }
 
 // replicaPolicy returns the replica policy for a stream that is managed over the link l.
-func (f *Fabric) replicas(l *bus.Link) streams.Replicas {
+func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
 	few := f.cfg.URL == "" && len(f.cfg.Embedded.Cluster.Routes) < 2
-	return streams.Replicas{Servers: func() int { return f.server.Count() }, Number: func() int {
+	return streams.ReplicaPolicy{Servers: func() int { return f.server.Count() }, Number: func() int {
 		if few {
 			return 1
 		}

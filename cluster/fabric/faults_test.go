@@ -37,14 +37,14 @@ func compareNever(t *testing.T, f *Fabric) {
 	for _, n := range f.lanes {
 		natstest.Eventually(t, "no check is under way", func() bool {
 			stopped := make(chan bool)
-			n.Post(func() { stopped <- stopChecks(n.Follower.(*live)) })
+			n.Post(func() { stopped <- stopChecks(n.History.(*tracker)) })
 			return <-stopped
 		})
 	}
 }
 
 // stopChecks marks every channel as being checked, unless one really is.
-func stopChecks(l *live) bool {
+func stopChecks(l *tracker) bool {
 	for _, c := range l.channels {
 		if c.checking {
 			return false
@@ -175,8 +175,8 @@ func TestPositionFromBeforeAnEmptiedStream(t *testing.T) {
 	say(t, f, "h.other", "x")
 	follow(t, f, s, "h.other") // its message says how far the stream goes
 	natstest.Eventually(t, "the node knows that nothing came up to 4", func() (known bool) {
-		onChannel(t, f, "h.room", func(l *live, c *channel) {
-			l.check(c)
+		onChannel(t, f, "h.room", func(l *tracker, c *channel) {
+			l.checkChannel(c)
 			known = c.chain.through == 4
 		})
 		return known
@@ -531,9 +531,9 @@ func healLate(t *testing.T, limit, keeps, more int) (*story, *Fabric) {
 	follow(t, f, s, "h.room")
 	say(t, f, "h.room", "1")
 	s.wait("h.room", "1")
-	onChannel(t, f, "h.room", func(_ *live, c *channel) {
-		c.state = stateHealing // by a read that has no answer
-		c.next()
+	onChannel(t, f, "h.room", func(_ *tracker, c *channel) {
+		c.state = stateRepairing // by a read that has no answer
+		c.nextRequest()
 	})
 	drops.left.Store(1)
 	nc := natstest.Connect(t, f.URL())
@@ -543,12 +543,12 @@ func healLate(t *testing.T, limit, keeps, more int) (*story, *Fabric) {
 		}
 	}
 	natstest.Eventually(t, "all but one came", func() (all bool) {
-		onChannel(t, f, "h.room", func(_ *live, c *channel) {
+		onChannel(t, f, "h.room", func(_ *tracker, c *channel) {
 			all = len(c.held.list)+int(f.Stats().HeldDropped) == more
 		})
 		return all
 	})
-	onChannel(t, f, "h.room", func(l *live, c *channel) { l.healOn(c) })
+	onChannel(t, f, "h.room", func(l *tracker, c *channel) { l.continueRepair(c) })
 	return s, f
 }
 
@@ -677,7 +677,7 @@ func TestPublisherStores(t *testing.T) {
 
 // sweepAlways has a node sweep however few channels wait.
 func sweepAlways(f *Fabric) {
-	f.history.Reader.Do(func() { f.history.Reader.Crowd = 1 })
+	f.history.Reader.Do(func() { f.history.Reader.SweepThreshold = 1 })
 }
 
 // Many channels that are read at the same time are swept.

@@ -46,9 +46,9 @@ type story struct {
 	sink
 	t *testing.T
 
-	mu       sync.Mutex
-	changed  *sync.Cond
-	channels map[string]*chapter
+	mu                sync.Mutex
+	handleEpochChange *sync.Cond
+	channels          map[string]*chapter
 }
 
 // chapter is one channel's.
@@ -61,7 +61,7 @@ type chapter struct {
 
 func newStory(t *testing.T) *story {
 	s := &story{t: t, channels: make(map[string]*chapter)}
-	s.changed = sync.NewCond(&s.mu)
+	s.handleEpochChange = sync.NewCond(&s.mu)
 	return s
 }
 
@@ -86,7 +86,7 @@ func (s *story) Deliver(_ string, p *clientv1.Publication) {
 		s.t.Errorf("%s: got %d after %d", channel, seq, c.seqs[n-1])
 	}
 	c.seqs, c.texts = append(c.seqs, seq), append(c.texts, string(data))
-	s.changed.Broadcast()
+	s.handleEpochChange.Broadcast()
 }
 
 func (s *story) Lost(_, channel string, p *clientv1.Position) {
@@ -95,7 +95,7 @@ func (s *story) Lost(_, channel string, p *clientv1.Position) {
 	c := s.chapter(channel)
 	c.at, c.seqs, c.texts = p, nil, nil
 	c.lost++
-	s.changed.Broadcast()
+	s.handleEpochChange.Broadcast()
 }
 
 // joined is called from ready, on the goroutine that delivers.

@@ -138,7 +138,7 @@ func TestAskIsAnswered(t *testing.T) {
 }
 
 func asksOf(f *Fabric) int {
-	return f.nodes.Asks.InFlight()
+	return f.nodes.Requests.InFlight()
 }
 
 func TestAskFails(t *testing.T) {

@@ -56,8 +56,8 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 	// The lane's queue is unused, because there is no NATS connection.
 	cfg.DataConns, cfg.PendingMessages, cfg.now = 1, 1, now
 	f := newFabric(cfg, receiver)
-	if f.following != nil {
-		f.history.Reader.Do(f.following.tick)
+	if f.historyClient != nil {
+		f.history.Reader.Do(f.historyClient.tick)
 	}
 	return &Manual{fabric: f, lane: bus.NewManualLane(f.lanes[0], wire), history: history.NewManual(f.history, wire), wire: wire}, nil
 }
@@ -69,7 +69,7 @@ func (m *Manual) Fabric() *Fabric { return m.fabric }
 // Connect simulates a connect or reconnect to NATS.
 func (m *Manual) Connect() {
 	for _, l := range m.fabric.links() {
-		l.SetUp(true)
+		l.SetConnected(true)
 	}
 	m.lane.Connect()
 	m.history.Connect()
@@ -78,7 +78,7 @@ func (m *Manual) Connect() {
 // Disconnect simulates the loss of the NATS connection. Requests in flight get no response.
 func (m *Manual) Disconnect() {
 	for _, l := range m.fabric.links() {
-		l.SetUp(false)
+		l.SetConnected(false)
 	}
 	m.lane.Disconnect()
 	if m.fabric.control.OnDown != nil {
@@ -98,9 +98,9 @@ func (m *Manual) Deliver(tenant, channel string, data []byte) {
 // DeliverStored simulates the arrival of a message that a stream has republished.
 func (m *Manual) DeliverStored(tenant, channel string, s *StoredMessage) {
 	m.lane.RunPosts()
-	l, p := m.fabric.following.lives[0], *s
+	l, p := m.fabric.historyClient.trackers[0], *s
 	if c := l.channels[m.fabric.subjects.Live+tenant+"."+channel]; c != nil {
-		l.receive(c, &p)
+		l.handleMessage(c, &p)
 	}
 }
 
@@ -108,12 +108,12 @@ func (m *Manual) DeliverStored(tenant, channel string, s *StoredMessage) {
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	for busy := true; busy; {
 		m.lane.RunPosts()
-		m.lane.Settle()
+		m.lane.ConfirmInterests()
 		next = m.history.Step(now)
-		busy = m.lane.IsPosted() || m.history.IsAsked()
+		busy = m.lane.IsPosted() || m.history.HasTasks()
 	}
 	next = earlier(next, m.lane.Expire(now))
-	next = earlier(next, now.Add(m.fabric.sweep(now)))
+	next = earlier(next, now.Add(m.fabric.expirePending(now)))
 	for _, o := range m.fabric.publisher.Take(nil) {
 		m.publish(&o)
 	}
@@ -132,7 +132,7 @@ func (m *Manual) publish(o *bus.Outgoing) {
 	switch {
 	case !m.Connected():
 		o.Fail(status.ErrDown)
-	case o.Asker == nil:
+	case o.Requests == nil:
 		m.wire.Publish(o.Subject, o.Data, nil)
 	default:
 		m.wire.Publish(o.Subject, o.Data, func(ok bool) {
@@ -140,7 +140,7 @@ func (m *Manual) publish(o *bus.Outgoing) {
 			if ok {
 				answer.Data = []byte(`{"stream":"yes"}`)
 			}
-			o.Asker.Finish(o.Request, answer)
+			o.Requests.Finish(o.Request, answer)
 		})
 	}
 }

@@ -217,15 +217,15 @@ func TestAcknowledgementAsAnswer(t *testing.T) {
 	defer nc.Close()
 	const ack = `{"stream":"ORDERS","seq":7}`
 	natstest.Service(t, nc, "hw.rpc.acme.shop.order", func(m *nats.Msg) { _ = m.Respond([]byte(ack)) })
-	came, askStream := make(chan bool, 1), f.requests.Archives.Ask
-	f.requests.Archives.Ask = func(s bus.StreamID, done func([]byte, error)) {
+	came, askStream := make(chan bool, 1), f.requests.Archives.FetchInfo
+	f.requests.Archives.FetchInfo = func(s bus.StreamID, done func([]byte, error)) {
 		askStream(s, done)
 		came <- true
 	}
 	answers := make(chan answer, 2)
 	f.Request("acme", "shop.order", "ann", "s1", "", "", nil, func(b []byte, err error) { answers <- answer{string(b), err} })
 	natstest.Take(t, "acknowledgement", came)
-	f.sweep(time.Now().Add(cfg.RPCTimeout))
+	f.expirePending(time.Now().Add(cfg.RPCTimeout))
 	if got := natstest.Take(t, "answer", answers); got.data != ack || got.err != nil {
 		t.Errorf("got %+v, want %s", got, ack)
 	}

@@ -20,7 +20,7 @@ func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, d
 	}
 	o := f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data})
 	o.AddHeader(headerTenant, tenant)
-	f.requests.AskAt(subject, o, subject, time.Now(), done)
+	f.requests.SendTo(subject, o, subject, time.Now(), done)
 }
 
 // withClaims adds one header to o for each claim of the session's user that is sent to

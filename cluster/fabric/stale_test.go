@@ -13,12 +13,12 @@ import (
 )
 
 // onChannel runs fn on the goroutine that owns a channel, and waits for it.
-func onChannel(t *testing.T, f *Fabric, name string, fn func(*live, *channel)) {
+func onChannel(t *testing.T, f *Fabric, name string, fn func(*tracker, *channel)) {
 	t.Helper()
 	found := make(chan bool, len(f.lanes))
 	for _, n := range f.lanes {
 		n.Post(func() {
-			l := n.Follower.(*live)
+			l := n.History.(*tracker)
 			c := l.channels[liveSubjectOf(l, name)]
 			if c != nil {
 				fn(l, c)
@@ -36,7 +36,7 @@ func onChannel(t *testing.T, f *Fabric, name string, fn func(*live, *channel)) {
 }
 
 // liveSubjectOf is the subject under which a lane follows a channel.
-func liveSubjectOf(l *live, name string) string {
+func liveSubjectOf(l *tracker, name string) string {
 	for subject, c := range l.channels {
 		if c.name == name {
 			return subject
@@ -62,12 +62,12 @@ func TestPositionOfALaggingReplicaIsRefused(t *testing.T) {
 			say(t, f, "h.room", numbers(1, 3)...)
 			s.wait("h.room", numbers(1, 3)...)
 			joined := make(chan *clientv1.Position, 1)
-			onChannel(t, f, "h.room", func(l *live, c *channel) {
-				c.state = stateRebase
-				l.join(c.subject, func(p *clientv1.Position, _ *status.Error) { joined <- p })
+			onChannel(t, f, "h.room", func(l *tracker, c *channel) {
+				c.state = stateSkipping
+				l.awaitPosition(c.subject, func(p *clientv1.Position, _ *status.Error) { joined <- p })
 				a := stale
 				a.Epoch = c.epoch
-				l.placed(c, a, nil)
+				l.handlePosition(c, a, nil)
 			})
 			if p := natstest.Take(t, "the position", joined); p.GetSeq() != 3 {
 				t.Errorf("joined at %v, want 3", p)
@@ -91,18 +91,18 @@ func TestCheckOfABusyChannel(t *testing.T) {
 	follow(t, f, s, "h.room")
 	say(t, f, "h.room", numbers(1, 9)...)
 	s.wait("h.room", numbers(1, 9)...)
-	onChannel(t, f, "h.room", func(l *live, c *channel) {
-		l.checked(c, 5, 0, history.End{Epoch: c.epoch, Seq: 6, UpTo: 6}, nil)
+	onChannel(t, f, "h.room", func(l *tracker, c *channel) {
+		l.handleCheck(c, 5, 0, history.End{Epoch: c.epoch, Seq: 6, UpTo: 6}, nil)
 		if c.state != stateLive {
 			t.Error("an answer from before the last messages: the channel is doubted")
 		}
-		c.wanted = 10
-		l.overdue(c, 8)
+		c.target = 10
+		l.repairIfOverdue(c, 8)
 		if c.state != stateLive {
 			t.Error("messages come: the channel is read from the stream")
 		}
-		l.overdue(c, 9)
-		if c.state != stateHealing {
+		l.repairIfOverdue(c, 9)
+		if c.state != stateRepairing {
 			t.Error("no message came: the channel is not read from the stream")
 		}
 	})
@@ -124,16 +124,16 @@ func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 			t.Errorf("told lost up to %d, want %d", p.Seq, seq)
 		}
 	}
-	onChannel(t, f, "h.room", func(l *live, c *channel) {
-		c.state, c.stale = stateRebase, askEmpty
-		l.placed(c, history.End{Epoch: c.epoch}, nil)
+	onChannel(t, f, "h.room", func(l *tracker, c *channel) {
+		c.state, c.stalePositions = stateSkipping, maxEmptyResponses
+		l.handlePosition(c, history.End{Epoch: c.epoch}, nil)
 	})
 	lostAt(1, 3)
 	say(t, f, "h.other", "x")
 	if err := natstest.StreamOf(t, natstest.Connect(t, f.URL()), "HW_hw_h_all").Purge(t.Context(), jetstream.WithPurgeSequence(5)); err != nil {
 		t.Fatal(err)
 	}
-	onChannel(t, f, "h.room", func(l *live, c *channel) { l.healOn(c) })
+	onChannel(t, f, "h.room", func(l *tracker, c *channel) { l.continueRepair(c) })
 	lostAt(2, 4)
 	say(t, f, "h.room", "4")
 	natstest.Eventually(t, "it goes on", func() bool { return slices.Equal(s.snapshot("h.room").texts, []string{"4"}) })
@@ -152,7 +152,7 @@ func TestPositionAheadOfTheNodeIsRecovered(t *testing.T) {
 	say(t, f, "h.room", numbers(1, 9)...)
 	s.wait("h.room", numbers(1, 9)...)
 	var past chain
-	onChannel(t, f, "h.room", func(_ *live, c *channel) {
+	onChannel(t, f, "h.room", func(_ *tracker, c *channel) {
 		past, c.chain = c.chain, chain{last: 3, through: 3}
 	})
 	for seq, want := range map[uint64]bool{2: false, 3: true, 5: true, 10: false} {
@@ -161,7 +161,7 @@ func TestPositionAheadOfTheNodeIsRecovered(t *testing.T) {
 			t.Errorf("since %d: got %+v, want recovered %v", seq, got, want)
 		}
 	}
-	onChannel(t, f, "h.room", func(_ *live, c *channel) { c.chain = past })
+	onChannel(t, f, "h.room", func(_ *tracker, c *channel) { c.chain = past })
 }
 
 // A node has missed more than the stream keeps. Its loss ends before the position of a

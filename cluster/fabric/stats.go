@@ -75,15 +75,15 @@ func (f *Fabric) Stats() Stats {
 		RequestTimeouts:  f.requests.Timeouts.Load(),
 		RequestsRefused:  f.requests.Refused.Load(),
 		LateReplies:      f.requests.Late.Load(),
-		GoneAnswers:      f.verdicts.Gone.Load(),
-		VerdictsOpen:     f.verdicts.Size(),
-		VerdictsDropped:  f.verdicts.Dropped.Load(),
+		GoneAnswers:      f.directs.Gone.Load(),
+		VerdictsOpen:     f.directs.Size(),
+		VerdictsDropped:  f.directs.Dropped.Load(),
 		CanaryRTT:        time.Duration(f.rtt.Load()),
 		InterestsRefused: f.count.Refused.Load(),
 		Dropped:          f.nodes.Drops(),
-		AsksRefused:      f.nodes.Asks.Refused.Load(),
+		AsksRefused:      f.nodes.Requests.Refused.Load(),
 	}
-	if n, err := f.answers.Dropped(); err == nil {
+	if n, err := f.replySub.Dropped(); err == nil {
 		s.Dropped += uint64(n)
 	}
 	for _, n := range f.lanes {
@@ -93,8 +93,8 @@ func (f *Fabric) Stats() Stats {
 		s.Dropped += n.Drops()
 		s.PendingMessages = max(s.PendingMessages, len(n.In))
 	}
-	if f.following != nil {
-		f.following.stats(&s)
+	if f.historyClient != nil {
+		f.historyClient.addStats(&s)
 	}
 	for _, l := range f.links() {
 		s.Links++
@@ -107,16 +107,16 @@ func (f *Fabric) Stats() Stats {
 }
 
 // addStats fills in the statistics for channels with history.
-func (h *following) stats(s *Stats) {
+func (h *historyClient) addStats(s *Stats) {
 	for _, one := range h.history.All() {
 		s.HistoryClasses++
 		if one.Report().Err == nil {
 			s.HistoryUsable++
 		}
 	}
-	s.Heals, s.Healed, s.LostChannels = h.live.heals.Load(), h.live.healed.Load(), h.live.lost.Load()
-	s.KnownPublications, s.HeldDropped = h.live.known.Load(), h.live.heldDropped.Load()
-	s.HistoryChecks = h.live.checks.Load()
+	s.Heals, s.Healed, s.LostChannels = h.counters.repairs.Load(), h.counters.repaired.Load(), h.counters.lost.Load()
+	s.KnownPublications, s.HeldDropped = h.counters.duplicates.Load(), h.counters.heldDropped.Load()
+	s.HistoryChecks = h.counters.checks.Load()
 	s.Fetches, s.FetchesRefused = h.fetches.Load(), h.history.Refused.Load()
 	s.FetchesUnproven, s.FetchesPending = h.unproven.Load(), int(h.history.Pending.Load())
 	s.HistoryChannelsRefused = h.channelsRefused.Load()

@@ -25,8 +25,8 @@ const (
 	strayLinger = 5 * time.Second
 	// The forwarding node announces itself on the internal subject subjectStrayStarted once
 	// every strayAnnounceInterval.
-	strayBegun = "stray.begun"
-	strayTold  = time.Second
+	subjectStrayStarted   = "stray.begun"
+	strayAnnounceInterval = time.Second
 	// headerForwarded marks forwarded publications, so that nodes with different channel
 	// rules do not forward them back and forth.
 	headerForwarded = "Hw-Forwarded"
@@ -42,11 +42,11 @@ type strays struct {
 	kick     chan struct{} // wakes strayLoop; capacity 1, never closed
 
 	// Owned by strayLoop.
-	subs  []*nats.Subscription
-	since time.Time // when this node last had the forwarding role
-	told  time.Time // when this node last announced itself
+	subs        []*nats.Subscription
+	since       time.Time // when this node last had the forwarding role
+	announcedAt time.Time // when this node last announced itself
 
-	relieved atomic.Bool // another node has started forwarding
+	replaced atomic.Bool // another node has started forwarding
 }
 
 // straySubjects returns subjects that receive strays and nothing else. If a pattern matches
@@ -79,20 +79,20 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 		case <-ticker.C:
 		case <-f.strays.kick:
 		}
-		if err := f.followStrays(time.Now()); err != nil {
-			f.limit.Warn("cannot subscribe to stray publications; publications sent to the wrong subject for their channel will be lost", "err", err)
+		if err := f.updateForwarding(time.Now()); err != nil {
+			f.limitedLog.Warn("cannot subscribe to stray publications; publications sent to the wrong subject for their channel will be lost", "err", err)
 		}
 	}
 }
 
 // updateForwarding subscribes to strays if this node has the forwarding role, and
 // unsubscribes after it has lost the role.
-func (f *Fabric) followStrays(now time.Time) error {
+func (f *Fabric) updateForwarding(now time.Time) error {
 	s := &f.strays
 	mine := f.cfg.Forward == nil || f.cfg.Forward()
 	if mine {
 		s.since = now
-		s.relieved.Store(false)
+		s.replaced.Store(false)
 	}
 	switch {
 	case mine && len(s.subs) == 0 && len(s.subjects) > 0:
@@ -103,7 +103,7 @@ func (f *Fabric) followStrays(now time.Time) error {
 			}
 			s.subs = append(s.subs, sub)
 		}
-	case !mine && len(s.subs) > 0 && (s.relieved.Load() || now.Sub(s.since) >= strayLinger):
+	case !mine && len(s.subs) > 0 && (s.replaced.Load() || now.Sub(s.since) >= strayLinger):
 		for _, sub := range s.subs {
 			// Unsubscribe would discard the messages that the server has already sent to
 			// this node. Drain fails only if the link is closed.
@@ -111,10 +111,10 @@ func (f *Fabric) followStrays(now time.Time) error {
 		}
 		s.subs = nil
 	}
-	if mine && f.cfg.Forward != nil && len(s.subs) > 0 && now.Sub(s.told) >= strayTold {
-		s.told = now
+	if mine && f.cfg.Forward != nil && len(s.subs) > 0 && now.Sub(s.announcedAt) >= strayAnnounceInterval {
+		s.announcedAt = now
 		if f.lanes[0].Link.Flush(f.ctx) == nil { // announce only after NATS has the subscriptions
-			_ = f.Tell(strayBegun, []byte(f.cfg.NodeID))
+			_ = f.Tell(subjectStrayStarted, []byte(f.cfg.NodeID))
 		}
 	}
 	return nil
@@ -122,15 +122,15 @@ func (f *Fabric) followStrays(now time.Time) error {
 
 // listenForForwarder subscribes to the announcements of other nodes that have started
 // forwarding strays.
-func (f *Fabric) listenStrays() error {
+func (f *Fabric) listenForForwarder() error {
 	if f.cfg.Forward == nil {
 		return nil
 	}
-	_, err := f.Listen(strayBegun, "", func(_ string, node []byte, _ func([]byte)) {
+	_, err := f.Listen(subjectStrayStarted, "", func(_ string, node []byte, _ func([]byte)) {
 		if string(node) == f.cfg.NodeID {
 			return
 		}
-		f.strays.relieved.Store(true)
+		f.strays.replaced.Store(true)
 		select {
 		case f.strays.kick <- struct{}{}:
 		default:
@@ -145,7 +145,7 @@ const noStream = `{"error":{"code":400,"err_code":10060,"description":"the chann
 
 // forwardStray republishes a stray on the correct subject for its channel. If the channel
 // has history, the stream sends the acknowledgement directly to the publisher.
-func (f *Fabric) forward(m *nats.Msg) {
+func (f *Fabric) forwardStray(m *nats.Msg) {
 	subject := m.Subject
 	if rest, mapped := strings.CutPrefix(subject, f.subjects.Stray); mapped {
 		subject = f.cfg.Prefix + "." + rest
@@ -157,14 +157,14 @@ func (f *Fabric) forward(m *nats.Msg) {
 		return
 	}
 	if _, again := m.Header[headerForwarded]; again {
-		f.limit.Error("publication lost because nodes disagree on whether its channel has history; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
+		f.limitedLog.Error("publication lost because nodes disagree on whether its channel has history; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
 		return
 	}
 	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + channel, Data: m.Data, Header: nats.Header{headerForwarded: {"1"}}}
 	for name, values := range m.Header {
 		o.Header[name] = values
 	}
-	answer := notKept
+	answer := ackNotStored
 	switch {
 	case stored:
 		o.Subject, answer = f.subjects.Pub+tenant+"."+channel, ""
@@ -172,20 +172,20 @@ func (f *Fabric) forward(m *nats.Msg) {
 			o.Reply = m.Reply
 		}
 	case expectsStream(m.Header):
-		f.answerStray(m, noStream)
+		f.respondToStray(m, noStream)
 		return
-	case f.cfg.Classes.Keeps(channel): // the stream of a later class has already acknowledged it
+	case f.cfg.Classes.MatchesHistory(channel): // the stream of a later class has already acknowledged it
 		answer = ""
 	}
 	if err := f.publisher.Push(o); err != nil {
-		f.limit.Warn("publication lost while forwarding it to the correct subject", "tenant", tenant, "channel", channel, "err", err)
+		f.limitedLog.Warn("publication lost while forwarding it to the correct subject", "tenant", tenant, "channel", channel, "err", err)
 		return // send no response, so that the publisher retries
 	}
 	f.forwarded.Add(1)
-	f.answerStray(m, answer)
+	f.respondToStray(m, answer)
 }
 
-func (f *Fabric) answerStray(m *nats.Msg, answer string) {
+func (f *Fabric) respondToStray(m *nats.Msg, answer string) {
 	if answer != "" && bus.IsInbox(m.Reply) {
 		f.respond(m.Reply, answer)
 	}
@@ -220,11 +220,11 @@ func (f *Fabric) mappings() (all []mapping) {
 		}
 		if from := wrong + "*." + class.Pattern; classes.Mixed(i) && !seen[from] {
 			seen[from] = true
-			all = append(all, mapping{from, f.subjects.Stray + strings.TrimPrefix(marked(from), f.cfg.Prefix+".")})
+			all = append(all, mapping{from, f.subjects.Stray + strings.TrimPrefix(mappingDestination(from), f.cfg.Prefix+".")})
 		}
-		if from := right + "*." + class.Pattern; classes.Hides(i) && !seen[from] {
+		if from := right + "*." + class.Pattern; classes.Shadows(i) && !seen[from] {
 			seen[from] = true
-			all = append(all, mapping{from, marked(from)})
+			all = append(all, mapping{from, mappingDestination(from)})
 		}
 	}
 	return all
@@ -232,7 +232,7 @@ func (f *Fabric) mappings() (all []mapping) {
 
 // mappingDestination converts the * wildcards in subject to the placeholders that a
 // mapping's destination requires.
-func marked(subject string) string {
+func mappingDestination(subject string) string {
 	tokens := strings.Split(subject, ".")
 	wildcards := 0
 	for i, token := range tokens {

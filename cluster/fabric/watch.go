@@ -63,7 +63,7 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 				omitted++
 				continue
 			}
-			next := Watched{Time: now, From: bus.ReadSender(m.Header, f.limit), Data: m.Data, Omitted: omitted}
+			next := Watched{Time: now, From: bus.ReadSender(m.Header, f.limitedLog), Data: m.Data, Omitted: omitted}
 			if p, ok := streams.ReadMessage(m); ok {
 				next.Seq = p.Seq
 			}

@@ -76,4 +76,4 @@ func (c Config) Validate() error {
 func (c Config) lease() time.Duration { return 3 * c.Refresh }
 
 // retryInterval is how long to wait before repeating a request.
-const again = 500 * time.Millisecond // a few round trips under load
+const retryInterval = 500 * time.Millisecond // a few round trips under load

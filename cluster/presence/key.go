@@ -49,13 +49,13 @@ type entry struct {
 
 // A checksum summarizes a set so that two nodes can compare their copies. It consists of
 // the number of elements and the sum of their hashes, so it does not depend on order.
-type figures struct {
+type checksum struct {
 	count uint32
 	sum   uint64
 }
 
-func (f *figures) add(hash uint64)    { f.count, f.sum = f.count+1, f.sum+hash }
-func (f *figures) remove(hash uint64) { f.count, f.sum = f.count-1, f.sum-hash }
+func (f *checksum) add(hash uint64)    { f.count, f.sum = f.count+1, f.sum+hash }
+func (f *checksum) remove(hash uint64) { f.count, f.sum = f.count-1, f.sum-hash }
 
 // digest hashes a list of strings, separating them so that the encoding is unambiguous.
 func digest(texts ...string) uint64 {

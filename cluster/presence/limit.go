@@ -18,19 +18,19 @@ type session struct {
 
 // enforceLimit evicts a user's oldest sessions if the user is over the limit. Sessions in
 // their grace period do not count, because they have no connection.
-func (r *registry) limit(p *post, k key, ro *roll) {
-	delete(r.over, k)
+func (r *registry) enforceLimit(p *outbox, k key, ro *roll) {
+	delete(r.overLimit, k)
 	if r.config.MaxSessionsPerUser == 0 || k.user == "" {
 		return
 	}
-	live := ro.live()
+	live := ro.connectedSessions()
 	if len(live) <= r.config.MaxSessionsPerUser {
 		return
 	}
-	r.over[k] = ro // recheck until the sessions have ended
+	r.overLimit[k] = ro // recheck until the sessions have ended
 	for _, s := range live[:len(live)-r.config.MaxSessionsPerUser] {
 		for _, node := range s.nodes {
-			m := p.roll(node, len(k.tenant)+len(k.user)+len(s.id))
+			m := p.messageFor(node, len(k.tenant)+len(k.user)+len(s.id))
 			m.Evict = append(m.Evict, &clusterv1.Claim{Tenant: k.tenant, User: k.user, Session: s.id})
 		}
 	}
@@ -38,16 +38,16 @@ func (r *registry) limit(p *post, k key, ro *roll) {
 
 // retryEvictions repeats the eviction requests for users who are still over the limit, in
 // case a message was lost.
-func (r *registry) insist(now time.Time, p *post) {
-	if now.Sub(r.looked) < 2*again {
+func (r *registry) retryEvictions(now time.Time, p *outbox) {
+	if now.Sub(r.overLimitAt) < 2*retryInterval {
 		return
 	}
-	r.looked = now
-	for _, k := range slices.SortedFunc(maps.Keys(r.over), key.compare) {
-		if ro := r.over[k]; ro.ready && r.owns(k) {
-			r.limit(p, k, ro)
+	r.overLimitAt = now
+	for _, k := range slices.SortedFunc(maps.Keys(r.overLimit), key.compare) {
+		if ro := r.overLimit[k]; ro.ready && r.owns(k) {
+			r.enforceLimit(p, k, ro)
 		} else {
-			delete(r.over, k)
+			delete(r.overLimit, k)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (r *registry) insist(now time.Time, p *post) {
 // connectedSessions returns the sessions that have a connection, oldest first. The order is
 // approximate because the nodes' clocks may differ. Ties are broken by session ID, so that
 // the order is the same on every node.
-func (ro *roll) live() []session {
+func (ro *roll) connectedSessions() []session {
 	var all []session
 	for id, p := range ro.members {
 		s := session{id: id}

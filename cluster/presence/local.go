@@ -17,87 +17,87 @@ const (
 // local holds this node's claims and watches, and tracks what has been sent to each owner.
 // It performs no I/O and does not read the clock.
 type local struct {
-	config  Config
-	chart   *chart
-	held    map[entry]*holding
-	watched map[key]int // number of watchers per key
-	streams map[string]*stream
-	figures func(key) figures // returns the mirror's checksum for a watched channel
+	config         Config
+	owners         *ownership
+	held           map[entry]*localClaim
+	watched        map[key]int // number of watchers per key
+	feeds          map[string]*feed
+	mirrorChecksum func(key) checksum // returns the mirror's checksum for a watched channel
 }
 
 // A localClaim is one session's claim and the connections that hold it. A session that
 // reconnects to the same node briefly has two connections.
-type holding struct {
-	person
+type localClaim struct {
+	identity
 	since       int64 // Unix ms; newest connection for a user key, otherwise the first
 	generations []uint64
 }
 
 // A feed holds the state of the updates sent to one owner.
-type stream struct {
-	figures // the owner's expected checksum after the pending changes
-	claims  []*clusterv1.Claim
-	watches []*clusterv1.Watch
-	all     bool      // a full resend is due
-	index   uint64    // ring index in the last message
-	told    time.Time // when the last message was sent
-	repeat  bool      // the last message had changes, so repeat its checksum once
+type feed struct {
+	checksum  // the owner's expected checksum after the pending changes
+	claims    []*clusterv1.Claim
+	watches   []*clusterv1.Watch
+	resendAll bool      // a full resend is due
+	index     uint64    // ring index in the last message
+	sentAt    time.Time // when the last message was sent
+	repeat    bool      // the last message had changes, so repeat its checksum once
 }
 
-func newLocal(c Config, ch *chart, of func(key) figures) *local {
-	l := &local{config: c, held: map[entry]*holding{}, watched: map[key]int{}, streams: map[string]*stream{}, figures: of}
-	l.follow(ch)
+func newLocal(c Config, ch *ownership, of func(key) checksum) *local {
+	l := &local{config: c, held: map[entry]*localClaim{}, watched: map[key]int{}, feeds: map[string]*feed{}, mirrorChecksum: of}
+	l.setOwnership(ch)
 	return l
 }
 
 // setOwnership switches to a new view of the ring. If the owners or the nodes have changed,
 // it schedules a full resend.
-func (l *local) follow(ch *chart) {
-	same := l.chart != nil && l.chart.print == ch.print
-	l.chart = ch
+func (l *local) setOwnership(ch *ownership) {
+	same := l.owners != nil && l.owners.fingerprint == ch.fingerprint
+	l.owners = ch
 	if same {
 		return
 	}
-	before := l.streams
-	l.streams = make(map[string]*stream, len(ch.live))
+	before := l.feeds
+	l.feeds = make(map[string]*feed, len(ch.live))
 	for _, node := range ch.live {
-		l.streams[node] = &stream{all: true}
+		l.feeds[node] = &feed{resendAll: true}
 		if s := before[node]; s != nil {
-			l.streams[node].told = s.told
+			l.feeds[node].sentAt = s.sentAt
 		}
 	}
 	for e, h := range l.held {
-		l.to(e.key).add(e.digest(h.since))
+		l.feedFor(e.key).add(e.digest(h.since))
 	}
 	for k := range l.watched {
-		l.to(k).add(k.digest())
+		l.feedFor(k).add(k.digest())
 	}
 }
 
 // feedFor returns the feed to the owner of k. If the owner is down, changes are discarded
 // until the ring changes.
-func (l *local) to(k key) *stream {
-	if s := l.streams[l.chart.owner(k)]; s != nil {
+func (l *local) feedFor(k key) *feed {
+	if s := l.feeds[l.owners.owner(k)]; s != nil {
 		return s
 	}
-	return new(stream)
+	return new(feed)
 }
 
 // enter records a connection's claim. For a user key, each new connection makes the session
 // the user's newest, even if an older connection still exists.
-func (l *local) enter(e entry, id person, generation uint64, now time.Time) {
-	h, s := l.held[e], l.to(e.key)
+func (l *local) enter(e entry, id identity, generation uint64, now time.Time) {
+	h, s := l.held[e], l.feedFor(e.key)
 	switch {
 	case h == nil:
-		h = &holding{person: id}
+		h = &localClaim{identity: id}
 		l.held[e] = h
 	case e.channel != "": // the order of a channel's members does not matter
 		if !slices.Contains(h.generations, generation) {
 			h.generations = append(h.generations, generation)
 		}
-		if h.person != id {
-			h.person = id
-			s.claim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
+		if h.identity != id {
+			h.identity = id
+			s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 		}
 		return
 	case slices.Contains(h.generations, generation):
@@ -107,7 +107,7 @@ func (l *local) enter(e entry, id person, generation uint64, now time.Time) {
 	}
 	h.since, h.generations = now.UnixMilli(), append(h.generations, generation)
 	s.add(e.digest(h.since))
-	s.claim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
+	s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 }
 
 // leave removes a connection's claim. state says whether the session left deliberately or
@@ -125,18 +125,18 @@ func (l *local) leave(e entry, generation uint64, state clusterv1.ClaimState) {
 		return
 	}
 	delete(l.held, e)
-	s := l.to(e.key)
+	s := l.feedFor(e.key)
 	s.remove(e.digest(h.since))
-	s.claim(claimOf(e, h, state))
+	s.queueClaim(claimOf(e, h, state))
 }
 
 // watch adds a watcher of k on this node, and reports whether it is the first.
 func (l *local) watch(k key) (first bool) {
 	l.watched[k]++
 	if first = l.watched[k] == 1; first {
-		s := l.to(k)
+		s := l.feedFor(k)
 		s.add(k.digest())
-		s.watch(l.watchOf(k))
+		s.queueWatch(l.watchOf(k))
 	}
 	return first
 }
@@ -146,9 +146,9 @@ func (l *local) unwatch(k key) (last bool) {
 	l.watched[k]--
 	if last = l.watched[k] == 0; last {
 		delete(l.watched, k)
-		s := l.to(k)
+		s := l.feedFor(k)
 		s.remove(k.digest())
-		s.watch(&clusterv1.Watch{Tenant: k.tenant, Channel: k.channel, Stop: true})
+		s.queueWatch(&clusterv1.Watch{Tenant: k.tenant, Channel: k.channel, Stop: true})
 	}
 	return last
 }
@@ -156,52 +156,52 @@ func (l *local) unwatch(k key) (last bool) {
 // rewatch requests the full member list of a watched channel from its owner.
 func (l *local) rewatch(k key) {
 	if l.watched[k] > 0 {
-		l.to(k).watch(l.watchOf(k))
+		l.feedFor(k).queueWatch(l.watchOf(k))
 	}
 }
 
 // resend schedules a full resend to an owner.
 func (l *local) resend(owner string) {
-	if s := l.streams[owner]; s != nil {
-		s.all = true
+	if s := l.feeds[owner]; s != nil {
+		s.resendAll = true
 	}
 }
 
 // queueClaim queues a change, unless a full resend makes it unnecessary.
-func (s *stream) claim(c *clusterv1.Claim) {
-	if !s.all || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // a full list would make a deliberate leave look like a loss
+func (s *feed) queueClaim(c *clusterv1.Claim) {
+	if !s.resendAll || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // a full list would make a deliberate leave look like a loss
 		s.claims = append(s.claims, c)
 	}
 }
 
-func (s *stream) watch(w *clusterv1.Watch) {
-	if !s.all {
+func (s *feed) queueWatch(w *clusterv1.Watch) {
+	if !s.resendAll {
 		s.watches = append(s.watches, w)
 	}
 }
 
-// due reports whether a message to the owner is due.
-func (s *stream) due(now time.Time, index uint64, c Config) bool {
-	since := now.Sub(s.told)
-	return s.all || len(s.claims)+len(s.watches) > 0 || s.index < index || s.repeat && since >= again || since >= c.Refresh
+// isDue reports whether a message to the owner is due.
+func (s *feed) isDue(now time.Time, index uint64, c Config) bool {
+	since := now.Sub(s.sentAt)
+	return s.resendAll || len(s.claims)+len(s.watches) > 0 || s.index < index || s.repeat && since >= retryInterval || since >= c.Refresh
 }
 
 // An envelope is a message and its destination node.
-type letter[M any] struct {
+type envelope[M any] struct {
 	to      string
 	message M
 }
 
 // flush returns the messages that are due to be sent to owners.
-func (l *local) flush(now time.Time) (out []letter[*clusterv1.Claims]) {
-	everything := l.everything()
-	for _, node := range l.chart.live {
-		s := l.streams[node]
-		if !s.due(now, l.chart.index(), l.config) {
+func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
+	everything := l.fullState()
+	for _, node := range l.owners.live {
+		s := l.feeds[node]
+		if !s.isDue(now, l.owners.index(), l.config) {
 			continue
 		}
 		parts := pack(s.claims, s.watches)
-		if s.all {
+		if s.resendAll {
 			left := slices.DeleteFunc(s.claims, func(c *clusterv1.Claim) bool { return c.GetState() != clusterv1.ClaimState_CLAIM_STATE_LEFT })
 			first := len(pack(left, nil))
 			if len(left) == 0 {
@@ -211,35 +211,35 @@ func (l *local) flush(now time.Time) (out []letter[*clusterv1.Claims]) {
 			parts = append(pack(left, nil)[:first], pack(all.claims, all.watches)...)
 			parts[first].Begin = true
 		}
-		s.repeat = s.all || len(s.claims)+len(s.watches) > 0
-		s.all, s.claims, s.watches, s.told, s.index = false, nil, nil, now, l.chart.index()
+		s.repeat = s.resendAll || len(s.claims)+len(s.watches) > 0
+		s.resendAll, s.claims, s.watches, s.sentAt, s.index = false, nil, nil, now, l.owners.index()
 		for i, part := range parts {
 			part.More = i < len(parts)-1
 			part.Count, part.Sum, part.ModifyIndex = s.count, s.sum, s.index
-			out = append(out, letter[*clusterv1.Claims]{node, part})
+			out = append(out, envelope[*clusterv1.Claims]{node, part})
 		}
 	}
 	return out
 }
 
 // fullState returns all claims and watches for each owner that needs a full resend.
-func (l *local) everything() map[string]*stream {
-	all := map[string]*stream{}
-	for node, s := range l.streams {
-		if s.all {
-			all[node] = new(stream)
+func (l *local) fullState() map[string]*feed {
+	all := map[string]*feed{}
+	for node, s := range l.feeds {
+		if s.resendAll {
+			all[node] = new(feed)
 		}
 	}
 	if len(all) == 0 {
 		return nil
 	}
 	for e, h := range l.held {
-		if s := all[l.chart.owner(e.key)]; s != nil {
+		if s := all[l.owners.owner(e.key)]; s != nil {
 			s.claims = append(s.claims, claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 		}
 	}
 	for k := range l.watched {
-		if s := all[l.chart.owner(k)]; s != nil {
+		if s := all[l.owners.owner(k)]; s != nil {
 			s.watches = append(s.watches, l.watchOf(k))
 		}
 	}
@@ -267,15 +267,15 @@ func pack(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []*clusterv1.Cl
 	return parts
 }
 
-func claimOf(e entry, h *holding, state clusterv1.ClaimState) *clusterv1.Claim {
+func claimOf(e entry, h *localClaim, state clusterv1.ClaimState) *clusterv1.Claim {
 	c := &clusterv1.Claim{Tenant: e.tenant, Channel: e.channel, Session: e.session, User: h.user(), State: state, SinceMs: h.since}
 	if state == clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED {
-		c.Claims = h.public()
+		c.Claims = h.publicClaims()
 	}
 	return c
 }
 
 func (l *local) watchOf(k key) *clusterv1.Watch {
-	have := l.figures(k)
+	have := l.mirrorChecksum(k)
 	return &clusterv1.Watch{Tenant: k.tenant, Channel: k.channel, Total: have.count, Sum: have.sum}
 }

@@ -31,7 +31,7 @@ func (s *Service) loop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			s.last()
+			s.shutdown()
 			return
 		case m := <-s.in:
 			s.receive(s.deps.Now(), m)
@@ -40,7 +40,7 @@ func (s *Service) loop(ctx context.Context) {
 			arm()
 		case <-batch.C:
 			armed = false
-			s.round(s.deps.Now())
+			s.flush(s.deps.Now())
 		case <-ticker.C:
 			s.tick(s.deps.Now())
 		}
@@ -48,24 +48,24 @@ func (s *Service) loop(ctx context.Context) {
 }
 
 // shutdown sends the pending changes and fails the pending requests.
-func (s *Service) last() {
+func (s *Service) shutdown() {
 	now := s.deps.Now()
-	s.round(now)
-	for id := range s.questions {
+	s.flush(now)
+	for id := range s.requests {
 		s.finish(id, nil, 0, errClosing)
 	}
 }
 
 // tick performs the periodic work.
 func (s *Service) tick(now time.Time) {
-	s.follow(now)
+	s.refreshRing(now)
 	connected := s.deps.Gossip.Connected()
 	if connected && !s.connected {
-		s.reunite(now)
+		s.handleReconnect(now)
 	}
 	s.connected = connected
 	if !connected { // do not consider other nodes lost while NATS is down
-		s.registry.touch(now)
+		s.registry.renewLeases(now)
 	}
 	s.registry.tick(now)
 	s.mu.Lock()
@@ -77,38 +77,38 @@ func (s *Service) tick(now time.Time) {
 	for _, c := range changes {
 		s.deliver(c)
 	}
-	s.round(now)
+	s.flush(now)
 }
 
 // handleReconnect schedules a full resend after a NATS outage.
-func (s *Service) reunite(now time.Time) {
-	s.registry.touch(now)
+func (s *Service) handleReconnect(now time.Time) {
+	s.registry.renewLeases(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for node := range s.local.streams {
+	for node := range s.local.feeds {
 		s.local.resend(node)
 	}
 }
 
 // refreshRing switches to the current view of the ring if it has changed.
-func (s *Service) follow(now time.Time) {
+func (s *Service) refreshRing(now time.Time) {
 	v := s.deps.View()
 	if v == s.view {
 		return
 	}
 	s.view = v
-	ch := newChart(s.config.NodeID, v)
-	s.registry.follow(now, ch)
+	ch := newOwnership(s.config.NodeID, v)
+	s.registry.setOwnership(now, ch)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mirror.follow(ch, now)
-	s.local.follow(ch)
+	s.mirror.setOwnership(ch, now)
+	s.local.setOwnership(ch)
 }
 
 // flush sends pending changes to owners and to watching nodes, and completes the requests
 // that it can.
-func (s *Service) round(now time.Time) {
-	s.follow(now)
+func (s *Service) flush(now time.Time) {
+	s.refreshRing(now)
 	s.mu.Lock()
 	claims := s.local.flush(now)
 	s.mu.Unlock()
@@ -116,31 +116,31 @@ func (s *Service) round(now time.Time) {
 	for _, l := range claims {
 		l.message.ClusterId, l.message.Node, l.message.Incarnation = cluster, s.config.NodeID, incarnation
 		if l.to == s.config.NodeID {
-			s.claimed(now, l.message)
+			s.handleClaims(now, l.message)
 		} else {
-			s.tell(l.to, onClaims, l.message)
+			s.sendToNode(l.to, onClaims, l.message)
 		}
 	}
 	for _, l := range s.registry.flush(now) {
-		s.send(l)
+		s.sendRoll(l)
 	}
-	s.answer(now)
-	s.measure()
+	s.processRequests(now)
+	s.updateSizes()
 }
 
 // sendRoll sends a Roll message to a node, which may be this node.
-func (s *Service) send(l letter[*clusterv1.Roll]) {
+func (s *Service) sendRoll(l envelope[*clusterv1.Roll]) {
 	cluster, incarnation := s.deps.Self()
 	l.message.ClusterId, l.message.Node, l.message.Incarnation = cluster, s.config.NodeID, incarnation
 	if l.to == s.config.NodeID {
-		s.rolled(s.deps.Now(), l.message)
+		s.handleRoll(s.deps.Now(), l.message)
 	} else {
-		s.tell(l.to, onRoll, l.message)
+		s.sendToNode(l.to, onRoll, l.message)
 	}
 }
 
 // sendToNode sends m to another node. A failure is treated like any other lost message.
-func (s *Service) tell(node string, subject int, m proto.Message) {
+func (s *Service) sendToNode(node string, subject int, m proto.Message) {
 	data, err := proto.Marshal(m)
 	if err == nil {
 		err = s.deps.Gossip.Tell("node."+node+subjects[subject], data)
@@ -151,24 +151,24 @@ func (s *Service) tell(node string, subject int, m proto.Message) {
 }
 
 // receive handles a message from another node.
-func (s *Service) receive(now time.Time, h heard) {
+func (s *Service) receive(now time.Time, h inbound) {
 	switch h.subject {
 	case onClaims:
-		if m := new(clusterv1.Claims); s.read(h, m) && s.ours(m.GetClusterId()) {
-			s.claimed(now, m)
+		if m := new(clusterv1.Claims); s.decode(h, m) && s.isOwnCluster(m.GetClusterId()) {
+			s.handleClaims(now, m)
 		}
 	case onRoll:
-		if m := new(clusterv1.Roll); s.read(h, m) && s.ours(m.GetClusterId()) {
-			s.rolled(now, m)
+		if m := new(clusterv1.Roll); s.decode(h, m) && s.isOwnCluster(m.GetClusterId()) {
+			s.handleRoll(now, m)
 		}
 	case onGet:
-		if m := new(clusterv1.RollGet); s.read(h, m) && s.ours(m.GetClusterId()) {
-			s.reply(m)
+		if m := new(clusterv1.RollGet); s.decode(h, m) && s.isOwnCluster(m.GetClusterId()) {
+			s.handleGet(m)
 		}
 	}
 }
 
-func (s *Service) read(h heard, m proto.Message) bool {
+func (s *Service) decode(h inbound, m proto.Message) bool {
 	err := proto.Unmarshal(h.data, m)
 	if err != nil {
 		s.log.Warn("cannot decode presence message", "node", s.config.NodeID, "err", err)
@@ -178,22 +178,22 @@ func (s *Service) read(h heard, m proto.Message) bool {
 
 // isOwnCluster reports whether cluster is this node's cluster ID. Several clusters may
 // share one NATS cluster.
-func (s *Service) ours(cluster string) bool {
+func (s *Service) isOwnCluster(cluster string) bool {
 	own, _ := s.deps.Self()
 	return own == cluster
 }
 
-func (s *Service) claimed(now time.Time, m *clusterv1.Claims) {
-	if s.registry.take(now, m) {
+func (s *Service) handleClaims(now time.Time, m *clusterv1.Claims) {
+	if s.registry.applyClaims(now, m) {
 		s.repairs.Add(1)
-		s.send(letter[*clusterv1.Roll]{m.GetNode(), &clusterv1.Roll{Again: true}})
+		s.sendRoll(envelope[*clusterv1.Roll]{m.GetNode(), &clusterv1.Roll{Again: true}})
 	}
 }
 
 // handleRoll handles a message from an owner.
-func (s *Service) rolled(now time.Time, m *clusterv1.Roll) {
+func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 	if m.GetAnswer() != 0 {
-		s.answered(m)
+		s.handleResponse(m)
 		return
 	}
 	if m.GetAgain() {
@@ -204,7 +204,7 @@ func (s *Service) rolled(now time.Time, m *clusterv1.Roll) {
 	}
 	for _, c := range m.GetChannels() {
 		s.mu.Lock()
-		change, lacks := s.mirror.take(now, m.GetNode(), c)
+		change, lacks := s.mirror.applyUpdate(now, m.GetNode(), c)
 		if lacks {
 			s.repairs.Add(1)
 			s.local.rewatch(change.key)
@@ -229,7 +229,7 @@ func (s *Service) deliver(c change) {
 }
 
 // updateSizes stores the current sizes for Stats.
-func (s *Service) measure() {
+func (s *Service) updateSizes() {
 	st := Stats{Rolls: len(s.registry.rolls), Settling: !s.registry.stable}
 	for _, n := range s.registry.nodes {
 		st.Members += len(n.held)

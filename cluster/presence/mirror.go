@@ -12,28 +12,28 @@ import (
 // reported to its clients. It performs no I/O and does not read the clock.
 type mirror struct {
 	config   Config
-	chart    *chart
-	channels map[key]*reflection
+	owners   *ownership
+	channels map[key]*mirroredRoll
 }
 
 // A mirroredRoll is this node's copy of one roll.
-type reflection struct {
-	members map[string]person // the owner's members, keyed by session
-	figures                   // checksum of members
+type mirroredRoll struct {
+	members  map[string]identity // the owner's members, keyed by session
+	checksum                     // checksum of members
 	// absent holds the members that clients have seen but that a new owner has not reported
 	// yet.
-	absent  map[string]absentee
-	owner   string // the node that sent the last list or change
-	current bool   // in sync, so incremental changes can be applied
-	known   bool   // a full list has been received at least once
-	asked   time.Time
+	absent      map[string]absentee
+	owner       string // the node that sent the last list or change
+	current     bool   // in sync, so incremental changes can be applied
+	known       bool   // a full list has been received at least once
+	requestedAt time.Time
 	// staged collects a full list that arrives in several parts.
-	staged map[string]person
+	staged map[string]identity
 }
 
 type absentee struct {
-	person
-	till time.Time
+	identity
+	expires time.Time
 }
 
 // A change holds the joins and leaves in a channel that must be reported to this node's
@@ -45,86 +45,86 @@ type change struct {
 
 func (c change) empty() bool { return len(c.joined)+len(c.left) == 0 }
 
-func newMirror(c Config, ch *chart) *mirror {
-	return &mirror{config: c, chart: ch, channels: map[key]*reflection{}}
+func newMirror(c Config, ch *ownership) *mirror {
+	return &mirror{config: c, owners: ch, channels: map[key]*mirroredRoll{}}
 }
 
 // add starts mirroring a channel.
-func (m *mirror) begin(k key, now time.Time) {
-	m.channels[k] = &reflection{members: map[string]person{}, absent: map[string]absentee{}, owner: m.chart.owner(k), asked: now}
+func (m *mirror) add(k key, now time.Time) {
+	m.channels[k] = &mirroredRoll{members: map[string]identity{}, absent: map[string]absentee{}, owner: m.owners.owner(k), requestedAt: now}
 }
 
-func (m *mirror) end(k key) { delete(m.channels, k) }
+func (m *mirror) remove(k key) { delete(m.channels, k) }
 
 // checksumOf returns the checksum of this node's copy of a channel's roll.
-func (m *mirror) figuresOf(k key) figures {
+func (m *mirror) checksumOf(k key) checksum {
 	if r := m.channels[k]; r != nil && r.known {
-		return r.figures
+		return r.checksum
 	}
-	return figures{count: ^uint32(0)} // matches no real roll, which forces a full list
+	return checksum{count: ^uint32(0)} // matches no real roll, which forces a full list
 }
 
 // setOwnership switches to a new view of the ring. If the owners have changed, all watches
 // are resent and every owner responds.
-func (m *mirror) follow(ch *chart, now time.Time) {
-	same := ch.print == m.chart.print
-	m.chart = ch
+func (m *mirror) setOwnership(ch *ownership, now time.Time) {
+	same := ch.fingerprint == m.owners.fingerprint
+	m.owners = ch
 	if same {
 		return
 	}
 	for _, r := range m.channels {
-		r.current, r.staged, r.asked = false, nil, now
+		r.current, r.staged, r.requestedAt = false, nil, now
 	}
 }
 
 // applyUpdate applies an owner's message about a channel. lacks is true if the copy is out
 // of sync and the full list should be requested.
-func (m *mirror) take(now time.Time, from string, c *clusterv1.RollChannel) (ch change, lacks bool) {
+func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChannel) (ch change, lacks bool) {
 	k := key{tenant: c.GetTenant(), channel: c.GetChannel()}
 	ch.key = k
 	r := m.channels[k]
-	if r == nil || m.chart.owner(k) != from {
+	if r == nil || m.owners.owner(k) != from {
 		return ch, false
 	}
 	if c.GetBegin() {
-		r.staged = map[string]person{}
+		r.staged = map[string]identity{}
 	}
 	if r.staged != nil {
 		for _, j := range c.GetJoined() {
-			r.staged[j.GetSession()] = personOf(j.GetUser(), j.GetClaims())
+			r.staged[j.GetSession()] = identityOf(j.GetUser(), j.GetClaims())
 		}
 		if c.GetMore() {
 			return ch, false
 		}
-		m.replace(now, from, r, c.GetFresh(), &ch)
+		m.installStaged(now, from, r, c.GetFresh(), &ch)
 	} else if r.current {
 		r.apply(c, &ch)
 	}
 	if c.GetMore() {
 		return ch, false
 	}
-	if r.figures == (figures{c.GetTotal(), c.GetSum()}) && (r.current || r.known) {
+	if r.checksum == (checksum{c.GetTotal(), c.GetSum()}) && (r.current || r.known) {
 		r.owner, r.current = from, true
 		return ch, false
 	}
 	r.current = false
-	return ch, r.ask(now)
+	return ch, r.shouldRequest(now)
 }
 
 // shouldRequest reports whether it is time to request the full list again, and records the
 // request if so.
-func (r *reflection) ask(now time.Time) bool {
-	if now.Sub(r.asked) < again {
+func (r *mirroredRoll) shouldRequest(now time.Time) bool {
+	if now.Sub(r.requestedAt) < retryInterval {
 		return false
 	}
-	r.asked = now
+	r.requestedAt = now
 	return true
 }
 
 // installStaged replaces the members with the staged list. Members that are missing from it
 // have left. After a change of owner they get the grace period first, because their claims
 // may not have reached the new owner yet.
-func (m *mirror) replace(now time.Time, from string, r *reflection, fresh bool, ch *change) {
+func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fresh bool, ch *change) {
 	for _, session := range slices.Sorted(maps.Keys(r.members)) {
 		id := r.members[session]
 		if _, still := r.staged[session]; still {
@@ -137,7 +137,7 @@ func (m *mirror) replace(now time.Time, from string, r *reflection, fresh bool, 
 		}
 	}
 	before, known := r.members, r.known
-	r.members, r.figures = map[string]person{}, figures{}
+	r.members, r.checksum = map[string]identity{}, checksum{}
 	for _, session := range slices.Sorted(maps.Keys(r.staged)) {
 		_, had := before[session]
 		r.join(session, r.staged[session], had || !known, ch) // the initial list produces no joins
@@ -145,9 +145,9 @@ func (m *mirror) replace(now time.Time, from string, r *reflection, fresh bool, 
 	r.staged, r.current, r.known, r.owner = nil, true, true, from
 }
 
-func (r *reflection) apply(c *clusterv1.RollChannel, ch *change) {
+func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 	for _, j := range c.GetJoined() {
-		id := personOf(j.GetUser(), j.GetClaims())
+		id := identityOf(j.GetUser(), j.GetClaims())
 		if _, had := r.members[j.GetSession()]; had {
 			r.members[j.GetSession()] = id // changed public claims do not produce another join
 		} else {
@@ -164,7 +164,7 @@ func (r *reflection) apply(c *clusterv1.RollChannel, ch *change) {
 }
 
 // join adds a member. If had is true, clients have already seen it and no join is reported.
-func (r *reflection) join(session string, id person, had bool, ch *change) {
+func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
 	r.members[session] = id
 	r.add(memberDigest(session, id.user()))
 	if _, absent := r.absent[session]; absent {
@@ -182,7 +182,7 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	for _, k := range slices.SortedFunc(maps.Keys(m.channels), key.compare) {
 		r, ch := m.channels[k], change{key: k}
 		for _, session := range slices.Sorted(maps.Keys(r.absent)) {
-			if a := r.absent[session]; !now.Before(a.till) && r.current {
+			if a := r.absent[session]; !now.Before(a.expires) && r.current {
 				delete(r.absent, session)
 				ch.left = append(ch.left, a.member(session))
 			}
@@ -190,8 +190,8 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 		if !ch.empty() {
 			changes = append(changes, ch)
 		}
-		if !r.current && now.Sub(r.asked) >= 2*again {
-			r.asked = now
+		if !r.current && now.Sub(r.requestedAt) >= 2*retryInterval {
+			r.requestedAt = now
 			lacking = append(lacking, k)
 		}
 	}
@@ -205,12 +205,12 @@ func (m *mirror) list(k key, most int) (first []*clusterv1.RollMember, total int
 	if r == nil || !r.known {
 		return nil, 0, false
 	}
-	all := make(map[string]person, len(r.members)+len(r.absent))
+	all := make(map[string]identity, len(r.members)+len(r.absent))
 	for session, a := range r.absent {
-		all[session] = a.person
+		all[session] = a.identity
 	}
 	maps.Copy(all, r.members)
-	var answer answerOf
+	var answer memberList
 	for _, session := range slices.Sorted(maps.Keys(all)) {
 		if !answer.add(session, all[session], most) {
 			break

@@ -53,7 +53,7 @@ type Service struct {
 	config Config
 	deps   Deps
 	log    *slog.Logger
-	in     chan heard    // messages from other nodes; never closed
+	in     chan inbound  // messages from other nodes; never closed
 	kick   chan struct{} // signals pending work; capacity 1, never closed
 	stops  []func()      // stop functions of the Gossip listeners
 	cancel context.CancelFunc
@@ -67,19 +67,19 @@ type Service struct {
 	registry  *registry
 	view      *ring.View
 	connected bool
-	questions map[uint64]*question
+	requests  map[uint64]*membersRequest
 	next      uint64 // ID of the most recent request
 
-	mu     sync.Mutex
-	local  *local      // guarded by mu
-	mirror *mirror     // guarded by mu
-	fresh  []*question // not yet seen by loop; guarded by mu
-	sizes  Stats       // guarded by mu
-	closed bool        // guarded by mu
+	mu          sync.Mutex
+	local       *local            // guarded by mu
+	mirror      *mirror           // guarded by mu
+	newRequests []*membersRequest // not yet seen by loop; guarded by mu
+	sizes       Stats             // guarded by mu
+	closed      bool              // guarded by mu
 }
 
 // An inbound is a message from another node.
-type heard struct {
+type inbound struct {
 	subject int
 	data    []byte
 }
@@ -96,7 +96,7 @@ var subjects = [...]string{onClaims: ".claims", onRoll: ".roll", onGet: ".rollge
 // maxInbound is the maximum number of queued messages from other nodes. Further messages
 // are dropped and counted. The checksum in the next message reveals the loss and triggers a
 // resend.
-const maxHeard = 4096
+const maxInbound = 4096
 
 // Open starts a Service, which runs until Close is called. It fails if the configuration is
 // invalid, a dependency is missing, or Gossip.Listen fails.
@@ -111,12 +111,12 @@ func Open(c Config, d Deps) (*Service, error) {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
 	view := d.View()
-	ch := newChart(c.NodeID, view)
-	s := &Service{config: c, deps: d, log: d.Logger, in: make(chan heard, maxHeard), kick: make(chan struct{}, 1), done: make(chan struct{}),
-		registry: newRegistry(c, ch, d.Now()), view: view, connected: true, questions: map[uint64]*question{}, mirror: newMirror(c, ch)}
-	s.local = newLocal(c, ch, s.mirror.figuresOf)
+	ch := newOwnership(c.NodeID, view)
+	s := &Service{config: c, deps: d, log: d.Logger, in: make(chan inbound, maxInbound), kick: make(chan struct{}, 1), done: make(chan struct{}),
+		registry: newRegistry(c, ch, d.Now()), view: view, connected: true, requests: map[uint64]*membersRequest{}, mirror: newMirror(c, ch)}
+	s.local = newLocal(c, ch, s.mirror.checksumOf)
 	for subject, suffix := range subjects {
-		stop, err := d.Gossip.Listen("node."+c.NodeID+suffix, "", func(_ string, data []byte, _ func([]byte)) { s.hear(heard{subject, data}) })
+		stop, err := d.Gossip.Listen("node."+c.NodeID+suffix, "", func(_ string, data []byte, _ func([]byte)) { s.enqueue(inbound{subject, data}) })
 		if err != nil {
 			s.unlisten()
 			return nil, fmt.Errorf("presence: %w", err)
@@ -164,7 +164,7 @@ func (s *Service) Enter(tenant, channel, session, user string, claims []byte, ge
 		return
 	}
 	now := s.deps.Now()
-	s.change(func() { s.local.enter(entry{k, session}, personOf(user, claims), generation, now) })
+	s.updateLocal(func() { s.local.enter(entry{k, session}, identityOf(user, claims), generation, now) })
 }
 
 // Leave reverses a call to Enter, and does nothing if there was none. forGood is true if
@@ -179,7 +179,7 @@ func (s *Service) Leave(tenant, channel, session, user string, generation uint64
 	if forGood {
 		state = clusterv1.ClaimState_CLAIM_STATE_LEFT
 	}
-	s.change(func() { s.local.leave(entry{k, session}, generation, state) })
+	s.updateLocal(func() { s.local.leave(entry{k, session}, generation, state) })
 }
 
 // keyOf returns the key for a claim. counts is false for a user key if there is no session
@@ -196,9 +196,9 @@ func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 // after the next Members response.
 func (s *Service) Watch(tenant, channel string) {
 	k, now := key{tenant: tenant, channel: channel}, s.deps.Now()
-	s.change(func() {
+	s.updateLocal(func() {
 		if s.local.watched[k] == 0 {
-			s.mirror.begin(k, now)
+			s.mirror.add(k, now)
 		}
 		s.local.watch(k)
 	})
@@ -207,15 +207,15 @@ func (s *Service) Watch(tenant, channel string) {
 // Unwatch reverses one call to Watch.
 func (s *Service) Unwatch(tenant, channel string) {
 	k := key{tenant: tenant, channel: channel}
-	s.change(func() {
+	s.updateLocal(func() {
 		if s.local.watched[k] > 0 && s.local.unwatch(k) {
-			s.mirror.end(k)
+			s.mirror.remove(k)
 		}
 	})
 }
 
 // updateLocal runs f with the mutex held, and wakes the loop to send the resulting changes.
-func (s *Service) change(f func()) {
+func (s *Service) updateLocal(f func()) {
 	s.mu.Lock()
 	f()
 	s.mu.Unlock()
@@ -230,7 +230,7 @@ func (s *Service) wake() {
 }
 
 // enqueue queues a message from another node.
-func (s *Service) hear(m heard) {
+func (s *Service) enqueue(m inbound) {
 	select {
 	case s.in <- m:
 	default:

@@ -14,28 +14,28 @@ import (
 // It also stores claims for keys that it does not own, because the sender may have a newer
 // ring. If the sender's ring is older instead, its next full resend removes those claims.
 type registry struct {
-	config   Config
-	chart    *chart
-	rolls    map[key]*roll
-	nodes    map[string]*source
-	charts   []*chart  // the last settled view (nil at first) and all later views
-	index    uint64    // index of the first ring with the current owners
-	moved    time.Time // when the owners last changed
-	stable   bool      // all nodes have sent their claims, or Config.Settle has elapsed
-	dirty    map[key]*roll
-	losses   []loss // oldest first, which is also expiry order
-	over     map[key]*roll
-	looked   time.Time     // when overLimit was last processed
-	recent   map[key]*roll // recently changed rolls whose checksum is still being repeated
-	reminded time.Time     // when recent was last processed
+	config      Config
+	owners      *ownership
+	rolls       map[key]*roll
+	nodes       map[string]*source
+	views       []*ownership // the last settled view (nil at first) and all later views
+	index       uint64       // index of the first ring with the current owners
+	changedAt   time.Time    // when the owners last changed
+	stable      bool         // all nodes have sent their claims, or Config.Settle has elapsed
+	dirty       map[key]*roll
+	losses      []loss // oldest first, which is also expiry order
+	overLimit   map[key]*roll
+	overLimitAt time.Time     // when overLimit was last processed
+	recent      map[key]*roll // recently changed rolls whose checksum is still being repeated
+	repeatedAt  time.Time     // when recent was last processed
 }
 
 // A roll holds the sessions under one key.
 type roll struct {
-	members map[string]*presence // keyed by session
-	figures                      // checksum of members
+	members  map[string]*member // keyed by session
+	checksum                    // checksum of members
 	// was holds the previous state of the sessions that have changed since the last flush.
-	was      map[string]formerly
+	was      map[string]priorState
 	watchers map[string]*watcher
 	ready    bool // this node owns the key, and all nodes have sent their claims
 	// The checksum is repeated with exponential backoff, because the last update may be
@@ -44,20 +44,20 @@ type roll struct {
 	repeatAt time.Time
 }
 
-type formerly struct {
-	member bool
-	person
+type priorState struct {
+	wasMember bool
+	identity
 }
 
 // A watcher is a node that watches a roll.
 type watcher struct {
-	has     figures // checksum that it reported with its watch
-	current bool    // it has been sent the full list and all later changes
+	has     checksum // checksum that it reported with its watch
+	current bool     // it has been sent the full list and all later changes
 }
 
 // A member is one session in a roll.
-type presence struct {
-	person
+type member struct {
+	identity
 	claims []claim
 }
 
@@ -78,28 +78,28 @@ type loss struct {
 // A source holds the claims and watches received from one node.
 type source struct {
 	incarnation uint64
-	figures                     // checksum of held and watched
+	checksum                    // checksum of held and watched
 	held        map[entry]int64 // start time of each claim
 	watched     map[key]struct{}
 	index       uint64    // index of the ring that the node uses
-	heard       time.Time // when its last message arrived
-	whole       bool      // its last checksum matched
-	asked       time.Time // when a full resend was last requested
+	lastMessage time.Time // when its last message arrived
+	inSync      bool      // its last checksum matched
+	requestedAt time.Time // when a full resend was last requested
 	// During a full resend, these sets hold the claims and watches received so far.
-	told     map[entry]struct{}
-	toldKeys map[key]struct{}
+	resentClaims  map[entry]struct{}
+	resentWatches map[key]struct{}
 }
 
-func newRegistry(c Config, ch *chart, now time.Time) *registry {
-	return &registry{config: c, chart: ch, charts: []*chart{nil, ch}, index: ch.index(), moved: now, rolls: map[key]*roll{}, nodes: map[string]*source{},
-		dirty: map[key]*roll{}, over: map[key]*roll{}, recent: map[key]*roll{}}
+func newRegistry(c Config, ch *ownership, now time.Time) *registry {
+	return &registry{config: c, owners: ch, views: []*ownership{nil, ch}, index: ch.index(), changedAt: now, rolls: map[key]*roll{}, nodes: map[string]*source{},
+		dirty: map[key]*roll{}, overLimit: map[key]*roll{}, recent: map[key]*roll{}}
 }
 
 // ensureRoll returns the roll for a key, creating it if necessary.
-func (r *registry) roll(k key) *roll {
+func (r *registry) ensureRoll(k key) *roll {
 	ro := r.rolls[k]
 	if ro == nil {
-		ro = &roll{members: map[string]*presence{}, was: map[string]formerly{}, watchers: map[string]*watcher{}, ready: r.always(k)}
+		ro = &roll{members: map[string]*member{}, was: map[string]priorState{}, watchers: map[string]*watcher{}, ready: r.hasOwnedSinceSettled(k)}
 		r.rolls[k] = ro
 	}
 	return ro
@@ -107,8 +107,8 @@ func (r *registry) roll(k key) *roll {
 
 // hasOwnedSinceSettled reports whether this node has owned k continuously since the last
 // time that all nodes had sent their claims.
-func (r *registry) always(k key) bool {
-	for _, c := range r.charts {
+func (r *registry) hasOwnedSinceSettled(k key) bool {
+	for _, c := range r.views {
 		if c == nil || c.owner(k) != c.self {
 			return false
 		}
@@ -116,13 +116,13 @@ func (r *registry) always(k key) bool {
 	return true
 }
 
-func (r *registry) owns(k key) bool { return r.chart.owner(k) == r.chart.self }
+func (r *registry) owns(k key) bool { return r.owners.owner(k) == r.owners.self }
 
 // applyClaims applies a message from a node, and reports whether a full resend should be
 // requested.
-func (r *registry) take(now time.Time, m *clusterv1.Claims) (lacks bool) {
+func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) {
 	node := m.GetNode()
-	if r.chart.gone(node, m.GetIncarnation()) {
+	if r.owners.hasEnded(node, m.GetIncarnation()) {
 		return false
 	}
 	s := r.nodes[node]
@@ -130,35 +130,35 @@ func (r *registry) take(now time.Time, m *clusterv1.Claims) (lacks bool) {
 	case s == nil:
 		s = newSource(m.GetIncarnation())
 		r.nodes[node] = s
-	case s.incarnation > m.GetIncarnation() && r.chart.view.Node(node).GetIncarnation() != m.GetIncarnation():
+	case s.incarnation > m.GetIncarnation() && r.owners.view.Node(node).GetIncarnation() != m.GetIncarnation():
 		return false
 	case s.incarnation != m.GetIncarnation(): // it can decrease if a new node reuses a removed node's ID
-		r.drop(now, node)
+		r.dropNode(now, node)
 		s = newSource(m.GetIncarnation())
 		r.nodes[node] = s
 	}
-	s.heard = now
+	s.lastMessage = now
 	if m.GetBegin() {
-		s.told, s.toldKeys = map[entry]struct{}{}, map[key]struct{}{}
+		s.resentClaims, s.resentWatches = map[entry]struct{}{}, map[key]struct{}{}
 	}
 	for _, c := range m.GetClaims() {
-		r.claim(now, node, s, c)
+		r.applyClaim(now, node, s, c)
 	}
 	for _, w := range m.GetWatches() {
-		r.watch(node, s, w)
+		r.applyWatch(node, s, w)
 	}
 	if m.GetMore() {
 		return false
 	}
-	r.complete(now, node, s)
-	if s.whole = s.figures == (figures{m.GetCount(), m.GetSum()}); s.whole {
+	r.finishResend(now, node, s)
+	if s.inSync = s.checksum == (checksum{m.GetCount(), m.GetSum()}); s.inSync {
 		s.index = m.GetModifyIndex()
 		return false
 	}
-	if now.Sub(s.asked) < again {
+	if now.Sub(s.requestedAt) < retryInterval {
 		return false
 	}
-	s.asked = now
+	s.requestedAt = now
 	return true
 }
 
@@ -166,7 +166,7 @@ func newSource(incarnation uint64) *source {
 	return &source{incarnation: incarnation, held: map[entry]int64{}, watched: map[key]struct{}{}}
 }
 
-func (r *registry) claim(now time.Time, node string, s *source, c *clusterv1.Claim) {
+func (r *registry) applyClaim(now time.Time, node string, s *source, c *clusterv1.Claim) {
 	e := entry{keyOfClaim(c), c.GetSession()}
 	since, held := s.held[e]
 	if held {
@@ -175,21 +175,21 @@ func (r *registry) claim(now time.Time, node string, s *source, c *clusterv1.Cla
 	if c.GetState() == clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED {
 		s.held[e] = c.GetSinceMs()
 		s.add(e.digest(c.GetSinceMs()))
-		if s.told != nil {
-			s.told[e] = struct{}{}
+		if s.resentClaims != nil {
+			s.resentClaims[e] = struct{}{}
 		}
-		r.here(node, e, personOf(c.GetUser(), c.GetClaims()), c.GetSinceMs())
+		r.addClaim(node, e, identityOf(c.GetUser(), c.GetClaims()), c.GetSinceMs())
 		return
 	}
 	delete(s.held, e)
 	if c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT {
-		r.left(node, e)
+		r.removeClaim(node, e)
 	} else if held {
-		r.lost(now, node, e)
+		r.markLost(now, node, e)
 	}
 }
 
-func (r *registry) watch(node string, s *source, w *clusterv1.Watch) {
+func (r *registry) applyWatch(node string, s *source, w *clusterv1.Watch) {
 	k := key{tenant: w.GetTenant(), channel: w.GetChannel()}
 	_, known := s.watched[k]
 	switch {
@@ -204,11 +204,11 @@ func (r *registry) watch(node string, s *source, w *clusterv1.Watch) {
 		s.watched[k] = struct{}{}
 		s.add(k.digest())
 	}
-	if s.toldKeys != nil {
-		s.toldKeys[k] = struct{}{}
+	if s.resentWatches != nil {
+		s.resentWatches[k] = struct{}{}
 	}
-	ro := r.roll(k)
-	ro.watchers[node] = &watcher{has: figures{w.GetTotal(), w.GetSum()}}
+	ro := r.ensureRoll(k)
+	ro.watchers[node] = &watcher{has: checksum{w.GetTotal(), w.GetSum()}}
 	r.dirty[k] = ro
 }
 
@@ -221,34 +221,34 @@ func (r *registry) unwatch(node string, k key) {
 
 // finishResend completes a full resend. Claims that it did not include are marked as lost,
 // and watches that it did not include are removed.
-func (r *registry) complete(now time.Time, node string, s *source) {
-	if s.told == nil {
+func (r *registry) finishResend(now time.Time, node string, s *source) {
+	if s.resentClaims == nil {
 		return
 	}
 	for e, since := range s.held {
-		if _, told := s.told[e]; !told {
+		if _, told := s.resentClaims[e]; !told {
 			delete(s.held, e)
 			s.remove(e.digest(since))
-			r.lost(now, node, e)
+			r.markLost(now, node, e)
 		}
 	}
 	for k := range s.watched {
-		if _, told := s.toldKeys[k]; !told {
+		if _, told := s.resentWatches[k]; !told {
 			delete(s.watched, k)
 			s.remove(k.digest())
 			r.unwatch(node, k)
 		}
 	}
-	s.told, s.toldKeys = nil, nil
+	s.resentClaims, s.resentWatches = nil, nil
 }
 
 // markChanged saves a session's state before its first change since the last flush.
-func (r *registry) note(k key, ro *roll, session string) {
+func (r *registry) markChanged(k key, ro *roll, session string) {
 	if _, noted := ro.was[session]; !noted {
 		p := ro.members[session]
-		f := formerly{member: p != nil}
+		f := priorState{wasMember: p != nil}
 		if p != nil {
-			f.person = p.person
+			f.identity = p.identity
 		}
 		ro.was[session] = f
 	}
@@ -257,16 +257,16 @@ func (r *registry) note(k key, ro *roll, session string) {
 
 // addClaim adds a claim or renews a lost one. The most recently reported public claims
 // replace earlier ones.
-func (r *registry) here(node string, e entry, id person, since int64) {
-	ro := r.roll(e.key)
-	r.note(e.key, ro, e.session)
+func (r *registry) addClaim(node string, e entry, id identity, since int64) {
+	ro := r.ensureRoll(e.key)
+	r.markChanged(e.key, ro, e.session)
 	p := ro.members[e.session]
 	if p == nil {
-		p = new(presence)
+		p = new(member)
 		ro.members[e.session] = p
 		ro.add(memberDigest(e.session, id.user()))
 	}
-	p.person = id
+	p.identity = id
 	i := slices.IndexFunc(p.claims, func(c claim) bool { return c.node == node })
 	if i < 0 {
 		p.claims = append(p.claims, claim{node: node, since: since})
@@ -277,11 +277,11 @@ func (r *registry) here(node string, e entry, id person, since int64) {
 
 // removeClaim removes the claim of a session that has left deliberately. It also removes
 // the session's lost claims on other nodes.
-func (r *registry) left(node string, e entry) {
-	r.remove(e, func(c claim) bool { return c.node == node || !c.lost.IsZero() })
+func (r *registry) removeClaim(node string, e entry) {
+	r.removeMatching(e, func(c claim) bool { return c.node == node || !c.lost.IsZero() })
 }
 
-func (r *registry) remove(e entry, which func(claim) bool) {
+func (r *registry) removeMatching(e entry, which func(claim) bool) {
 	ro := r.rolls[e.key]
 	if ro == nil {
 		return
@@ -290,15 +290,15 @@ func (r *registry) remove(e entry, which func(claim) bool) {
 	if p == nil {
 		return
 	}
-	r.note(e.key, ro, e.session)
+	r.markChanged(e.key, ro, e.session)
 	if p.claims = slices.DeleteFunc(p.claims, which); len(p.claims) == 0 {
 		delete(ro.members, e.session)
-		ro.figures.remove(memberDigest(e.session, p.user()))
+		ro.checksum.remove(memberDigest(e.session, p.user()))
 	}
 }
 
 // markLost starts the grace period of a claim.
-func (r *registry) lost(now time.Time, node string, e entry) {
+func (r *registry) markLost(now time.Time, node string, e entry) {
 	ro := r.rolls[e.key]
 	if ro == nil || ro.members[e.session] == nil {
 		return
@@ -313,10 +313,10 @@ func (r *registry) lost(now time.Time, node string, e entry) {
 }
 
 // dropNode marks all claims of a node as lost and removes its watches.
-func (r *registry) drop(now time.Time, node string) {
+func (r *registry) dropNode(now time.Time, node string) {
 	s := r.nodes[node]
 	for e := range s.held {
-		r.lost(now, node, e)
+		r.markLost(now, node, e)
 	}
 	for k := range s.watched {
 		r.unwatch(node, k)
@@ -325,22 +325,22 @@ func (r *registry) drop(now time.Time, node string) {
 }
 
 // setOwnership switches to a new view of the ring.
-func (r *registry) follow(now time.Time, ch *chart) {
-	same := ch.print == r.chart.print
-	r.chart = ch
+func (r *registry) setOwnership(now time.Time, ch *ownership) {
+	same := ch.fingerprint == r.owners.fingerprint
+	r.owners = ch
 	for _, node := range slices.Sorted(maps.Keys(r.nodes)) {
-		if ch.gone(node, r.nodes[node].incarnation) {
-			r.drop(now, node)
+		if ch.hasEnded(node, r.nodes[node].incarnation) {
+			r.dropNode(now, node)
 		}
 	}
 	if same {
-		r.charts[len(r.charts)-1] = ch
+		r.views[len(r.views)-1] = ch
 		return
 	}
-	if r.charts = append(r.charts, ch); len(r.charts) > maxCharts {
-		r.charts = []*chart{nil, ch}
+	if r.views = append(r.views, ch); len(r.views) > maxViews {
+		r.views = []*ownership{nil, ch}
 	}
-	r.moved, r.index, r.stable = now, ch.index(), false
+	r.changedAt, r.index, r.stable = now, ch.index(), false
 	for k, ro := range r.rolls {
 		if !r.owns(k) {
 			ro.ready = false
@@ -352,16 +352,16 @@ func (r *registry) follow(now time.Time, ch *chart) {
 
 // maxViews is the maximum number of ring views that are kept while the ring changes faster
 // than it settles. Beyond that, all keys are treated as newly owned.
-const maxCharts = 8
+const maxViews = 8
 
 // isSettled reports whether every live node has sent its claims for the current ring, or
 // Config.Settle has elapsed.
-func (r *registry) settled(now time.Time) bool {
-	if now.Sub(r.moved) >= r.config.Settle {
+func (r *registry) isSettled(now time.Time) bool {
+	if now.Sub(r.changedAt) >= r.config.Settle {
 		return true
 	}
-	for _, node := range r.chart.live {
-		if s := r.nodes[node]; s == nil || !s.whole || s.index < r.index {
+	for _, node := range r.owners.live {
+		if s := r.nodes[node]; s == nil || !s.inSync || s.index < r.index {
 			return false
 		}
 	}
@@ -372,13 +372,13 @@ func (r *registry) settled(now time.Time) bool {
 // has settled.
 func (r *registry) tick(now time.Time) {
 	for _, node := range slices.Sorted(maps.Keys(r.nodes)) {
-		if node != r.chart.self && now.Sub(r.nodes[node].heard) > r.config.lease() {
-			r.drop(now, node)
+		if node != r.owners.self && now.Sub(r.nodes[node].lastMessage) > r.config.lease() {
+			r.dropNode(now, node)
 		}
 	}
-	r.forget(now)
-	if !r.stable && r.settled(now) {
-		r.stable, r.charts = true, []*chart{r.chart}
+	r.expireLost(now)
+	if !r.stable && r.isSettled(now) {
+		r.stable, r.views = true, []*ownership{r.owners}
 		for k, ro := range r.rolls {
 			if !ro.ready && r.owns(k) {
 				ro.ready = true
@@ -390,9 +390,9 @@ func (r *registry) tick(now time.Time) {
 
 // renewLeases treats every node as if it had just sent a message. It also restarts the
 // checksum repeats, because watchers may have missed updates.
-func (r *registry) touch(now time.Time) {
+func (r *registry) renewLeases(now time.Time) {
 	for _, s := range r.nodes {
-		s.heard = now
+		s.lastMessage = now
 	}
 	for k, ro := range r.rolls {
 		if len(ro.watchers) > 0 {
@@ -402,11 +402,11 @@ func (r *registry) touch(now time.Time) {
 }
 
 // expireLost removes the lost claims whose grace period has ended.
-func (r *registry) forget(now time.Time) {
+func (r *registry) expireLost(now time.Time) {
 	n := 0
 	for ; n < len(r.losses) && now.Sub(r.losses[n].at) >= r.config.Grace; n++ {
 		l := r.losses[n]
-		r.remove(l.entry, func(c claim) bool { return c.node == l.node && c.lost.Equal(l.at) })
+		r.removeMatching(l.entry, func(c claim) bool { return c.node == l.node && c.lost.Equal(l.at) })
 	}
 	r.losses = slices.Delete(r.losses, 0, n)
 }
@@ -414,16 +414,16 @@ func (r *registry) forget(now time.Time) {
 // members returns up to most members of a key in session order, and the total count. ok is
 // false if this node does not own the key or has not settled yet.
 func (r *registry) members(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
-	if !r.always(k) {
+	if !r.hasOwnedSinceSettled(k) {
 		return nil, 0, false
 	}
 	ro := r.rolls[k]
 	if ro == nil {
 		return nil, 0, true
 	}
-	var answer answerOf
+	var answer memberList
 	for _, session := range slices.Sorted(maps.Keys(ro.members)) {
-		if !answer.add(session, ro.members[session].person, most) {
+		if !answer.add(session, ro.members[session].identity, most) {
 			break
 		}
 	}

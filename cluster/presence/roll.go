@@ -10,18 +10,18 @@ import (
 )
 
 // An outbox collects the Roll messages to send to other nodes.
-type post struct {
-	out   []letter[*clusterv1.Roll]
+type outbox struct {
+	out   []envelope[*clusterv1.Roll]
 	open  map[string]int // index in out of each node's current message
 	bytes map[string]int // size of each node's current message
 }
 
 // messageFor returns a message to node that has room for size more bytes.
-func (p *post) roll(node string, size int) *clusterv1.Roll {
+func (p *outbox) messageFor(node string, size int) *clusterv1.Roll {
 	i, found := p.open[node]
 	if !found || p.bytes[node]+size > maxPart {
 		i = len(p.out)
-		p.out = append(p.out, letter[*clusterv1.Roll]{node, new(clusterv1.Roll)})
+		p.out = append(p.out, envelope[*clusterv1.Roll]{node, new(clusterv1.Roll)})
 		p.open[node], p.bytes[node] = i, 0
 	}
 	p.bytes[node] += size + claimCost
@@ -30,25 +30,25 @@ func (p *post) roll(node string, size int) *clusterv1.Roll {
 
 // flush returns the messages that are due. They contain updates for watchers and eviction
 // requests.
-func (r *registry) flush(now time.Time) []letter[*clusterv1.Roll] {
-	p := &post{open: map[string]int{}, bytes: map[string]int{}}
+func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
+	p := &outbox{open: map[string]int{}, bytes: map[string]int{}}
 	for _, k := range slices.SortedFunc(maps.Keys(r.dirty), key.compare) {
 		ro := r.dirty[k]
 		joined, left := ro.changes()
 		clear(ro.was)
 		if ro.ready && r.owns(k) {
-			r.tell(now, p, k, ro, joined, left)
-			r.limit(p, k, ro)
+			r.updateWatchers(now, p, k, ro, joined, left)
+			r.enforceLimit(p, k, ro)
 		}
 		if len(ro.members) == 0 && len(ro.watchers) == 0 {
 			delete(r.rolls, k)
-			delete(r.over, k)
+			delete(r.overLimit, k)
 			delete(r.recent, k)
 		}
 	}
 	clear(r.dirty)
-	r.remind(now, p)
-	r.insist(now, p)
+	r.repeatChecksums(now, p)
+	r.retryEvictions(now, p)
 	return p.out
 }
 
@@ -58,9 +58,9 @@ func (ro *roll) changes() (joined []*clusterv1.RollMember, left []string) {
 	for _, session := range slices.Sorted(maps.Keys(ro.was)) {
 		was, p := ro.was[session], ro.members[session]
 		switch {
-		case p != nil && (!was.member || was.person != p.person):
+		case p != nil && (!was.wasMember || was.identity != p.identity):
 			joined = append(joined, p.member(session))
-		case p == nil && was.member:
+		case p == nil && was.wasMember:
 			left = append(left, session)
 		}
 	}
@@ -68,19 +68,19 @@ func (ro *roll) changes() (joined []*clusterv1.RollMember, left []string) {
 }
 
 // updateWatchers sends each watcher the changes that it needs, or the full list.
-func (r *registry) tell(now time.Time, p *post, k key, ro *roll, joined []*clusterv1.RollMember, left []string) {
+func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joined []*clusterv1.RollMember, left []string) {
 	for _, node := range slices.Sorted(maps.Keys(ro.watchers)) {
 		w := ro.watchers[node]
 		switch {
 		case w.current && len(joined)+len(left) > 0:
-			p.changes(node, k, ro, false, false, joined, left)
-		case !w.current && w.has == ro.figures:
-			p.changes(node, k, ro, false, false, nil, nil) // checksum only
+			p.addUpdate(node, k, ro, false, false, joined, left)
+		case !w.current && w.has == ro.checksum:
+			p.addUpdate(node, k, ro, false, false, nil, nil) // checksum only
 		case !w.current:
-			p.changes(node, k, ro, true, now.Sub(r.moved) < r.config.Grace, ro.all(), nil)
+			p.addUpdate(node, k, ro, true, now.Sub(r.changedAt) < r.config.Grace, ro.sortedMembers(), nil)
 		}
 		w.current = true
-		ro.repeats, ro.repeatAt, r.recent[k] = 0, now.Add(again), ro
+		ro.repeats, ro.repeatAt, r.recent[k] = 0, now.Add(retryInterval), ro
 	}
 }
 
@@ -90,11 +90,11 @@ func (r *registry) tell(now time.Time, p *post, k key, ro *roll, joined []*clust
 const maxRepeats = 6
 
 // repeatChecksums resends the checksums of recently changed rolls.
-func (r *registry) remind(now time.Time, p *post) {
-	if now.Sub(r.reminded) < tickEvery {
+func (r *registry) repeatChecksums(now time.Time, p *outbox) {
+	if now.Sub(r.repeatedAt) < tickEvery {
 		return
 	}
-	r.reminded = now
+	r.repeatedAt = now
 	var due []key
 	for k, ro := range r.recent {
 		if !now.Before(ro.repeatAt) {
@@ -110,16 +110,16 @@ func (r *registry) remind(now time.Time, p *post) {
 		}
 		for _, node := range slices.Sorted(maps.Keys(ro.watchers)) {
 			if ro.watchers[node].current {
-				p.changes(node, k, ro, false, false, nil, nil)
+				p.addUpdate(node, k, ro, false, false, nil, nil)
 			}
 		}
 		ro.repeats++
-		ro.repeatAt = now.Add(again << ro.repeats)
+		ro.repeatAt = now.Add(retryInterval << ro.repeats)
 	}
 }
 
 // sortedMembers returns all members in session order.
-func (ro *roll) all() []*clusterv1.RollMember {
+func (ro *roll) sortedMembers() []*clusterv1.RollMember {
 	all := make([]*clusterv1.RollMember, 0, len(ro.members))
 	for session, p := range ro.members {
 		all = append(all, p.member(session))
@@ -130,12 +130,12 @@ func (ro *roll) all() []*clusterv1.RollMember {
 
 // addUpdate adds an update for one channel to the messages for node, splitting it if
 // necessary.
-func (p *post) changes(node string, k key, ro *roll, begin, fresh bool, joined []*clusterv1.RollMember, left []string) {
+func (p *outbox) addUpdate(node string, k key, ro *roll, begin, fresh bool, joined []*clusterv1.RollMember, left []string) {
 	part, size := new(clusterv1.RollChannel), 0
 	add := func(more bool) {
 		part.Tenant, part.Channel, part.More, part.Fresh = k.tenant, k.channel, more, fresh
 		part.Total, part.Sum = ro.count, ro.sum
-		message := p.roll(node, size+len(k.tenant)+len(k.channel))
+		message := p.messageFor(node, size+len(k.tenant)+len(k.channel))
 		message.Channels = append(message.Channels, part)
 	}
 	room := func(n int) {

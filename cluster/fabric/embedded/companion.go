@@ -19,21 +19,21 @@ import (
 // cluster alone.
 
 // companionInterval is how often companionLoop checks whether a companion is needed.
-const companionLook = time.Second
+const companionInterval = time.Second
 
 // companionLoop starts and stops the companion server as needed.
 func (e *Server) companionLoop(ctx context.Context) {
 	stuck := e.log.New(conditions.Kind{Began: "embedded NATS server has no peers and cannot elect a JetStream leader", Over: "embedded NATS server is running without peers"})
 	var companion *server.Server
 	defer func() { stop(companion) }()
-	for range ticks.Each(ctx, companionLook) {
+	for range ticks.Each(ctx, companionInterval) {
 		if companion == nil && (!e.running.Load() || e.server.NumRoutes() > 0) {
 			continue // the usual case: the server has peers
 		}
 		switch alone := e.isStuckAlone(); {
 		case alone && companion == nil:
 			var err error
-			companion, err = e.accompany()
+			companion, err = e.startCompanion()
 			stuck.Report(err)
 		case !alone && companion != nil:
 			stop(companion)
@@ -55,7 +55,7 @@ func (e *Server) isStuckAlone() bool {
 }
 
 // startCompanion starts a companion server with a route to e.
-func (e *Server) accompany() (*server.Server, error) {
+func (e *Server) startCompanion() (*server.Server, error) {
 	own, err := serverOptions(e.cfg, nil)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (e *Server) accompany() (*server.Server, error) {
 	}
 	s, err := server.NewServer(&server.Options{
 		ServerName: own.ServerName + "-companion", NoSigs: true, NoLog: true,
-		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: closed{}, // routes start only after the client listener
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: denyAll{}, // routes start only after the client listener
 		Cluster: server.ClusterOpts{Name: own.Cluster.Name, Host: "127.0.0.1", Port: server.RANDOM_PORT,
 			Username: own.Cluster.Username, Password: own.Cluster.Password},
 		Routes: []*url.URL{route},
@@ -79,10 +79,10 @@ func (e *Server) accompany() (*server.Server, error) {
 }
 
 // denyAll is an authenticator that rejects every client.
-type closed struct{}
+type denyAll struct{}
 
 // Check implements server.Authentication.
-func (closed) Check(server.ClientAuthentication) bool { return false }
+func (denyAll) Check(server.ClientAuthentication) bool { return false }
 
 // stop shuts down s and waits for it to exit. It does nothing if s is nil.
 func stop(s *server.Server) {

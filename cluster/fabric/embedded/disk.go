@@ -31,14 +31,14 @@ const (
 	// maxReserve is the disk space that is kept free for the Raft log and for stopping and
 	// starting streams. On a small disk, the reserve is the total size divided by
 	// reservePart.
-	reserveMost = 64 << 20 // bytes
+	maxReserve  = 64 << 20 // bytes
 	reservePart = 20
 )
 
 // Full reports whether the free space is below the reserve. If the disk was already full,
 // twice the reserve is required, which prevents flapping.
 func (s Space) Full(was bool) bool {
-	reserve := min(reserveMost, s.Total/reservePart)
+	reserve := min(maxReserve, s.Total/reservePart)
 	if was {
 		reserve *= 2
 	}
@@ -51,29 +51,29 @@ const (
 	diskEvery = 200 * time.Millisecond
 	// reopenAfter is how long JetStream must be stopped before it is restarted. Parts of it
 	// keep running briefly after it reports that it has stopped.
-	reopenAfter = time.Second
-	reopenMost  = time.Minute // maximum backoff between restart attempts
+	reopenAfter      = time.Second
+	maxReopenBackoff = time.Minute // maximum backoff between restart attempts
 )
 
 // disk holds the state of the disk that stores the streams.
 type disk struct {
-	full   atomic.Bool // JetStream is stopped because the disk is full
-	halts  atomic.Bool // the disk is full, or some streams are unchecked since it was
-	struck atomic.Bool // the server has logged an ENOSPC error
-	out    atomic.Bool // JetStream is stopped because the server was removed from the cluster
+	full      atomic.Bool // JetStream is stopped because the disk is full
+	halted    atomic.Bool // the disk is full, or some streams are unchecked since it was
+	sawENOSPC atomic.Bool // the server has logged an ENOSPC error
+	removed   atomic.Bool // JetStream is stopped because the server was removed from the cluster
 
 	// Owned by diskLoop.
-	looked time.Time               // when the streams were last checked during a full disk
-	config *server.JetStreamConfig // JetStream configuration at startup
-	off    time.Time               // when JetStream stopped; zero while it is running
-	pause  time.Duration           // backoff before the next restart attempt
-	stuck  *conditions.Condition
+	checkedAt time.Time               // when the streams were last checked during a full disk
+	config    *server.JetStreamConfig // JetStream configuration at startup
+	stoppedAt time.Time               // when JetStream stopped; zero while it is running
+	backoff   time.Duration           // backoff before the next restart attempt
+	stuck     *conditions.Condition
 }
 
 // StreamReader is the component of the node that uses the server's streams.
 type StreamReader interface {
 	// Invalidate forces a check of every stream before its next use.
-	Doubt()
+	Invalidate()
 	// Verified reports whether every stream has been checked successfully since it was last
 	// invalidated.
 	Verified() bool
@@ -86,11 +86,11 @@ type StreamReader interface {
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
 	e.disk.stuck = e.log.New(conditions.Kind{Began: "embedded NATS server cannot restart JetStream", Over: "embedded NATS server restarted JetStream"})
 	for now := range ticks.Each(ctx, diskEvery) {
-		e.lookAtDisk(now, reader)
+		e.checkDisk(now, reader)
 	}
 }
 
-func (e *Server) lookAtDisk(now time.Time, reader StreamReader) {
+func (e *Server) checkDisk(now time.Time, reader StreamReader) {
 	if !e.running.Load() {
 		return
 	}
@@ -99,14 +99,14 @@ func (e *Server) lookAtDisk(now time.Time, reader StreamReader) {
 		return // NATS still detects a full disk when a write fails
 	}
 	if e.guardDisk(now, space) {
-		reader.Doubt()
+		reader.Invalidate()
 	}
-	if e.disk.full.Load() && now.Sub(e.disk.looked) >= streams.BrokenCheck {
-		e.disk.looked = now
+	if e.disk.full.Load() && now.Sub(e.disk.checkedAt) >= streams.BrokenCheck {
+		e.disk.checkedAt = now
 		reader.Wake() // other servers may have stopped JetStream too
 	}
 	if !e.disk.full.Load() && reader.Verified() {
-		e.disk.halts.Store(false)
+		e.disk.halted.Store(false)
 	}
 }
 
@@ -118,26 +118,26 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		if d.config == nil {
 			d.config = e.server.JetStreamConfig()
 		}
-		if !full && !d.struck.Load() {
-			d.off = time.Time{}
+		if !full && !d.sawENOSPC.Load() {
+			d.stoppedAt = time.Time{}
 			return false
 		}
 		d.full.Store(true)
-		d.halts.Store(true)
+		d.halted.Store(true)
 		_ = e.server.ShutdownJetStream() // never fails
 	}
-	if full || d.struck.Swap(false) {
+	if full || d.sawENOSPC.Swap(false) {
 		d.full.Store(true)
-		d.halts.Store(true)
+		d.halted.Store(true)
 	}
-	if closed := d.off.IsZero(); closed || e.server.JetStreamConfig() != nil { // JetStream is still shutting down
-		d.off = now
+	if closed := d.stoppedAt.IsZero(); closed || e.server.JetStreamConfig() != nil { // JetStream is still shutting down
+		d.stoppedAt = now
 		return closed
 	}
-	if d.out.Swap(false) {
-		d.pause = reopenMost // long enough for the node to stop or rejoin
+	if d.removed.Swap(false) {
+		d.backoff = maxReopenBackoff // long enough for the node to stop or rejoin
 	}
-	if full || d.config == nil || now.Sub(d.off) < max(d.pause, reopenAfter) {
+	if full || d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) {
 		return false
 	}
 	return e.reopen()
@@ -152,10 +152,10 @@ func (e *Server) reopen() bool {
 	d.stuck.Report(err)
 	if err != nil {
 		_ = e.server.ShutdownJetStream() // it may have started partially
-		d.off, d.pause = time.Now(), min(2*max(d.pause, reopenAfter), reopenMost)
+		d.stoppedAt, d.backoff = time.Now(), min(2*max(d.backoff, reopenAfter), maxReopenBackoff)
 		return false
 	}
-	d.off, d.pause = time.Time{}, 0
+	d.stoppedAt, d.backoff = time.Time{}, 0
 	d.full.Store(false)
 	return true
 }
@@ -165,7 +165,7 @@ var ErrDiskFull = status.Unavailable("the disk is full; channels with history ar
 
 // IsHalted reports whether JetStream is stopped because the disk is full, or has not yet
 // recovered from that.
-func (e *Server) IsHalted() bool { return e != nil && e.disk.halts.Load() }
+func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
 
 // removedLine is the message that nats-server 2.15.2 logs before it disables JetStream
 // because it has been removed from the cluster (see processRemovePeer).
@@ -180,24 +180,24 @@ type diskLog struct {
 
 // Errorf implements server.Logger.
 func (l diskLog) Errorf(format string, v ...any) {
-	l.findFull(v)
+	l.detectFullDisk(v)
 	if format == removedLine {
-		l.disk.out.Store(true)
+		l.disk.removed.Store(true)
 	}
 	l.serverLog.Errorf(format, v...)
 }
 
 // Warnf implements server.Logger.
 func (l diskLog) Warnf(format string, v ...any) {
-	l.findFull(v)
+	l.detectFullDisk(v)
 	l.serverLog.Warnf(format, v...)
 }
 
 // detectFullDisk records whether the arguments of a log line include an ENOSPC error.
-func (l diskLog) findFull(values []any) {
+func (l diskLog) detectFullDisk(values []any) {
 	for _, value := range values {
 		if err, ok := value.(error); ok && errors.Is(err, syscall.ENOSPC) {
-			l.disk.struck.Store(true)
+			l.disk.sawENOSPC.Store(true)
 		}
 	}
 }

@@ -18,7 +18,7 @@ var ErrHeld = errors.New("embedded NATS: waiting for the cluster to admit this n
 
 // reservePort binds the client address while the server is held. This detects a port
 // conflict at startup, and lets URL report an automatically chosen port.
-func (e *Server) hold(ctx context.Context) error {
+func (e *Server) reservePort(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var lc net.ListenConfig
@@ -26,7 +26,7 @@ func (e *Server) hold(ctx context.Context) error {
 	if err != nil {
 		return startError(e.cfg.Config, "Error listening on port: "+err.Error())
 	}
-	e.reserve = l
+	e.reservedPort = l
 	return nil
 }
 
@@ -52,7 +52,7 @@ func (e *Server) AddClient(connection *nats.Conn) {
 }
 
 // addRoutes adds the routes that are not already configured.
-func (e *Server) learn(routes []string) {
+func (e *Server) addRoutes(routes []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, route := range routes {
@@ -69,10 +69,10 @@ func (e *Server) URL() string {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.reserve == nil {
+	if e.reservedPort == nil {
 		return "nats://" + e.cfg.Listen
 	}
-	return "nats://" + e.reserve.Addr().String()
+	return "nats://" + e.reservedPort.Addr().String()
 }
 
 // IsHeld reports whether the server is waiting for Admit.
@@ -81,7 +81,7 @@ func (e *Server) IsHeld() bool { return e != nil && !e.running.Load() }
 // Admit starts a held server with the given additional routes. It may be called again after
 // an error.
 func (e *Server) Admit(ctx context.Context, routes []string) error {
-	e.learn(routes)
+	e.addRoutes(routes)
 	if err := e.start(ctx); err != nil {
 		return fmt.Errorf("fabric: cannot start embedded NATS after joining the cluster: %w", err)
 	}

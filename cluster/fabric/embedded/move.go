@@ -39,7 +39,7 @@ const maxCurrentLag = 10_000
 // connection in the account that owns the stream.
 func (e *Server) Placement(ctx context.Context, user *nats.Conn, stream string) (Placement, error) {
 	var response server.JSApiStreamInfoResponse
-	if err := askJetStream(ctx, user, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &response); err != nil {
+	if err := requestJetStream(ctx, user, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &response); err != nil {
 		return Placement{}, err
 	}
 	if response.Error != nil {
@@ -91,7 +91,7 @@ func (e *Server) requestMove(ctx context.Context, subjectFormat, stream string, 
 	if e == nil || !e.clustered {
 		return &apiFailure{Description: "the node does not run a clustered embedded NATS server"}, nil
 	}
-	system, err := e.system()
+	system, err := e.connectSystem()
 	if err != nil {
 		return nil, fmt.Errorf("fabric: cannot connect to the embedded NATS server: %w", err)
 	}
@@ -99,6 +99,6 @@ func (e *Server) requestMove(ctx context.Context, subjectFormat, stream string, 
 	var response struct {
 		Error *apiFailure `json:"error"`
 	}
-	err = askJetStream(ctx, system, fmt.Sprintf(subjectFormat, server.DEFAULT_GLOBAL_ACCOUNT, stream), request, &response)
+	err = requestJetStream(ctx, system, fmt.Sprintf(subjectFormat, server.DEFAULT_GLOBAL_ACCOUNT, stream), request, &response)
 	return response.Error, err
 }

@@ -35,19 +35,19 @@ type Server struct {
 	secret    string   // password of systemUser
 	servers   *Servers // nil in standalone mode
 
-	running atomic.Bool               // set when server becomes usable; never cleared
-	server  *server.Server            // immutable once running is set
-	lastLed atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
+	running    atomic.Bool               // set when server becomes usable; never cleared
+	server     *server.Server            // immutable once running is set
+	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
 	disk disk
 
-	expelling sync.Mutex // serializes server removals
-	rescued   time.Time  // time of the last forced election; guarded by removalMu
+	removalMu  sync.Mutex // serializes server removals
+	lastRescue time.Time  // time of the last forced election; guarded by removalMu
 
-	mu      sync.Mutex   // held by start and Close
-	reserve net.Listener // holds the client port while the server is held; guarded by mu
-	waiting []*nats.Conn // connections opened while the server is held; guarded by mu
-	ended   bool         // guarded by mu
+	mu           sync.Mutex   // held by start and Close
+	reservedPort net.Listener // holds the client port while the server is held; guarded by mu
+	waiting      []*nats.Conn // connections opened while the server is held; guarded by mu
+	ended        bool         // guarded by mu
 }
 
 // Options combines Config with settings from the node.
@@ -77,7 +77,7 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 	}
 	begin := e.start
 	if cfg.Held && e.clustered {
-		begin = e.hold
+		begin = e.reservePort
 	}
 	if err := begin(ctx); err != nil {
 		e.Close()
@@ -93,10 +93,10 @@ func (e *Server) start(ctx context.Context) error {
 	if e.ended || e.running.Load() {
 		return nil
 	}
-	if e.reserve != nil { // reuse the port, which may have been chosen automatically
-		e.cfg.Listen = e.reserve.Addr().String()
-		_ = e.reserve.Close()
-		e.reserve = nil
+	if e.reservedPort != nil { // reuse the port, which may have been chosen automatically
+		e.cfg.Listen = e.reservedPort.Addr().String()
+		_ = e.reservedPort.Close()
+		e.reservedPort = nil
 	}
 	s, err := e.run(ctx)
 	if err != nil {
@@ -121,7 +121,7 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 	}
 	var guard *authentication
 	if e.clustered {
-		guard = e.guard(options)
+		guard = e.installAuthentication(options)
 	}
 	s, err := server.NewServer(options)
 	if err != nil {
@@ -299,8 +299,8 @@ func (e *Server) Close() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.ended = true
-	if e.reserve != nil {
-		_ = e.reserve.Close()
+	if e.reservedPort != nil {
+		_ = e.reservedPort.Close()
 	}
 	stop(e.server)
 	if e.store != nil {
@@ -311,14 +311,14 @@ func (e *Server) Close() {
 // Ready returns nil if the server and JetStream are working and a majority of the cluster's
 // servers are reachable.
 func (e *Server) Ready(now time.Time) error {
-	if err := e.works(now); err != nil {
+	if err := e.checkHealth(now); err != nil {
 		return err
 	}
-	return e.hearsMajority(now)
+	return e.checkMajority(now)
 }
 
 // checkHealth returns nil if this server itself is working.
-func (e *Server) works(now time.Time) error {
+func (e *Server) checkHealth(now time.Time) error {
 	switch {
 	case e == nil:
 		return nil
@@ -335,7 +335,7 @@ func (e *Server) works(now time.Time) error {
 		return ErrDiskFull
 	case !e.server.JetStreamEnabled():
 		return errors.New("embedded NATS: JetStream has stopped, usually because of a full or failing disk; see the log for the cause")
-	case e.clustered && !e.led(now) && !e.hearsQuorum(now):
+	case e.clustered && !e.hadLeaderRecently(now) && !e.canReachQuorum(now):
 		return errors.New("embedded NATS: no JetStream leader yet; check that a majority of the cluster's nodes are running")
 	}
 	return nil
@@ -344,24 +344,24 @@ func (e *Server) works(now time.Time) error {
 // maxLeaderless is how long JetStream may be without a leader before the node becomes
 // unready. The leader is needed only to create or update streams, and nats-server takes 4
 // to 9s to detect that it has failed.
-const leaderlessMost = 15 * time.Second
+const maxLeaderless = 15 * time.Second
 
 // hadLeaderRecently reports whether JetStream has had a leader within maxLeaderless.
-func (e *Server) led(now time.Time) bool {
-	if inStep(e.server) {
-		e.lastLed.Store(&now)
+func (e *Server) hadLeaderRecently(now time.Time) bool {
+	if followsLeader(e.server) {
+		e.lastLeader.Store(&now)
 		return true
 	}
-	last := e.lastLed.Load()
-	return last != nil && now.Sub(*last) < leaderlessMost
+	last := e.lastLeader.Load()
+	return last != nil && now.Sub(*last) < maxLeaderless
 }
 
 // canReachQuorum reports whether JetStream has ever had a leader and enough servers are
 // sending heartbeats to elect one. If there is still no leader, this server is not
 // partitioned. Instead, JetStream has stopped on the other servers, for example because
 // their disks are full, and channels without history still work.
-func (e *Server) hearsQuorum(now time.Time) bool {
-	if e.lastLed.Load() == nil {
+func (e *Server) canReachQuorum(now time.Time) bool {
+	if e.lastLeader.Load() == nil {
 		return false
 	}
 	heard, _ := e.servers.Count(now)
@@ -372,7 +372,7 @@ func (e *Server) hearsQuorum(now time.Time) bool {
 // followsLeader reports whether JetStream has a leader and this server is in contact with
 // it. JetStreamIsCurrent is unsuitable, because it is false while a change is being written
 // and true on a partitioned server.
-func inStep(s *server.Server) bool {
+func followsLeader(s *server.Server) bool {
 	return s.Healthz(&server.HealthzOptions{JSMetaOnly: true}).Status == "ok"
 }
 

@@ -46,7 +46,7 @@ func TestEmbeddedClusterSignsIn(t *testing.T) {
 			if connect(nats.UserInfo(systemUser, e.secret)) == nil {
 				t.Error("the system user came over the network")
 			}
-			inside, err := e.system()
+			inside, err := e.connectSystem()
 			if err != nil {
 				t.Fatalf("the system user inside: %v", err)
 			}

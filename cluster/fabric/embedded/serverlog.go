@@ -32,7 +32,7 @@ func (l *serverLog) Noticef(format string, v ...any) { l.log.Debug("nats server"
 // harmless matches the warnings and errors of nats-server 2.15.2 that require no action.
 // They occur whenever a clustered server starts or stops, and more often on a busy machine.
 // If they are symptoms of a real fault, Ready and the stream checks report it.
-var ordinary = regexp.MustCompile(strings.Join([]string{
+var harmless = regexp.MustCompile(strings.Join([]string{
 	`^Waiting for routing to be established`,
 	`^JetStream (has not established contact|is not current) with (a|the) meta leader`,
 	`^JetStream (is still recovering meta layer|meta layer is not running)`,
@@ -57,11 +57,11 @@ var raftTrouble = regexp.MustCompile(`(?i)error|corrupt|invalid|could not (load|
 // Warnf logs at warning level, or at debug level if the message is harmless.
 func (l *serverLog) Warnf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
-	if ordinary.MatchString(text) || strings.HasPrefix(text, "RAFT [") && !raftTrouble.MatchString(text) {
+	if harmless.MatchString(text) || strings.HasPrefix(text, "RAFT [") && !raftTrouble.MatchString(text) {
 		l.log.Debug("nats server", "line", text)
 		return
 	}
-	l.event(slog.LevelWarn, text)
+	l.logEvent(slog.LevelWarn, text)
 }
 
 // Errorf logs at error level, or at debug level if the message is harmless. Failures to
@@ -70,11 +70,11 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
 	switch unreachable := unreachableRoute.FindStringSubmatch(text); {
 	case unreachable != nil:
-		l.unreachable(unreachable[1])
-	case ordinary.MatchString(text):
+		l.reportUnreachable(unreachable[1])
+	case harmless.MatchString(text):
 		l.log.Debug("nats server", "line", text)
 	default:
-		l.event(slog.LevelError, text)
+		l.logEvent(slog.LevelError, text)
 	}
 }
 
@@ -82,13 +82,13 @@ func (l *serverLog) Errorf(format string, v ...any) {
 // connections or attempts.
 var digits = regexp.MustCompile(`[0-9]+`)
 
-func (l *serverLog) event(level slog.Level, text string) {
+func (l *serverLog) logEvent(level slog.Level, text string) {
 	l.log.Event(level, digits.ReplaceAllString(text, ""), "nats server", "line", text)
 }
 
 var (
 	unreachableRoute = regexp.MustCompile(`^Error trying to connect to route \(attempt \d+\): (.*)`)
-	dialed           = regexp.MustCompile(`^dial tcp (\S+):`)
+	dialAddress      = regexp.MustCompile(`^dial tcp (\S+):`)
 )
 
 const (
@@ -102,9 +102,9 @@ const (
 
 // reportUnreachable records a failed attempt to connect to a peer. Several attempts fail
 // every second for as long as a configured peer is down.
-func (l *serverLog) unreachable(why string) {
+func (l *serverLog) reportUnreachable(why string) {
 	route := ""
-	if m := dialed.FindStringSubmatch(why); m != nil {
+	if m := dialAddress.FindStringSubmatch(why); m != nil {
 		route = m[1]
 	}
 	l.mu.Lock()

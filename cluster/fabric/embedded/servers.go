@@ -8,7 +8,7 @@ import (
 
 // serverExpiry is how long a server may miss its heartbeats before it is no longer counted.
 // By then, JetStream's own leader state is reliable.
-const serverForget = 10 * time.Minute
+const serverExpiry = 10 * time.Minute
 
 // Servers tracks the heartbeats of the embedded servers in a NATS cluster.
 //
@@ -24,14 +24,14 @@ type Servers struct {
 	self    string
 	timeout time.Duration // Options.PeerTimeout
 
-	mu        sync.Mutex
-	cluster   string               // ID of this node's hawser cluster, if known; guarded by mu
-	heard     map[string]time.Time // last heartbeat of each other node; guarded by mu
-	strangers map[string]bool      // nodes in a different hawser cluster; guarded by mu
+	mu            sync.Mutex
+	cluster       string               // ID of this node's hawser cluster, if known; guarded by mu
+	lastHeartbeat map[string]time.Time // last heartbeat of each other node; guarded by mu
+	foreign       map[string]bool      // nodes in a different hawser cluster; guarded by mu
 }
 
 func newServers(self string, timeout time.Duration) *Servers {
-	return &Servers{self: self, timeout: timeout, heard: make(map[string]time.Time), strangers: make(map[string]bool)}
+	return &Servers{self: self, timeout: timeout, lastHeartbeat: make(map[string]time.Time), foreign: make(map[string]bool)}
 }
 
 // Cluster returns the ID of this node's hawser cluster.
@@ -53,22 +53,22 @@ func (s *Servers) SetCluster(cluster string) {
 func (s *Servers) isOurs(node string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, heard := s.heard[node]
-	return heard && !s.strangers[node]
+	_, heard := s.lastHeartbeat[node]
+	return heard && !s.foreign[node]
 }
 
 // checkMajority returns nil if a majority of the servers are sending heartbeats. Servers
 // that have been removed from the JetStream cluster are not counted.
-func (e *Server) hearsMajority(now time.Time) error {
+func (e *Server) checkMajority(now time.Time) error {
 	if e == nil {
 		return nil
 	}
 	err := e.servers.ready(now)
-	if err == nil || e.lastLed.Load() == nil { // the group may be incomplete until there has been a leader
+	if err == nil || e.lastLeader.Load() == nil { // the group may be incomplete until there has been a leader
 		return err
 	}
 	if group := e.Group(nil); group != nil {
-		e.servers.keep(group, now)
+		e.servers.pruneRemoved(group, now)
 	}
 	return e.servers.ready(now)
 }
@@ -84,13 +84,13 @@ func (e *Server) IsUp(node string) (up, known bool) {
 
 // pruneRemoved discards the servers that have stopped sending heartbeats and are not in
 // group.
-func (s *Servers) keep(group *Group, now time.Time) {
+func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for node, at := range s.heard {
+	for node, at := range s.lastHeartbeat {
 		if now.Sub(at) > s.timeout && group.find(PeerID(node)) == nil {
-			delete(s.heard, node)
-			delete(s.strangers, node)
+			delete(s.lastHeartbeat, node)
+			delete(s.foreign, node)
 		}
 	}
 }
@@ -98,18 +98,18 @@ func (s *Servers) keep(group *Group, now time.Time) {
 // RecordHeartbeat records a heartbeat from a node. cluster is the ID of the node's hawser
 // cluster, or "" if it has none yet. The result is true if the node had been unreachable,
 // in which case its publications may have been missed.
-func (s *Servers) Hear(node, cluster string, now time.Time) (back bool) {
+func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back bool) {
 	if node == s.self {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, known := s.heard[node]
-	s.heard[node] = now
+	before, known := s.lastHeartbeat[node]
+	s.lastHeartbeat[node] = now
 	if cluster != "" && s.cluster != "" && cluster != s.cluster {
-		s.strangers[node] = true
+		s.foreign[node] = true
 	} else {
-		delete(s.strangers, node)
+		delete(s.foreign, node)
 	}
 	return known && now.Sub(before) > s.timeout
 }
@@ -137,7 +137,7 @@ func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, known := s.heard[node]
+	at, known := s.lastHeartbeat[node]
 	return known && now.Sub(at) <= s.timeout, known
 }
 
@@ -147,12 +147,12 @@ func (s *Servers) Count(now time.Time) (there, all int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	there, all = 1, 1
-	for node, at := range s.heard {
+	for node, at := range s.lastHeartbeat {
 		age := now.Sub(at)
 		switch {
-		case age > serverForget:
-			delete(s.heard, node)
-			delete(s.strangers, node)
+		case age > serverExpiry:
+			delete(s.lastHeartbeat, node)
+			delete(s.foreign, node)
 			continue
 		case age <= s.timeout:
 			there++

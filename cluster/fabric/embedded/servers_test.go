@@ -11,10 +11,10 @@ import (
 // servers that left long ago do not count.
 func TestServersCountAMajority(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	s := &Servers{self: "n1", timeout: 3 * time.Second, heard: map[string]time.Time{}, strangers: map[string]bool{}}
+	s := &Servers{self: "n1", timeout: 3 * time.Second, lastHeartbeat: map[string]time.Time{}, foreign: map[string]bool{}}
 	hear := func(at time.Duration, nodes ...string) {
 		for _, n := range nodes {
-			s.Hear(n, "", start.Add(at))
+			s.RecordHeartbeat(n, "", start.Add(at))
 		}
 	}
 	want := func(at time.Duration, text string) {

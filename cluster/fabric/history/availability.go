@@ -39,11 +39,11 @@ func (h *History) Faults(isUp func(server string) (up, known bool)) (all []Fault
 
 func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
 	state, age := s.Report(), s.age()
-	copies := state.Copies.SeenBy(isUp)
+	copies := state.Copies.WithLiveness(isUp)
 	_, heard := isUp(copies.Leader)
 	external := len(copies.Replicas) > 1 && !heard // external servers send no heartbeats, so they must be polled
 	if state.Err == nil && (copies.IsWorse(state.Copies, age) || external && age >= streams.BrokenCheck) {
-		s.Suspect()
+		s.ScheduleCheck()
 	}
 	if up, all := copies.Up(), len(copies.Replicas); all > 0 && 2*up <= all {
 		return Fault{Key: s.key(), NoQuorum: true, Err: fmt.Errorf("stream %s has no quorum: %d of %d replicas are available", s.Name, up, all)}
@@ -63,7 +63,7 @@ func (h *History) Serves(key string, isUp func(server string) (up, known bool)) 
 	}
 	for _, s := range h.All() {
 		if s.key() == key {
-			s.Suspect()
+			s.ScheduleCheck()
 			return s.fault(isUp).Err == nil && s.age() < evidenceAge
 		}
 	}

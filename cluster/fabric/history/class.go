@@ -72,7 +72,7 @@ func (cs Classes) Validate() error {
 			continue
 		}
 		for j, other := range cs[:i] {
-			if err := c.clash(other); other.History && err != nil {
+			if err := c.checkConflict(other); other.History && err != nil {
 				return fmt.Errorf("fabric: Classes[%d] and Classes[%d]: %w", j, i, err)
 			}
 		}
@@ -107,7 +107,7 @@ func (c Class) validate() error {
 }
 
 // checkConflict returns an error if two classes with history cannot coexist.
-func (c Class) clash(other Class) error {
+func (c Class) checkConflict(other Class) error {
 	if names.Overlap(c.Pattern, other.Pattern) {
 		return fmt.Errorf("patterns %q and %q overlap, but NATS can store a subject in only one stream; use patterns that do not overlap", other.Pattern, c.Pattern)
 	}
@@ -130,7 +130,7 @@ func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) 
 
 // applyTo returns have with the class's settings applied. Other settings, such as
 // compression and placement, are left as the operator made them.
-func (c Class) amend(have jetstream.StreamConfig, prefix string) jetstream.StreamConfig {
+func (c Class) applyTo(have jetstream.StreamConfig, prefix string) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{prefix + ".pub.*." + c.Pattern}
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardOld
@@ -155,7 +155,7 @@ func (c Class) amend(have jetstream.StreamConfig, prefix string) jetstream.Strea
 
 // isUsable reports whether this package can read a stream with the configuration have. The
 // stream's limits do not matter.
-func serves(have, want jetstream.StreamConfig) bool {
+func isUsable(have, want jetstream.StreamConfig) bool {
 	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
 		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&
 		have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
@@ -169,13 +169,13 @@ func (cs Classes) Mixed(i int) bool {
 
 // Shadows reports whether class i overlaps a later class that has the opposite History
 // setting.
-func (cs Classes) Hides(i int) bool {
+func (cs Classes) Shadows(i int) bool {
 	return slices.ContainsFunc(cs[i+1:], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
 }
 
 // MatchesHistory reports whether any class with history matches the channel, even if an
 // earlier class takes precedence.
-func (cs Classes) Keeps(channel string) bool {
+func (cs Classes) MatchesHistory(channel string) bool {
 	return slices.ContainsFunc(cs, func(c Class) bool { return c.History && names.Match(c.Pattern, channel) })
 }
 

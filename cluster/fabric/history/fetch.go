@@ -33,15 +33,15 @@ type FetchRequest struct {
 	// would be too large. The caller already has the messages after it. If Splice is 0, the
 	// result must be complete.
 	Splice uint64
-	Done   func(FetchAnswer)
+	Done   func(FetchResult)
 
 	// Owned by readLoop.
-	begun time.Time
-	ended bool
+	queuedAt time.Time
+	ended    bool
 }
 
 // FetchResult is the result of a FetchRequest.
-type FetchAnswer struct {
+type FetchResult struct {
 	Pubs      []*clientv1.Publication // shared; must not be modified
 	LastTime  string                  // timestamp of the last element of Pubs
 	Recovered bool                    // Pubs has no gaps, and reaches the end or at least Splice
@@ -52,7 +52,7 @@ type FetchAnswer struct {
 }
 
 // finish calls q.Done, unless it has been called already.
-func (q *FetchRequest) finish(a FetchAnswer) {
+func (q *FetchRequest) finish(a FetchResult) {
 	if !q.ended {
 		q.ended = true
 		q.Done(a)
@@ -69,20 +69,20 @@ type fetch struct {
 	waiting          []*FetchRequest // requests for the next round; bounded by Config.PendingFetches
 
 	// State of the current round.
-	round  []*FetchRequest // sorted by Since
-	begun  time.Time       // arrival time of the oldest request
-	epoch  string
-	from   uint64 // sequence number at which reading started
-	target uint64
-	got    []streams.Message // at most Config.RecoveryMessages plus one page
-	bytes  int               // total payload size of messages
-	wide   bool              // the last page had no new message, so omit the byte limit
-	try    int
+	round     []*FetchRequest // sorted by Since
+	queuedAt  time.Time       // arrival time of the oldest request
+	epoch     string
+	from      uint64 // sequence number at which reading started
+	target    uint64
+	messages  []streams.Message // at most Config.RecoveryMessages plus one page
+	bytes     int               // total payload size of messages
+	unlimited bool              // the last page had no new message, so omit the byte limit
+	attempts  int
 }
 
 // Fetch queues a request. It must be called on readLoop.
 func (r *Reader) Fetch(q *FetchRequest) {
-	q.begun = r.Now()
+	q.queuedAt = r.Now()
 	f := r.fetches[q.Subject]
 	if f == nil {
 		f = &fetch{reader: r, stream: q.Stream, subject: q.Subject, channel: q.Channel}
@@ -93,12 +93,12 @@ func (r *Reader) Fetch(q *FetchRequest) {
 }
 
 // startRound starts a round for the pending requests of f.
-func (r *Reader) begin(f *fetch) {
+func (r *Reader) startRound(f *fetch) {
 	r.rounds++
-	f.gather()
-	f.stream.use(f.begun, func(epoch string, err *status.Error) {
+	f.collectRound()
+	f.stream.withEpoch(f.queuedAt, func(epoch string, err *status.Error) {
 		r.Do(func() { // if readLoop has stopped, shutdown fails the requests
-			if f.ready(epoch, err) {
+			if f.filterByEpoch(epoch, err) {
 				f.readFrom(f.round[0].Since)
 			}
 		})
@@ -106,16 +106,16 @@ func (r *Reader) begin(f *fetch) {
 }
 
 // collectRound moves the pending requests into a new round.
-func (f *fetch) gather() {
+func (f *fetch) collectRound() {
 	f.round, f.waiting = f.waiting, nil
-	f.begun = slices.MinFunc(f.round, func(a, b *FetchRequest) int { return a.begun.Compare(b.begun) }).begun
+	f.queuedAt = slices.MinFunc(f.round, func(a, b *FetchRequest) int { return a.queuedAt.Compare(b.queuedAt) }).queuedAt
 	slices.SortStableFunc(f.round, func(a, b *FetchRequest) int { return cmp.Compare(a.Since, b.Since) })
 }
 
 // filterByEpoch completes the requests that belong to a different epoch as not recovered.
 // It returns false if the round has ended because of an error or because no requests
 // remain.
-func (f *fetch) ready(epoch string, err *status.Error) bool {
+func (f *fetch) filterByEpoch(epoch string, err *status.Error) bool {
 	if err != nil {
 		f.fail(err)
 		return false
@@ -123,14 +123,14 @@ func (f *fetch) ready(epoch string, err *status.Error) bool {
 	f.epoch, f.target = epoch, 0
 	f.round = slices.DeleteFunc(f.round, func(q *FetchRequest) bool {
 		if q.Epoch != epoch {
-			q.finish(FetchAnswer{})
+			q.finish(FetchResult{})
 			return true
 		}
 		f.target = max(f.target, q.Target)
 		return false
 	})
 	if len(f.round) == 0 {
-		f.end()
+		f.endRound()
 		return false
 	}
 	return true
@@ -140,34 +140,34 @@ func (f *fetch) ready(epoch string, err *status.Error) bool {
 // message can have been removed, because streams remove their oldest messages first.
 func (f *fetch) readFrom(seq uint64) {
 	f.reset(seq)
-	f.page()
+	f.readPage()
 }
 
 // reset discards the messages read so far and sets the starting position to seq.
 func (f *fetch) reset(seq uint64) {
-	f.from, f.got, f.bytes, f.wide, f.try = seq, nil, 0, false, 0
+	f.from, f.messages, f.bytes, f.unlimited, f.attempts = seq, nil, 0, false, 0
 }
 
 // readPage requests the next page, which overlaps the previous page by one message.
-func (f *fetch) page() {
+func (f *fetch) readPage() {
 	request := streams.Query{Seq: max(1, f.cursor()), NextFor: f.subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
-	if f.wide {
+	if f.unlimited {
 		request.MaxBytes = 0
 	}
-	f.reader.get(f.stream, request, f.answered)
+	f.reader.get(f.stream, request, f.handleResponse)
 }
 
 // cursor returns the sequence number at which the next page starts.
 func (f *fetch) cursor() uint64 {
-	if len(f.got) > 0 {
-		return f.got[len(f.got)-1].Seq
+	if len(f.messages) > 0 {
+		return f.messages[len(f.messages)-1].Seq
 	}
 	return f.from
 }
 
-func (f *fetch) answered(a streams.Answer) {
+func (f *fetch) handleResponse(a streams.Answer) {
 	page := a.Messages
-	if a.Err == nil && len(f.got) > 0 {
+	if a.Err == nil && len(f.messages) > 0 {
 		if len(page) == 0 || page[0].Seq != f.cursor() {
 			a.Err = status.ErrReadBroken
 		} else {
@@ -175,23 +175,23 @@ func (f *fetch) answered(a streams.Answer) {
 		}
 	}
 	if a.Err != nil {
-		f.again(a.Err)
+		f.retryPage(a.Err)
 		return
 	}
-	f.wide = len(page) == 0
+	f.unlimited = len(page) == 0
 	for _, m := range page {
-		f.got = append(f.got, m)
+		f.messages = append(f.messages, m)
 		f.bytes += len(m.Data)
 	}
 	switch {
 	case f.isFull(int(a.Pending)):
-		f.tooMany()
+		f.handleOverflow()
 	case a.Pending > 0:
-		f.page()
+		f.readPage()
 	case f.cursor() < f.target:
-		f.again(nil)
+		f.retryPage(nil)
 	default:
-		f.settle(false)
+		f.completeRound(false)
 	}
 }
 
@@ -199,31 +199,31 @@ func (f *fetch) answered(a streams.Answer) {
 // limits.
 func (f *fetch) isFull(pending int) bool {
 	limit := f.reader.limit
-	return len(f.got)+pending > limit.messages+1 || f.bytes > limit.bytes+f.anchorBytes()
+	return len(f.messages)+pending > limit.messages+1 || f.bytes > limit.bytes+f.anchorBytes()
 }
 
 // anchorBytes returns the size of the message at from, which is not included in any result.
 func (f *fetch) anchorBytes() int {
 	if f.isAnchored() {
-		return len(f.got[0].Data)
+		return len(f.messages[0].Data)
 	}
 	return 0
 }
 
 // isAnchored reports whether the message at from still exists. If so, no message after it
 // has been removed.
-func (f *fetch) isAnchored() bool { return len(f.got) > 0 && f.got[0].Seq == f.from }
+func (f *fetch) isAnchored() bool { return len(f.messages) > 0 && f.messages[0].Seq == f.from }
 
 // retryPage requests the current page again, up to fetchTries attempts. A nil err means
 // that the last response ended before the target.
-func (f *fetch) again(err *status.Error) {
-	f.try++
-	if f.try < fetchTries {
-		f.reader.After(fetchPause<<(f.try-1), f.page)
+func (f *fetch) retryPage(err *status.Error) {
+	f.attempts++
+	if f.attempts < fetchTries {
+		f.reader.After(fetchPause<<(f.attempts-1), f.readPage)
 		return
 	}
 	if err == nil {
-		f.settle(true)
+		f.completeRound(true)
 		return
 	}
 	f.fail(err)
@@ -236,7 +236,7 @@ func (f *fetch) again(err *status.Error) {
 //
 // Reading then restarts at the median position of the remaining requests, so that many
 // lagging clients cost only a few reads.
-func (f *fetch) tooMany() {
+func (f *fetch) handleOverflow() {
 	f.round = slices.DeleteFunc(f.round, func(q *FetchRequest) bool {
 		switch splices := q.Splice > 0 && f.isAnchored(); {
 		case q.Since > f.from, splices && f.cursor() < q.Splice && !f.isFull(0):
@@ -244,24 +244,24 @@ func (f *fetch) tooMany() {
 		case splices && f.cursor() >= q.Splice:
 			f.serve(q, f.publications(), false)
 		default:
-			q.finish(FetchAnswer{})
+			q.finish(FetchResult{})
 		}
 		return true
 	})
 	switch {
 	case len(f.round) == 0:
-		f.end()
+		f.endRound()
 	case f.round[0].Since <= f.from:
-		f.page()
+		f.readPage()
 	default:
-		f.readFrom(f.middle())
+		f.readFrom(f.restartPosition())
 	}
 }
 
 // restartPosition returns the position at which to restart reading. It never skips a
 // request with a Splice, because such a request can be served only by a read that starts at
 // its position.
-func (f *fetch) middle() uint64 {
+func (f *fetch) restartPosition() uint64 {
 	i := len(f.round) / 2
 	if first := slices.IndexFunc(f.round, func(q *FetchRequest) bool { return q.Splice > 0 }); first >= 0 {
 		i = min(i, first)
@@ -271,8 +271,8 @@ func (f *fetch) middle() uint64 {
 
 // publications converts the messages read so far to publications.
 func (f *fetch) publications() []*clientv1.Publication {
-	pubs := make([]*clientv1.Publication, len(f.got))
-	for i, m := range f.got {
+	pubs := make([]*clientv1.Publication, len(f.messages))
+	for i, m := range f.messages {
 		pubs[i] = &clientv1.Publication{Channel: f.channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Data: m.Data}
 	}
 	return pubs
@@ -280,7 +280,7 @@ func (f *fetch) publications() []*clientv1.Publication {
 
 // completeRound serves the requests that the read has covered, and queues the others for
 // the next round.
-func (f *fetch) settle(short bool) {
+func (f *fetch) completeRound(short bool) {
 	pubs := f.publications()
 	round := f.round
 	f.round = nil
@@ -291,20 +291,20 @@ func (f *fetch) settle(short bool) {
 		}
 		f.serve(q, pubs, short)
 	}
-	f.end()
+	f.endRound()
 }
 
 // serve completes one request from the messages read so far.
 func (f *fetch) serve(q *FetchRequest, pubs []*clientv1.Publication, short bool) {
-	i := sort.Search(len(f.got), func(i int) bool { return f.got[i].Seq >= q.Since })
-	a := FetchAnswer{Short: short}
+	i := sort.Search(len(f.messages), func(i int) bool { return f.messages[i].Seq >= q.Since })
+	a := FetchResult{Short: short}
 	if len(pubs) > 0 {
-		a.LastTime = f.got[len(f.got)-1].Time
+		a.LastTime = f.messages[len(f.messages)-1].Time
 	}
-	if i < len(f.got) && f.got[i].Seq == q.Since {
+	if i < len(f.messages) && f.messages[i].Seq == q.Since {
 		a.Pubs = pubs[i+1:]
-		a.Rewound = q.SinceTime != "" && f.got[i].Time != q.SinceTime
-		a.Recovered = !a.Rewound && f.unchanged()
+		a.Rewound = q.SinceTime != "" && f.messages[i].Time != q.SinceTime
+		a.Recovered = !a.Rewound && f.isSameEpoch()
 		q.finish(a)
 		return
 	}
@@ -314,15 +314,15 @@ func (f *fetch) serve(q *FetchRequest, pubs []*clientv1.Publication, short bool)
 		q.finish(a)
 		return
 	}
-	f.reader.prove(f.stream, point, len(a.Pubs), func(proven bool, err *status.Error) {
-		same := f.unchanged()
+	f.reader.proveNoGap(f.stream, point, len(a.Pubs), func(proven bool, err *status.Error) {
+		same := f.isSameEpoch()
 		a.Recovered, a.Trimmed, a.Err = proven && same, !proven && same && err == nil, err
 		q.finish(a)
 	})
 }
 
 // isSameEpoch reports whether the stream's epoch is unchanged since the round started.
-func (f *fetch) unchanged() bool {
+func (f *fetch) isSameEpoch() bool {
 	now, _ := f.stream.Current()
 	return now == f.epoch
 }
@@ -336,15 +336,15 @@ func (f *fetch) fail(err *status.Error) {
 		f.waiting = nil
 	}
 	for _, q := range round {
-		q.finish(FetchAnswer{Err: err})
+		q.finish(FetchResult{Err: err})
 	}
-	f.end()
+	f.endRound()
 }
 
 // endRound frees the round's slot, and queues another round if requests are pending.
-func (f *fetch) end() {
+func (f *fetch) endRound() {
 	f.reader.rounds--
-	f.got = nil
+	f.messages = nil
 	if len(f.waiting) > 0 {
 		f.reader.waiting = append(f.reader.waiting, f)
 		return

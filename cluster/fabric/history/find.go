@@ -15,7 +15,7 @@ import (
 
 // StoredPublication describes one publication in a stream. The zero value means that none
 // was found.
-type Stored struct {
+type StoredPublication struct {
 	Stream string // name of the JetStream stream
 	Seq    uint64
 	Time   time.Time // when it was stored
@@ -29,24 +29,24 @@ const findPages = 100
 
 // FindStored implements Fabric.FindPublication. subject is the channel's subject in the
 // stream s.
-func (h *History) FindStored(ctx context.Context, s *Stream, subject string, seq uint64, ids ...string) (Stored, error) {
-	if !h.Admit() {
-		return Stored{}, status.ErrFetchesFull
+func (h *History) FindStored(ctx context.Context, s *Stream, subject string, seq uint64, ids ...string) (StoredPublication, error) {
+	if !h.AcquireSlot() {
+		return StoredPublication{}, status.ErrFetchesFull
 	}
-	q := &findQuery{reader: h.Reader, stream: s, subject: subject, seq: seq, ids: ids, answer: make(chan findAnswer, 1), dismiss: h.Dismiss}
+	q := &findQuery{reader: h.Reader, stream: s, subject: subject, seq: seq, ids: ids, result: make(chan findResult, 1), release: h.ReleaseSlot}
 	if !q.reader.Do(q.read) {
-		q.end(Stored{}, status.ErrStopping)
+		q.complete(StoredPublication{}, status.ErrStopping)
 	}
 	select {
-	case a := <-q.answer:
+	case a := <-q.result:
 		return a.found, status.OrNil(a.err)
 	case <-ctx.Done():
-		return Stored{}, status.ErrReadTimeout
+		return StoredPublication{}, status.ErrReadTimeout
 	}
 }
 
-type findAnswer struct {
-	found Stored
+type findResult struct {
+	found StoredPublication
 	err   *status.Error
 }
 
@@ -58,16 +58,16 @@ type findQuery struct {
 	subject string
 	seq     uint64          // sequence number to find, or next position of a search by ID
 	ids     []string        // if empty, search by seq
-	answer  chan findAnswer // capacity 1; receives exactly one value
-	dismiss func()
+	result  chan findResult // capacity 1; receives exactly one value
+	release func()
 
-	pages int
-	found []string // message IDs on the current page
+	pages   int
+	pageIDs []string // message IDs on the current page
 }
 
-func (q *findQuery) end(found Stored, err *status.Error) {
-	q.dismiss()
-	q.answer <- findAnswer{found, err}
+func (q *findQuery) complete(found StoredPublication, err *status.Error) {
+	q.release()
+	q.result <- findResult{found, err}
 }
 
 // read requests the message at seq, or the next page of a search by ID.
@@ -76,27 +76,27 @@ func (q *findQuery) read() {
 	if len(q.ids) > 0 {
 		request.Batch, request.MaxBytes = streams.PageMessages, streams.PageBytes
 	}
-	q.found = nil
-	q.reader.getBy(q.stream, request, func(h nats.Header) (*clientv1.Sender, map[string]string) {
-		q.found = append(q.found, h.Get(jetstream.MsgIDHeader))
-		return q.reader.headers(h)
-	}, q.take)
+	q.pageIDs = nil
+	q.reader.getWithParser(q.stream, request, func(h nats.Header) (*clientv1.Sender, map[string]string) {
+		q.pageIDs = append(q.pageIDs, h.Get(jetstream.MsgIDHeader))
+		return q.reader.parseHeaders(h)
+	}, q.handleResponse)
 }
 
-func (q *findQuery) take(a streams.Answer) {
+func (q *findQuery) handleResponse(a streams.Answer) {
 	if a.Err != nil || len(a.Messages) == 0 {
-		q.end(Stored{}, a.Err)
+		q.complete(StoredPublication{}, a.Err)
 		return
 	}
 	for i, m := range a.Messages {
-		if q.is(m.Seq, q.found[i]) {
-			q.end(Stored{Stream: q.stream.Name, Seq: m.Seq, Time: storedAt(m.Time), ID: q.found[i], Sender: m.From.GetUser(), Bytes: len(m.Data)}, nil)
+		if q.matches(m.Seq, q.pageIDs[i]) {
+			q.complete(StoredPublication{Stream: q.stream.Name, Seq: m.Seq, Time: storedAt(m.Time), ID: q.pageIDs[i], Sender: m.From.GetUser(), Bytes: len(m.Data)}, nil)
 			return
 		}
 	}
 	q.pages++
 	if len(q.ids) == 0 || a.Pending == 0 || q.pages == findPages {
-		q.end(Stored{}, nil)
+		q.complete(StoredPublication{}, nil)
 		return
 	}
 	q.seq = a.Messages[len(a.Messages)-1].Seq + 1
@@ -104,7 +104,7 @@ func (q *findQuery) take(a streams.Answer) {
 }
 
 // matches reports whether a message satisfies the query.
-func (q *findQuery) is(seq uint64, id string) bool {
+func (q *findQuery) matches(seq uint64, id string) bool {
 	if len(q.ids) == 0 {
 		return seq == q.seq
 	}

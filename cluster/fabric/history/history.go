@@ -42,7 +42,7 @@ type Config struct {
 	RecoveryMessages, RecoveryBytes int
 	FetchRate                       int
 	PendingFetches                  int
-	Leads                           func() bool // reports whether this node creates and updates streams
+	IsLeader                        func() bool // reports whether this node creates and updates streams
 	Now                             func() time.Time
 	Removable                       bool // lets tests delete messages to simulate expiry
 }
@@ -51,7 +51,7 @@ type Config struct {
 type Node struct {
 	Log      *conditions.Log
 	Outage   *bus.Outage
-	Replicas func(*bus.Link) streams.Replicas
+	Replicas func(*bus.Link) streams.ReplicaPolicy
 	OnChange func(*Stream) // called when a stream's epoch changes; must not block
 }
 
@@ -67,17 +67,17 @@ func New(cfg Config, f Node) *History {
 	if len(h.All()) == 0 {
 		return nil
 	}
-	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.reconnected}
+	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.handleConnect}
 	h.Link.OnSlow = func(*nats.Subscription) {} // the incomplete response is detected and retried
 	h.Reader = newReader(cfg, h.Link)
 	retirer := NewRetirer(cfg, f.Log)
 	for _, s := range h.All() {
 		s.onChange, s.now = f.OnChange, h.Reader.Now
 		k := &s.keeper
-		k.Leads, k.Replicas = cfg.Leads, f.Replicas(h.Link)
+		k.IsLeader, k.Replicas = cfg.IsLeader, f.Replicas(h.Link)
 		k.API = func() jetstream.JetStream { return h.api }
 		k.Check = func() error { return streams.CheckVersion(h.Link.Connection) }
-		k.Free = func(ctx context.Context) error { return retirer.retire(ctx, h.api) }
+		k.FreeSubjects = func(ctx context.Context) error { return retirer.retire(ctx, h.api) }
 		if want := k.Want; cfg.Removable {
 			k.Want = func(have jetstream.StreamConfig) jetstream.StreamConfig {
 				c := want(have)
@@ -137,10 +137,10 @@ func (h *History) Run(ctx context.Context) {
 }
 
 // handleConnect is called when the link connects or reconnects.
-func (h *History) reconnected() {
-	h.Reader.reconnected()
+func (h *History) handleConnect() {
+	h.Reader.handleConnect()
 	for _, s := range h.All() {
-		s.doubt()
+		s.invalidate()
 	}
 }
 
@@ -166,7 +166,7 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 	for _, s := range h.All() {
 		state := s.Report()
 		found, age := state.Copies, s.age()
-		if state.Copies = found.SeenBy(isUp); state.Err == nil && state.Copies.IsWorse(found, age) {
+		if state.Copies = found.WithLiveness(isUp); state.Err == nil && state.Copies.IsWorse(found, age) {
 			s.wake()
 		}
 		all = append(all, state)
@@ -196,12 +196,12 @@ func (h *History) Stop() {
 }
 
 // Invalidate forces a check of every stream before its next use.
-func (h *History) Doubt() {
+func (h *History) Invalidate() {
 	if h == nil {
 		return
 	}
 	for _, s := range h.All() {
-		s.doubt()
+		s.invalidate()
 	}
 }
 

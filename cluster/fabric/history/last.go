@@ -9,9 +9,9 @@ import (
 
 // Limits for looking up the last message of channels.
 const (
-	lastBatch    = 1000                   // subjects per request; nats-server allows 1024
-	LastRetry    = 250 * time.Millisecond // pause after a failed request
-	lastPatience = 5 * time.Second        // total time allowed for retries
+	lastBatch   = 1000                   // subjects per request; nats-server allows 1024
+	LastRetry   = 250 * time.Millisecond // pause after a failed request
+	lastTimeout = 5 * time.Second        // total time allowed for retries
 )
 
 // End describes the last message of a channel.
@@ -30,14 +30,14 @@ func (a *End) IsEmpty() bool { return a.Seq == 0 && a.UpTo == 0 }
 
 // A lastRequest is a request for the last message of one channel.
 type lastRequest struct {
-	subject string
-	begun   time.Time
-	done    func(End, *status.Error)
+	subject  string
+	queuedAt time.Time
+	done     func(End, *status.Error)
 }
 
 // A lastBatcher combines the lastRequests for one stream, because a multi_last request for
 // 1000 subjects costs little more than one for a few. It is owned by readLoop.
-type lasts struct {
+type lastBatcher struct {
 	reader  *Reader
 	stream  *Stream
 	waiting []lastRequest // at most one per interest
@@ -45,7 +45,7 @@ type lasts struct {
 	// knownSubject is a subject that recently had a message. It is added to every request,
 	// because a response without messages does not include the stream's last sequence
 	// number.
-	known string
+	knownSubject string
 }
 
 // Last looks up the last message of a channel and calls done on readLoop. Failed requests
@@ -53,13 +53,13 @@ type lasts struct {
 func (r *Reader) Last(s *Stream, subject string, done func(End, *status.Error)) {
 	q := r.lasts[s]
 	if q == nil {
-		q = &lasts{reader: r, stream: s}
+		q = &lastBatcher{reader: r, stream: s}
 		r.lasts[s] = q
 	}
 	q.add(lastRequest{subject, r.Now(), done})
 }
 
-func (q *lasts) add(requests ...lastRequest) {
+func (q *lastBatcher) add(requests ...lastRequest) {
 	q.waiting = append(q.waiting, requests...)
 	if q.busy || len(q.waiting) == 0 {
 		return
@@ -68,7 +68,7 @@ func (q *lasts) add(requests ...lastRequest) {
 	n := min(len(q.waiting), lastBatch)
 	batch := append([]lastRequest(nil), q.waiting[:n]...)
 	q.waiting = append([]lastRequest(nil), q.waiting[n:]...)
-	q.stream.use(batch[0].begun, func(epoch string, err *status.Error) {
+	q.stream.withEpoch(batch[0].queuedAt, func(epoch string, err *status.Error) {
 		sent := q.reader.Do(func() { q.send(batch, epoch, err) })
 		if !sent {
 			failLasts(batch, status.ErrStopping)
@@ -76,9 +76,9 @@ func (q *lasts) add(requests ...lastRequest) {
 	})
 }
 
-func (q *lasts) send(batch []lastRequest, epoch string, err *status.Error) {
+func (q *lastBatcher) send(batch []lastRequest, epoch string, err *status.Error) {
 	if err != nil {
-		q.failed(batch, err)
+		q.retryBatch(batch, err)
 		return
 	}
 	request := streams.Query{Batch: lastBatch + 1, MaxBytes: streams.PageBytes}
@@ -89,33 +89,33 @@ func (q *lasts) send(batch []lastRequest, epoch string, err *status.Error) {
 			request.MultiLast = append(request.MultiLast, w.subject)
 		}
 	}
-	if q.known != "" && !asked[q.known] {
-		request.MultiLast = append(request.MultiLast, q.known)
+	if q.knownSubject != "" && !asked[q.knownSubject] {
+		request.MultiLast = append(request.MultiLast, q.knownSubject)
 	}
-	q.reader.get(q.stream, request, func(a streams.Answer) { q.answered(batch, epoch, a) })
+	q.reader.get(q.stream, request, func(a streams.Answer) { q.handleResponse(batch, epoch, a) })
 }
 
-func (q *lasts) answered(batch []lastRequest, epoch string, a streams.Answer) {
+func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a streams.Answer) {
 	if now, _ := q.stream.Current(); a.Err == nil && now != epoch {
 		a.Err = status.ErrNoStream // the epoch has changed, so retry
 	}
 	if a.Err == nil && a.UpTo > 0 && q.stream.isBehind(a.UpTo) {
 		a.Err = status.ErrNoStream // the stream was recreated without this node noticing
-		q.stream.doubt()
+		q.stream.invalidate()
 	}
 	if a.Err != nil {
-		q.failed(batch, a.Err)
+		q.retryBatch(batch, a.Err)
 		return
 	}
 	if len(a.Messages) == 0 && a.UpTo == 0 {
-		q.measure(batch, epoch)
+		q.completeEmpty(batch, epoch)
 		return
 	}
-	q.known = ""
+	q.knownSubject = ""
 	found := make(map[string]*streams.Message, len(a.Messages))
 	for i := range a.Messages {
 		m := &a.Messages[i]
-		found[m.Subject], q.known = m, m.Subject
+		found[m.Subject], q.knownSubject = m, m.Subject
 	}
 	var again []lastRequest // requests that did not fit in the response
 	for _, w := range batch {
@@ -136,20 +136,20 @@ func (q *lasts) answered(batch []lastRequest, epoch string, a streams.Answer) {
 // position just before the stream's first message, because no channel has anything older.
 // Otherwise a subscriber that joins after a purge would start at 0, and the purged messages
 // would count as a gap.
-func (q *lasts) measure(batch []lastRequest, epoch string) {
-	q.stream.Ask(func(v View, err *status.Error) {
+func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string) {
+	q.stream.AfterCheck(func(v CheckResult, err *status.Error) {
 		sent := q.reader.Do(func() {
 			if err == nil && v.epoch != epoch {
 				err = status.ErrNoStream // the epoch has changed, so retry
 			}
 			if err != nil {
-				q.failed(batch, err)
+				q.retryBatch(batch, err)
 				return
 			}
 			for _, w := range batch {
 				w.done(End{Epoch: epoch, UpTo: max(v.State.FirstSeq, 1) - 1}, nil)
 			}
-			q.known, q.busy = "", false
+			q.knownSubject, q.busy = "", false
 			q.add()
 		})
 		if !sent {
@@ -160,10 +160,10 @@ func (q *lasts) measure(batch []lastRequest, epoch string) {
 
 // retryBatch retries a failed batch. Requests that have waited longer than lastTimeout fail
 // instead.
-func (q *lasts) failed(batch []lastRequest, why *status.Error) {
+func (q *lastBatcher) retryBatch(batch []lastRequest, why *status.Error) {
 	var again []lastRequest
 	for _, w := range batch {
-		if why == status.ErrStopping || q.reader.Now().Sub(w.begun) > lastPatience {
+		if why == status.ErrStopping || q.reader.Now().Sub(w.queuedAt) > lastTimeout {
 			w.done(End{}, why)
 			continue
 		}
@@ -177,7 +177,7 @@ func (q *lasts) failed(batch []lastRequest, why *status.Error) {
 }
 
 // fail fails all pending requests without retrying.
-func (q *lasts) fail(why *status.Error) {
+func (q *lastBatcher) fail(why *status.Error) {
 	waiting := q.waiting
 	q.waiting = nil
 	failLasts(waiting, why)

@@ -32,20 +32,20 @@ type StreamLook struct {
 // real clock.
 type Manual struct {
 	// Immutable after NewManual.
-	history *History
-	wire    Wire
-	looks   []*manualLook
+	history  *History
+	wire     Wire
+	checkers []*manualChecker
 
 	now time.Time
 }
 
 // A manualChecker replaces streamLoop for one stream.
-type manualLook struct {
-	stream *Stream
-	next   time.Time // time of the next check
-	due    time.Time // deadline of the current check, or zero if there is none
-	number int       // number of the most recent check
-	asks   []ask
+type manualChecker struct {
+	stream  *Stream
+	next    time.Time // time of the next check
+	due     time.Time // deadline of the current check, or zero if there is none
+	number  int       // number of the most recent check
+	waiters []waiter
 }
 
 // NewManual returns a driver for h, or nil if h is nil.
@@ -56,7 +56,7 @@ func NewManual(h *History, wire Wire) *Manual {
 	m := &Manual{history: h, wire: wire}
 	h.Reader.request = m.read
 	for _, s := range h.All() {
-		m.looks = append(m.looks, &manualLook{stream: s, next: h.Reader.Now()})
+		m.checkers = append(m.checkers, &manualChecker{stream: s, next: h.Reader.Now()})
 	}
 	return m
 }
@@ -64,7 +64,7 @@ func NewManual(h *History, wire Wire) *Manual {
 // Connect simulates a connect or reconnect to NATS.
 func (m *Manual) Connect() {
 	if m != nil {
-		m.history.reconnected()
+		m.history.handleConnect()
 	}
 }
 
@@ -75,14 +75,14 @@ func (m *Manual) Step(now time.Time) (next time.Time) {
 		return next
 	}
 	m.now = now
-	for _, l := range m.looks {
-		next = sooner(next, m.look(l))
+	for _, l := range m.checkers {
+		next = sooner(next, m.stepChecker(l))
 	}
 	return sooner(next, now.Add(m.history.Reader.step(now)))
 }
 
 // HasTasks reports whether any functions are waiting to run on the reader.
-func (m *Manual) IsAsked() bool {
+func (m *Manual) HasTasks() bool {
 	if m == nil {
 		return false
 	}
@@ -97,13 +97,13 @@ func sooner(a, b time.Time) time.Time {
 }
 
 // stepChecker performs one iteration of streamLoop, and returns when the next one is due.
-func (m *Manual) look(l *manualLook) time.Time {
+func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	if !l.due.IsZero() {
 		if m.now.Before(l.due) {
-			l.asks = l.stream.expire(l.asks)
-			return sooner(l.due, m.now.Add(l.stream.oldest(l.asks)))
+			l.waiters = l.stream.expireWaiters(l.waiters)
+			return sooner(l.due, m.now.Add(l.stream.timeUntilExpiry(l.waiters)))
 		}
-		m.looked(l, View{}, status.ErrNoStream)
+		m.finishCheck(l, CheckResult{}, status.ErrNoStream)
 	}
 	select {
 	case <-l.stream.kick:
@@ -113,11 +113,11 @@ func (m *Manual) look(l *manualLook) time.Time {
 	if m.now.Before(l.next) {
 		return l.next
 	}
-	l.asks, l.due = l.stream.takeAsks(), m.now.Add(streams.LookTimeout)
+	l.waiters, l.due = l.stream.takeWaiters(), m.now.Add(streams.CheckTimeout)
 	l.number++
 	number, renew := l.number, ""
 	l.stream.mu.Lock()
-	if l.stream.lost {
+	if l.stream.rewound {
 		renew = l.stream.epoch
 	}
 	l.stream.mu.Unlock()
@@ -128,22 +128,22 @@ func (m *Manual) look(l *manualLook) time.Time {
 		switch {
 		case l.due.IsZero() || l.number != number: // the check has already timed out
 		case !ok:
-			m.looked(l, View{}, status.ErrNoStream)
+			m.finishCheck(l, CheckResult{}, status.ErrNoStream)
 		default:
 			l.stream.mu.Lock()
-			l.stream.lost = l.stream.lost && renew == ""
+			l.stream.rewound = l.stream.rewound && renew == ""
 			l.stream.mu.Unlock()
-			m.looked(l, View{epoch: s.Epoch, created: s.Created, maxAge: s.MaxAge, maxMessages: s.MaxMessages,
+			m.finishCheck(l, CheckResult{epoch: s.Epoch, created: s.Created, maxAge: s.MaxAge, maxMessages: s.MaxMessages,
 				State: jetstream.StreamState{FirstSeq: s.FirstSeq, LastSeq: s.LastSeq}}, nil)
 		}
 	})
 	return l.due
 }
 
-func (m *Manual) looked(l *manualLook, v View, err error) {
-	asks := l.asks
-	l.asks, l.due = nil, time.Time{}
-	l.next = m.history.Reader.Now().Add(l.stream.conclude(asks, v, err))
+func (m *Manual) finishCheck(l *manualChecker, v CheckResult, err error) {
+	asks := l.waiters
+	l.waiters, l.due = nil, time.Time{}
+	l.next = m.history.Reader.Now().Add(l.stream.finishCheck(asks, v, err))
 }
 
 // read replaces Reader.request.

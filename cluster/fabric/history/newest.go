@@ -29,13 +29,13 @@ type span struct {
 // findNewest searches for the start of a page of the newest messages.
 func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
-		p.got, p.later = nil, false
+		p.messages, p.later = nil, false
 		switch {
 		case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
 		case err != nil:
-			p.end(nil, err)
+			p.complete(nil, err)
 		case a.Seq == 0:
-			p.conclude(a.UpTo)
+			p.respondAt(a.UpTo)
 		case p.isPastBound(a.Seq):
 			p.later = true
 			p.countBeyond()
@@ -55,7 +55,7 @@ func (p *page) countBeyond() {
 	request := streams.Query{Seq: p.query.before, NextFor: p.query.subject, Batch: 1}
 	p.reader.get(p.stream, request, func(a streams.Answer) {
 		if a.Err != nil || len(a.Messages) == 0 {
-			p.again(cmp.Or(a.Err, status.ErrReadBroken), p.findNewest)
+			p.retryStep(cmp.Or(a.Err, status.ErrReadBroken), p.findNewest)
 			return
 		}
 		fitting := pageBytes/(len(a.Messages[0].Data)+1) + 1
@@ -68,16 +68,16 @@ func (p *page) countBeyond() {
 func (p *page) probe(seq uint64) {
 	p.span.probes++
 	request := streams.Query{Seq: seq, NextFor: p.query.subject, Batch: 1}
-	p.reader.get(p.stream, request, func(a streams.Answer) { p.probed(seq, a) })
+	p.reader.get(p.stream, request, func(a streams.Answer) { p.handleProbe(seq, a) })
 }
 
-func (p *page) probed(seq uint64, a streams.Answer) {
+func (p *page) handleProbe(seq uint64, a streams.Answer) {
 	if a.Err != nil {
-		p.again(a.Err, func() { p.probe(seq) })
+		p.retryStep(a.Err, func() { p.probe(seq) })
 		return
 	}
 	if len(a.Messages) == 0 { // the messages were just removed, or the replica lags
-		p.again(status.ErrReadBroken, p.findNewest)
+		p.retryStep(status.ErrReadBroken, p.findNewest)
 		return
 	}
 	first, count := a.Messages[0].Seq, uint64(0)
@@ -111,12 +111,12 @@ func (s *span) narrow(seq, first, count, want uint64) (next uint64, ok bool) {
 	if s.hi <= s.lo+1 || s.probes >= newestProbes {
 		return s.lo, true
 	}
-	return s.middle(want + want/2), false
+	return s.nextProbe(want + want/2), false
 }
 
 // nextProbe returns the next position to probe. It interpolates linearly, but bisects on
 // every third probe in case the channel's rate is uneven.
-func (s *span) middle(want uint64) uint64 {
+func (s *span) nextProbe(want uint64) uint64 {
 	part := 0.5
 	if s.probes%3 != 0 && s.countLo > s.countHi && want > s.countHi {
 		part = float64(s.countLo-min(want, s.countLo)) / float64(s.countLo-s.countHi)

@@ -15,28 +15,28 @@ const pageBytes = 128 << 10
 
 // AcquireSlot reserves one of the Config.PendingFetches slots. It returns false if none is
 // free.
-func (h *History) Admit() bool {
+func (h *History) AcquireSlot() bool {
 	if h.Pending.Add(1) <= h.max {
 		return true
 	}
-	h.Dismiss()
+	h.ReleaseSlot()
 	h.Refused.Add(1)
 	return false
 }
 
 // ReleaseSlot frees a slot reserved by AcquireSlot.
-func (h *History) Dismiss() { h.Pending.Add(-1) }
+func (h *History) ReleaseSlot() { h.Pending.Add(-1) }
 
 // Page implements Fabric.History. subject is the channel's subject in the stream s.
 func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, done func(*clientv1.History, error)) {
-	if !h.Admit() {
+	if !h.AcquireSlot() {
 		done(nil, status.ErrFetchesFull)
 		return
 	}
 	h.Pages.Add(1)
 	q := pageQueryOf(subject, asked.GetChannel(), asked)
 	finish := func(p *clientv1.History, err *status.Error) {
-		h.Dismiss()
+		h.ReleaseSlot()
 		done(p, status.OrNil(err))
 	}
 	if !h.Reader.Do(func() { h.Reader.pages.add(h.Reader, s, q, finish) }) {
@@ -84,11 +84,11 @@ func (ps *pages) add(r *Reader, s *Stream, q pageQuery, done func(*clientv1.Hist
 		ps.open[q] = p
 		ps.waiting = append(ps.waiting, p)
 	}
-	p.asking = append(p.asking, done)
+	p.callbacks = append(p.callbacks, done)
 }
 
 // startWaiting starts queued page reads while slots are free.
-func (ps *pages) begin(r *Reader) {
+func (ps *pages) startWaiting(r *Reader) {
 	for r.rounds < maxRounds && len(ps.waiting) > 0 {
 		p := ps.waiting[0]
 		ps.waiting[0] = nil
@@ -96,40 +96,40 @@ func (ps *pages) begin(r *Reader) {
 		delete(ps.open, p.query)
 		ps.reading[p] = struct{}{}
 		r.rounds++
-		p.begin()
+		p.start()
 	}
 }
 
 // fail fails all queued and running page reads without retrying.
 func (ps *pages) fail(why *status.Error) {
 	for _, p := range ps.waiting {
-		p.answer(nil, why)
+		p.runCallbacks(nil, why)
 	}
 	ps.waiting, ps.open = nil, nil
 	for p := range ps.reading {
-		p.end(nil, why)
+		p.complete(nil, why)
 	}
 }
 
 // A page is one read of a history page, on behalf of all callers that requested it. It is
 // owned by readLoop.
 type page struct {
-	reader *Reader
-	stream *Stream
-	query  pageQuery
-	asking []func(*clientv1.History, *status.Error)
+	reader    *Reader
+	stream    *Stream
+	query     pageQuery
+	callbacks []func(*clientv1.History, *status.Error)
 
-	epoch  string
-	anchor uint64 // expected sequence number of the first message, or 0
-	first  bool   // no response has been processed yet
-	cursor uint64 // start of the next read, inclusive
-	wide   bool   // the message at cursor fills a response, so omit the byte limit
-	gap    bool
-	got    []streams.Message
-	bytes  int // total payload size of messages
-	more   bool
-	try    int
-	span   span // search state for a page of the newest messages
+	epoch     string
+	anchor    uint64 // expected sequence number of the first message, or 0
+	first     bool   // no response has been processed yet
+	cursor    uint64 // start of the next read, inclusive
+	unlimited bool   // the message at cursor fills a response, so omit the byte limit
+	gap       bool
+	messages  []streams.Message
+	bytes     int // total payload size of messages
+	more      bool
+	attempts  int
+	span      span // search state for a page of the newest messages
 	// These fields are used if query.newest is set. oldest is the channel's oldest sequence
 	// number, or 0 if it has not been looked up. later is true if the channel has a message
 	// at or after query.before.
@@ -137,22 +137,22 @@ type page struct {
 	later  bool
 }
 
-func (p *page) begin() {
-	p.stream.use(p.reader.Now(), func(epoch string, err *status.Error) {
-		p.reader.Do(func() { p.ready(epoch, err) }) // if readLoop has stopped, pages.fail ends the read
+func (p *page) start() {
+	p.stream.withEpoch(p.reader.Now(), func(epoch string, err *status.Error) {
+		p.reader.Do(func() { p.startInEpoch(epoch, err) }) // if readLoop has stopped, pages.fail ends the read
 	})
 }
 
 // startInEpoch starts reading once the stream's epoch is known.
-func (p *page) ready(epoch string, err *status.Error) {
+func (p *page) startInEpoch(epoch string, err *status.Error) {
 	q := p.query
 	p.epoch = epoch
 	switch {
 	case err != nil:
-		p.end(nil, err)
+		p.complete(nil, err)
 	case q.before > 0 && q.epoch != epoch:
 		p.gap, p.more = true, true
-		p.conclude(0)
+		p.respondAt(0)
 	case q.newest:
 		p.findNewest()
 	case q.after && q.epoch == epoch:
@@ -166,56 +166,56 @@ func (p *page) ready(epoch string, err *status.Error) {
 // readFrom starts reading at seq, inclusive.
 func (p *page) readFrom(seq, anchor uint64) {
 	p.cursor, p.anchor, p.first = seq, anchor, true
-	p.got, p.bytes, p.more, p.wide = nil, 0, false, false
+	p.messages, p.bytes, p.more, p.unlimited = nil, 0, false, false
 	p.read()
 }
 
 func (p *page) read() {
 	request := streams.Query{Seq: max(1, p.cursor), NextFor: p.query.subject, Batch: streams.PageMessages, MaxBytes: 2 * pageBytes}
-	if p.wide {
+	if p.unlimited {
 		request.Batch, request.MaxBytes = 2, 0
 	}
-	p.reader.get(p.stream, request, p.answered)
+	p.reader.get(p.stream, request, p.handleResponse)
 }
 
 // handleResponse processes one read response. Every response after the first must start
 // with the last message of the previous one, which proves that nothing was removed in
 // between.
-func (p *page) answered(a streams.Answer) {
+func (p *page) handleResponse(a streams.Answer) {
 	messages := a.Messages
 	switch {
 	case a.Err != nil:
-		p.again(a.Err, p.read)
+		p.retryStep(a.Err, p.read)
 		return
 	case !p.first && (len(messages) == 0 || messages[0].Seq != p.cursor):
-		p.again(status.ErrReadBroken, p.read)
+		p.retryStep(status.ErrReadBroken, p.read)
 		return
 	case !p.first || p.anchor > 0 && len(messages) > 0 && messages[0].Seq == p.anchor:
 		messages = messages[1:]
 	case p.query.after && !p.gap:
-		p.prove(a)
+		p.proveNoGap(a)
 		return
 	}
-	p.take(messages, a.Pending)
+	p.addMessages(messages, a.Pending)
 }
 
 // proveNoGap determines whether messages after since are missing, when there is no message
 // at since itself. A negative result is retried, because a lagging replica briefly looks
 // like a stream that has lost its latest messages.
-func (p *page) prove(a streams.Answer) {
+func (p *page) proveNoGap(a streams.Answer) {
 	count := len(a.Messages) + int(a.Pending)
-	p.reader.prove(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
+	p.reader.proveNoGap(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
 		switch {
 		case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
 		case err != nil:
-			p.again(err, p.read)
+			p.retryStep(err, p.read)
 		case proven:
-			p.take(a.Messages, a.Pending)
-		case p.try < fetchTries-1:
-			p.again(nil, p.read)
+			p.addMessages(a.Messages, a.Pending)
+		case p.attempts < fetchTries-1:
+			p.retryStep(nil, p.read)
 		case len(a.Messages) > 0:
 			p.gap = true
-			p.take(a.Messages, a.Pending)
+			p.addMessages(a.Messages, a.Pending)
 		default: // since is past the end, or all later messages are gone
 			p.gap = true
 			p.readFrom(1, 0)
@@ -224,9 +224,9 @@ func (p *page) prove(a streams.Answer) {
 }
 
 // addMessages adds the messages that fit, and continues reading until the page is full.
-func (p *page) take(messages []streams.Message, pending uint64) {
+func (p *page) addMessages(messages []streams.Message, pending uint64) {
 	p.first = false
-	if p.wide = len(messages) == 0 && pending > 0; p.wide {
+	if p.unlimited = len(messages) == 0 && pending > 0; p.unlimited {
 		p.read()
 		return
 	}
@@ -236,18 +236,18 @@ func (p *page) take(messages []streams.Message, pending uint64) {
 			p.finish()
 			return
 		}
-		p.keep(m)
+		p.appendMessage(m)
 		if i == len(messages)-1 {
 			p.more = pending > 0
 		}
 	}
-	if p.more && (p.query.newest || len(p.got) < p.query.limit) {
-		p.cursor = p.got[len(p.got)-1].Seq
+	if p.more && (p.query.newest || len(p.messages) < p.query.limit) {
+		p.cursor = p.messages[len(p.messages)-1].Seq
 		p.read()
 		return
 	}
 	if p.later { // the read ended before the bound, so this replica lags
-		p.again(status.ErrReadBroken, p.findNewest)
+		p.retryStep(status.ErrReadBroken, p.findNewest)
 		return
 	}
 	p.finish()
@@ -259,99 +259,99 @@ func (p *page) isPastBound(seq uint64) bool { return p.query.before > 0 && seq >
 // fits reports whether the page has room for m. A page of the newest messages always has
 // room, because it evicts its oldest messages.
 func (p *page) fits(m streams.Message) bool {
-	return p.query.newest || len(p.got) == 0 || len(p.got) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
+	return p.query.newest || len(p.messages) == 0 || len(p.messages) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
 }
 
-func (p *page) keep(m streams.Message) {
-	p.got = append(p.got, m)
+func (p *page) appendMessage(m streams.Message) {
+	p.messages = append(p.messages, m)
 	p.bytes += len(m.Data)
-	for p.query.newest && len(p.got) > 1 && (len(p.got) > p.query.limit || p.bytes > pageBytes) {
-		p.bytes -= len(p.got[0].Data)
-		p.got[0] = streams.Message{}
-		p.got = p.got[1:]
+	for p.query.newest && len(p.messages) > 1 && (len(p.messages) > p.query.limit || p.bytes > pageBytes) {
+		p.bytes -= len(p.messages[0].Data)
+		p.messages[0] = streams.Message{}
+		p.messages = p.messages[1:]
 	}
 }
 
 // retryStep retries step after a pause, and fails the page after fetchTries attempts. err
 // may be nil if the caller handles the last attempt itself.
-func (p *page) again(err *status.Error, step func()) {
-	p.try++
-	if p.try < fetchTries {
-		p.reader.After(fetchPause<<(p.try-1), func() {
-			if !p.ended() {
+func (p *page) retryStep(err *status.Error, step func()) {
+	p.attempts++
+	if p.attempts < fetchTries {
+		p.reader.After(fetchPause<<(p.attempts-1), func() {
+			if !p.isDone() {
 				step()
 			}
 		})
 		return
 	}
-	p.end(nil, cmp.Or(err, status.ErrReadBroken))
+	p.complete(nil, cmp.Or(err, status.ErrReadBroken))
 }
 
 // finish completes the page with the messages read so far. If the page is empty and the
 // query has no usable position, finish looks up the current end of the channel.
 func (p *page) finish() {
-	switch n := len(p.got); {
+	switch n := len(p.messages); {
 	case n > 0:
-		p.conclude(p.got[n-1].Seq)
+		p.respondAt(p.messages[n-1].Seq)
 	case p.query.after && !p.gap:
-		p.conclude(p.query.since)
+		p.respondAt(p.query.since)
 	case p.query.before > 0:
-		p.conclude(p.query.before - 1)
+		p.respondAt(p.query.before - 1)
 	default:
-		p.reader.Last(p.stream, p.query.subject, p.empty)
+		p.reader.Last(p.stream, p.query.subject, p.handleEmpty)
 	}
 }
 
 // handleEmpty processes the end of a channel that had no messages. If a message has arrived
 // in the meantime, the read starts again.
-func (p *page) empty(a End, err *status.Error) {
+func (p *page) handleEmpty(a End, err *status.Error) {
 	switch {
 	case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
 	case err != nil:
-		p.end(nil, err)
+		p.complete(nil, err)
 	case a.Seq > 0:
-		p.again(status.ErrReadBroken, func() { p.ready(p.epoch, nil) })
+		p.retryStep(status.ErrReadBroken, func() { p.startInEpoch(p.epoch, nil) })
 	default:
-		p.conclude(a.UpTo)
+		p.respondAt(a.UpTo)
 	}
 }
 
 // respondAt completes the page with the position seq. It fails if the stream's epoch
 // changed during the read.
-func (p *page) conclude(seq uint64) {
+func (p *page) respondAt(seq uint64) {
 	if now, _ := p.stream.Current(); now != p.epoch {
-		p.end(nil, status.ErrReadBroken)
+		p.complete(nil, status.ErrReadBroken)
 		return
 	}
 	h := &clientv1.History{Channel: p.query.channel, More: p.more, Gap: p.gap,
 		Position: &clientv1.Position{Incarnation: p.epoch, Seq: seq}}
-	if p.query.newest && len(p.got) > 0 && p.got[0].Seq > p.oldest {
-		h.Earlier = &clientv1.Position{Incarnation: p.epoch, Seq: p.got[0].Seq}
+	if p.query.newest && len(p.messages) > 0 && p.messages[0].Seq > p.oldest {
+		h.Earlier = &clientv1.Position{Incarnation: p.epoch, Seq: p.messages[0].Seq}
 	}
-	for _, m := range p.got {
+	for _, m := range p.messages {
 		h.Publications = append(h.Publications, &clientv1.Publication{Channel: p.query.channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Data: m.Data})
 	}
-	p.end(h, nil)
+	p.complete(h, nil)
 }
 
-func (p *page) ended() bool {
+func (p *page) isDone() bool {
 	_, reading := p.reader.pages.reading[p]
 	return !reading
 }
 
 // complete frees the page's slot and calls the callbacks. Later calls do nothing.
-func (p *page) end(h *clientv1.History, err *status.Error) {
-	if p.ended() {
+func (p *page) complete(h *clientv1.History, err *status.Error) {
+	if p.isDone() {
 		return
 	}
 	delete(p.reader.pages.reading, p)
 	p.reader.rounds--
-	p.answer(h, err)
+	p.runCallbacks(h, err)
 }
 
-func (p *page) answer(h *clientv1.History, err *status.Error) {
-	for _, done := range slices.Clip(p.asking) {
+func (p *page) runCallbacks(h *clientv1.History, err *status.Error) {
+	for _, done := range slices.Clip(p.callbacks) {
 		done(h, err)
 	}
-	p.asking, p.got = nil, nil
+	p.callbacks, p.messages = nil, nil
 }

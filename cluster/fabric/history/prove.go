@@ -9,7 +9,7 @@ import (
 
 // maxClockSkew is the clock skew between this node and the NATS servers that is tolerated
 // when a proof depends on the age of a message.
-const proofSlack = 5 * time.Second
+const maxClockSkew = 5 * time.Second
 
 // proveNoGap determines whether a stream still has all messages of a channel after
 // position, when there is no message at the position itself. count is the number of the
@@ -21,9 +21,9 @@ const proofSlack = 5 * time.Second
 //   - The channel has not reached its message limit.
 //   - No message after the position can have expired on any server, each of which uses its
 //     own clock.
-func (r *Reader) prove(s *Stream, position uint64, count int, done func(proven bool, err *status.Error)) {
-	s.Ask(func(v View, err *status.Error) {
-		sent := r.Do(func() { r.weigh(s, v, err, position, count, done) })
+func (r *Reader) proveNoGap(s *Stream, position uint64, count int, done func(proven bool, err *status.Error)) {
+	s.AfterCheck(func(v CheckResult, err *status.Error) {
+		sent := r.Do(func() { r.evaluateProof(s, v, err, position, count, done) })
 		if !sent {
 			done(false, status.ErrStopping)
 		}
@@ -37,22 +37,22 @@ func (r *Reader) prove(s *Stream, position uint64, count int, done func(proven b
 //
 // A position past the end of the stream is still not recovered, because it means that the
 // stream has lost messages.
-func (q *FetchRequest) Excuse() {
+func (q *FetchRequest) AllowAhead() {
 	done := q.Done
-	q.Done = func(a FetchAnswer) {
+	q.Done = func(a FetchResult) {
 		if a.Err != nil || a.Recovered {
 			done(a)
 			return
 		}
-		q.Stream.Ask(func(v View, err *status.Error) {
-			done(FetchAnswer{Recovered: err == nil && v.epoch == q.Epoch && v.State.LastSeq >= q.Since, Err: err})
+		q.Stream.AfterCheck(func(v CheckResult, err *status.Error) {
+			done(FetchResult{Recovered: err == nil && v.epoch == q.Epoch && v.State.LastSeq >= q.Since, Err: err})
 		})
 	}
 }
 
 // evaluateProof completes proveNoGap using a stream check that started after the channel
 // was read.
-func (r *Reader) weigh(s *Stream, v View, err *status.Error, position uint64, count int, done func(bool, *status.Error)) {
+func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, position uint64, count int, done func(bool, *status.Error)) {
 	switch {
 	case err != nil:
 		done(false, err)
@@ -62,13 +62,13 @@ func (r *Reader) weigh(s *Stream, v View, err *status.Error, position uint64, co
 		done(true, nil)
 	default:
 		next := streams.Query{Seq: position + 1, Batch: 1}
-		r.get(s, next, func(a streams.Answer) { done(young(a, v.maxAge, r.Now())) })
+		r.get(s, next, func(a streams.Answer) { done(isFarFromExpiry(a, v.maxAge, r.Now())) })
 	}
 }
 
 // isFarFromExpiry reports whether the first message in a, which may belong to any channel,
 // is more than maxClockSkew away from expiring.
-func young(a streams.Answer, maxAge time.Duration, now time.Time) (bool, *status.Error) {
+func isFarFromExpiry(a streams.Answer, maxAge time.Duration, now time.Time) (bool, *status.Error) {
 	if a.Err == nil && len(a.Messages) == 0 {
 		a.Err = status.ErrReadBroken // the replica lags or the message was just removed, so retry
 	}
@@ -76,7 +76,7 @@ func young(a streams.Answer, maxAge time.Duration, now time.Time) (bool, *status
 		return false, a.Err
 	}
 	stored, err := time.Parse(time.RFC3339Nano, a.Messages[0].Time)
-	return err == nil && now.Sub(stored) < maxAge-proofSlack, nil
+	return err == nil && now.Sub(stored) < maxAge-maxClockSkew, nil
 }
 
 // Compare checks that the message at seq still has the given timestamp. same is false if a

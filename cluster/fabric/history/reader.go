@@ -35,7 +35,7 @@ type Reader struct {
 	inbox   string         // subject prefix for responses, with a trailing dot; set by open
 	replies chan *nats.Msg // never closed; if it overflows, the read is retried
 	kick    chan struct{}  // wakes readLoop; capacity 1, never closed
-	pace    *rate.Limiter  // limits the rate of direct gets
+	limiter *rate.Limiter  // limits the rate of direct gets
 	Now     func() time.Time
 	request func(*get) error // sends a direct get to NATS
 	limit   readLimit
@@ -43,18 +43,18 @@ type Reader struct {
 	Gets, Failures atomic.Uint64
 
 	// Owned by readLoop.
-	next     uint64
-	inFlight map[uint64]*get
-	started  []*get // sent requests, oldest first; may include completed ones
-	queue    []*get // waiting for the rate limiter
-	timers   timers
-	rounds   int // fetch rounds and page reads in progress
-	waiting  []*fetch
-	fetches  map[string]*fetch // keyed by subject
-	sweep    *sweep            // sweep in progress, or nil
-	Crowd    int               // defaultSweepThreshold, except in tests
-	lasts    map[*Stream]*lasts
-	pages    pages
+	next           uint64
+	inFlight       map[uint64]*get
+	started        []*get // sent requests, oldest first; may include completed ones
+	queue          []*get // waiting for the rate limiter
+	timers         timers
+	rounds         int // fetch rounds and page reads in progress
+	waiting        []*fetch
+	fetches        map[string]*fetch // keyed by subject
+	sweep          *sweep            // sweep in progress, or nil
+	SweepThreshold int               // defaultSweepThreshold, except in tests
+	lasts          map[*Stream]*lastBatcher
+	pages          pages
 
 	mu    sync.Mutex
 	tasks []func() // functions to run on readLoop; a few per channel or Fetch
@@ -79,20 +79,20 @@ type get struct {
 func newReader(cfg Config, l *bus.Link) *Reader {
 	now := cfg.Now
 	r := &Reader{
-		link:     l,
-		prefix:   streams.APIPrefix(cfg.JetStreamDomain),
-		Now:      now,
-		replies:  make(chan *nats.Msg, replyBacklog),
-		kick:     make(chan struct{}, 1),
-		pace:     rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow bursts of a tenth of a second
-		limit:    readLimit{cfg.RecoveryMessages, cfg.RecoveryBytes},
-		Crowd:    sweepFrom,
-		inFlight: make(map[uint64]*get),
-		fetches:  make(map[string]*fetch),
-		lasts:    make(map[*Stream]*lasts),
-		pages:    newPages(),
+		link:           l,
+		prefix:         streams.APIPrefix(cfg.JetStreamDomain),
+		Now:            now,
+		replies:        make(chan *nats.Msg, replyBacklog),
+		kick:           make(chan struct{}, 1),
+		limiter:        rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow bursts of a tenth of a second
+		limit:          readLimit{cfg.RecoveryMessages, cfg.RecoveryBytes},
+		SweepThreshold: defaultSweepThreshold,
+		inFlight:       make(map[uint64]*get),
+		fetches:        make(map[string]*fetch),
+		lasts:          make(map[*Stream]*lastBatcher),
+		pages:          newPages(),
 	}
-	r.request = r.ask
+	r.request = r.publishRequest
 	return r
 }
 
@@ -126,10 +126,10 @@ func (r *Reader) readLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			r.end()
+			r.shutdown()
 			return
 		case m := <-r.replies:
-			r.take(m)
+			r.handleReply(m)
 		case <-r.kick:
 		case <-timer.C:
 		}
@@ -140,26 +140,26 @@ func (r *Reader) readLoop(ctx context.Context) {
 // step performs all work that is due, and returns the time until more is due.
 func (r *Reader) step(now time.Time) time.Duration {
 	for range len(r.replies) {
-		r.take(<-r.replies)
+		r.handleReply(<-r.replies)
 	}
 	for _, fn := range r.takeTasks() {
 		fn()
 	}
 	r.timers.run(now)
 	r.expire(now)
-	r.sweepUp()
+	r.maybeStartSweep()
 	for r.rounds < maxRounds && len(r.waiting) > 0 {
 		f := r.waiting[0]
 		r.waiting = r.waiting[1:]
-		r.begin(f)
+		r.startRound(f)
 	}
-	r.pages.begin(r)
-	r.send(now)
-	return r.pause(now)
+	r.pages.startWaiting(r)
+	r.sendQueued(now)
+	return r.timeUntilDue(now)
 }
 
 // timeUntilDue returns the time until the next timer, deadline or rate limiter token.
-func (r *Reader) pause(now time.Time) time.Duration {
+func (r *Reader) timeUntilDue(now time.Time) time.Duration {
 	wait := time.Hour
 	if len(r.timers) > 0 {
 		wait = min(wait, r.timers[0].due.Sub(now))
@@ -168,7 +168,7 @@ func (r *Reader) pause(now time.Time) time.Duration {
 		wait = min(wait, r.started[0].due.Sub(now))
 	}
 	if len(r.queue) > 0 {
-		missing := (1 - r.pace.TokensAt(now)) / float64(r.pace.Limit())
+		missing := (1 - r.limiter.TokensAt(now)) / float64(r.limiter.Limit())
 		wait = min(wait, time.Duration(missing*float64(time.Second))+1) // round up
 	}
 	return max(wait, 0)
@@ -190,7 +190,7 @@ func (r *Reader) takeTasks() []func() {
 }
 
 // shutdown fails all reads in progress and rejects new ones.
-func (r *Reader) end() {
+func (r *Reader) shutdown() {
 	r.mu.Lock()
 	r.ended = true
 	r.mu.Unlock()
@@ -209,28 +209,28 @@ func (r *Reader) end() {
 
 // After schedules fn to run on readLoop after d. It must be called on readLoop.
 func (r *Reader) After(d time.Duration, fn func()) {
-	heap.Push(&r.timers, timed{r.Now().Add(d), fn})
+	heap.Push(&r.timers, timerEntry{r.Now().Add(d), fn})
 }
 
 // parseHeaders returns the sender and the tags of a message.
-func (r *Reader) headers(h nats.Header) (*clientv1.Sender, map[string]string) {
+func (r *Reader) parseHeaders(h nats.Header) (*clientv1.Sender, map[string]string) {
 	return bus.ReadHeaders(h, r.link.Log)
 }
 
 // get queues a direct get. done is called on readLoop.
 func (r *Reader) get(s *Stream, request streams.Query, done func(streams.Answer)) {
-	r.getBy(s, request, r.headers, done)
+	r.getWithParser(s, request, r.parseHeaders, done)
 }
 
 // getWithParser is like get, but uses a custom function to parse the headers of each
 // message.
-func (r *Reader) getBy(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Answer)) {
+func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Answer)) {
 	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.Reply{Headers: headers}})
 }
 
 // sendQueued sends as many queued requests as the rate limit allows.
-func (r *Reader) send(now time.Time) {
-	for len(r.queue) > 0 && r.pace.AllowN(now, 1) {
+func (r *Reader) sendQueued(now time.Time) {
+	for len(r.queue) > 0 && r.limiter.AllowN(now, 1) {
 		g := r.queue[0]
 		r.queue[0] = nil
 		r.queue = r.queue[1:]
@@ -254,7 +254,7 @@ func (r *Reader) start(g *get, now time.Time) {
 }
 
 // publishRequest sends a direct get to NATS.
-func (r *Reader) ask(g *get) error {
+func (r *Reader) publishRequest(g *get) error {
 	payload, err := json.Marshal(g.request)
 	if err != nil {
 		panic("fabric: cannot encode direct get request: " + err.Error()) // encoding strings and numbers cannot fail
@@ -263,7 +263,7 @@ func (r *Reader) ask(g *get) error {
 }
 
 // handleReply adds a NATS message to the response that it belongs to.
-func (r *Reader) take(m *nats.Msg) {
+func (r *Reader) handleReply(m *nats.Msg) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(m.Subject, r.inbox), 36, 64)
 	g := r.inFlight[id]
 	if err != nil || g == nil {
@@ -285,7 +285,7 @@ func (r *Reader) finish(g *get, a streams.Answer) {
 		r.Failures.Add(1)
 	}
 	if a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout {
-		g.stream.Suspect()
+		g.stream.ScheduleCheck()
 	}
 	g.done(a)
 }
@@ -311,18 +311,18 @@ func (r *Reader) failAll(why *status.Error) {
 
 // handleConnect fails the requests in progress, because responses to requests sent before a
 // reconnect never arrive.
-func (r *Reader) reconnected() {
+func (r *Reader) handleConnect() {
 	r.Do(func() { r.failAll(status.ErrDown) })
 }
 
 // A timerEntry is a function scheduled to run at a given time.
-type timed struct {
+type timerEntry struct {
 	due time.Time
 	fn  func()
 }
 
 // timers is a min-heap of timer entries, ordered by due time.
-type timers []timed
+type timers []timerEntry
 
 // Len, Less, Swap, Push and Pop implement heap.Interface.
 func (t timers) Len() int           { return len(t) }
@@ -330,13 +330,13 @@ func (t timers) Less(i, j int) bool { return t[i].due.Before(t[j].due) }
 func (t timers) Swap(i, j int)      { t[i], t[j] = t[j], t[i] }
 
 // Push implements heap.Interface. Call heap.Push instead.
-func (t *timers) Push(x any) { *t = append(*t, x.(timed)) }
+func (t *timers) Push(x any) { *t = append(*t, x.(timerEntry)) }
 
 // Pop implements heap.Interface. Call heap.Pop instead.
 func (t *timers) Pop() any {
 	last := len(*t) - 1
 	x := (*t)[last]
-	(*t)[last] = timed{}
+	(*t)[last] = timerEntry{}
 	*t = (*t)[:last]
 	return x
 }
@@ -344,6 +344,6 @@ func (t *timers) Pop() any {
 // run calls the functions that are due.
 func (t *timers) run(now time.Time) {
 	for len(*t) > 0 && !(*t)[0].due.After(now) {
-		heap.Pop(t).(timed).fn()
+		heap.Pop(t).(timerEntry).fn()
 	}
 }

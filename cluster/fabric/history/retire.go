@@ -18,19 +18,19 @@ import (
 
 // descriptionPrefix starts the description of every history stream. It is stored in
 // JetStream and identifies the streams that hawser created, so it must not change.
-const madeForChannels = "hawser: channels "
+const descriptionPrefix = "hawser: channels "
 
 // A Retirer removes the subjects from history streams whose class no longer exists.
 type Retirer struct {
 	prefix, domain string
 	classes        Classes
-	leads          func() bool
+	isLeader       func() bool
 	log            *conditions.Log
 }
 
 // NewRetirer returns a Retirer for the classes in cfg.
 func NewRetirer(cfg Config, log *conditions.Log) *Retirer {
-	return &Retirer{prefix: cfg.Prefix, domain: cfg.JetStreamDomain, classes: cfg.Classes, leads: cfg.Leads, log: log}
+	return &Retirer{prefix: cfg.Prefix, domain: cfg.JetStreamDomain, classes: cfg.Classes, isLeader: cfg.IsLeader, log: log}
 }
 
 // Loop retires obsolete streams each time this node becomes the leader. It runs until ctx
@@ -44,7 +44,7 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	ticker := time.NewTicker(streams.CheckEvery)
 	defer ticker.Stop()
 	for done := false; ; {
-		if leads := r.leads(); !leads || !done {
+		if leads := r.isLeader(); !leads || !done {
 			done = leads && r.retire(ctx, api) == nil // retried on failure, for example if JetStream is disabled
 		}
 		select {
@@ -63,7 +63,7 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 // restored, it reuses the stream with a new epoch, because the stream has missed
 // publications in the meantime.
 func (r *Retirer) retire(ctx context.Context, api jetstream.JetStream) error {
-	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
 	wanted := make(map[string]bool)
 	for _, c := range r.classes {
@@ -84,14 +84,14 @@ func (r *Retirer) retire(ctx context.Context, api jetstream.JetStream) error {
 func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name string) error {
 	have, err := api.Stream(ctx, name)
 	if err != nil {
-		return fmt.Errorf("stream %s: %w", name, streams.Plain(err))
+		return fmt.Errorf("stream %s: %w", name, streams.ExplainError(err))
 	}
 	config := have.CachedInfo().Config
-	if !strings.HasPrefix(config.Description, madeForChannels) {
+	if !strings.HasPrefix(config.Description, descriptionPrefix) {
 		return nil // not created by hawser
 	}
 	config.Subjects, config.RePublish = []string{"_" + r.prefix + ".retired." + name}, nil
-	if _, err := api.UpdateStream(ctx, renewed(config)); err != nil {
+	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
 	r.log.Warn("history stream retired because no channel rule uses it; it can be deleted", "stream", name)
@@ -99,7 +99,7 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 }
 
 // withNewEpoch returns a copy of c that starts a new epoch when it is applied.
-func renewed(c jetstream.StreamConfig) jetstream.StreamConfig {
+func withNewEpoch(c jetstream.StreamConfig) jetstream.StreamConfig {
 	c.Metadata = maps.Clone(c.Metadata)
 	if c.Metadata == nil {
 		c.Metadata = make(map[string]string)

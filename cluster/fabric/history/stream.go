@@ -40,31 +40,31 @@ type Stream struct {
 	retry  time.Duration // backoff after a failed check
 	keeper streams.Keeper
 
-	mu        sync.Mutex
-	verified  bool   // epoch has been confirmed since the last invalidation
-	epoch     string // empty until the first successful check
-	created   time.Time
-	info      jetstream.StreamState // as of the last successful check
-	looked    time.Time             // time of the last successful check
-	suspected time.Time             // when ScheduleCheck last triggered a check
-	copies    streams.Copies        // as of the last successful check
-	keeps     int64                 // message limit per channel, as of the last successful check
-	problem   error                 // error from the last check, or nil
-	failing   time.Time             // when checks started failing, excluding time without NATS
-	asks      []ask
-	knocks    int       // client publications waiting for a channel lookup
-	uncounted uint64    // client publications that info may not include yet
-	recounted time.Time // when recountIfFilling last triggered a check
-	lost      bool      // sequence numbers were reused, so the epoch must change
-	closed    bool
+	mu           sync.Mutex
+	verified     bool   // epoch has been confirmed since the last invalidation
+	epoch        string // empty until the first successful check
+	created      time.Time
+	info         jetstream.StreamState // as of the last successful check
+	checkedAt    time.Time             // time of the last successful check
+	scheduledAt  time.Time             // when ScheduleCheck last triggered a check
+	replicas     streams.Copies        // as of the last successful check
+	maxMessages  int64                 // message limit per channel, as of the last successful check
+	problem      error                 // error from the last check, or nil
+	failingSince time.Time             // when checks started failing, excluding time without NATS
+	waiters      []waiter
+	lookups      int       // client publications waiting for a channel lookup
+	uncounted    uint64    // client publications that info may not include yet
+	recountedAt  time.Time // when recountIfFilling last triggered a check
+	rewound      bool      // sequence numbers were reused, so the epoch must change
+	closed       bool
 }
 
 // CheckResult is the result of a successful stream check.
-type View struct {
+type CheckResult struct {
 	epoch       string
 	created     time.Time
 	State       jetstream.StreamState
-	copies      streams.Copies
+	replicas    streams.Copies
 	maxAge      time.Duration
 	maxMessages int64 // per channel
 }
@@ -72,8 +72,8 @@ type View struct {
 func newStream(class Class, prefix string, log *conditions.Log) *Stream {
 	s := &Stream{Class: class, Name: class.StreamName(prefix), prefix: prefix, log: log,
 		kick: make(chan struct{}, 1), retry: streams.RetryFirst}
-	s.keeper = streams.Keeper{Name: s.Name, Description: madeForChannels + class.Pattern, Copies: class.Replicas, Serves: serves, Log: log,
-		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.amend(have, prefix) }}
+	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log,
+		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.applyTo(have, prefix) }}
 	s.broken = log.New(conditions.Kind{Began: "history stream unavailable", Over: "history stream available again",
 		Grace: conditions.DefaultGrace}, "stream", s.Name)
 	return s
@@ -83,36 +83,36 @@ const (
 	// electionTime is how long a stream may need to elect a new leader. NATS holds the
 	// election 4 to 9s after it last heard from the old leader. Waiters are kept during
 	// this time. If the stream has been failing for longer, they fail after a single check.
-	election = 10 * time.Second
+	electionTime = 10 * time.Second
 	// waiterTimeout is the longest time that a waiter waits for a check. It is less than
 	// the clients' 10s timeout, to leave time for the read that follows.
-	patience = 8 * time.Second
+	waiterTimeout = 8 * time.Second
 	// maxCheckBackoff is the longest pause between failed checks. It is short because
 	// waiters are delayed by it.
-	retryMost = time.Second
+	maxCheckBackoff = time.Second
 )
 
 // A waiter is a callback that is waiting for a stream check.
-type ask struct {
+type waiter struct {
 	since time.Time
-	fn    func(View, *status.Error)
+	fn    func(CheckResult, *status.Error)
 }
 
 // AfterCheck calls fn with the result of a stream check that starts after this call. fn is
 // called once, normally on streamLoop, and must not block. It receives an error if the
 // stream has been unusable for longer than an election takes.
-func (s *Stream) Ask(fn func(View, *status.Error)) { s.askSince(s.now(), fn) }
+func (s *Stream) AfterCheck(fn func(CheckResult, *status.Error)) { s.afterCheckSince(s.now(), fn) }
 
 // afterCheckSince is like AfterCheck, for a request that has been queued since the given
 // time. While the stream is failing, it immediately fails a request that would time out
 // before the next check starts.
-func (s *Stream) askSince(since time.Time, fn func(View, *status.Error)) {
-	const turn = streams.LookTimeout + retryMost // longest time until the next check starts
-	late := s.now().Add(turn - patience)
+func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.Error)) {
+	const turn = streams.CheckTimeout + maxCheckBackoff // longest time until the next check starts
+	late := s.now().Add(turn - waiterTimeout)
 	s.mu.Lock()
 	if s.problem != nil && since.Before(late) {
 		s.mu.Unlock()
-		fn(View{}, status.ErrUnusable)
+		fn(CheckResult{}, status.ErrUnusable)
 		return
 	}
 	if since.Before(late) {
@@ -120,10 +120,10 @@ func (s *Stream) askSince(since time.Time, fn func(View, *status.Error)) {
 	}
 	if s.closed {
 		s.mu.Unlock()
-		fn(View{}, status.ErrStopping)
+		fn(CheckResult{}, status.ErrStopping)
 		return
 	}
-	s.asks = append(s.asks, ask{since, fn})
+	s.waiters = append(s.waiters, waiter{since, fn})
 	failing := s.problem != nil
 	s.mu.Unlock()
 	if !failing { // a failing loop retries on its own schedule
@@ -134,7 +134,7 @@ func (s *Stream) askSince(since time.Time, fn func(View, *status.Error)) {
 // withEpoch calls fn with the stream's epoch. It does so immediately if the epoch is
 // verified, and otherwise after the next check. since has the same meaning as in
 // afterCheckSince.
-func (s *Stream) use(since time.Time, fn func(epoch string, err *status.Error)) {
+func (s *Stream) withEpoch(since time.Time, fn func(epoch string, err *status.Error)) {
 	s.mu.Lock()
 	epoch, known := s.epoch, s.verified && !s.closed
 	s.mu.Unlock()
@@ -142,7 +142,7 @@ func (s *Stream) use(since time.Time, fn func(epoch string, err *status.Error)) 
 		fn(epoch, nil)
 		return
 	}
-	s.askSince(since, func(v View, err *status.Error) { fn(v.epoch, err) })
+	s.afterCheckSince(since, func(v CheckResult, err *status.Error) { fn(v.epoch, err) })
 }
 
 // Current returns the last known epoch and creation time of the stream. The epoch is empty
@@ -154,15 +154,15 @@ func (s *Stream) Current() (epoch string, created time.Time) {
 }
 
 // messageLimit returns the maximum number of messages that the stream retains per channel.
-func (s *Stream) limit() int64 {
+func (s *Stream) messageLimit() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.keeps
+	return s.maxMessages
 }
 
 // invalidate forces a check of the stream before its next use, for example after a
 // reconnect.
-func (s *Stream) doubt() {
+func (s *Stream) invalidate() {
 	s.mu.Lock()
 	s.verified = false
 	s.mu.Unlock()
@@ -172,12 +172,12 @@ func (s *Stream) doubt() {
 // ScheduleCheck requests an early check of a stream that may be unhealthy. It triggers at
 // most one check per second. It does nothing if the stream is already failing, because
 // checks are then retried anyway.
-func (s *Stream) Suspect() {
+func (s *Stream) ScheduleCheck() {
 	s.mu.Lock()
 	now := s.now()
-	due := s.problem == nil && now.Sub(s.looked) >= time.Second && now.Sub(s.suspected) >= time.Second
+	due := s.problem == nil && now.Sub(s.checkedAt) >= time.Second && now.Sub(s.scheduledAt) >= time.Second
 	if due {
-		s.suspected = now
+		s.scheduledAt = now
 	}
 	s.mu.Unlock()
 	if due {
@@ -189,7 +189,7 @@ func (s *Stream) Suspect() {
 func (s *Stream) age() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.now().Sub(s.looked)
+	return s.now().Sub(s.checkedAt)
 }
 
 // End returns the stream's last sequence number as of the last successful check.
@@ -201,7 +201,7 @@ func (s *Stream) End() uint64 {
 
 // maxReplicaLag is how long a replica is allowed to lag behind the state that the leader
 // reported.
-const lagMost = time.Second
+const maxReplicaLag = time.Second
 
 // isBehind reports whether upTo is lower than the last sequence number that an earlier
 // check found, for longer than replica lag can explain. This suggests that the stream has
@@ -210,16 +210,16 @@ const lagMost = time.Second
 func (s *Stream) isBehind(upTo uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return upTo < s.info.LastSeq && s.now().Sub(s.looked) > lagMost
+	return upTo < s.info.LastSeq && s.now().Sub(s.checkedAt) > maxReplicaLag
 }
 
 // MarkRewound records that the stream has reused a sequence number. This means that it has
 // lost its latest messages, for example in a power failure. The next check starts a new
 // epoch, unless the epoch has already changed. Positions in the old epoch are then
 // rejected.
-func (s *Stream) Rewound() {
+func (s *Stream) MarkRewound() {
 	s.mu.Lock()
-	s.lost, s.verified = true, false
+	s.rewound, s.verified = true, false
 	s.mu.Unlock()
 	s.wake()
 }
@@ -243,67 +243,67 @@ func (s *Stream) streamLoop(ctx context.Context) {
 		case <-s.kick:
 		case <-timer.C:
 		}
-		timer.Reset(s.round(ctx))
+		timer.Reset(s.runCheck(ctx))
 	}
 }
 
 // runCheck performs one check and notifies the waiters that were registered before it
 // started. Waiters that time out during the check fail early. runCheck returns the time
 // until the next check.
-func (s *Stream) round(ctx context.Context) time.Duration {
-	var view View
+func (s *Stream) runCheck(ctx context.Context) time.Duration {
+	var view CheckResult
 	var err error
 	looked := make(chan struct{})
-	asks := s.takeAsks()
-	go func() { defer close(looked); view, err = s.look(ctx) }()
+	asks := s.takeWaiters()
+	go func() { defer close(looked); view, err = s.fetchState(ctx) }()
 	for {
-		asks = s.expire(asks)
+		asks = s.expireWaiters(asks)
 		select {
 		case <-looked:
-			return s.conclude(asks, view, err)
-		case <-time.After(s.oldest(asks)):
+			return s.finishCheck(asks, view, err)
+		case <-time.After(s.timeUntilExpiry(asks)):
 		}
 	}
 }
 
 // expireWaiters fails the waiters that have timed out and returns the others.
-func (s *Stream) expire(asks []ask) []ask {
+func (s *Stream) expireWaiters(asks []waiter) []waiter {
 	now := s.now()
-	return slices.DeleteFunc(asks, func(a ask) bool {
-		over := now.Sub(a.since) >= patience
+	return slices.DeleteFunc(asks, func(a waiter) bool {
+		over := now.Sub(a.since) >= waiterTimeout
 		if over {
-			a.fn(View{}, status.ErrUnusable)
+			a.fn(CheckResult{}, status.ErrUnusable)
 		}
 		return over
 	})
 }
 
 // timeUntilExpiry returns the time until the first waiter times out.
-func (s *Stream) oldest(asks []ask) time.Duration {
-	left, now := patience, s.now()
+func (s *Stream) timeUntilExpiry(asks []waiter) time.Duration {
+	left, now := waiterTimeout, s.now()
 	for _, a := range asks {
-		left = min(left, patience-now.Sub(a.since))
+		left = min(left, waiterTimeout-now.Sub(a.since))
 	}
 	return left
 }
 
 // takeWaiters removes and returns the waiters for the next check.
-func (s *Stream) takeAsks() []ask {
+func (s *Stream) takeWaiters() []waiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	asks := s.asks
-	s.asks = nil
+	asks := s.waiters
+	s.waiters = nil
 	return asks
 }
 
 // finishCheck records the result of a check and notifies the waiters. It returns the time
 // until the next check.
-func (s *Stream) conclude(asks []ask, view View, err error) time.Duration {
+func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Duration {
 	var why *status.Error // clients get a generic error, since they cannot act on details
 	if err == nil {
-		s.note(view)
+		s.recordSuccess(view)
 	} else {
-		asks = s.fail(err, asks)
+		asks = s.recordFailure(err, asks)
 		why = status.ErrUnusable
 	}
 	for _, a := range asks {
@@ -311,22 +311,22 @@ func (s *Stream) conclude(asks []ask, view View, err error) time.Duration {
 	}
 	if err == nil {
 		s.retry = streams.RetryFirst
-		return view.copies.NextLook()
+		return view.replicas.NextCheck()
 	}
 	wait := s.retry
-	s.retry = min(2*s.retry, retryMost)
+	s.retry = min(2*s.retry, maxCheckBackoff)
 	return wait
 }
 
 // recordSuccess stores the result of a successful check and reports a change of epoch.
-func (s *Stream) note(v View) {
+func (s *Stream) recordSuccess(v CheckResult) {
 	s.mu.Lock()
 	before := s.epoch
 	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // wraps around if the stream was recreated
-	s.epoch, s.created, s.info, s.keeps = v.epoch, v.created, v.State, v.maxMessages
-	s.verified, s.problem, s.looked = true, nil, s.now()
-	s.copies = v.copies
-	late := len(s.asks) > 0 // waiters added during a retry did not wake the loop
+	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
+	s.verified, s.problem, s.checkedAt = true, nil, s.now()
+	s.replicas = v.replicas
+	late := len(s.waiters) > 0 // waiters added during a retry did not wake the loop
 	s.mu.Unlock()
 	s.broken.Report(nil)
 	if late {
@@ -340,17 +340,17 @@ func (s *Stream) note(v View) {
 
 // recordFailure records a failed check. It requeues the waiters that can wait for the next
 // check, and returns the others.
-func (s *Stream) fail(err error, asks []ask) (ended []ask) {
-	linked := !errors.Is(err, streams.ErrNotLinked)
+func (s *Stream) recordFailure(err error, asks []waiter) (ended []waiter) {
+	linked := !errors.Is(err, streams.ErrNotConnected)
 	s.mu.Lock()
 	now := s.now()
-	if s.problem == nil || errors.Is(s.problem, streams.ErrNotLinked) {
-		s.failing = now // NATS may have just come back and may need an election
+	if s.problem == nil || errors.Is(s.problem, streams.ErrNotConnected) {
+		s.failingSince = now // NATS may have just come back and may need an election
 	}
 	s.problem, s.verified = err, false
 	for _, a := range asks {
-		if linked && !s.closed && now.Sub(s.failing) < election && now.Sub(a.since) < patience {
-			s.asks = append(s.asks, a)
+		if linked && !s.closed && now.Sub(s.failingSince) < electionTime && now.Sub(a.since) < waiterTimeout {
+			s.waiters = append(s.waiters, a)
 		} else {
 			ended = append(ended, a)
 		}
@@ -365,43 +365,43 @@ func (s *Stream) fail(err error, asks []ask) (ended []ask) {
 // close fails all current and future waiters with ErrStopping.
 func (s *Stream) close() {
 	s.mu.Lock()
-	asks := s.asks
-	s.asks, s.closed = nil, true
+	asks := s.waiters
+	s.waiters, s.closed = nil, true
 	s.mu.Unlock()
 	for _, a := range asks {
-		a.fn(View{}, status.ErrStopping)
+		a.fn(CheckResult{}, status.ErrStopping)
 	}
 }
 
 // fetchState reads the stream's state. On the leader node, it also creates or updates the
 // stream.
-func (s *Stream) look(ctx context.Context) (View, error) {
-	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
+func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
-	info, err := s.keeper.Look(ctx, s.now())
+	info, err := s.keeper.Reconcile(ctx, s.now())
 	if err == nil {
-		info, err = s.renew(ctx, info)
+		info, err = s.renewEpoch(ctx, info)
 	}
 	if err != nil {
-		return View{}, err
+		return CheckResult{}, err
 	}
-	return View{
-		epoch: Epoch(info), created: info.Created, State: info.State, copies: s.keeper.CopiesAt(info, s.now()),
+	return CheckResult{
+		epoch: Epoch(info), created: info.Created, State: info.State, replicas: s.keeper.ReplicaSetAt(info, s.now()),
 		maxAge: info.Config.MaxAge, maxMessages: info.Config.MaxMsgsPerSubject,
 	}, nil
 }
 
 // renewEpoch starts a new epoch if the stream has reused sequence numbers, unless the epoch
 // has already changed.
-func (s *Stream) renew(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
+func (s *Stream) renewEpoch(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
 	s.mu.Lock()
-	lost, before := s.lost, s.epoch
+	lost, before := s.rewound, s.epoch
 	s.mu.Unlock()
 	if !lost {
 		return info, nil
 	}
 	if before == Epoch(info) {
-		changed, err := s.keeper.Update(ctx, renewed(info.Config))
+		changed, err := s.keeper.Update(ctx, withNewEpoch(info.Config))
 		if err != nil {
 			return nil, err
 		}
@@ -409,7 +409,7 @@ func (s *Stream) renew(ctx context.Context, info *jetstream.StreamInfo) (*jetstr
 		s.log.Error("history stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
 	}
 	s.mu.Lock()
-	s.lost = false
+	s.rewound = false
 	s.mu.Unlock()
 	return info, nil
 }
@@ -428,7 +428,7 @@ func (s *Stream) Report() StreamState {
 	defer s.mu.Unlock()
 	r := StreamState{
 		Pattern: s.Class.Pattern, Stream: s.Name, Epoch: s.epoch,
-		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Copies: s.copies,
+		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Copies: s.replicas,
 	}
 	switch {
 	case s.problem != nil:

@@ -38,11 +38,11 @@ func (s looked) CachedInfo() *jetstream.StreamInfo { return s.info }
 // newLookedAt is a stream that is looked at by look, which is given a good answer.
 func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.StreamInfo, error)) *Stream {
 	s := newStream(Class{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
-	s.keeper.Leads, s.keeper.Replicas.Number = func() bool { return false }, func() int { return 3 }
+	s.keeper.IsLeader, s.keeper.Replicas.Number = func() bool { return false }, func() int { return 3 }
 	s.onChange, s.now = func(*Stream) {}, time.Now
 	s.keeper.API = func() jetstream.JetStream {
 		return lookedAt{look: func(ctx context.Context) (*jetstream.StreamInfo, error) {
-			config := s.Class.amend(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix)
+			config := s.Class.applyTo(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix)
 			return look(ctx, &jetstream.StreamInfo{Config: config,
 				Cluster: &jetstream.ClusterInfo{Leader: "a", Replicas: []*jetstream.PeerInfo{{Name: "b", Current: true}, {Name: "c", Current: true}}}})
 		}}
@@ -62,14 +62,14 @@ func TestStreamLooksAgainForLateAsk(t *testing.T) {
 			case 1:
 				return nil, errors.New("down")
 			case 2:
-				s.Ask(func(View, *status.Error) { answered <- time.Since(began) })
+				s.AfterCheck(func(CheckResult, *status.Error) { answered <- time.Since(began) })
 			}
 			return good, nil
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); s.streamLoop(ctx) }()
-		if after := <-answered; after > retryMost {
+		if after := <-answered; after > maxCheckBackoff {
 			t.Errorf("answered after %v, want no pause after the look that found the stream well", after)
 		}
 		cancel()
@@ -92,7 +92,7 @@ func TestAskOutlivesElection(t *testing.T) {
 		"election":                 {0, 2 * time.Second, time.Second, nil},
 		"asked before it":          {0, 2 * time.Second, 0, nil},
 		"long election":            {0, 5 * time.Second, 0, nil},
-		"leader just in time":      {0, patience - time.Second/2, 0, nil},
+		"leader just in time":      {0, waiterTimeout - time.Second/2, 0, nil},
 		"longest, asked late":      {0, 9 * time.Second, 4 * time.Second, nil},
 		"election after an outage": {time.Minute, time.Minute + 5*time.Second, time.Minute, nil},
 		"down for long":            {0, time.Hour, 0, status.ErrUnusable},
@@ -109,7 +109,7 @@ func (o outage) ask(t *testing.T, silent bool) {
 	s := newLookedAt(func(ctx context.Context, good *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
 		switch passed := time.Since(began); {
 		case passed < o.away:
-			return nil, streams.ErrNotLinked
+			return nil, streams.ErrNotConnected
 		case passed >= o.down:
 			return good, nil
 		case silent:
@@ -122,12 +122,12 @@ func (o outage) ask(t *testing.T, silent bool) {
 	go func() { defer close(done); s.streamLoop(ctx) }()
 	<-time.After(o.at)
 	asked, answer := time.Now(), make(chan *status.Error, 1)
-	s.Ask(func(_ View, err *status.Error) { answer <- err })
+	s.AfterCheck(func(_ CheckResult, err *status.Error) { answer <- err })
 	if err := <-answer; err != o.want {
 		t.Errorf("got %v, want %v", err, o.want)
 	}
-	if took := time.Since(asked); took > patience+retryMost {
-		t.Errorf("answered after %v, want %v at most", took, patience+retryMost)
+	if took := time.Since(asked); took > waiterTimeout+maxCheckBackoff {
+		t.Errorf("answered after %v, want %v at most", took, waiterTimeout+maxCheckBackoff)
 	}
 	cancel()
 	<-done
@@ -147,12 +147,12 @@ func TestLateQuestion(t *testing.T) {
 		came := time.Now()
 		for range 2 {
 			answer := make(chan *status.Error, 1)
-			s.use(came, func(_ string, err *status.Error) { answer <- err })
+			s.withEpoch(came, func(_ string, err *status.Error) { answer <- err })
 			if err := <-answer; err != status.ErrUnusable {
 				t.Errorf("got %v, want %v", err, status.ErrUnusable)
 			}
 		}
-		if took := time.Since(came); took > patience+retryMost {
+		if took := time.Since(came); took > waiterTimeout+maxCheckBackoff {
 			t.Errorf("both answered after %v", took)
 		}
 		cancel()
@@ -179,8 +179,8 @@ func TestSuspect(t *testing.T) {
 			looks int
 		}{{time.Second / 2, 1}, {time.Second, 2}, {time.Second / 2, 2}, {time.Second, 3}} {
 			<-time.After(step.after)
-			s.Suspect()
-			s.Suspect()
+			s.ScheduleCheck()
+			s.ScheduleCheck()
 			synctest.Wait()
 			if looks != step.looks {
 				t.Errorf("%d looks, want %d", looks, step.looks)
@@ -188,7 +188,7 @@ func TestSuspect(t *testing.T) {
 		}
 		<-time.After(2 * time.Second)
 		down = true
-		s.Suspect()
+		s.ScheduleCheck()
 		synctest.Wait()
 		if s.Report().Err == nil {
 			t.Error("the stream is down, and the node does not know")
@@ -214,7 +214,7 @@ func TestStreamWithoutLeaderIsNotBelieved(t *testing.T) {
 				good.Cluster.Leader = c.leader
 				return good, nil
 			})
-			_, err := s.look(t.Context())
+			_, err := s.fetchState(t.Context())
 			if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
@@ -239,7 +239,7 @@ func TestProofByAgeNeedsTheMessage(t *testing.T) {
 		"none":      {streams.Answer{}, false, status.ErrReadBroken},
 		"no answer": {streams.Answer{Err: status.ErrReadTimeout}, false, status.ErrReadTimeout},
 	} {
-		if proven, err := young(c.answer, time.Hour, now); proven != c.proven || err != c.err {
+		if proven, err := isFarFromExpiry(c.answer, time.Hour, now); proven != c.proven || err != c.err {
 			t.Errorf("%s: got %v, %v, want %v, %v", name, proven, err, c.proven, c.err)
 		}
 	}

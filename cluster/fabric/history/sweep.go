@@ -17,10 +17,10 @@ const (
 	// channel's first and last message (msgBlock.firstMatching in nats-server 2.15.2). That
 	// costs about 40ns per message, whereas a swept message costs this node about 7µs. The
 	// break-even point is about 180 channels.
-	sweepFrom = 256
-	sweepPage = 1000
-	sweepMost = 100_000  // channels that are further behind are read individually
-	sweepHeld = 32 << 20 // above this total, channels are read individually
+	defaultSweepThreshold = 256
+	sweepPage             = 1000
+	maxSweepMessages      = 100_000  // channels that are further behind are read individually
+	maxSweepBytes         = 32 << 20 // above this total, channels are read individually
 )
 
 // A sweep serves the fetches of many channels by reading their stream once, starting at the
@@ -33,18 +33,18 @@ type sweep struct {
 	reader *Reader
 	stream *Stream
 	// members is sorted by starting position.
-	members []*fetch
-	subject map[string]*fetch
-	cursor  uint64 // start of the next page, inclusive
-	begun   bool   // a page has been read, so the next page must overlap it
-	bytes   int
-	try     int
+	members   []*fetch
+	bySubject map[string]*fetch
+	cursor    uint64 // start of the next page, inclusive
+	started   bool   // a page has been read, so the next page must overlap it
+	bytes     int
+	attempts  int
 }
 
 // maybeStartSweep starts a sweep if enough waiting fetches use the same stream as the first
 // one.
-func (r *Reader) sweepUp() {
-	if r.sweep != nil || len(r.waiting) < r.Crowd {
+func (r *Reader) maybeStartSweep() {
+	if r.sweep != nil || len(r.waiting) < r.SweepThreshold {
 		return
 	}
 	s := r.waiting[0].stream
@@ -56,24 +56,24 @@ func (r *Reader) sweepUp() {
 			rest = append(rest, f)
 		}
 	}
-	if len(members) < r.Crowd {
+	if len(members) < r.SweepThreshold {
 		return
 	}
 	r.waiting = rest
 	r.rounds += len(members)
 	for _, f := range members {
-		f.gather()
+		f.collectRound()
 	}
 	w := &sweep{reader: r, stream: s}
 	r.sweep = w
-	s.use(members[0].begun, func(epoch string, err *status.Error) {
-		r.Do(func() { w.verified(members, epoch, err) }) // if readLoop has stopped, shutdown fails the requests
+	s.withEpoch(members[0].queuedAt, func(epoch string, err *status.Error) {
+		r.Do(func() { w.startInEpoch(members, epoch, err) }) // if readLoop has stopped, shutdown fails the requests
 	})
 }
 
-func (w *sweep) verified(members []*fetch, epoch string, err *status.Error) {
+func (w *sweep) startInEpoch(members []*fetch, epoch string, err *status.Error) {
 	for _, f := range members {
-		if f.ready(epoch, err) {
+		if f.filterByEpoch(epoch, err) {
 			f.reset(f.round[0].Since)
 			w.members = append(w.members, f)
 		}
@@ -85,32 +85,32 @@ func (w *sweep) verified(members []*fetch, epoch string, err *status.Error) {
 // readFrom starts sweeping for members[i:]. The earlier members are read individually.
 func (w *sweep) readFrom(i int) {
 	for _, f := range w.members[:i] {
-		f.page()
+		f.readPage()
 	}
 	w.members = w.members[i:]
-	if len(w.members) < w.reader.Crowd {
-		w.alone()
+	if len(w.members) < w.reader.SweepThreshold {
+		w.readIndividually()
 		return
 	}
-	w.subject = make(map[string]*fetch, len(w.members))
+	w.bySubject = make(map[string]*fetch, len(w.members))
 	for _, f := range w.members {
-		w.subject[f.subject] = f
+		w.bySubject[f.subject] = f
 	}
-	w.cursor, w.begun = w.members[0].from, false
-	w.page()
+	w.cursor, w.started = w.members[0].from, false
+	w.readPage()
 }
 
 // readPage requests the next page, which starts with the last message of the previous page.
 // If that message still exists, the stream's age and size limits cannot have removed any
 // later message.
-func (w *sweep) page() {
+func (w *sweep) readPage() {
 	request := streams.Query{Seq: max(1, w.cursor), Batch: sweepPage, MaxBytes: streams.PageBytes}
-	w.reader.get(w.stream, request, w.answered)
+	w.reader.get(w.stream, request, w.handleResponse)
 }
 
-func (w *sweep) answered(a streams.Answer) {
+func (w *sweep) handleResponse(a streams.Answer) {
 	page := a.Messages
-	if a.Err == nil && w.begun {
+	if a.Err == nil && w.started {
 		if len(page) == 0 || page[0].Seq != w.cursor {
 			a.Err = status.ErrReadBroken // the replica lags, or the message was removed
 		} else {
@@ -119,37 +119,37 @@ func (w *sweep) answered(a streams.Answer) {
 	}
 	switch {
 	case a.Err != nil:
-		w.again()
-	case !w.begun && int(a.Pending) > sweepMost && len(w.members) > 1:
+		w.retryPage()
+	case !w.started && int(a.Pending) > maxSweepMessages && len(w.members) > 1:
 		w.readFrom((len(w.members) + 1) / 2)
 	case len(page) == 0 && a.Pending > 0:
-		w.alone() // a message is larger than a page
+		w.readIndividually() // a message is larger than a page
 	default:
-		w.keep(page)
-		w.goOn(a.Pending > 0)
+		w.distribute(page)
+		w.advance(a.Pending > 0)
 	}
 }
 
 // distribute adds the messages of a page to the fetches of their channels.
-func (w *sweep) keep(page []streams.Message) {
+func (w *sweep) distribute(page []streams.Message) {
 	for _, m := range page {
-		w.cursor, w.begun = m.Seq, true
-		f := w.subject[m.Subject]
+		w.cursor, w.started = m.Seq, true
+		f := w.bySubject[m.Subject]
 		if f == nil || m.Seq < f.from {
 			continue
 		}
-		f.got = append(f.got, m)
+		f.messages = append(f.messages, m)
 		f.bytes += len(m.Data)
 		w.bytes += len(m.Data)
 	}
 }
 
-func (w *sweep) goOn(more bool) {
+func (w *sweep) advance(more bool) {
 	switch {
-	case w.bytes > sweepHeld:
-		w.alone()
+	case w.bytes > maxSweepBytes:
+		w.readIndividually()
 	case more:
-		w.page()
+		w.readPage()
 	default:
 		w.finish()
 	}
@@ -157,22 +157,22 @@ func (w *sweep) goOn(more bool) {
 
 // retryPage requests the current page again. After fetchTries attempts, it falls back to
 // individual reads.
-func (w *sweep) again() {
-	w.try++
-	if w.try < fetchTries {
-		w.reader.After(fetchPause<<(w.try-1), w.page)
+func (w *sweep) retryPage() {
+	w.attempts++
+	if w.attempts < fetchTries {
+		w.reader.After(fetchPause<<(w.attempts-1), w.readPage)
 		return
 	}
-	w.alone()
+	w.readIndividually()
 }
 
 // readIndividually ends the sweep and reads each of its channels separately.
-func (w *sweep) alone() {
+func (w *sweep) readIndividually() {
 	members := w.members
 	w.end()
 	for _, f := range members {
 		f.reset(f.round[0].Since)
-		f.page()
+		f.readPage()
 	}
 }
 
@@ -181,17 +181,17 @@ func (w *sweep) finish() {
 	members := w.members
 	w.end()
 	for _, f := range members {
-		if f.whole() {
-			f.settle(false)
+		if f.isCompleteAfterSweep() {
+			f.completeRound(false)
 			continue
 		}
 		f.reset(f.round[0].Since)
-		f.page()
+		f.readPage()
 	}
 }
 
 func (w *sweep) end() {
-	w.members, w.subject = nil, nil
+	w.members, w.bySubject = nil, nil
 	w.reader.sweep = nil
 }
 
@@ -199,7 +199,7 @@ func (w *sweep) end() {
 // per-channel limit may have removed messages between two pages. In that case the sweep has
 // read at least as many messages as the limit, so a lower count proves that none are
 // missing.
-func (f *fetch) whole() bool {
-	n, limit := len(f.got), f.reader.limit
-	return int64(n) < f.stream.limit() && n <= limit.messages && f.bytes <= limit.bytes && f.cursor() >= f.target
+func (f *fetch) isCompleteAfterSweep() bool {
+	n, limit := len(f.messages), f.reader.limit
+	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.cursor() >= f.target
 }

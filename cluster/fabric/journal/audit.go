@@ -37,13 +37,13 @@ func (a *Account) Open() uint64 { return a.Opened - a.Closed - a.Forgotten }
 // closed at most once. It blocks until it has finished. It returns an error if a read
 // fails, or an error with code 503 if too many scans are already running.
 func (j *Journal) Audit(ctx context.Context) ([]*Account, error) {
-	books, amended := make(map[Chapter]*book), make(map[Chapter][]string)
+	books, amended := make(map[Chapter]*auditor), make(map[Chapter][]string)
 	err := j.scanAll(ctx, func(b *storedBatch) error {
 		c := Chapter{b.batch.GetNode(), b.batch.GetIncarnation()}
 		if books[c] == nil {
-			books[c] = newBook(c, b.batch)
+			books[c] = newAuditor(c, b.batch)
 		}
-		books[c].add(b.batch)
+		books[c].addBatch(b.batch)
 		for prior, r := range amendments(b.batch) {
 			amended[prior.Chapter] = append(amended[prior.Chapter], amendedCause(r))
 		}
@@ -89,18 +89,18 @@ func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*
 }
 
 // An auditor verifies one segment, record by record.
-type book struct {
+type auditor struct {
 	Account
-	base   uint64 // connections opened in batches that are no longer retained
-	ended  uint64 // connections closed in those batches
-	next   uint64 // expected number of the next batch
-	opened uint64 // number of the last connection opened
-	closed uint64
-	shut   []uint64 // bitmap of closed connections
+	baseOpened uint64 // connections opened in batches that are no longer retained
+	baseClosed uint64 // connections closed in those batches
+	next       uint64 // expected number of the next batch
+	opened     uint64 // number of the last connection opened
+	closed     uint64
+	closedBits []uint64 // bitmap of closed connections
 }
 
-func newBook(c Chapter, first *clusterv1.JournalBatch) *book {
-	b := &book{Account: Account{Chapter: c, Causes: make(map[string]uint64), First: time.UnixMilli(first.GetTimeMs())}, next: first.GetNumber()}
+func newAuditor(c Chapter, first *clusterv1.JournalBatch) *auditor {
+	b := &auditor{Account: Account{Chapter: c, Causes: make(map[string]uint64), First: time.UnixMilli(first.GetTimeMs())}, next: first.GetNumber()}
 	b.Trimmed = first.GetNumber() > 1
 	var opens, closes uint64
 	for _, r := range first.GetRecords() {
@@ -110,33 +110,33 @@ func newBook(c Chapter, first *clusterv1.JournalBatch) *book {
 			closes++
 		}
 	}
-	b.base, b.ended = first.GetOpened()-opens, first.GetClosed()-closes
-	b.opened, b.closed = b.base, b.ended
+	b.baseOpened, b.baseClosed = first.GetOpened()-opens, first.GetClosed()-closes
+	b.opened, b.closed = b.baseOpened, b.baseClosed
 	return b
 }
 
-func (b *book) add(m *clusterv1.JournalBatch) {
+func (b *auditor) addBatch(m *clusterv1.JournalBatch) {
 	if m.GetNumber() != b.next {
-		b.fault("batch %d follows batch %d", m.GetNumber(), b.next-1)
+		b.addFault("batch %d follows batch %d", m.GetNumber(), b.next-1)
 	}
 	if b.State == stateName(clusterv1.JournalState_JOURNAL_STATE_SEALED) {
-		b.fault("batch %d follows the seal", m.GetNumber())
+		b.addFault("batch %d follows the seal", m.GetNumber())
 	}
 	b.next = m.GetNumber() + 1
 	for _, r := range m.GetRecords() {
-		b.record(r)
+		b.addRecord(r)
 	}
 	b.Opened, b.Closed, b.Forgotten = m.GetOpened(), m.GetClosed(), m.GetForgotten()
 	b.State, b.Last = stateName(m.GetState()), time.UnixMilli(m.GetTimeMs())
 	if b.opened != b.Opened || b.closed != b.Closed {
-		b.fault("batch %d reports %d opened and %d closed connections, but the records show %d and %d", m.GetNumber(), b.Opened, b.Closed, b.opened, b.closed)
+		b.addFault("batch %d reports %d opened and %d closed connections, but the records show %d and %d", m.GetNumber(), b.Opened, b.Closed, b.opened, b.closed)
 	}
 }
 
-func (b *book) record(r *clusterv1.JournalRecord) {
+func (b *auditor) addRecord(r *clusterv1.JournalRecord) {
 	if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
 		if b.opened++; r.GetConn() != b.opened {
-			b.fault("connection %d was opened out of order; expected connection %d", r.GetConn(), b.opened)
+			b.addFault("connection %d was opened out of order; expected connection %d", r.GetConn(), b.opened)
 		}
 		return
 	}
@@ -145,37 +145,37 @@ func (b *book) record(r *clusterv1.JournalRecord) {
 	b.Causes[row.Name]++
 	switch conn := r.GetConn(); {
 	case conn == 0 || conn > b.opened:
-		b.fault("connection %d was closed but never opened", conn)
-	case b.mark(conn):
-		b.fault("connection %d was closed twice, the second time with cause %s", conn, row.Name)
+		b.addFault("connection %d was closed but never opened", conn)
+	case b.markClosed(conn):
+		b.addFault("connection %d was closed twice, the second time with cause %s", conn, row.Name)
 	}
 }
 
 // markClosed marks a connection as closed, and reports whether it was already marked.
-func (b *book) mark(conn uint64) (before bool) {
+func (b *auditor) markClosed(conn uint64) (before bool) {
 	word, bit := conn/64, uint64(1)<<(conn%64)
-	for uint64(len(b.shut)) <= word {
-		b.shut = append(b.shut, 0)
+	for uint64(len(b.closedBits)) <= word {
+		b.closedBits = append(b.closedBits, 0)
 	}
-	before = b.shut[word]&bit != 0
-	b.shut[word] |= bit
+	before = b.closedBits[word]&bit != 0
+	b.closedBits[word] |= bit
 	return before
 }
 
 // finish verifies the totals.
-func (b *book) finish() {
+func (b *auditor) finish() {
 	if b.Closed+b.Forgotten > b.Opened {
-		b.fault("only %d connections were opened, but %d were closed and %d forgotten", b.Opened, b.Closed, b.Forgotten)
+		b.addFault("only %d connections were opened, but %d were closed and %d forgotten", b.Opened, b.Closed, b.Forgotten)
 	}
 	if b.State == stateName(clusterv1.JournalState_JOURNAL_STATE_SEALED) && b.Closed+b.Forgotten != b.Opened {
-		b.fault("sealed with %d connections still open", b.Open())
+		b.addFault("sealed with %d connections still open", b.Open())
 	}
 	if b.Forgotten > 0 && !b.Trimmed {
-		b.fault("%d connections are counted as forgotten although the stream has all batches", b.Forgotten)
+		b.addFault("%d connections are counted as forgotten although the stream has all batches", b.Forgotten)
 	}
 }
 
-func (b *book) fault(format string, args ...any) {
+func (b *auditor) addFault(format string, args ...any) {
 	if len(b.Faults) < maxFaults {
 		b.Faults = append(b.Faults, fmt.Sprintf(format, args...))
 	}
@@ -205,7 +205,7 @@ type Happening struct {
 
 // maxSessionRecords is the maximum number of records returned for one session. The newest
 // are kept.
-const maxHappenings = 1000
+const maxSessionRecords = 1000
 
 // Autopsy returns the journal records of a session in chronological order. more is true if
 // older records were omitted. It blocks and fails in the same way as Audit.
@@ -232,8 +232,8 @@ func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []
 				amended[prior] = r
 			}
 		}
-		if len(found) > 2*maxHappenings {
-			found, more = slices.Clone(found[len(found)-maxHappenings:]), true
+		if len(found) > 2*maxSessionRecords {
+			found, more = slices.Clone(found[len(found)-maxSessionRecords:]), true
 		}
 		return nil
 	})
@@ -247,8 +247,8 @@ func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []
 	slices.SortStableFunc(found, func(a, b Happening) int {
 		return cmp.Compare(a.Record.GetTimeMs(), b.Record.GetTimeMs())
 	})
-	if len(found) > maxHappenings {
-		found, more = found[len(found)-maxHappenings:], true
+	if len(found) > maxSessionRecords {
+		found, more = found[len(found)-maxSessionRecords:], true
 	}
 	return found, more, err
 }

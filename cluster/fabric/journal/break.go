@@ -11,7 +11,7 @@ import (
 // Config.Queue is exceeded.
 func (j *Journal) Explain(t *Ticket, how cause.Break) {
 	j.mu.Lock()
-	ok := t.volume != nil && t.volume == j.current && len(j.breaks) < j.cfg.Queue
+	ok := t.segment != nil && t.segment == j.current && len(j.breaks) < j.cfg.Queue
 	if ok {
 		j.breaks = append(j.breaks, &clusterv1.JournalBreak{Conn: t.conn, Tcp: uint32(how)})
 	}
@@ -20,7 +20,7 @@ func (j *Journal) Explain(t *Ticket, how cause.Break) {
 		j.count.unexplained.Add(1)
 		return
 	}
-	nudge(j.kick)
+	wake(j.kick)
 }
 
 // takeBreaks removes and returns the breaks for one batch. The caller must hold mu.
@@ -35,7 +35,7 @@ func (j *Journal) takeBreaks() (all []*clusterv1.JournalBreak) {
 
 // pendingExtras returns the number of channel holds, breaks and corrections that can be
 // written now. The caller must hold mu.
-func (j *Journal) notes() int {
+func (j *Journal) pendingExtras() int {
 	if j.current == nil || j.current.sealed {
 		return 0
 	}

@@ -47,7 +47,7 @@ func (j *Journal) sendEvents(b *clusterv1.JournalBatch) {
 		return
 	}
 	for _, r := range b.GetRecords() {
-		if !j.pace.Allow() || !j.sendEvent(b, r) {
+		if !j.eventLimiter.Allow() || !j.sendEvent(b, r) {
 			j.count.eventsDropped.Add(1)
 			continue
 		}

@@ -26,10 +26,10 @@ func (j *Journal) Extent(ctx context.Context) (Extent, error) {
 	defer cancel()
 	s, err := j.api.Stream(ctx, j.stream)
 	if err != nil {
-		return Extent{}, fmt.Errorf("journal: stream %s: %w", j.stream, streams.Plain(err))
+		return Extent{}, fmt.Errorf("journal: stream %s: %w", j.stream, streams.ExplainError(err))
 	}
 	info := s.CachedInfo()
-	if !streams.IsOfLeader(info.Cluster) {
+	if !streams.IsFromLeader(info.Cluster) {
 		return Extent{}, fmt.Errorf("journal: stream %s has no leader", j.stream)
 	}
 	return Extent{Stream: createdText(info), First: info.State.FirstSeq, Last: info.State.LastSeq}, nil

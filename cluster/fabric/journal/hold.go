@@ -12,7 +12,7 @@ type holdKey struct{ tenant, channel string }
 // change that is reverted before it has been written is omitted. holds is guarded by
 // Journal.mu.
 type holds struct {
-	now     map[holdKey]bool     // channels currently subscribed
+	current map[holdKey]bool     // channels currently subscribed
 	written map[holdKey]bool     // channels recorded as subscribed in the current segment
 	due     map[holdKey]struct{} // channels for which current and written may differ
 	since   uint64               // stream sequence number from which all of written is recorded
@@ -24,51 +24,51 @@ type holds struct {
 func (j *Journal) Hold(tenant, channel string, follows bool) {
 	key := holdKey{tenant, channel}
 	j.mu.Lock()
-	if !follows && !j.holds.now[key] {
+	if !follows && !j.holds.current[key] {
 		j.mu.Unlock()
 		return
 	}
-	if j.holds.now == nil {
-		j.holds = holds{now: make(map[holdKey]bool), written: make(map[holdKey]bool), due: make(map[holdKey]struct{})}
+	if j.holds.current == nil {
+		j.holds = holds{current: make(map[holdKey]bool), written: make(map[holdKey]bool), due: make(map[holdKey]struct{})}
 	}
 	if follows {
-		j.holds.now[key] = true
+		j.holds.current[key] = true
 	} else {
-		delete(j.holds.now, key)
+		delete(j.holds.current, key)
 	}
-	if j.holds.now[key] != j.holds.written[key] {
+	if j.holds.current[key] != j.holds.written[key] {
 		j.holds.due[key] = struct{}{}
 	} else {
 		delete(j.holds.due, key)
 	}
 	j.mu.Unlock()
-	nudge(j.kick)
+	wake(j.kick)
 }
 
 // startSegment schedules all current holds to be written to a new segment.
-func (h *holds) begin() {
+func (h *holds) startSegment() {
 	clear(h.written)
 	clear(h.due)
-	h.restate()
+	h.rewriteAll()
 }
 
 // rewriteAll schedules all current holds to be written again.
-func (h *holds) restate() {
-	for key := range h.now {
+func (h *holds) rewriteAll() {
+	for key := range h.current {
 		delete(h.written, key)
 		h.due[key] = struct{}{}
 	}
 }
 
 // takeDue returns up to most pending changes, and marks them as written.
-func (h *holds) take(most int) (all []*clusterv1.JournalHold) {
+func (h *holds) takeDue(most int) (all []*clusterv1.JournalHold) {
 	for key := range h.due {
 		if len(all) == most {
 			break
 		}
 		delete(h.due, key)
-		all = append(all, &clusterv1.JournalHold{Tenant: key.tenant, Channel: key.channel, Ended: !h.now[key]})
-		if h.now[key] {
+		all = append(all, &clusterv1.JournalHold{Tenant: key.tenant, Channel: key.channel, Ended: !h.current[key]})
+		if h.current[key] {
 			h.written[key] = true
 		} else {
 			delete(h.written, key)
@@ -86,7 +86,7 @@ func (h *holds) undo(all []*clusterv1.JournalHold) {
 		} else {
 			delete(h.written, key)
 		}
-		if h.now[key] != h.written[key] {
+		if h.current[key] != h.written[key] {
 			h.due[key] = struct{}{}
 		} else {
 			delete(h.due, key)
@@ -96,12 +96,12 @@ func (h *holds) undo(all []*clusterv1.JournalHold) {
 
 // refreshHolds writes the current holds again if they were last written in the older half
 // of a stream that is removing old batches. This keeps them from expiring.
-func (j *Journal) refresh(first, last uint64) {
+func (j *Journal) refreshHolds(first, last uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.holds.now) > 0 && first > 1 && j.holds.since < first+(last-first)/2 {
-		j.holds.restate()
+	if len(j.holds.current) > 0 && first > 1 && j.holds.since < first+(last-first)/2 {
+		j.holds.rewriteAll()
 		j.holds.since = last
-		nudge(j.kick)
+		wake(j.kick)
 	}
 }

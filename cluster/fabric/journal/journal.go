@@ -100,27 +100,27 @@ func (c Config) Validate() error {
 // checkLoop, which Close waits for.
 type Journal struct {
 	// Immutable after Open.
-	cfg       Config
-	node      string
-	nonce     string // identifies the batches written by this process
-	stream    string // name of the JetStream stream
-	prefix    string // subject prefix of the JetStream API
-	subject   string // subject prefix of segments, with a trailing dot
-	publisher *bus.Publisher
-	events    string // subject prefix of events, with a trailing dot
-	isUp      func(server string) (up, known bool)
-	log       *conditions.Log
-	unusable  *conditions.Condition
-	link      *bus.Link
-	api       jetstream.JetStream
-	kick      chan struct{} // wakes writeLoop; capacity 1, never closed
-	again     chan struct{} // cuts short writeLoop's backoff; capacity 1, never closed
-	impatient chan struct{} // wakes timeoutLoop; capacity 1, never closed
-	doubt     chan struct{} // wakes checkLoop; capacity 1, never closed
-	scans     chan struct{} // semaphore for full scans; never closed
-	pace      *rate.Limiter // limits the rate of events
-	count     journalCount
-	seals     sealMemory
+	cfg          Config
+	node         string
+	nonce        string // identifies the batches written by this process
+	stream       string // name of the JetStream stream
+	prefix       string // subject prefix of the JetStream API
+	subject      string // subject prefix of segments, with a trailing dot
+	publisher    *bus.Publisher
+	events       string // subject prefix of events, with a trailing dot
+	isUp         func(server string) (up, known bool)
+	log          *conditions.Log
+	unusable     *conditions.Condition
+	link         *bus.Link
+	api          jetstream.JetStream
+	kick         chan struct{} // wakes writeLoop; capacity 1, never closed
+	retryKick    chan struct{} // cuts short writeLoop's backoff; capacity 1, never closed
+	timeoutKick  chan struct{} // wakes timeoutLoop; capacity 1, never closed
+	checkKick    chan struct{} // wakes checkLoop; capacity 1, never closed
+	scans        chan struct{} // semaphore for full scans; never closed
+	eventLimiter *rate.Limiter // limits the rate of events
+	count        journalCount
+	seals        sealCache
 
 	newKeeper func(stream, description string, want func(jetstream.StreamConfig) jetstream.StreamConfig) streams.Keeper
 	keeper    streams.Keeper // owned by checkLoop
@@ -136,23 +136,23 @@ type Journal struct {
 	closing sync.Once
 
 	mu          sync.Mutex
-	current     *volume                    // nil until Begin is called
-	queue       []*unwritten               // records waiting to be written, in order
+	current     *segmentState              // nil until Begin is called
+	queue       []*queuedRecord            // records waiting to be written, in order
 	holds       holds                      // channels that the node subscribes to
 	breaks      []*clusterv1.JournalBreak  // unwritten breaks for the current segment
 	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
 	opens       int                        // number of unwritten open records
-	flying      int                        // number of records in the batch being written
+	inFlight    int                        // number of records in the batch being written
 	waiting     []waiter                   // connections that may be waiting, oldest first
-	futile      bool                       // the stream is failing, so connections do not wait; never set with Require
+	skipWait    bool                       // the stream is failing, so connections do not wait; never set with Require
 	problem     error                      // why the stream is unusable, or nil
 	leaderless  streams.Leaderless         // when the stream lost its leader
-	copies      streams.Copies             // as of the last successful check
-	looked      time.Time                  // time of the last successful check
+	replicas    streams.Copies             // as of the last successful check
+	checkedAt   time.Time                  // time of the last successful check
 }
 
 // segmentState is the write position in one of this node's segments.
-type volume struct {
+type segmentState struct {
 	incarnation uint64
 	subject     string
 
@@ -169,9 +169,9 @@ type volume struct {
 // connection, so it is small (32 bytes), and details about the client are kept only in the
 // record. Its fields are guarded by Journal.mu.
 type Ticket struct {
-	volume *volume     // nil until the open record is added to a batch
-	conn   uint64      // connection number within the segment
-	done   func(error) // nil after it has been called
+	segment *segmentState // nil until the open record is added to a batch
+	conn    uint64        // connection number within the segment
+	done    func(error)   // nil after it has been called
 
 	network losses.Network // the client's network
 }
@@ -184,7 +184,7 @@ type waiter struct {
 }
 
 // A queuedRecord is a record waiting to be written.
-type unwritten struct {
+type queuedRecord struct {
 	ticket   *Ticket
 	record   *clusterv1.JournalRecord
 	restores bool // added by Restore and possibly unnecessary
@@ -197,8 +197,8 @@ type Node struct {
 	Outage                      *bus.Outage
 	Publisher                   *bus.Publisher
 	Log                         *conditions.Log
-	Leads                       func() bool // reports whether this node creates and updates the stream
-	Replicas                    func(*bus.Link) streams.Replicas
+	IsLeader                    func() bool // reports whether this node creates and updates the stream
+	Replicas                    func(*bus.Link) streams.ReplicaPolicy
 	IsUp                        func(server string) (up, known bool)
 }
 
@@ -226,13 +226,13 @@ func Open(cfg Config, node Node) (*Journal, error) {
 	}
 	j.newKeeper = func(stream, description string, want func(jetstream.StreamConfig) jetstream.StreamConfig) streams.Keeper {
 		return streams.Keeper{Name: stream, Description: description, API: func() jetstream.JetStream { return j.api },
-			Check: func() error { return streams.CheckVersion(j.link.Connection) }, Leads: node.Leads,
-			Copies: cfg.Replicas, Replicas: node.Replicas(j.link), Want: want, Log: node.Log}
+			Check: func() error { return streams.CheckVersion(j.link.Connection) }, IsLeader: node.IsLeader,
+			ReplicaCount: cfg.Replicas, Replicas: node.Replicas(j.link), Want: want, Log: node.Log}
 	}
-	j.keeper = j.newKeeper(j.stream, "hawser: the account of connections", j.want)
+	j.keeper = j.newKeeper(j.stream, "hawser: the account of connections", j.desiredConfig)
 	j.writes.Go(j.writeLoop)
-	j.loops.Go(j.patienceLoop)
-	j.loops.Go(j.keepLoop)
+	j.loops.Go(j.timeoutLoop)
+	j.loops.Go(j.checkLoop)
 	return j, nil
 }
 
@@ -240,11 +240,11 @@ func newJournal(cfg Config, node Node) *Journal {
 	j := &Journal{
 		cfg: cfg, node: node.ID, nonce: nuid.Next(), publisher: node.Publisher, isUp: node.IsUp, log: node.Log,
 		stream: streams.Prefix(node.Prefix) + streams.JournalToken, prefix: streams.APIPrefix(node.JetStreamDomain), subject: "_" + node.Prefix + ".journal.",
-		events: node.Prefix + ".event.", pace: rate.NewLimiter(rate.Limit(cfg.EventRate), cfg.EventRate),
-		kick: make(chan struct{}, 1), again: make(chan struct{}, 1), impatient: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
+		events: node.Prefix + ".event.", eventLimiter: rate.NewLimiter(rate.Limit(cfg.EventRate), cfg.EventRate),
+		kick: make(chan struct{}, 1), retryKick: make(chan struct{}, 1), timeoutKick: make(chan struct{}, 1), checkKick: make(chan struct{}, 1),
 		scans: make(chan struct{}, maxScans), problem: errors.New("stream has not been checked yet"),
 	}
-	j.link = &bus.Link{Name: "journal", Log: node.Log, Outage: node.Outage, InOrder: true, OnConnect: j.reconnected}
+	j.link = &bus.Link{Name: "journal", Log: node.Log, Outage: node.Outage, InOrder: true, OnConnect: j.handleConnect}
 	j.unusable = node.Log.New(conditions.Kind{Began: "journal stream unavailable; queueing connection records",
 		Over: "journal stream available again", Grace: conditions.DefaultGrace}, "stream", j.stream)
 	j.link.OnSlow = func(*nats.Subscription) {}                     // the affected read detects the loss
@@ -257,11 +257,11 @@ func newJournal(cfg Config, node Node) *Journal {
 // in it. Existing connections stay in their old segment until Restore is called for them.
 func (j *Journal) Begin(incarnation uint64) {
 	j.mu.Lock()
-	j.current = &volume{incarnation: incarnation, subject: j.subjectOf(j.node, incarnation)}
-	j.holds.begin()
+	j.current = &segmentState{incarnation: incarnation, subject: j.subjectOf(j.node, incarnation)}
+	j.holds.startSegment()
 	j.breaks = nil // they belong to the previous segment
 	j.mu.Unlock()
-	nudge(j.kick)
+	wake(j.kick)
 }
 
 // Open records a new connection. r is its open record, which the journal numbers. The
@@ -278,12 +278,12 @@ func (j *Journal) Open(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	if j.opens >= j.cfg.Queue || j.ctx.Err() != nil {
 		j.mu.Unlock()
 		j.count.unrecorded.Add(1)
-		done(j.refusal(errJournalFull))
+		done(j.errorIfRequired(errJournalFull))
 		return nil
 	}
-	j.queue = append(j.queue, &unwritten{ticket: t, record: r})
+	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r})
 	j.opens++
-	futile := j.futile
+	futile := j.skipWait
 	if futile {
 		t.done = nil
 	} else {
@@ -292,19 +292,19 @@ func (j *Journal) Open(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	first := len(j.waiting) == 1
 	j.mu.Unlock()
 	j.count.opened.Add(1)
-	nudge(j.kick)
+	wake(j.kick)
 	switch {
 	case futile:
 		j.count.late.Add(1)
 		done(nil)
 	case first:
-		nudge(j.impatient)
+		wake(j.timeoutKick)
 	}
 	return t
 }
 
 // errorIfRequired returns why if Config.Require is set, and nil otherwise.
-func (j *Journal) refusal(why *status.Error) error {
+func (j *Journal) errorIfRequired(why *status.Error) error {
 	if j.cfg.Require {
 		return why
 	}
@@ -321,9 +321,9 @@ func (j *Journal) Shut(t *Ticket, r *clusterv1.JournalRecord) {
 	}
 	j.count.closed.Add(1)
 	j.mu.Lock()
-	j.queue = append(j.queue, &unwritten{ticket: t, record: r})
+	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r})
 	j.mu.Unlock()
-	nudge(j.kick)
+	wake(j.kick)
 }
 
 // Close writes the queued records, seals the segment, and waits for the goroutines to exit.
@@ -353,14 +353,14 @@ func (j *Journal) subjectOf(node string, incarnation uint64) string {
 }
 
 // handleConnect triggers an immediate write attempt and stream check.
-func (j *Journal) reconnected() {
-	nudge(j.again)
-	nudge(j.doubt)
+func (j *Journal) handleConnect() {
+	wake(j.retryKick)
+	wake(j.checkKick)
 }
 
 // wake signals a loop without blocking. A loop that is already running performs another
 // iteration.
-func nudge(c chan struct{}) {
+func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -52,8 +52,8 @@ func openNode(t *testing.T, url, id string, log *slog.Logger) (node Node, end fu
 	loop.Go(func() { p.PublishLoop(ctx) })
 	end = sync.OnceFunc(func() { cancel(); loop.Wait(); control.Close() })
 	t.Cleanup(end)
-	return Node{ID: id, Prefix: "hw", Access: access, Publisher: p, Log: lines, Leads: func() bool { return true },
-		Replicas: func(*bus.Link) streams.Replicas { return streams.Replicas{Number: func() int { return 1 }} },
+	return Node{ID: id, Prefix: "hw", Access: access, Publisher: p, Log: lines, IsLeader: func() bool { return true },
+		Replicas: func(*bus.Link) streams.ReplicaPolicy { return streams.ReplicaPolicy{Number: func() int { return 1 }} },
 		IsUp:     func(string) (up, known bool) { return false, false }}, end
 }
 
@@ -350,7 +350,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 		t.Run(fmt.Sprintf("require=%v", require), func(t *testing.T) {
 			node, _ := openNode(t, journalServer(t).ClientURL(), "n1", slog.New(slog.DiscardHandler))
 			var away atomic.Bool // the node that makes the stream
-			node.Leads = func() bool { return !away.Load() }
+			node.IsLeader = func() bool { return !away.Load() }
 			c := DefaultConfig()
 			c.Require, c.Wait = require, time.Minute
 			j, err := Open(c, node)
@@ -379,7 +379,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 				t.Errorf("got %d answers at once", got)
 			}
 			away.Store(false)
-			nudge(j.doubt)
+			wake(j.checkKick)
 			natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
 			if late, want := j.Stats().Late-before, map[bool]uint64{false: 2}[require]; late != want {
 				t.Errorf("got %d that went on without their record, want %d", late, want)
@@ -396,7 +396,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 // TestLostAnswer: a batch whose answer was lost is written once.
 func TestLostAnswer(t *testing.T) {
 	_, j := accountNode(t, journalServer(t).ClientURL(), "n1", nil)
-	c := &volume{incarnation: 1, subject: j.subjectOf("n1", 1)}
+	c := &segmentState{incarnation: 1, subject: j.subjectOf("n1", 1)}
 	natstest.Eventually(t, "there is a stream", func() bool { return j.Stats().Err == nil })
 	m := &clusterv1.JournalBatch{Node: "n1", Incarnation: 1, Number: 1, Opened: 1, Nonce: j.nonce,
 		Records: []*clusterv1.JournalRecord{openRecord("x")}}
@@ -409,7 +409,7 @@ func TestLostAnswer(t *testing.T) {
 		t.Errorf("again: got %+v, %v, want %+v", c, err, written)
 	}
 	m.Number, c.seq = 2, 0 // a new batch, from a wrong end: as if the id were forgotten
-	if err := j.appendOwn(t.Context(), c, m); !errors.Is(err, errMoved) || c.seq != written.seq {
+	if err := j.appendOwn(t.Context(), c, m); !errors.Is(err, errConflict) || c.seq != written.seq {
 		t.Errorf("from a wrong end: got %v and seq %d, want to go on behind %d", err, c.seq, written.seq)
 	}
 }
@@ -425,7 +425,7 @@ func TestLostEndOfTheJournal(t *testing.T) {
 	}
 	t.Cleanup(func() { closeJournal(t, j) })
 	natstest.Eventually(t, "there is a stream", func() bool { return j.Stats().Err == nil })
-	c := &volume{incarnation: 1, subject: j.subjectOf("n1", 1)}
+	c := &segmentState{incarnation: 1, subject: j.subjectOf("n1", 1)}
 	write := func(number uint64) error {
 		return j.appendOwn(t.Context(), c, &clusterv1.JournalBatch{Node: "n1", Incarnation: 1, Number: number, Opened: number, Nonce: j.nonce,
 			Records: []*clusterv1.JournalRecord{openRecord("x")}})
@@ -437,7 +437,7 @@ func TestLostEndOfTheJournal(t *testing.T) {
 	}
 	end := *c
 	c.seq, c.missing = c.seq-1, 1 // as a server has said that did not know of the last one
-	if err := write(4); !errors.Is(err, errMoved) || c.seq != end.seq || c.missing != 0 {
+	if err := write(4); !errors.Is(err, errConflict) || c.seq != end.seq || c.missing != 0 {
 		t.Fatalf("got %v and %+v, want to go on behind %d with nothing missing", err, c, end.seq)
 	}
 	if err := write(4); err != nil || strings.Contains(log.String(), "ERROR") {
@@ -446,8 +446,8 @@ func TestLostEndOfTheJournal(t *testing.T) {
 	if err := natstest.StreamOf(t, j.link.Connection, j.stream).Purge(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := write(5); !errors.Is(err, errMoved) {
-		t.Fatalf("got %v, want %v", err, errMoved)
+	if err := write(5); !errors.Is(err, errConflict) {
+		t.Fatalf("got %v, want %v", err, errConflict)
 	}
 	if err := write(5); err != nil || !strings.Contains(log.String(), "batches=4") {
 		t.Errorf("got %v and the log %q, want 4 batches missing", err, log)

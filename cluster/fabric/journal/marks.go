@@ -33,31 +33,31 @@ var ErrOvertaken = errors.New("the position was saved concurrently by another no
 // reader in a separate stream, which is created when it is first needed. Its methods are
 // safe for concurrent use. It runs checkLoop, which Close waits for.
 type Marks struct {
-	journal *Journal
-	stream  string
-	subject string // subject prefix, with a trailing dot
-	keeper  streams.Keeper
-	needed  chan struct{} // closed when the stream is first needed
-	doubt   chan struct{} // wakes checkLoop; capacity 1, never closed
-	need    sync.Once
-	cancel  context.CancelFunc
-	loop    sync.WaitGroup
+	journal   *Journal
+	stream    string
+	subject   string // subject prefix, with a trailing dot
+	keeper    streams.Keeper
+	needed    chan struct{} // closed when the stream is first needed
+	checkKick chan struct{} // wakes checkLoop; capacity 1, never closed
+	need      sync.Once
+	cancel    context.CancelFunc
+	loop      sync.WaitGroup
 
-	mu     sync.Mutex
-	copies streams.Copies // as of the last successful check; guarded by mu
-	looked time.Time      // time of the last successful check; guarded by mu
-	err    error          // why the stream is unusable, or nil; guarded by mu
+	mu        sync.Mutex
+	replicas  streams.Copies // as of the last successful check; guarded by mu
+	checkedAt time.Time      // time of the last successful check; guarded by mu
+	err       error          // why the stream is unusable, or nil; guarded by mu
 }
 
 // OpenMarks opens the store for the positions of the journal's readers. Close it before
 // closing the journal.
 func (j *Journal) OpenMarks() *Marks {
 	m := &Marks{journal: j, stream: j.stream[:len(j.stream)-len(streams.JournalToken)] + marksToken,
-		subject: j.subject[:len(j.subject)-len("journal.")] + "mark.", needed: make(chan struct{}), doubt: make(chan struct{}, 1), err: errors.New("stream has not been checked yet")}
-	m.keeper = j.newKeeper(m.stream, "hawser: how far the readers of the journal are", m.want)
+		subject: j.subject[:len(j.subject)-len("journal.")] + "mark.", needed: make(chan struct{}), checkKick: make(chan struct{}, 1), err: errors.New("stream has not been checked yet")}
+	m.keeper = j.newKeeper(m.stream, "hawser: how far the readers of the journal are", m.desiredConfig)
 	ctx, cancel := context.WithCancel(context.Background()) // canceled by Close
 	m.cancel = cancel
-	m.loop.Go(func() { m.keepLoop(ctx) })
+	m.loop.Go(func() { m.checkLoop(ctx) })
 	return m
 }
 
@@ -73,7 +73,7 @@ func (m *Marks) Close() {
 
 // checkLoop checks the stream periodically. On the leader node, it also creates and updates
 // the stream.
-func (m *Marks) keepLoop(ctx context.Context) {
+func (m *Marks) checkLoop(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
@@ -86,12 +86,12 @@ func (m *Marks) keepLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.doubt:
+		case <-m.checkKick:
 		case <-timer.C:
 		}
-		wait, err := m.look(ctx)
+		wait, err := m.checkStream(ctx)
 		if err != nil {
-			wait, retry = retry, min(2*retry, streams.RetryMost)
+			wait, retry = retry, min(2*retry, streams.RetryMax)
 		} else {
 			retry = streams.RetryFirst
 		}
@@ -99,17 +99,17 @@ func (m *Marks) keepLoop(ctx context.Context) {
 	}
 }
 
-func (m *Marks) look(ctx context.Context) (next time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
+func (m *Marks) checkStream(ctx context.Context) (next time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
-	info, err := m.keeper.Look(ctx, time.Now())
+	info, err := m.keeper.Reconcile(ctx, time.Now())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.err = err; err == nil {
-		m.looked = time.Now()
-		m.copies = m.keeper.CopiesAt(info, m.looked)
+		m.checkedAt = time.Now()
+		m.replicas = m.keeper.ReplicaSetAt(info, m.checkedAt)
 	}
-	return m.copies.NextLook(), err
+	return m.replicas.NextCheck(), err
 }
 
 // State returns the stream's name and replicas, and an error if the stream is unusable. The
@@ -122,14 +122,14 @@ func (m *Marks) State() (stream string, copies streams.Copies, err error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	copies = m.copies.SeenBy(m.journal.isUp)
-	if m.err == nil && copies.IsWorse(m.copies, time.Since(m.looked)) {
-		nudge(m.doubt)
+	copies = m.replicas.WithLiveness(m.journal.isUp)
+	if m.err == nil && copies.IsWorse(m.replicas, time.Since(m.checkedAt)) {
+		wake(m.checkKick)
 	}
 	return m.stream, copies, m.err
 }
 
-func (m *Marks) want(have jetstream.StreamConfig) jetstream.StreamConfig {
+func (m *Marks) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{m.subject + "*"}
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardOld
@@ -143,7 +143,7 @@ func (m *Marks) want(have jetstream.StreamConfig) jetstream.StreamConfig {
 // It returns nil and 0 if nothing has been saved. reader must be a valid token according to
 // names.IsToken.
 func (m *Marks) Load(ctx context.Context, reader string) (text []byte, number uint64, err error) {
-	return m.journal.lastOf(ctx, m.stream, m.subject+reader)
+	return m.journal.lastMessage(ctx, m.stream, m.subject+reader)
 }
 
 // Save replaces the value whose sequence number is number, and returns the new sequence
@@ -162,5 +162,5 @@ func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uin
 	case isWrongLast(err):
 		return 0, ErrOvertaken
 	}
-	return 0, fmt.Errorf("journal: stream %s: %w", m.stream, streams.Plain(err))
+	return 0, fmt.Errorf("journal: stream %s: %w", m.stream, streams.ExplainError(err))
 }

@@ -75,7 +75,7 @@ func TestHold(t *testing.T) {
 	natstest.Eventually(t, "a channel is taken out", func() bool { return followed(1) == "room" })
 	j.Begin(2)
 	natstest.Eventually(t, "the next chapter has what is left", func() bool { return followed(2) == "room" })
-	j.refresh(10, 100)
+	j.refreshHolds(10, 100)
 	j.Hold("acme", "other", true)
 	natstest.Eventually(t, "all is there after a refresh", func() bool { return followed(2) == "other room" })
 	if accounts := audit(t, j); len(accounts) != 2 || len(accounts[0].Faults)+len(accounts[1].Faults) > 0 {

@@ -43,8 +43,8 @@ const apiNoMessage = 10037
 
 // lastBatch reads the last batch on a subject from the stream's leader. It returns nil if
 // there is none.
-func (j *Journal) last(ctx context.Context, subject string) (*storedBatch, error) {
-	data, seq, err := j.lastOf(ctx, j.stream, subject)
+func (j *Journal) lastBatch(ctx context.Context, subject string) (*storedBatch, error) {
+	data, seq, err := j.lastMessage(ctx, j.stream, subject)
 	if err != nil || seq == 0 {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (j *Journal) last(ctx context.Context, subject string) (*storedBatch, error
 
 // lastMessage reads the last message on a subject from the stream's leader. seq is 0 if
 // there is none.
-func (j *Journal) lastOf(ctx context.Context, stream, subject string) (data []byte, seq uint64, err error) {
+func (j *Journal) lastMessage(ctx context.Context, stream, subject string) (data []byte, seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	question, err := json.Marshal(map[string]string{"last_by_subj": subject})
@@ -63,7 +63,7 @@ func (j *Journal) lastOf(ctx context.Context, stream, subject string) (data []by
 	// A direct get is unsuitable, because a lagging replica could respond to it.
 	m, err := j.link.Connection.RequestWithContext(ctx, j.prefix+"STREAM.MSG.GET."+stream, question)
 	if err != nil {
-		return nil, 0, fmt.Errorf("journal: %w", streams.Plain(err))
+		return nil, 0, fmt.Errorf("journal: %w", streams.ExplainError(err))
 	}
 	var answer struct {
 		Message struct {
@@ -110,7 +110,7 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
 	q.Batch, q.MaxBytes = streams.PageMessages, streams.PageBytes
 	for page := 0; ; page++ {
-		a, err := j.page(ctx, sub, inbox, page, q)
+		a, err := j.readPage(ctx, sub, inbox, page, q)
 		if err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 }
 
 // readPage reads one page with a direct get, and retries if the read fails.
-func (j *Journal) page(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Answer, error) {
+func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Answer, error) {
 	var a streams.Answer
 	for try := range pageTries {
 		reply := inbox + "." + strconv.Itoa(page*pageTries+try)
@@ -207,7 +207,7 @@ func failedPage(err error) streams.Answer {
 }
 
 // parseSegment extracts the node and the incarnation from a segment's subject.
-func (j *Journal) parseChapter(subject string) (Chapter, bool) {
+func (j *Journal) parseSegment(subject string) (Chapter, bool) {
 	node, number, ok := strings.Cut(strings.TrimPrefix(subject, j.subject), ".")
 	incarnation, err := strconv.ParseUint(number, 10, 64)
 	return Chapter{Node: node, Incarnation: incarnation}, ok && err == nil && strings.HasPrefix(subject, j.subject)

@@ -20,21 +20,21 @@ import (
 func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind, r.Network = clusterv1.JournalKind_JOURNAL_KIND_OPEN, uint64(t.network)
 	j.mu.Lock()
-	j.queue = append(j.queue, &unwritten{ticket: t, record: r, restores: true})
+	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r, restores: true})
 	j.mu.Unlock()
-	nudge(j.kick)
+	wake(j.kick)
 }
 
 // prepareRestore converts an entry from Restore to an ordinary open record, and reports
 // whether it needs to be written. The original open record was queued earlier, so its
 // segment is already known. The caller must hold mu.
-func (j *Journal) prepareRestore(e *unwritten) bool {
+func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	t := e.ticket
-	if t.volume == j.current {
+	if t.segment == j.current {
 		return false
 	}
-	e.record.PriorIncarnation, e.record.PriorConn = t.volume.incarnation, t.conn
-	e.restores, t.volume, t.conn = false, nil, 0
+	e.record.PriorIncarnation, e.record.PriorConn = t.segment.incarnation, t.conn
+	e.restores, t.segment, t.conn = false, nil, 0
 	j.opens++
 	return true
 }
@@ -42,12 +42,12 @@ func (j *Journal) prepareRestore(e *unwritten) bool {
 // addCorrection queues a close record that its fenced segment can no longer accept. If
 // Config.Queue is exceeded, the record is dropped and the cause remains node_lost. The
 // caller must hold mu.
-func (j *Journal) addCorrection(e *unwritten) {
+func (j *Journal) addCorrection(e *queuedRecord) {
 	if len(j.corrections) >= j.cfg.Queue {
 		j.count.uncorrected.Add(1)
 		return
 	}
-	e.record.PriorIncarnation, e.record.PriorConn = e.ticket.volume.incarnation, e.ticket.conn
+	e.record.PriorIncarnation, e.record.PriorConn = e.ticket.segment.incarnation, e.ticket.conn
 	j.corrections = append(j.corrections, e.record)
 }
 

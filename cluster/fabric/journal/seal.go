@@ -38,7 +38,7 @@ const (
 const sealTries = 20
 
 // sealCache caches the segments that are known to be sealed. Sealing is permanent.
-type sealMemory struct {
+type sealCache struct {
 	mu    sync.Mutex
 	known map[Chapter]bool // only segments that are still in the stream; guarded by mu
 }
@@ -52,13 +52,13 @@ func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
 	defer cancel()
 	s, err := j.api.Stream(ctx, j.stream)
 	if err != nil {
-		return nil, fmt.Errorf("journal: stream %s: %w", j.stream, streams.Plain(err))
+		return nil, fmt.Errorf("journal: stream %s: %w", j.stream, streams.ExplainError(err))
 	}
 	info, err := s.Info(ctx, jetstream.WithSubjectFilter(j.subject+">"))
 	if err != nil {
-		return nil, fmt.Errorf("journal: stream %s: %w", j.stream, streams.Plain(err))
+		return nil, fmt.Errorf("journal: stream %s: %w", j.stream, streams.ExplainError(err))
 	}
-	if !streams.IsOfLeader(info.Cluster) {
+	if !streams.IsFromLeader(info.Cluster) {
 		return nil, fmt.Errorf("journal: stream %s has no leader", j.stream)
 	}
 	var open []Chapter
@@ -66,7 +66,7 @@ func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
 	j.seals.mu.Lock()
 	defer j.seals.mu.Unlock()
 	for subject := range info.State.Subjects {
-		c, ok := j.parseChapter(subject)
+		c, ok := j.parseSegment(subject)
 		switch {
 		case !ok:
 		case j.seals.known[c]:
@@ -82,7 +82,7 @@ func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
 	return open, nil
 }
 
-func (j *Journal) remember(c Chapter) {
+func (j *Journal) markSealed(c Chapter) {
 	j.seals.mu.Lock()
 	defer j.seals.mu.Unlock()
 	if j.seals.known == nil {
@@ -102,7 +102,7 @@ func (j *Journal) Seal(ctx context.Context, c Chapter) (closed int, err error) {
 	for range sealTries {
 		n, err := j.sealOnce(ctx, c)
 		closed += n
-		if !errors.Is(err, errMoved) {
+		if !errors.Is(err, errConflict) {
 			return closed, err
 		}
 	}
@@ -114,21 +114,21 @@ func (j *Journal) Seal(ctx context.Context, c Chapter) (closed int, err error) {
 // between.
 func (j *Journal) sealOnce(ctx context.Context, c Chapter) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
-	last, err := j.last(ctx, subject)
+	last, err := j.lastBatch(ctx, subject)
 	switch {
 	case err != nil:
 		return 0, err
 	case last == nil: // the segment is empty or has expired
 		return 0, nil
 	case last.batch.GetState() == clusterv1.JournalState_JOURNAL_STATE_SEALED:
-		j.remember(c)
+		j.markSealed(c)
 		return 0, nil
 	case last.batch.GetState() == clusterv1.JournalState_JOURNAL_STATE_OPEN:
-		if last, err = j.follow(ctx, subject, last, nil, clusterv1.JournalState_JOURNAL_STATE_FENCED); err != nil {
+		if last, err = j.appendAsSealer(ctx, subject, last, nil, clusterv1.JournalState_JOURNAL_STATE_FENCED); err != nil {
 			return 0, err
 		}
 	}
-	left, err := j.leftOpen(ctx, subject, last.seq)
+	left, err := j.findOpenRecords(ctx, subject, last.seq)
 	if err != nil {
 		return 0, err
 	}
@@ -138,7 +138,7 @@ func (j *Journal) sealOnce(ctx context.Context, c Chapter) (closed int, err erro
 // appendAsSealer appends a batch after last to a segment that is being sealed. It uses a
 // new nonce, because the segment may belong to this process if other nodes considered it
 // dead. writeLoop must then recognize the batch as a fence and not as its own.
-func (j *Journal) follow(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
+func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
 	b := last.batch
 	next := &clusterv1.JournalBatch{Node: b.GetNode(), Incarnation: b.GetIncarnation(), Number: b.GetNumber() + 1, TimeMs: time.Now().UnixMilli(),
 		Opened: b.GetOpened(), Closed: b.GetClosed() + uint64(len(records)), State: state, Writer: j.node, Nonce: nuid.Next(), Records: records}
@@ -154,7 +154,7 @@ func (j *Journal) follow(ctx context.Context, subject string, last *storedBatch,
 
 // findOpenRecords returns the open records that have no close record up to the sequence
 // number through, ordered by connection.
-func (j *Journal) leftOpen(ctx context.Context, subject string, through uint64) ([]*clusterv1.JournalRecord, error) {
+func (j *Journal) findOpenRecords(ctx context.Context, subject string, through uint64) ([]*clusterv1.JournalRecord, error) {
 	open, seen := make(map[uint64]*clusterv1.JournalRecord), uint64(0)
 	err := j.scan(ctx, subject, 1, func(b *storedBatch) error {
 		for _, r := range b.batch.GetRecords() {
@@ -171,7 +171,7 @@ func (j *Journal) leftOpen(ctx context.Context, subject string, through uint64) 
 	case err != nil:
 		return nil, err
 	case seen > through:
-		return nil, errMoved
+		return nil, errConflict
 	case seen < through:
 		return nil, fmt.Errorf("journal: a replica of stream %s is lagging; try again", j.stream)
 	}
@@ -191,7 +191,7 @@ func (j *Journal) closeAll(ctx context.Context, c Chapter, last *storedBatch, le
 		if len(left) == 0 {
 			state = clusterv1.JournalState_JOURNAL_STATE_SEALED
 		}
-		if last, err = j.follow(ctx, subject, last, lostRecords(part), state); err != nil {
+		if last, err = j.appendAsSealer(ctx, subject, last, lostRecords(part), state); err != nil {
 			return closed, err
 		}
 		closed += len(part)
@@ -199,7 +199,7 @@ func (j *Journal) closeAll(ctx context.Context, c Chapter, last *storedBatch, le
 		j.sendEvents(last.batch)
 		if len(left) == 0 {
 			j.count.sealed.Add(1)
-			j.remember(c)
+			j.markSealed(c)
 			return closed, nil
 		}
 	}

@@ -54,10 +54,10 @@ func (j *Journal) Stats() Stats {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	s.Pending, s.Usable, s.Err = len(j.queue)+j.flying, j.problem == nil, j.problem
-	s.Stream, s.Copies = j.stream, j.copies.SeenBy(j.isUp)
-	if s.Usable && s.Copies.IsWorse(j.copies, time.Since(j.looked)) {
-		nudge(j.doubt)
+	s.Pending, s.Usable, s.Err = len(j.queue)+j.inFlight, j.problem == nil, j.problem
+	s.Stream, s.Copies = j.stream, j.replicas.WithLiveness(j.isUp)
+	if s.Usable && s.Copies.IsWorse(j.replicas, time.Since(j.checkedAt)) {
+		wake(j.checkKick)
 	}
 	for _, w := range j.waiting {
 		if w.ticket.done != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // checkLoop checks the stream periodically and whenever it is woken.
-func (j *Journal) keepLoop() {
+func (j *Journal) checkLoop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	retry := streams.RetryFirst
@@ -19,40 +19,40 @@ func (j *Journal) keepLoop() {
 		select {
 		case <-j.ctx.Done():
 			return
-		case <-j.doubt:
+		case <-j.checkKick:
 		case <-timer.C:
 		}
-		copies, err := j.keep(j.ctx)
-		wait := copies.NextLook()
+		copies, err := j.checkStream(j.ctx)
+		wait := copies.NextCheck()
 		if err != nil {
-			j.noteProblem(err)
-			wait, retry = retry, min(2*retry, streams.RetryMost)
+			j.setProblem(err)
+			wait, retry = retry, min(2*retry, streams.RetryMax)
 		} else {
-			j.noteCopies(copies)
-			j.noteProblem(nil)
+			j.setReplicas(copies)
+			j.setProblem(nil)
 			retry = streams.RetryFirst
-			nudge(j.again)
+			wake(j.retryKick)
 		}
 		timer.Reset(wait)
 	}
 }
 
 // setProblem records why the stream is unusable. A nil err means that it is usable.
-func (j *Journal) noteProblem(err error) {
+func (j *Journal) setProblem(err error) {
 	j.mu.Lock()
 	j.problem = err
-	j.leaderless.See(err, len(j.copies.Replicas) > 0, time.Now())
+	j.leaderless.Observe(err, len(j.replicas.Replicas) > 0, time.Now())
 	j.mu.Unlock()
-	if j.ctx.Err() == nil && !errors.Is(err, streams.ErrNotLinked) {
+	if j.ctx.Err() == nil && !errors.Is(err, streams.ErrNotConnected) {
 		j.unusable.Report(err)
 	}
 }
 
 // setReplicas records the state of the stream's replicas.
-func (j *Journal) noteCopies(c streams.Copies) {
+func (j *Journal) setReplicas(c streams.Copies) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.copies, j.looked = c, time.Now()
+	j.replicas, j.checkedAt = c, time.Now()
 }
 
 // Ready returns an error if Config.Require is set and the stream has had no leader for 30s,
@@ -68,19 +68,19 @@ func (j *Journal) Ready() error {
 
 // checkStream reads the stream's state and returns its replicas. On the leader node, it
 // also creates or updates the stream.
-func (j *Journal) keep(ctx context.Context) (streams.Copies, error) {
-	ctx, cancel := context.WithTimeout(ctx, streams.LookTimeout)
+func (j *Journal) checkStream(ctx context.Context) (streams.Copies, error) {
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
-	info, err := j.keeper.Look(ctx, time.Now())
+	info, err := j.keeper.Reconcile(ctx, time.Now())
 	if err != nil {
 		return streams.Copies{}, err
 	}
-	j.refresh(info.State.FirstSeq, info.State.LastSeq)
-	return j.keeper.CopiesAt(info, time.Now()), nil
+	j.refreshHolds(info.State.FirstSeq, info.State.LastSeq)
+	return j.keeper.ReplicaSetAt(info, time.Now()), nil
 }
 
 // desiredConfig returns have with the journal's settings applied.
-func (j *Journal) want(have jetstream.StreamConfig) jetstream.StreamConfig {
+func (j *Journal) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{j.subject + "*.*"}
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardOld

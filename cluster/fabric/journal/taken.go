@@ -30,14 +30,14 @@ func (j *Journal) LastIncarnation(ctx context.Context) (last uint64, err error) 
 	defer cancel()
 	s, err := j.api.Stream(ctx, j.stream)
 	if err != nil {
-		return 0, fmt.Errorf("journal: stream %s: %w", j.stream, streams.Plain(err))
+		return 0, fmt.Errorf("journal: stream %s: %w", j.stream, streams.ExplainError(err))
 	}
 	info, err := s.Info(ctx, jetstream.WithSubjectFilter(j.subject+j.node+".*"))
 	if err != nil {
-		return 0, fmt.Errorf("journal: stream %s: %w", j.stream, streams.Plain(err))
+		return 0, fmt.Errorf("journal: stream %s: %w", j.stream, streams.ExplainError(err))
 	}
 	for subject := range info.State.Subjects {
-		if c, ok := j.parseChapter(subject); ok {
+		if c, ok := j.parseSegment(subject); ok {
 			last = max(last, c.Incarnation)
 		}
 	}

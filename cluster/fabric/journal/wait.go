@@ -4,14 +4,14 @@ import "time"
 
 // timeoutLoop releases the connections whose open record was not written within
 // Config.Wait.
-func (j *Journal) patienceLoop() {
+func (j *Journal) timeoutLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		select {
 		case <-j.ctx.Done():
 			return
-		case <-j.impatient:
+		case <-j.timeoutKick:
 		case <-timer.C:
 		}
 		timer.Reset(j.releaseDue(time.Now()))
@@ -27,7 +27,7 @@ func (j *Journal) releaseDue(now time.Time) time.Duration {
 			return next
 		}
 		j.count.late.Add(1)
-		done(j.refusal(errJournalWait))
+		done(j.errorIfRequired(errJournalWait))
 	}
 }
 
@@ -44,10 +44,10 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 		return nil, time.Hour
 	}
 	w := j.waiting[0]
-	if wait := w.due.Sub(now); wait > 0 && !j.futile {
+	if wait := w.due.Sub(now); wait > 0 && !j.skipWait {
 		return nil, wait
 	}
-	j.futile = !j.cfg.Require
+	j.skipWait = !j.cfg.Require
 	j.dropWaiting()
 	done, w.ticket.done = w.ticket.done, nil
 	return done, 0
@@ -57,11 +57,11 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 // an election takes seconds. It does not apply to a stream that has yet to be created,
 // which is much quicker. With Config.Require, connections keep waiting, because the
 // alternative is to reject them.
-func (j *Journal) letGo() {
+func (j *Journal) stopWaiting() {
 	j.mu.Lock()
-	j.futile = !j.cfg.Require && len(j.copies.Replicas) > 0
+	j.skipWait = !j.cfg.Require && len(j.replicas.Replicas) > 0
 	j.mu.Unlock()
-	nudge(j.impatient)
+	wake(j.timeoutKick)
 }
 
 // dropWaiting removes the oldest waiter. The caller must hold mu.

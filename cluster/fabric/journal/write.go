@@ -23,17 +23,17 @@ const (
 	// batchInterval is the minimum interval between batches that are not full. The first
 	// record after an idle period is written immediately. Under load, batching is cheap
 	// because a large batch costs the stream about as much as a single record.
-	journalPace = 5 * time.Millisecond
+	batchInterval = 5 * time.Millisecond
 	// journalTimeout is the timeout for one attempt to append a batch.
 	journalTimeout    = 2 * time.Second
 	journalRetryFirst = 50 * time.Millisecond
-	journalRetryMost  = time.Second
+	journalRetryMax   = time.Second
 )
 
 // A batch is a group of records from one segment that is being written.
 type batch struct {
-	volume  *volume
-	entries []*unwritten
+	segment *segmentState
+	entries []*queuedRecord
 	opens   uint64 // number of open records in entries
 	message *clusterv1.JournalBatch
 }
@@ -44,10 +44,10 @@ var errFenced = errors.New("this incarnation has been fenced by another node")
 // writeLoop appends the queued records, one batch at a time. After Close is called, it
 // writes the remaining records and seals the segment.
 func (j *Journal) writeLoop() {
-	for j.await() {
-		j.write(j.writing, j.take())
+	for j.waitForBatch() {
+		j.write(j.writing, j.nextBatch())
 	}
-	for b := j.take(); b != nil && j.writing.Err() == nil; b = j.take() {
+	for b := j.nextBatch(); b != nil && j.writing.Err() == nil; b = j.nextBatch() {
 		j.write(j.writing, b)
 	}
 	j.sealOwn()
@@ -55,11 +55,11 @@ func (j *Journal) writeLoop() {
 
 // waitForBatch waits until the next batch is due. It returns false if Close has been
 // called.
-func (j *Journal) await() bool {
-	pace := time.NewTimer(journalPace)
+func (j *Journal) waitForBatch() bool {
+	pace := time.NewTimer(batchInterval)
 	defer pace.Stop()
 	for j.ctx.Err() == nil {
-		ready := j.writable()
+		ready := j.countWritable()
 		if ready >= journalBatch {
 			return true
 		}
@@ -70,15 +70,15 @@ func (j *Journal) await() bool {
 			if ready > 0 {
 				return true
 			}
-			return j.awaitFirst()
+			return j.waitForFirstRecord()
 		}
 	}
 	return false
 }
 
 // waitForFirstRecord waits for the first record after an idle period.
-func (j *Journal) awaitFirst() bool {
-	for j.writable() == 0 {
+func (j *Journal) waitForFirstRecord() bool {
+	for j.countWritable() == 0 {
 		select {
 		case <-j.ctx.Done():
 			return false
@@ -89,13 +89,13 @@ func (j *Journal) awaitFirst() bool {
 }
 
 // countWritable returns the number of queued items that can be written now.
-func (j *Journal) writable() int {
+func (j *Journal) countWritable() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.queue) == 0 {
-		return j.notes()
+		return j.pendingExtras()
 	}
-	if j.volumeOf(j.queue[0]) == nil {
+	if j.segmentFor(j.queue[0]) == nil {
 		return 0
 	}
 	return len(j.queue)
@@ -103,9 +103,9 @@ func (j *Journal) writable() int {
 
 // segmentFor returns the segment that a record belongs to, or nil if no segment can accept
 // it yet. The caller must hold mu.
-func (j *Journal) volumeOf(e *unwritten) *volume {
-	if e.ticket.volume != nil {
-		return e.ticket.volume
+func (j *Journal) segmentFor(e *queuedRecord) *segmentState {
+	if e.ticket.segment != nil {
+		return e.ticket.segment
 	}
 	if j.current == nil || j.current.sealed {
 		return nil
@@ -115,34 +115,34 @@ func (j *Journal) volumeOf(e *unwritten) *volume {
 
 // nextBatch builds a batch from the front of the queue. It returns nil if there is nothing
 // to write.
-func (j *Journal) take() *batch {
+func (j *Journal) nextBatch() *batch {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.dropFenced()
-	b := &batch{volume: j.current}
+	b := &batch{segment: j.current}
 	if len(j.queue) > 0 {
-		b.volume = j.volumeOf(j.queue[0])
-	} else if j.notes() == 0 {
+		b.segment = j.segmentFor(j.queue[0])
+	} else if j.pendingExtras() == 0 {
 		return nil
 	}
-	if b.volume == nil {
+	if b.segment == nil {
 		return nil
 	}
-	for len(j.queue) > 0 && len(b.entries) < journalBatch && j.volumeOf(j.queue[0]) == b.volume {
+	for len(j.queue) > 0 && len(b.entries) < journalBatch && j.segmentFor(j.queue[0]) == b.segment {
 		b.add(j.pop())
 		j.dropFenced()
 	}
-	j.flying = len(b.entries)
-	b.seal(j)
-	if b.volume == j.current {
-		b.message.Holds, b.message.Breaks = j.holds.take(journalBatch), j.takeBreaks()
+	j.inFlight = len(b.entries)
+	b.buildMessage(j)
+	if b.segment == j.current {
+		b.message.Holds, b.message.Breaks = j.holds.takeDue(journalBatch), j.takeBreaks()
 		b.message.Corrections = j.takeCorrections()
 	}
 	return b
 }
 
 // pop removes and returns the first entry of the queue. The caller must hold mu.
-func (j *Journal) pop() *unwritten {
+func (j *Journal) pop() *queuedRecord {
 	e := j.queue[0]
 	j.queue[0] = nil
 	if j.queue = j.queue[1:]; len(j.queue) == 0 {
@@ -160,7 +160,7 @@ func (j *Journal) dropFenced() {
 			j.pop()
 			continue
 		}
-		if c := j.queue[0].ticket.volume; c == nil || !c.sealed {
+		if c := j.queue[0].ticket.segment; c == nil || !c.sealed {
 			return
 		}
 		j.addCorrection(j.pop())
@@ -168,25 +168,25 @@ func (j *Journal) dropFenced() {
 	}
 }
 
-func (e *unwritten) isOpen() bool {
+func (e *queuedRecord) isOpen() bool {
 	return e.record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN
 }
 
 // add appends a record to the batch. An open record is assigned the segment's next
 // connection number.
-func (b *batch) add(e *unwritten) {
+func (b *batch) add(e *queuedRecord) {
 	if e.isOpen() {
-		e.ticket.volume = b.volume
+		e.ticket.segment = b.segment
 		b.opens++
-		e.ticket.conn = b.volume.opened + b.opens
+		e.ticket.conn = b.segment.opened + b.opens
 	}
 	e.record.Conn = e.ticket.conn
 	b.entries = append(b.entries, e)
 }
 
 // buildMessage builds the protobuf message for the batch.
-func (b *batch) seal(j *Journal) *batch {
-	c := b.volume
+func (b *batch) buildMessage(j *Journal) *batch {
+	c := b.segment
 	b.message = &clusterv1.JournalBatch{Node: j.node, Incarnation: c.incarnation, Number: c.number + 1, TimeMs: time.Now().UnixMilli(),
 		Opened: c.opened + b.opens, Closed: c.closed + uint64(len(b.entries)) - b.opens,
 		State: clusterv1.JournalState_JOURNAL_STATE_OPEN, Writer: j.node, Nonce: j.nonce}
@@ -201,20 +201,20 @@ func (j *Journal) write(ctx context.Context, b *batch) {
 	if b == nil {
 		return
 	}
-	for wait := journalRetryFirst; ; wait = min(2*wait, journalRetryMost) {
-		err := j.appendOwn(ctx, b.volume, b.message)
+	for wait := journalRetryFirst; ; wait = min(2*wait, journalRetryMax) {
+		err := j.appendOwn(ctx, b.segment, b.message)
 		switch {
 		case err == nil:
-			j.written(b)
+			j.finishBatch(b)
 			return
 		case errors.Is(err, errFenced):
-			j.fenced(b)
+			j.handleFenced(b)
 			return
 		}
 		j.count.retries.Add(1)
-		j.noteProblem(err)
-		if !j.pause(ctx, wait) {
-			j.undo(b)
+		j.setProblem(err)
+		if !j.backOff(ctx, wait) {
+			j.requeue(b)
 			return
 		}
 	}
@@ -222,13 +222,13 @@ func (j *Journal) write(ctx context.Context, b *batch) {
 
 // backOff waits for d, or until there is a sign that the stream works again. It returns
 // false if ctx is done.
-func (j *Journal) pause(ctx context.Context, d time.Duration) bool {
+func (j *Journal) backOff(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-j.again:
+	case <-j.retryKick:
 	case <-timer.C:
 	}
 	return true
@@ -236,10 +236,10 @@ func (j *Journal) pause(ctx context.Context, d time.Duration) bool {
 
 // appendOwn appends a batch to one of this node's segments. It is idempotent, so it can be
 // retried with the same message.
-func (j *Journal) appendOwn(ctx context.Context, c *volume, m *clusterv1.JournalBatch) error {
+func (j *Journal) appendOwn(ctx context.Context, c *segmentState, m *clusterv1.JournalBatch) error {
 	seq, err := j.append(ctx, c.subject, c.seq, m)
-	if errors.Is(err, errMoved) {
-		seq, err = j.reconsider(ctx, c, m)
+	if errors.Is(err, errConflict) {
+		seq, err = j.resolveConflict(ctx, c, m)
 	}
 	if err != nil {
 		return err
@@ -255,8 +255,8 @@ func (j *Journal) appendOwn(ctx context.Context, c *volume, m *clusterv1.Journal
 // last. If the stream is missing batches, writing continues after the last one that it has.
 // This does not prove a loss yet, because a paused NATS server may wrongly act as the
 // leader. The next append settles the question.
-func (j *Journal) reconsider(ctx context.Context, c *volume, m *clusterv1.JournalBatch) (uint64, error) {
-	last, err := j.last(ctx, c.subject)
+func (j *Journal) resolveConflict(ctx context.Context, c *segmentState, m *clusterv1.JournalBatch) (uint64, error) {
+	last, err := j.lastBatch(ctx, c.subject)
 	if err != nil {
 		return 0, err
 	}
@@ -271,11 +271,11 @@ func (j *Journal) reconsider(ctx context.Context, c *volume, m *clusterv1.Journa
 	default:
 		c.seq, c.missing = last.seq, c.number-min(c.number, last.batch.GetNumber())
 	}
-	return 0, errMoved
+	return 0, errConflict
 }
 
 // errConflict indicates that the last sequence number of a subject is not the expected one.
-var errMoved = errors.New("the journal segment has an unexpected last sequence number")
+var errConflict = errors.New("the journal segment has an unexpected last sequence number")
 
 // JetStream API error codes, from errors.json in nats-server.
 const (
@@ -308,21 +308,21 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 		j.count.batches.Add(1)
 		return ack.Sequence, nil
 	case isWrongLast(err):
-		return 0, errMoved
+		return 0, errConflict
 	case errors.Is(err, jetstream.ErrNoStreamResponse):
-		j.letGo()
-		nudge(j.doubt)
+		j.stopWaiting()
+		wake(j.checkKick)
 		return 0, fmt.Errorf("stream %s is not available yet; waiting for the leader node to create it", j.stream)
 	}
-	return 0, streams.Plain(err)
+	return 0, streams.ExplainError(err)
 }
 
 // finishBatch releases the connections in a batch that has been written, and sends its
 // events.
-func (j *Journal) written(b *batch) {
+func (j *Journal) finishBatch(b *batch) {
 	j.count.records.Add(uint64(len(b.entries)))
 	j.mu.Lock()
-	j.opens, j.flying, j.futile = j.opens-int(b.opens), 0, false
+	j.opens, j.inFlight, j.skipWait = j.opens-int(b.opens), 0, false
 	j.mu.Unlock()
 	for _, e := range b.entries {
 		if e.isOpen() {
@@ -333,17 +333,17 @@ func (j *Journal) written(b *batch) {
 }
 
 // requeue puts the contents of a batch back at the front of the queue.
-func (j *Journal) undo(b *batch) {
+func (j *Journal) requeue(b *batch) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, e := range b.entries {
 		if e.isOpen() {
-			e.ticket.volume, e.ticket.conn = nil, 0
+			e.ticket.segment, e.ticket.conn = nil, 0
 		}
 	}
-	j.queue, j.flying = append(b.entries, j.queue...), 0
+	j.queue, j.inFlight = append(b.entries, j.queue...), 0
 	j.corrections = append(b.message.GetCorrections(), j.corrections...)
-	if b.volume == j.current {
+	if b.segment == j.current {
 		j.holds.undo(b.message.GetHolds())
 		j.breaks = append(b.message.GetBreaks(), j.breaks...)
 	}
@@ -352,15 +352,15 @@ func (j *Journal) undo(b *batch) {
 // handleFenced abandons a segment that another node has fenced. That node closes the
 // segment's connections. The open records in b were never written, so they go into the next
 // segment.
-func (j *Journal) fenced(b *batch) {
+func (j *Journal) handleFenced(b *batch) {
 	j.mu.Lock()
-	b.volume.sealed = true
+	b.segment.sealed = true
 	j.mu.Unlock()
-	j.undo(b)
+	j.requeue(b)
 	j.log.Warn("other nodes recorded this node's connections as lost; the journal will be corrected after the node rejoins",
-		"node", j.node, "incarnation", b.volume.incarnation)
+		"node", j.node, "incarnation", b.segment.incarnation)
 	if j.cfg.OnFenced != nil {
-		j.cfg.OnFenced(b.volume.incarnation)
+		j.cfg.OnFenced(b.segment.incarnation)
 	}
 }
 
@@ -374,7 +374,7 @@ func (j *Journal) sealOwn() {
 	if !whole || c.opened != c.closed || c.number == 0 {
 		return
 	}
-	b := (&batch{volume: c}).seal(j)
+	b := (&batch{segment: c}).buildMessage(j)
 	b.message.State = clusterv1.JournalState_JOURNAL_STATE_SEALED
 	j.write(j.writing, b)
 }

@@ -17,10 +17,10 @@ const (
 	CheckEvery = 30 * time.Second
 	// CheckTimeout is the timeout for one check. A stream that has lost its leader responds
 	// again after about 6s, so a later check succeeds.
-	LookTimeout = 3 * time.Second
+	CheckTimeout = 3 * time.Second
 	// RetryFirst and RetryMax are the initial and maximum backoff after a failed check.
 	RetryFirst = 250 * time.Millisecond
-	RetryMost  = 2 * time.Second
+	RetryMax   = 2 * time.Second
 )
 
 // JetStream API error codes, from errors.json in nats-server.
@@ -45,41 +45,41 @@ func HasCode(err error, code jetstream.ErrorCode) bool {
 // nats-server 2.15.2). A follower may lack the latest messages even though they have not
 // been lost. A follower's response can be recognized because it lists the leader among the
 // other replicas.
-func IsOfLeader(c *jetstream.ClusterInfo) bool {
+func IsFromLeader(c *jetstream.ClusterInfo) bool {
 	return c == nil || c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
 }
 
 // Errors that explain why a stream is not responding.
 var (
-	ErrLeaderless = errors.New("has no leader")
-	errNoAnswer   = errors.New("request timed out; the stream may have no leader")
-	errNoAPI      = errors.New("JetStream is disabled or has no leader yet")
-	ErrNotLinked  = errors.New("this node is not connected to NATS") // the link logs the cause
+	ErrLeaderless   = errors.New("has no leader")
+	errTimeout      = errors.New("request timed out; the stream may have no leader")
+	errNoAPI        = errors.New("JetStream is disabled or has no leader yet")
+	ErrNotConnected = errors.New("this node is not connected to NATS") // the link logs the cause
 )
 
 // isLeaderError reports whether err indicates a missing leader, as opposed to a problem
 // with the stream itself.
-func isSilence(err error) bool {
-	return errors.Is(err, ErrLeaderless) || errors.Is(err, errNoAnswer) || errors.Is(err, errNoAPI)
+func isLeaderError(err error) bool {
+	return errors.Is(err, ErrLeaderless) || errors.Is(err, errTimeout) || errors.Is(err, errNoAPI)
 }
 
 // ExplainError replaces the generic errors for an unanswered request with more helpful
 // ones. It returns other errors unchanged.
-func Plain(err error) error {
+func ExplainError(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return errNoAnswer
+		return errTimeout
 	case errors.Is(err, nats.ErrNoResponders):
 		return errNoAPI
 	case errors.Is(err, nats.ErrReconnectBufExceeded):
-		return ErrNotLinked
+		return ErrNotConnected
 	}
 	return err
 }
 
 // maxLeaderless is how long a stream that once had a leader may be without one before the
 // node becomes unready. An election normally takes less than 10 seconds.
-const silentMost = 30 * time.Second
+const maxLeaderless = 30 * time.Second
 
 // Leaderless records when a stream lost its leader. The zero value means that the stream
 // has a leader or has never had one.
@@ -87,9 +87,9 @@ type Leaderless struct{ since time.Time }
 
 // Observe records the result of a stream check. worked is true if an earlier check
 // succeeded.
-func (l *Leaderless) See(err error, worked bool, now time.Time) {
+func (l *Leaderless) Observe(err error, worked bool, now time.Time) {
 	switch {
-	case !isSilence(err):
+	case !isLeaderError(err):
 		l.since = time.Time{}
 	case l.since.IsZero() && worked:
 		l.since = now
@@ -98,7 +98,7 @@ func (l *Leaderless) See(err error, worked bool, now time.Time) {
 
 // TooLong returns an error if the stream has had no leader for at least maxLeaderless.
 func (l *Leaderless) TooLong(stream string, now time.Time) error {
-	if l.since.IsZero() || now.Sub(l.since) < silentMost {
+	if l.since.IsZero() || now.Sub(l.since) < maxLeaderless {
 		return nil
 	}
 	return fmt.Errorf("stream %s has had no leader for %s and cannot accept messages; check that a majority of the NATS servers with a replica are running and have free disk space",

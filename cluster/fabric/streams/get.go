@@ -70,7 +70,7 @@ type Reply struct {
 func (r *Reply) Add(m *nats.Msg) (a Answer, whole bool) {
 	p, ok := ReadMessage(m)
 	if !ok {
-		return r.end(m), true
+		return r.finish(m), true
 	}
 	if r.Headers != nil {
 		p.From, p.Tags = r.Headers(m.Header)
@@ -84,7 +84,7 @@ func (r *Reply) Add(m *nats.Msg) (a Answer, whole bool) {
 
 // finish processes the status message that ends a response. ADR-31 defines the status
 // codes.
-func (r *Reply) end(m *nats.Msg) Answer {
+func (r *Reply) finish(m *nats.Msg) Answer {
 	switch m.Header.Get("Status") {
 	case "204":
 		last, ok := serverNumber(m.Header, HeaderLast)

@@ -28,7 +28,7 @@ func APIPrefix(domain string) string {
 
 // minServerVersion is the first nats-server version that supports batched direct gets,
 // which are needed to read history.
-var leastServer = [2]int{2, 11}
+var minServerVersion = [2]int{2, 11}
 
 // CheckVersion returns an error if the server is too old to serve history. It returns nil
 // if there is no connection.
@@ -37,7 +37,7 @@ func CheckVersion(connection *nats.Conn) error {
 		return nil
 	}
 	return fmt.Errorf("nats-server %s is too old for history: version %d.%d or later is required at %s",
-		connection.ConnectedServerVersion(), leastServer[0], leastServer[1], connection.ConnectedUrlRedacted())
+		connection.ConnectedServerVersion(), minServerVersion[0], minServerVersion[1], connection.ConnectedUrlRedacted())
 }
 
 // isTooOld reports whether version is older than minServerVersion. It returns false if the
@@ -47,5 +47,5 @@ func isTooOld(version string) bool {
 	minor, _, _ := strings.Cut(rest, ".")
 	a, errA := strconv.Atoi(major)
 	b, errB := strconv.Atoi(minor)
-	return errA == nil && errB == nil && (a < leastServer[0] || a == leastServer[0] && b < leastServer[1])
+	return errA == nil && errB == nil && (a < minServerVersion[0] || a == minServerVersion[0] && b < minServerVersion[1])
 }

@@ -19,63 +19,63 @@ import (
 // for concurrent use.
 type Keeper struct {
 	// Immutable after the first call to Reconcile.
-	Name        string
-	Description string // used when the stream is created
-	API         func() jetstream.JetStream
-	Check       func() error // validates the NATS server; may be nil
-	Leads       func() bool  // reports whether this node creates and updates streams
-	Copies      int          // configured replica count; 0 lets Replicas choose
-	Replicas    Replicas
+	Name         string
+	Description  string // used when the stream is created
+	API          func() jetstream.JetStream
+	Check        func() error // validates the NATS server; may be nil
+	IsLeader     func() bool  // reports whether this node creates and updates streams
+	ReplicaCount int          // configured replica count; 0 lets Replicas choose
+	Replicas     ReplicaPolicy
 	// Want returns have with hawser's settings applied, except for the name and the replica
 	// count. It leaves all other settings as the operator made them.
 	Want func(have jetstream.StreamConfig) jetstream.StreamConfig
 	// IsUsable reports whether a stream can be used although its configuration differs from
 	// the desired one. If IsUsable is nil, any configuration is usable.
-	Serves func(have, want jetstream.StreamConfig) bool
+	IsUsable func(have, want jetstream.StreamConfig) bool
 	// FreeSubjects removes this stream's subjects from obsolete streams. It may be nil.
-	Free func(context.Context) error
-	Log  *conditions.Log
+	FreeSubjects func(context.Context) error
+	Log          *conditions.Log
 
-	flow Flow
+	rate RateMeter
 }
 
 // Reconcile creates or updates the stream if this node is the leader, and returns the
 // stream's current info.
-func (k *Keeper) Look(ctx context.Context, now time.Time) (*jetstream.StreamInfo, error) {
+func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.StreamInfo, error) {
 	if k.Check != nil {
 		if err := k.Check(); err != nil {
 			return nil, fmt.Errorf("stream %s: %w", k.Name, err)
 		}
 	}
-	stream, err := k.find(ctx)
+	stream, err := k.fetchStream(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		if !k.Leads() {
+		if !k.IsLeader() {
 			return nil, fmt.Errorf("stream %s does not exist yet; waiting for the leader node to create it", k.Name)
 		}
-		want := k.want(jetstream.StreamConfig{})
+		want := k.desiredConfig(jetstream.StreamConfig{})
 		want.Description = k.Description
 		return k.apply(ctx, now, want, 1, k.API().CreateStream, "stream created")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("stream %s is not responding: %w", k.Name, Plain(err))
+		return nil, fmt.Errorf("stream %s is not responding: %w", k.Name, ExplainError(err))
 	}
 	info := stream.CachedInfo()
-	if !IsOfLeader(info.Cluster) {
+	if !IsFromLeader(info.Cluster) {
 		return nil, fmt.Errorf("stream %s %w", k.Name, ErrLeaderless)
 	}
-	have, want := info.Config, k.want(info.Config)
+	have, want := info.Config, k.desiredConfig(info.Config)
 	switch {
 	case isSame(have, want):
 		return info, nil
-	case !k.Leads() && (k.Serves == nil || k.Serves(have, want)):
+	case !k.IsLeader() && (k.IsUsable == nil || k.IsUsable(have, want)):
 		return info, nil // the leader node updates the limits
-	case !k.Leads():
+	case !k.IsLeader():
 		return nil, fmt.Errorf("stream %s is not configured for hawser; waiting for the leader node to update it", k.Name)
 	case have.Storage != want.Storage:
 		return nil, fmt.Errorf("cannot change the storage of stream %s from %v to %v: delete the stream (which discards its history) or use a different stream name", k.Name, have.Storage, want.Storage)
 	}
 	changed, err := k.apply(ctx, now, want, have.Replicas, k.API().UpdateStream, "")
-	if HasCode(err, CodeMoving) && (k.Serves == nil || k.Serves(have, want)) {
+	if HasCode(err, CodeMoving) && (k.IsUsable == nil || k.IsUsable(have, want)) {
 		return info, nil // NATS cannot change the replica count during a move; retry at a later check
 	}
 	if err == nil && !isSame(have, changed.Config) {
@@ -85,18 +85,18 @@ func (k *Keeper) Look(ctx context.Context, now time.Time) (*jetstream.StreamInfo
 }
 
 // resendInterval is the interval between repeated info requests within one check.
-const askEvery = time.Second
+const resendInterval = time.Second
 
 // fetchStream requests the stream's info repeatedly until one request completes. Requests
 // sent while there is no leader never get a response, not even after a new leader has been
 // elected.
-func (k *Keeper) find(ctx context.Context) (stream jetstream.Stream, err error) {
+func (k *Keeper) fetchStream(ctx context.Context) (stream jetstream.Stream, err error) {
 	found, once := make(chan struct{}), sync.Once{}
 	asking, cancel := context.WithCancel(ctx)
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	defer cancel()
-	ticker := time.NewTicker(askEvery)
+	ticker := time.NewTicker(resendInterval)
 	defer ticker.Stop()
 	for {
 		requests.Go(func() {
@@ -115,20 +115,20 @@ func (k *Keeper) find(ctx context.Context) (stream jetstream.Stream, err error) 
 func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
 	changed, err := k.API().UpdateStream(ctx, to)
 	if err != nil {
-		return nil, k.refused(to, err)
+		return nil, k.explainRejection(to, err)
 	}
 	return changed.CachedInfo(), nil
 }
 
 // ReplicaSetAt returns the state of the replicas according to info, which was fetched at
 // time now.
-func (k *Keeper) CopiesAt(info *jetstream.StreamInfo, now time.Time) Copies {
-	return CopiesOf(info, k.flow.Next(info.State, now))
+func (k *Keeper) ReplicaSetAt(info *jetstream.StreamInfo, now time.Time) Copies {
+	return ReplicaSetOf(info, k.rate.Next(info.State, now))
 }
 
-func (k *Keeper) want(have jetstream.StreamConfig) jetstream.StreamConfig {
+func (k *Keeper) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConfig {
 	want := k.Want(have)
-	want.Name, want.Replicas = k.Name, k.Replicas.Want(k.Copies, have.Replicas)
+	want.Name, want.Replicas = k.Name, k.Replicas.Want(k.ReplicaCount, have.Replicas)
 	return want
 }
 
@@ -144,15 +144,15 @@ func isSame(a, b jetstream.StreamConfig) bool {
 // empty.
 func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error), done string) (*jetstream.StreamInfo, error) {
-	stream, err := k.Replicas.Apply(ctx, now, k.Copies, least, want, send)
-	if HasCode(err, CodeOverlap) && k.Free != nil {
-		if err := k.Free(ctx); err != nil {
+	stream, err := k.Replicas.Apply(ctx, now, k.ReplicaCount, least, want, send)
+	if HasCode(err, CodeOverlap) && k.FreeSubjects != nil {
+		if err := k.FreeSubjects(ctx); err != nil {
 			return nil, err
 		}
-		stream, err = k.Replicas.Apply(ctx, now, k.Copies, least, want, send)
+		stream, err = k.Replicas.Apply(ctx, now, k.ReplicaCount, least, want, send)
 	}
 	if err != nil {
-		return nil, k.refused(want, err)
+		return nil, k.explainRejection(want, err)
 	}
 	info := stream.CachedInfo()
 	if done != "" {
@@ -162,10 +162,10 @@ func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.Stream
 }
 
 // explainRejection adds advice for the operator to a JetStream API error.
-func (k *Keeper) refused(want jetstream.StreamConfig, err error) error {
+func (k *Keeper) explainRejection(want jetstream.StreamConfig, err error) error {
 	var api *jetstream.APIError
 	if !errors.As(err, &api) {
-		return fmt.Errorf("stream %s: %w", k.Name, Plain(err))
+		return fmt.Errorf("stream %s: %w", k.Name, ExplainError(err))
 	}
 	switch api.ErrorCode {
 	case CodeOverlap:
@@ -175,7 +175,7 @@ func (k *Keeper) refused(want jetstream.StreamConfig, err error) error {
 	case CodeNoPeers:
 		return fmt.Errorf("stream %s: not enough NATS servers are available: %w", k.Name, err)
 	case CodeNotClustered:
-		return fmt.Errorf("stream %s: %d replicas require a NATS cluster, but this server is standalone; set replicas: 1 in the channel rule: %w", k.Name, k.Copies, err)
+		return fmt.Errorf("stream %s: %d replicas require a NATS cluster, but this server is standalone; set replicas: 1 in the channel rule: %w", k.Name, k.ReplicaCount, err)
 	}
 	return fmt.Errorf("stream %s: %w", k.Name, err)
 }

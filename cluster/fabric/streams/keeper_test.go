@@ -49,7 +49,7 @@ func TestFindAsksAgain(t *testing.T) {
 				k := Keeper{Name: "S", API: func() jetstream.JetStream { return js }}
 				ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 				defer cancel()
-				_, err := k.find(ctx)
+				_, err := k.fetchStream(ctx)
 				if took := time.Since(began); !errors.Is(err, c.want) || took != c.took || js.requests.Load() != c.requests {
 					t.Errorf("got %v after %v and %d requests, want %v after %v and %d", err, took, js.requests.Load(), c.want, c.took, c.requests)
 				}

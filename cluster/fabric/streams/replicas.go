@@ -15,48 +15,48 @@ func AutoReplicas(connection *nats.Conn) int {
 	if connection.ConnectedClusterName() == "" {
 		return 1
 	}
-	return mostReplicas
+	return defaultReplicas
 }
 
 // defaultReplicas is the highest replica count that is chosen automatically.
-const mostReplicas = 3
+const defaultReplicas = 3
 
 // serverStartGrace is how long to wait for more servers to start before creating a stream
 // with fewer replicas than AutoReplicas.
-const replicasWithin = 10 * time.Second
+const serverStartGrace = 10 * time.Second
 
 // shrinkDelay is how long there must be fewer servers than replicas before a stream is
 // scaled down. The delay allows time for a node to be replaced.
-const fewerAfter = time.Minute
+const shrinkDelay = time.Minute
 
 // ReplicaPolicy chooses the replica count of a stream, and falls back to a lower count if
 // NATS has too few servers.
-type Replicas struct {
-	Number  func() int // normally calls AutoReplicas
-	Servers func() int // counts the embedded servers; nil or 0 if NATS is external
-	since   time.Time  // when placement first failed for lack of servers, or zero
-	fewer   time.Time  // when the server count fell below the replica count, or zero
+type ReplicaPolicy struct {
+	Number      func() int // normally calls AutoReplicas
+	Servers     func() int // counts the embedded servers; nil or 0 if NATS is external
+	shortSince  time.Time  // when placement first failed for lack of servers, or zero
+	shrinkSince time.Time  // when the server count fell below the replica count, or zero
 }
 
 // Want returns the desired replica count for a stream that currently has have replicas.
 // This is the configured count if there is one, and otherwise the number of servers, up to
 // defaultReplicas.
-func (r *Replicas) Want(configured, have int) int {
+func (r *ReplicaPolicy) Want(configured, have int) int {
 	if configured > 0 {
 		return configured
 	}
-	servers := min(r.count(), mostReplicas)
+	servers := min(r.serverCount(), defaultReplicas)
 	if servers == 0 || have == 0 {
 		return max(have, servers, r.Number())
 	}
 	if servers >= have {
-		r.fewer = time.Time{}
+		r.shrinkSince = time.Time{}
 		return servers
 	}
-	if r.fewer.IsZero() {
-		r.fewer = time.Now()
+	if r.shrinkSince.IsZero() {
+		r.shrinkSince = time.Now()
 	}
-	if time.Since(r.fewer) < fewerAfter {
+	if time.Since(r.shrinkSince) < shrinkDelay {
 		return have
 	}
 	return servers
@@ -65,21 +65,21 @@ func (r *Replicas) Want(configured, have int) int {
 // Apply creates or updates a stream by calling send. If NATS is standalone or has had too
 // few servers for serverStartGrace, Apply retries with fewer replicas, down to least. A
 // later check adds replicas when more servers are available.
-func (r *Replicas) Apply(ctx context.Context, now time.Time, configured, least int, want jetstream.StreamConfig,
+func (r *ReplicaPolicy) Apply(ctx context.Context, now time.Time, configured, least int, want jetstream.StreamConfig,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)) (jetstream.Stream, error) {
 	done, err := send(ctx, want)
 	alone := HasCode(err, CodeNotClustered)
 	if !alone && !HasCode(err, CodeNoPeers) || configured > 0 || want.Replicas <= least {
-		r.since = time.Time{}
+		r.shortSince = time.Time{}
 		return done, err
 	}
-	if r.since.IsZero() {
-		r.since = now
+	if r.shortSince.IsZero() {
+		r.shortSince = now
 	}
-	if !alone && now.Sub(r.since) < replicasWithin {
+	if !alone && now.Sub(r.shortSince) < serverStartGrace {
 		return done, err
 	}
-	for want.Replicas = max(least, min(want.Replicas-1, r.count())); ; want.Replicas-- {
+	for want.Replicas = max(least, min(want.Replicas-1, r.serverCount())); ; want.Replicas-- {
 		done, err = send(ctx, want)
 		if !HasCode(err, CodeNoPeers) || want.Replicas <= least {
 			return done, err
@@ -88,7 +88,7 @@ func (r *Replicas) Apply(ctx context.Context, now time.Time, configured, least i
 }
 
 // serverCount returns the number of servers, or 0 if it is unknown.
-func (r *Replicas) count() int {
+func (r *ReplicaPolicy) serverCount() int {
 	if r.Servers == nil {
 		return 0
 	}

@@ -28,7 +28,7 @@ func TestFewerReplicas(t *testing.T) {
 		}
 		return madeStream{info: &jetstream.StreamInfo{Config: c}}, nil
 	}
-	r, began := Replicas{Number: func() int { return 3 }}, time.Now()
+	r, began := ReplicaPolicy{Number: func() int { return 3 }}, time.Now()
 	apply := func(after time.Duration, configured, have int) int {
 		want := jetstream.StreamConfig{Replicas: r.Want(configured, have)}
 		made, err := r.Apply(t.Context(), began.Add(after), configured, max(have, 1), want, send)
@@ -42,8 +42,8 @@ func TestFewerReplicas(t *testing.T) {
 		servers, configured, have, is int
 	}{
 		{0, 2, 0, 0, 0}, // maybe it is starting
-		{replicasWithin - 1, 2, 0, 0, 0},
-		{replicasWithin, 2, 0, 0, 1},
+		{serverStartGrace - 1, 2, 0, 0, 0},
+		{serverStartGrace, 2, 0, 0, 1},
 		{time.Minute, 2, 3, 0, 0}, // as configured or not at all
 		{time.Minute, 2, 0, 2, 0},
 		{2 * time.Minute, 2, 0, 2, 2},

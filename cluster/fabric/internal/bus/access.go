@@ -38,7 +38,7 @@ func (a Access) options() []nats.Option {
 		nats.MaxReconnects(-1),          // keep retrying throughout a NATS outage
 		nats.IgnoreAuthErrorAbort(),     // by default, two rejections close the connection permanently
 		nats.ReconnectWait(reconnectWait),
-		nats.ReconnectJitter(reconnectSpan, reconnectSpan),
+		nats.ReconnectJitter(reconnectJitter, reconnectJitter),
 		nats.ReconnectBufSize(-1), // fail immediately instead of sending stale messages later
 		nats.Timeout(DialTimeout),
 		nats.PingInterval(pingInterval),
@@ -72,5 +72,5 @@ func (a Access) options() []nats.Option {
 	if a.Dialer != nil {
 		dialer = a.Dialer
 	}
-	return append(options, nats.SetCustomDialer(prompt{dialer}))
+	return append(options, nats.SetCustomDialer(abortingDialer{dialer}))
 }

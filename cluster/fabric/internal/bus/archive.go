@@ -20,7 +20,7 @@ import (
 // archives hw.rpc.> in a stream, the acknowledgement arrives before the service's real
 // response. The cached subjects are used to tell the two apart.
 type Archives struct {
-	Ask func(StreamID, func([]byte, error)) // requests a stream's info; calls back once
+	FetchInfo func(StreamID, func([]byte, error)) // requests a stream's info; calls back once
 
 	mu      sync.Mutex
 	Streams map[StreamID]*Archive // at most maxArchives entries
@@ -31,7 +31,7 @@ type StreamID struct{ Stream, Domain string }
 
 // Archive is the cache entry for one stream.
 type Archive struct {
-	until    time.Time // zero while the lookup is in progress
+	expires  time.Time // zero while the lookup is in progress
 	subjects []string  // subjects that the stream stores
 	known    bool      // false if the lookup failed
 	waiting  []func(*Archive)
@@ -42,7 +42,7 @@ const (
 	// few.
 	maxArchives = 64
 	// archiveTTL is how long a stream's subjects are cached.
-	archiveAge = time.Minute
+	archiveTTL = time.Minute
 	// maxAck is an upper bound on the size of an acknowledgement. Stream names are at most
 	// 255 bytes long.
 	maxAck = 1 << 10
@@ -50,7 +50,7 @@ const (
 
 // parseAck parses data as a JetStream acknowledgement and returns the stream that it names.
 // It returns false if data is not an acknowledgement.
-func readAck(data []byte) (StreamID, bool) {
+func parseAck(data []byte) (StreamID, bool) {
 	if len(data) > maxAck || !bytes.HasPrefix(data, []byte("{")) || !bytes.Contains(data, []byte(`"stream":`)) {
 		return StreamID{}, false // fast path for ordinary responses
 	}
@@ -70,15 +70,15 @@ func isOneToken(name string) bool { return name != "" && !strings.ContainsAny(na
 
 // lookup calls done once with the cache entry for the stream, fetching it if necessary.
 // done runs either on the caller's goroutine or on the goroutine that handles responses.
-func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
+func (a *Archives) lookup(s StreamID, now time.Time, done func(*Archive)) {
 	a.mu.Lock()
 	entry := a.Streams[s]
 	switch {
-	case entry != nil && !entry.until.IsZero() && now.Before(entry.until):
+	case entry != nil && !entry.expires.IsZero() && now.Before(entry.expires):
 		a.mu.Unlock()
 		done(entry)
 		return
-	case entry != nil && entry.until.IsZero():
+	case entry != nil && entry.expires.IsZero():
 		entry.waiting = append(entry.waiting, done) // bounded by the number of requests in flight
 		a.mu.Unlock()
 		return
@@ -89,13 +89,13 @@ func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
 	entry = &Archive{waiting: []func(*Archive){done}}
 	a.Streams[s] = entry
 	a.mu.Unlock()
-	a.Ask(s, func(answer []byte, err error) {
-		subjects, known := readStream(answer, err)
+	a.FetchInfo(s, func(answer []byte, err error) {
+		subjects, known := parseStreamInfo(answer, err)
 		a.mu.Lock()
 		waiting := entry.waiting
-		entry.until, entry.subjects, entry.known, entry.waiting = now, subjects, known, nil
+		entry.expires, entry.subjects, entry.known, entry.waiting = now, subjects, known, nil
 		if known { // failures are not cached
-			entry.until = now.Add(archiveAge)
+			entry.expires = now.Add(archiveTTL)
 		}
 		a.mu.Unlock()
 		for _, done := range waiting {
@@ -105,7 +105,7 @@ func (a *Archives) find(s StreamID, now time.Time, done func(*Archive)) {
 }
 
 // parseStreamInfo extracts the subjects from a JetStream stream info response.
-func readStream(answer []byte, err error) (subjects []string, known bool) {
+func parseStreamInfo(answer []byte, err error) (subjects []string, known bool) {
 	var info struct {
 		Error  *struct{ Code int }
 		Config struct{ Subjects []string }
@@ -120,7 +120,7 @@ func readStream(answer []byte, err error) (subjects []string, known bool) {
 }
 
 // stores reports whether the stream stores messages published to subject.
-func (a *Archive) has(subject string) bool {
+func (a *Archive) stores(subject string) bool {
 	return slices.ContainsFunc(a.subjects, func(pattern string) bool { return names.Match(pattern, subject) })
 }
 
@@ -131,20 +131,20 @@ func (a *Archive) has(subject string) bool {
 // waiting for the service. Otherwise the service has forwarded an acknowledgement as its
 // own response, and m completes the request. While the stream is being looked up, m is kept
 // as a fallback in case no other response arrives.
-func (r *Requests) isArchived(id uint64, m *nats.Msg) bool {
+func (r *Requests) handleStreamAck(id uint64, m *nats.Msg) bool {
 	if r.Archives == nil || len(m.Header) > 0 {
 		return false
 	}
-	s, ok := readAck(m.Data)
+	s, ok := parseAck(m.Data)
 	subject := r.subjectOf(id)
 	if !ok || subject == "" {
 		return false
 	}
-	r.hold(id, m.Data)
-	r.Archives.find(s, time.Now(), func(a *Archive) {
+	r.setFallback(id, m.Data)
+	r.Archives.lookup(s, time.Now(), func(a *Archive) {
 		switch {
-		case a.has(subject):
-			r.hold(id, nil)
+		case a.stores(subject):
+			r.setFallback(id, nil)
 		case a.known:
 			r.Finish(id, m)
 		}
@@ -163,10 +163,10 @@ func (r *Requests) subjectOf(id uint64) string {
 
 // setFallback sets the response to use if the request reaches its deadline. Passing nil
 // clears it.
-func (r *Requests) hold(id uint64, data []byte) {
+func (r *Requests) setFallback(id uint64, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e := r.pending[id]; e != nil {
-		e.Value.(*call).held = data
+		e.Value.(*call).fallback = data
 	}
 }

@@ -21,12 +21,12 @@ const deliveryMark = "_"
 // that subject. The server processes the two in order, so if the empty message comes back
 // first, there was a subscriber.
 func (r *Requests) Deliver(o Outgoing, now time.Time, done func(error)) {
-	id, refused := r.begin(&call{method: "NATS", delivery: true, done: func(_ []byte, err error) { done(err) }}, now)
+	id, refused := r.register(&call{method: "NATS", delivery: true, done: func(_ []byte, err error) { done(err) }}, now)
 	if refused != nil {
 		done(refused)
 		return
 	}
-	o.Asker, o.Request, o.Reply, o.Echo = r, id, r.Inbox+deliveryMark+strconv.FormatUint(id, 36), true
+	o.Requests, o.Request, o.Reply, o.Echo = r, id, r.Inbox+deliveryMark+strconv.FormatUint(id, 36), true
 	if failed := r.publisher.Push(o); failed != nil {
 		r.fail(id, failed)
 	}
@@ -35,7 +35,7 @@ func (r *Requests) Deliver(o Outgoing, now time.Time, done func(error)) {
 // finishDelivery completes a Deliver call when the first message arrives on its reply
 // subject.
 func (r *Requests) finishDelivery(id uint64, m *nats.Msg) {
-	switch c := r.take(id); {
+	switch c := r.removeByID(id); {
 	case c == nil: // already completed by an earlier message
 	case len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder:
 		c.done(nil, status.ErrNoSubscriber)

@@ -12,10 +12,10 @@ import (
 // retransmitting its data for minutes. A publication to a channel without history could
 // then arrive after later publications that were sent over the next connection. A normal
 // shutdown loses nothing, because Fabric.Close flushes first.
-type prompt struct{ nats.CustomDialer }
+type abortingDialer struct{ nats.CustomDialer }
 
 // Dial implements nats.CustomDialer.
-func (d prompt) Dial(network, address string) (net.Conn, error) {
+func (d abortingDialer) Dial(network, address string) (net.Conn, error) {
 	conn, err := d.CustomDialer.Dial(network, address)
 	if err != nil {
 		return nil, err

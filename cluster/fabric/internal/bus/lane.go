@@ -13,7 +13,7 @@ import (
 )
 
 // confirmRetry is how long InterestLoop waits before it retries a failed round trip.
-const settleRetry = 100 * time.Millisecond
+const confirmRetry = 100 * time.Millisecond
 
 // interestWait is how long a subscriber waits for an unresponsive NATS server. It is well
 // below the clients' 10s command timeout.
@@ -33,9 +33,9 @@ type Lane struct {
 	kick       chan struct{}   // wakes InterestLoop; capacity 1, never closed
 	LastCanary atomic.Int64    // arrival of the last canary, in nanoseconds since the fabric started
 	ctx        context.Context // stops InterestLoop when canceled
-	posts      posts           // functions to run on dispatchLoop
+	posts      taskQueue       // functions to run on dispatchLoop
 
-	Follower Follower // nil without history; must be set before messages arrive
+	History HistoryHandler // nil without history; must be set before messages arrive
 
 	// Owned by InterestLoop.
 	sent      []*interest // sent to NATS but not yet confirmed
@@ -44,8 +44,8 @@ type Lane struct {
 
 	mu        sync.Mutex
 	interests map[string]*interest // keyed by subject
-	fresh     []*interest          // waiting for InterestLoop; at most len(interests)
-	idle      []lingering          // oldest first; at most one entry per interest
+	unsent    []*interest          // waiting for InterestLoop; at most len(interests)
+	idle      []idleEntry          // oldest first; at most one entry per interest
 	slow      map[*nats.Subscription]uint64
 	dropped   uint64 // total of the drop counts collected so far
 	closed    bool
@@ -61,7 +61,7 @@ type LaneConfig struct {
 
 // A HistoryHandler handles a lane's channels with history. Its methods are called on the
 // lane's dispatch goroutine.
-type Follower interface {
+type HistoryHandler interface {
 	// Receive handles a message on a live subject. foreign is true if the message did not
 	// come from one of hawser's streams. Both results are false if the channel is no longer
 	// tracked.
@@ -75,29 +75,29 @@ type Follower interface {
 
 // A HistoryChannel is a channel with history. Its methods are called on the lane's dispatch
 // goroutine.
-type Followed interface {
+type HistoryChannel interface {
 	// Track starts tracking the channel. It is called when the channel's interest is
 	// created.
 	Track()
 	// Untrack stops tracking the channel. It is called after the interest has been removed.
-	Forget()
+	Untrack()
 }
 
 // An interest is a reference-counted NATS subscription. All fields except sub are guarded
 // by Lane.mu.
 type interest struct {
-	subject string
-	channel Followed           // nil if the channel has no history
-	sub     *nats.Subscription // owned by InterestLoop
-	refs    int
-	live    bool // confirmed by the server
-	queued  bool // has an entry in Lane.idle
-	idle    time.Time
-	waiting []func(error) // callbacks waiting for confirmation
+	subject   string
+	channel   HistoryChannel     // nil if the channel has no history
+	sub       *nats.Subscription // owned by InterestLoop
+	refs      int
+	live      bool // confirmed by the server
+	queued    bool // has an entry in Lane.idle
+	idleSince time.Time
+	waiting   []func(error) // callbacks waiting for confirmation
 }
 
 // An idleEntry schedules an unused interest for removal.
-type lingering struct {
+type idleEntry struct {
 	interest *interest
 	due      time.Time
 }
@@ -105,7 +105,7 @@ type lingering struct {
 // InterestCount limits the total number of interests across all lanes.
 type InterestCount struct {
 	Max     int64
-	now     atomic.Int64
+	current atomic.Int64
 	Refused atomic.Uint64
 }
 
@@ -155,9 +155,9 @@ func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount)
 //
 // c is tracked from now on, unless subject already has an interest. c is nil for a channel
 // without history.
-func (n *Lane) Subscribe(subject string, c Followed, ready func(error)) {
+func (n *Lane) Subscribe(subject string, c HistoryChannel, ready func(error)) {
 	n.mu.Lock()
-	answered, err := n.hold(subject, c, ready)
+	answered, err := n.addSubscriber(subject, c, ready)
 	n.mu.Unlock()
 	if !answered {
 		n.wake()
@@ -172,7 +172,7 @@ func (n *Lane) Subscribe(subject string, c Followed, ready func(error)) {
 
 // addSubscriber is the part of Subscribe that runs with mu held. answered is false if ready
 // has been queued.
-func (n *Lane) hold(subject string, c Followed, ready func(error)) (answered bool, err error) {
+func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)) (answered bool, err error) {
 	if n.closed {
 		return true, status.ErrStopping
 	}
@@ -186,8 +186,8 @@ func (n *Lane) hold(subject string, c Followed, ready func(error)) (answered boo
 		}
 		it = &interest{subject: subject, channel: c}
 		n.interests[subject] = it
-		n.track(it)
-		n.fresh = append(n.fresh, it)
+		n.startTracking(it)
+		n.unsent = append(n.unsent, it)
 	}
 	it.refs++
 	if it.live {
@@ -199,7 +199,7 @@ func (n *Lane) hold(subject string, c Followed, ready func(error)) (answered boo
 
 // startTracking tells dispatchLoop to track the channel of a new interest before the
 // subscription is sent to NATS. The caller must hold mu.
-func (n *Lane) track(it *interest) {
+func (n *Lane) startTracking(it *interest) {
 	if it.channel != nil {
 		n.Post(it.channel.Track)
 	}
@@ -218,12 +218,12 @@ func (n *Lane) Unsubscribe(subject string) {
 	if it.refs > 0 {
 		return
 	}
-	it.idle = n.now()
+	it.idleSince = n.now()
 	if it.queued {
 		return // the existing entry is rescheduled when it expires
 	}
 	it.queued = true
-	n.idle = append(n.idle, lingering{it, it.idle.Add(n.linger)})
+	n.idle = append(n.idle, idleEntry{it, it.idleSince.Add(n.linger)})
 	if len(n.idle) == 1 {
 		n.wake()
 	}
@@ -246,14 +246,14 @@ func (n *Lane) InterestLoop() {
 	for {
 		select {
 		case <-n.ctx.Done():
-			n.refuseAll()
+			n.rejectAll()
 			return
 		case <-n.kick:
 		case <-timer.C:
 		}
-		next := n.expire(time.Now())
-		if !n.Settle() {
-			next = min(next, settleRetry)
+		next := n.expireIdle(time.Now())
+		if !n.ConfirmInterests() {
+			next = min(next, confirmRetry)
 		}
 		timer.Reset(next)
 	}
@@ -261,29 +261,29 @@ func (n *Lane) InterestLoop() {
 
 // ConfirmInterests sends the new subscriptions to NATS and confirms all pending
 // subscriptions with a single round trip. It returns false if it must be called again soon.
-func (n *Lane) Settle() bool {
+func (n *Lane) ConfirmInterests() bool {
 	before := n.Link.Connection.LastError()
-	n.sendFresh()
+	n.sendNew()
 	session, connected := n.Link.state()
 	if !connected {
-		n.giveUp()
+		n.failOverdue()
 		return len(n.sent) == 0 // a reconnect wakes the loop
 	}
 	if len(n.sent) == 0 && n.Link.IsConfirmed() {
 		return true
 	}
 	if n.roundTrip() != nil {
-		n.giveUp()
+		n.failOverdue()
 		return n.ctx.Err() != nil
 	}
 	sent := n.sent
 	n.sent = nil
-	if n.denied(before) || n.isFull() {
+	if n.wasDenied(before) || n.isAtSubscriptionLimit() {
 		sent = n.sendEach(sent)
 	}
 	n.Link.confirm(session)
-	n.complete(sent)
-	n.compare(session)
+	n.markLive(sent)
+	n.checkAfterReconnect(session)
 	return true
 }
 
@@ -296,40 +296,40 @@ func (n *Lane) roundTrip() error {
 
 // failOverdue fails all pending subscriptions if the server has not confirmed them by their
 // deadline.
-func (n *Lane) giveUp() {
+func (n *Lane) failOverdue() {
 	if len(n.sent) == 0 || time.Now().Before(n.due) {
 		return
 	}
 	n.mu.Lock()
-	waiting := append(n.sent, n.fresh...)
-	n.sent, n.fresh = nil, nil
+	waiting := append(n.sent, n.unsent...)
+	n.sent, n.unsent = nil, nil
 	n.mu.Unlock()
 	for _, it := range waiting {
-		n.refuse(it, status.ErrSilent)
+		n.rejectInterest(it, status.ErrSilent)
 	}
 }
 
 // checkAfterReconnect schedules a check of all channels with history if the link has
 // reconnected. It is called after the subscriptions have been confirmed again.
-func (n *Lane) compare(session uint64) {
+func (n *Lane) checkAfterReconnect(session uint64) {
 	again := n.confirmed != 0 && n.confirmed != session
 	n.confirmed = session
-	if again && n.Follower != nil {
-		n.Post(n.Follower.CheckAll)
+	if again && n.History != nil {
+		n.Post(n.History.CheckAll)
 	}
 }
 
 // sendNew creates the NATS subscriptions for new interests. While the link is down, nats.go
 // records them and sends them after it reconnects.
-func (n *Lane) sendFresh() {
+func (n *Lane) sendNew() {
 	n.mu.Lock()
-	fresh := n.fresh
-	n.fresh = nil
+	fresh := n.unsent
+	n.unsent = nil
 	n.mu.Unlock()
 	first := len(n.sent) == 0
 	for _, it := range fresh {
 		if err := n.send(it); err != nil {
-			n.refuse(it, status.ErrDown)
+			n.rejectInterest(it, status.ErrDown)
 			continue
 		}
 		n.sent = append(n.sent, it)
@@ -345,7 +345,7 @@ func (n *Lane) send(it *interest) (err error) {
 }
 
 // markLive marks the interests as confirmed and notifies their subscribers.
-func (n *Lane) complete(sent []*interest) {
+func (n *Lane) markLive(sent []*interest) {
 	for _, it := range sent {
 		n.mu.Lock()
 		waiting := it.waiting
@@ -359,7 +359,7 @@ func (n *Lane) complete(sent []*interest) {
 
 // rejectInterest removes an interest that was never confirmed and reports the error to its
 // subscribers.
-func (n *Lane) refuse(it *interest, why *status.Error) {
+func (n *Lane) rejectInterest(it *interest, why *status.Error) {
 	if it.sub != nil {
 		_ = it.sub.Unsubscribe()
 	}
@@ -374,7 +374,7 @@ func (n *Lane) refuse(it *interest, why *status.Error) {
 }
 
 // rejectAll fails all pending subscriptions and rejects new ones.
-func (n *Lane) refuseAll() {
+func (n *Lane) rejectAll() {
 	n.mu.Lock()
 	n.closed = true
 	var waiting []func(error)
@@ -390,7 +390,7 @@ func (n *Lane) refuseAll() {
 
 // expireIdle removes the interests whose linger time has elapsed. It returns the time until
 // the next interest expires.
-func (n *Lane) expire(now time.Time) time.Duration {
+func (n *Lane) expireIdle(now time.Time) time.Duration {
 	const later = time.Hour
 	for {
 		n.mu.Lock()
@@ -404,9 +404,9 @@ func (n *Lane) expire(now time.Time) time.Duration {
 			n.mu.Unlock()
 			return wait
 		}
-		n.idle[0] = lingering{}
+		n.idle[0] = idleEntry{}
 		n.idle = n.idle[1:]
-		gone := n.retire(head.interest, now)
+		gone := n.removeIfIdle(head.interest, now)
 		n.mu.Unlock()
 		if gone {
 			// This fails only if the connection is closed, which also ends the
@@ -418,20 +418,20 @@ func (n *Lane) expire(now time.Time) time.Duration {
 
 // removeIfIdle removes or reschedules an interest whose idle entry has expired, and reports
 // whether it was removed. The caller must hold mu.
-func (n *Lane) retire(it *interest, now time.Time) bool {
+func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	it.queued = false
 	if it.refs > 0 || n.interests[it.subject] != it {
 		return false
 	}
-	due := it.idle.Add(n.linger)
+	due := it.idleSince.Add(n.linger)
 	if due.After(now) || !it.live {
 		// The interest was used again in the meantime, or the server has not confirmed it
 		// yet.
 		if !due.After(now) {
-			due = now.Add(settleRetry)
+			due = now.Add(confirmRetry)
 		}
 		it.queued = true
-		n.idle = append(n.idle, lingering{it, due})
+		n.idle = append(n.idle, idleEntry{it, due})
 		return false
 	}
 	n.remove(it)
@@ -444,12 +444,12 @@ func (n *Lane) remove(it *interest) {
 		return
 	}
 	delete(n.interests, it.subject)
-	n.count.now.Add(-1)
+	n.count.current.Add(-1)
 	if it.channel != nil {
-		n.Post(it.channel.Forget)
+		n.Post(it.channel.Untrack)
 	}
 	if _, slow := n.slow[it.sub]; slow {
-		n.collect(it.sub)
+		n.collectDrops(it.sub)
 		delete(n.slow, it.sub)
 	}
 }
@@ -462,15 +462,15 @@ func (n *Lane) markSlow(sub *nats.Subscription) {
 	if _, known := n.slow[sub]; !known {
 		n.slow[sub] = 0
 	}
-	n.collect(sub)
-	if n.Follower != nil {
-		n.Post(n.Follower.CheckAll) // no later message may arrive to reveal the gap
+	n.collectDrops(sub)
+	if n.History != nil {
+		n.Post(n.History.CheckAll) // no later message may arrive to reveal the gap
 	}
 }
 
 // collectDrops adds the messages that sub has dropped since the previous call to the lane's
 // total. The caller must hold mu.
-func (n *Lane) collect(sub *nats.Subscription) {
+func (n *Lane) collectDrops(sub *nats.Subscription) {
 	count, err := sub.Dropped()
 	if err != nil || count < 0 {
 		return // already unsubscribed
@@ -484,7 +484,7 @@ func (n *Lane) Drops() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for sub := range n.slow {
-		n.collect(sub)
+		n.collectDrops(sub)
 	}
 	return n.dropped
 }
@@ -504,10 +504,10 @@ func (n *Lane) Sizes() (interests, lingering int) {
 // add reserves capacity for one interest. If the limit has been reached, it counts a
 // rejection and returns false.
 func (c *InterestCount) add() bool {
-	if c.now.Add(1) <= c.Max {
+	if c.current.Add(1) <= c.Max {
 		return true
 	}
-	c.now.Add(-1)
+	c.current.Add(-1)
 	c.Refused.Add(1)
 	return false
 }

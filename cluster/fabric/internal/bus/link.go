@@ -19,11 +19,11 @@ import (
 // up after 60 attempts, detect a dead peer after 4 minutes, and wait a minute for a blocked
 // socket.
 const (
-	DialTimeout   = 2 * time.Second        // per server address
-	pingInterval  = 5 * time.Second        // two missed pings detect a dead peer in 10 to 15s
-	writeTimeout  = 5 * time.Second        // per flush; the link reconnects on timeout
-	reconnectWait = 250 * time.Millisecond // pause after all servers have been tried
-	reconnectSpan = 750 * time.Millisecond // jitter, so that nodes do not all reconnect at once
+	DialTimeout     = 2 * time.Second        // per server address
+	pingInterval    = 5 * time.Second        // two missed pings detect a dead peer in 10 to 15s
+	writeTimeout    = 5 * time.Second        // per flush; the link reconnects on timeout
+	reconnectWait   = 250 * time.Millisecond // pause after all servers have been tried
+	reconnectJitter = 750 * time.Millisecond // jitter, so that nodes do not all reconnect at once
 )
 
 // A Link is a NATS connection and its state. nats.go reports state changes in order on its
@@ -172,7 +172,7 @@ func (l *Link) connect(connection *nats.Conn, wake bool) {
 		l.Reconnects.Add(1)
 		l.Log.Debug("NATS link reconnected", "link", l.Name, "server", connection.ConnectedUrlRedacted())
 	}
-	l.Outage.end(l.Name)
+	l.Outage.markUp(l.Name)
 	if wake {
 		l.OnConnect()
 	}
@@ -192,7 +192,7 @@ func (l *Link) handleDisconnect(_ *nats.Conn, err error) {
 		return
 	}
 	l.Log.Debug("NATS link disconnected", "link", l.Name, "err", err)
-	l.Outage.report(l.Name, err)
+	l.Outage.markDown(l.Name, err)
 	if l.OnDown != nil {
 		l.OnDown()
 	}
@@ -206,7 +206,7 @@ func (l *Link) handleRetry(_ *nats.Conn, err error) {
 	if errors.Is(err, embedded.ErrHeld) {
 		return // the reason for the wait is logged elsewhere
 	}
-	l.Outage.report(l.Name, err)
+	l.Outage.markDown(l.Name, err)
 }
 
 // handleClosed is called when nats.go closes the connection permanently. Apart from Close,
@@ -242,5 +242,5 @@ func (l *Link) handleError(_ *nats.Conn, sub *nats.Subscription, err error) {
 		l.Log.Debug("network error on NATS link", "link", l.Name, "err", err)
 		return
 	}
-	l.Log.Error("NATS error", "link", l.Name, "err", err)
+	l.Log.Error("nats error", "link", l.Name, "err", err)
 }

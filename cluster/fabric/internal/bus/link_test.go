@@ -43,14 +43,14 @@ func TestOutage(t *testing.T) {
 		links := []string{"control", "data 0", "data 1"}
 		for range 60 {
 			for _, link := range links {
-				o.report(link, errors.New("connection refused"))
+				o.markDown(link, errors.New("connection refused"))
 			}
 			<-time.After(time.Second)
 		}
 		for _, link := range links {
-			o.end(link)
+			o.markUp(link)
 		}
-		o.report("control", fmt.Errorf("dial: %w", nats.ErrAuthorization))
+		o.markDown("control", fmt.Errorf("dial: %w", nats.ErrAuthorization))
 	})
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	for i, want := range []string{"level=WARN msg=\"no connection to NATS\" err=\"connection refused\"",

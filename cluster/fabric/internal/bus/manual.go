@@ -21,15 +21,15 @@ type ManualLane struct {
 	lane *Lane
 	wire LaneWire
 
-	told     map[string]bool // subjects that the server has a subscription for
-	waiting  []*interest     // interests waiting for the current round trip
-	trip     int             // number of the current round trip, or 0
-	lastTrip int
+	subscribed map[string]bool // subjects that the server has a subscription for
+	waiting    []*interest     // interests waiting for the current round trip
+	trip       int             // number of the current round trip, or 0
+	lastTrip   int
 }
 
 // NewManualLane returns a driver for n. The lane's goroutines must not be running.
 func NewManualLane(n *Lane, wire LaneWire) *ManualLane {
-	return &ManualLane{lane: n, wire: wire, told: make(map[string]bool)}
+	return &ManualLane{lane: n, wire: wire, subscribed: make(map[string]bool)}
 }
 
 // Connect resends all subscriptions, as nats.go does after a reconnect.
@@ -38,7 +38,7 @@ func (m *ManualLane) Connect() {
 	subjects := slices.Sorted(maps.Keys(m.lane.interests))
 	m.lane.mu.Unlock()
 	for _, subject := range subjects {
-		m.told[subject] = true
+		m.subscribed[subject] = true
 		m.wire.Interest(subject, true)
 	}
 }
@@ -57,17 +57,17 @@ func (m *ManualLane) IsPosted() bool { return m.lane.posts.pending.Load() }
 
 // ConfirmInterests is like Lane.ConfirmInterests, but it does not wait for the round trip
 // and never times out.
-func (m *ManualLane) Settle() {
+func (m *ManualLane) ConfirmInterests() {
 	n := m.lane
 	n.mu.Lock()
-	fresh := n.fresh
-	n.fresh = nil
+	fresh := n.unsent
+	n.unsent = nil
 	n.mu.Unlock()
 	session, connected := n.Link.state()
 	for _, it := range fresh {
 		n.sent = append(n.sent, it)
 		if connected {
-			m.told[it.subject] = true
+			m.subscribed[it.subject] = true
 			m.wire.Interest(it.subject, true)
 		}
 	}
@@ -84,8 +84,8 @@ func (m *ManualLane) Settle() {
 		sent := m.waiting
 		m.trip, m.waiting = 0, nil
 		n.Link.confirm(session)
-		n.complete(sent)
-		n.compare(session)
+		n.markLive(sent)
+		n.checkAfterReconnect(session)
 	})
 }
 
@@ -94,13 +94,13 @@ func (m *ManualLane) Settle() {
 func (m *ManualLane) Expire(now time.Time) time.Time {
 	n := m.lane
 	before, _ := n.Sizes()
-	next := now.Add(n.expire(now))
+	next := now.Add(n.expireIdle(now))
 	if after, _ := n.Sizes(); after == before {
 		return next
 	}
-	for _, subject := range slices.Sorted(maps.Keys(m.told)) {
+	for _, subject := range slices.Sorted(maps.Keys(m.subscribed)) {
 		if n.interests[subject] == nil {
-			delete(m.told, subject)
+			delete(m.subscribed, subject)
 			m.wire.Interest(subject, false)
 		}
 	}
@@ -108,7 +108,7 @@ func (m *ManualLane) Expire(now time.Time) time.Time {
 }
 
 // SetConnected sets the state of a simulated link, which has no real connection.
-func (l *Link) SetUp(up bool) {
+func (l *Link) SetConnected(up bool) {
 	l.mu.Lock()
 	l.connected, l.confirmed = up, up && l.InOrder
 	if up {

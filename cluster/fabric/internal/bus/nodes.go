@@ -21,7 +21,7 @@ const maxInternal = 8192
 
 // maxNodeRequests is the maximum number of Ask calls that can wait for a response. Further
 // calls fail with code 503. Only a node that sends requests in a loop reaches this limit.
-const maxAsks = 1024
+const maxNodeRequests = 1024
 
 // Nodes carries messages between the nodes of a cluster, on subjects that start with an
 // underscore and the prefix. It uses the control link, which otherwise carries only
@@ -33,7 +33,7 @@ type Nodes struct {
 	prefix    string          // for example "_hw."
 	link      *Link
 	publisher *Publisher
-	Asks      *Requests
+	Requests  *Requests
 	In        chan *nats.Msg // never closed; a nil message stops ListenLoop
 
 	mu        sync.Mutex
@@ -46,12 +46,12 @@ type Nodes struct {
 // before using it.
 func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *Nodes {
 	n := &Nodes{ctx: ctx, prefix: "_" + prefix + ".", link: control, publisher: p,
-		Asks:      NewRequests(p, maxAsks, 0, func() {}), // requests expire with the caller's context
+		Requests:  NewRequests(p, maxNodeRequests, 0, func() {}), // requests expire with the caller's context
 		In:        make(chan *nats.Msg, maxInternal),
 		listeners: make(map[*nats.Subscription]func(*nats.Msg)),
 	}
-	n.Asks.full = status.Unavailable("too many pending requests to other nodes")
-	n.Asks.Nobody = func(subject string) *status.Error {
+	n.Requests.errFull = status.Unavailable("too many pending requests to other nodes")
+	n.Requests.NoResponders = func(subject string) *status.Error {
 		return status.Unavailable("no node is listening on " + subject + "; check that the voters are running and connected to NATS")
 	}
 	return n
@@ -60,12 +60,12 @@ func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *
 // Open subscribes to the responses to Ask.
 func (n *Nodes) Open() error {
 	inbox := n.link.Connection.NewInbox()
-	n.Asks.Inbox = inbox + "."
+	n.Requests.Inbox = inbox + "."
 	sub, err := n.link.Connection.ChanSubscribe(inbox+".*", n.In)
 	if err != nil {
 		return err
 	}
-	return n.listen(sub, n.Asks.answer)
+	return n.listen(sub, n.Requests.handleResponse)
 }
 
 // Tell implements fabric.Fabric.Tell.
@@ -86,11 +86,11 @@ func (n *Nodes) Ask(ctx context.Context, subject string, data []byte) ([]byte, e
 		err  error
 	}
 	answers := make(chan answer, 1)
-	id := n.Asks.Ask(Outgoing{Subject: n.prefix + subject, Data: data}, subject, time.Now(), func(data []byte, err error) { answers <- answer{data, err} })
+	id := n.Requests.Send(Outgoing{Subject: n.prefix + subject, Data: data}, subject, time.Now(), func(data []byte, err error) { answers <- answer{data, err} })
 	if id == 0 {
 		return nil, (<-answers).err
 	}
-	defer n.Asks.take(id)
+	defer n.Requests.removeByID(id)
 	select {
 	case a := <-answers:
 		return a.data, a.err
@@ -179,7 +179,7 @@ func (n *Nodes) Close() {
 	n.mu.Lock()
 	n.closed = true
 	n.mu.Unlock()
-	n.Asks.Close()
+	n.Requests.Close()
 }
 
 // Drops returns the number of messages that nats.go has dropped because In was full.

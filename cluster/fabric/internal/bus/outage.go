@@ -28,7 +28,7 @@ func NewOutage(log *conditions.Log) *Outage {
 }
 
 // markDown records that a link is down. err is nil if the cause is unknown.
-func (o *Outage) report(link string, err error) {
+func (o *Outage) markDown(link string, err error) {
 	if o == nil {
 		return
 	}
@@ -45,7 +45,7 @@ func (o *Outage) report(link string, err error) {
 }
 
 // markUp records that a link is up.
-func (o *Outage) end(link string) {
+func (o *Outage) markUp(link string) {
 	if o == nil {
 		return
 	}

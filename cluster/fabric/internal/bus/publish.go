@@ -35,7 +35,7 @@ type Outgoing struct {
 	Header         nats.Header // if not nil, replaces the header fields above
 	Data           []byte      // copied by Publisher.Push
 	Echo           bool        // also send an empty message to Reply; see Requests.Deliver
-	Asker          *Requests   // notified if sending fails; nil if this is not a request
+	Requests       *Requests   // notified if sending fails; nil if this is not a request
 	Request        uint64      // ID of the request in Requests
 	Sent           func(error) // if not nil, called after the attempt to send
 }
@@ -58,8 +58,8 @@ func (o *Outgoing) AddHeader(name, value string) {
 // Fail reports that o could not be sent. It fails the associated request and calls Sent, if
 // they are set.
 func (o *Outgoing) Fail(why *status.Error) {
-	if o.Asker != nil {
-		o.Asker.fail(o.Request, why)
+	if o.Requests != nil {
+		o.Requests.fail(o.Request, why)
 	}
 	if o.Sent != nil {
 		o.Sent(why)

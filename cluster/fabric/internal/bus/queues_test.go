@@ -41,12 +41,12 @@ func TestPublishQueueIsBounded(t *testing.T) {
 
 func TestVerdictsAreBounded(t *testing.T) {
 	wakes := 0
-	v := NewVerdicts(50*time.Millisecond, func() { wakes++ })
+	v := NewPendingDirects(50*time.Millisecond, func() { wakes++ })
 	now := time.Unix(0, 0)
-	for i := range maxVerdicts + 5 {
-		v.Note(strconv.Itoa(i), now, true, false)
+	for i := range maxPendingDirects + 5 {
+		v.Record(strconv.Itoa(i), now, true, false)
 	}
-	v.Note("0", now, false, true) // known already
+	v.Record("0", now, false, true) // known already
 	if n := v.Dropped.Load(); n != 5 {
 		t.Errorf("got %d dropped, want 5", n)
 	}
@@ -56,14 +56,14 @@ func TestVerdictsAreBounded(t *testing.T) {
 }
 
 func TestVerdictAnsweredHereIsNotGone(t *testing.T) {
-	v := NewVerdicts(50*time.Millisecond, func() {})
+	v := NewPendingDirects(50*time.Millisecond, func() {})
 	now := time.Unix(0, 0)
-	v.Note("arbiter then holder", now, true, false)
-	v.Note("arbiter then holder", now, false, true)
-	v.Note("holder then arbiter", now, false, true)
-	v.Note("holder then arbiter", now, true, false)
-	v.Note("holder only", now, false, true)
-	v.Note("lost", now, true, false)
+	v.Record("arbiter then holder", now, true, false)
+	v.Record("arbiter then holder", now, false, true)
+	v.Record("holder then arbiter", now, false, true)
+	v.Record("holder then arbiter", now, true, false)
+	v.Record("holder only", now, false, true)
+	v.Record("lost", now, true, false)
 	var gone []string
 	send := func(reply string) { gone = append(gone, reply) }
 	if next, more := v.Expire(now, send); !more || next != now.Add(v.delay) {
@@ -80,15 +80,15 @@ func TestVerdictAnsweredHereIsNotGone(t *testing.T) {
 func TestAsksAreBounded(t *testing.T) {
 	l := &Link{InOrder: true, connected: true}
 	n := NewNodes(t.Context(), "hw", l, NewPublisher(l, 1, 1))
-	for range maxAsks {
-		if _, err := n.Asks.begin(&call{method: "x", done: func([]byte, error) {}}, time.Now()); err != nil {
+	for range maxNodeRequests {
+		if _, err := n.Requests.register(&call{method: "x", done: func([]byte, error) {}}, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := n.Ask(t.Context(), "x", nil); err != n.Asks.full {
-		t.Errorf("got %v, want %v", err, n.Asks.full)
+	if _, err := n.Ask(t.Context(), "x", nil); err != n.Requests.errFull {
+		t.Errorf("got %v, want %v", err, n.Requests.errFull)
 	}
-	if got := n.Asks.Refused.Load(); got != 1 {
+	if got := n.Requests.Refused.Load(); got != 1 {
 		t.Errorf("got %d refused, want 1", got)
 	}
 }

@@ -26,14 +26,14 @@ const (
 // response arrives, its deadline passes, or Close is called.
 type Requests struct {
 	// Immutable after the first request.
-	publisher *Publisher
-	max       int
-	full      *status.Error // returned when max is exceeded
-	timeout   time.Duration
-	Inbox     string                     // subject prefix for responses, with a trailing dot
-	Replies   chan *nats.Msg             // never closed; a nil message stops ReplyLoop
-	wake      func()                     // called when the first deadline is added to an empty table
-	Nobody    func(string) *status.Error // builds the error for a method that has no service
+	publisher    *Publisher
+	max          int
+	errFull      *status.Error // returned when max is exceeded
+	timeout      time.Duration
+	Inbox        string                     // subject prefix for responses, with a trailing dot
+	Replies      chan *nats.Msg             // never closed; a nil message stops ReplyLoop
+	wake         func()                     // called when the first deadline is added to an empty table
+	NoResponders func(string) *status.Error // builds the error for a method that has no service
 
 	Archives *Archives // if nil, a JetStream acknowledgement counts as the response
 
@@ -51,12 +51,12 @@ type Requests struct {
 
 // A call is a request in flight.
 type call struct {
-	id      uint64
-	method  string
-	subject string // if empty, a JetStream acknowledgement counts as the response
-	due     time.Time
-	done    func([]byte, error)
-	held    []byte // response to use at the deadline; guarded by Requests.mu
+	id       uint64
+	method   string
+	subject  string // if empty, a JetStream acknowledgement counts as the response
+	due      time.Time
+	done     func([]byte, error)
+	fallback []byte // response to use at the deadline; guarded by Requests.mu
 
 	delivery bool // see Deliver
 }
@@ -66,11 +66,11 @@ type call struct {
 // block.
 func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Requests {
 	return &Requests{
-		publisher: p,
-		max:       most,
-		full:      status.ErrRequestsFull,
-		timeout:   timeout,
-		Nobody:    func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
+		publisher:    p,
+		max:          most,
+		errFull:      status.ErrRequestsFull,
+		timeout:      timeout,
+		NoResponders: func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
 		// The table holds up to most requests plus most deliveries. The channel is twice
 		// that size, so that late or duplicate replies do not displace valid ones.
 		Replies: make(chan *nats.Msg, 4*most),
@@ -82,19 +82,19 @@ func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Re
 // Send publishes o as a request and calls done once with the response or a *status.Error.
 // method is the name used in error messages. Send returns the request ID, or 0 if the
 // request failed immediately.
-func (r *Requests) Ask(o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
-	return r.AskAt("", o, method, now, done)
+func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
+	return r.SendTo("", o, method, now, done)
 }
 
 // SendTo is like Send, for a subject that a backend's JetStream stream may also store. That
 // stream's acknowledgement is not mistaken for the response.
-func (r *Requests) AskAt(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
-	id, refused := r.begin(&call{method: method, subject: subject, done: done}, now)
+func (r *Requests) SendTo(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
+	id, refused := r.register(&call{method: method, subject: subject, done: done}, now)
 	if refused != nil {
 		done(nil, refused)
 		return 0
 	}
-	o.Asker, o.Request, o.Reply = r, id, r.Inbox+strconv.FormatUint(id, 36)
+	o.Requests, o.Request, o.Reply = r, id, r.Inbox+strconv.FormatUint(id, 36)
 	if failed := r.publisher.Push(o); failed != nil {
 		r.fail(id, failed)
 		return 0
@@ -103,7 +103,7 @@ func (r *Requests) AskAt(subject string, o Outgoing, method string, now time.Tim
 }
 
 // register adds a call to the table and returns its ID, which is never 0.
-func (r *Requests) begin(c *call, now time.Time) (uint64, *status.Error) {
+func (r *Requests) register(c *call, now time.Time) (uint64, *status.Error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -111,7 +111,7 @@ func (r *Requests) begin(c *call, now time.Time) (uint64, *status.Error) {
 	}
 	if c.delivery && r.deliveries >= r.max || !c.delivery && len(r.pending)-r.deliveries >= r.max {
 		r.Refused.Add(1)
-		return 0, r.full
+		return 0, r.errFull
 	}
 	r.next++
 	c.id, c.due = r.next, now.Add(r.timeout)
@@ -127,7 +127,7 @@ func (r *Requests) begin(c *call, now time.Time) (uint64, *status.Error) {
 
 // removeByID removes a call from the table and returns it. It returns nil if the call has
 // already completed.
-func (r *Requests) take(id uint64) *call {
+func (r *Requests) removeByID(id uint64) *call {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	element := r.pending[id]
@@ -149,7 +149,7 @@ func (r *Requests) remove(element *list.Element) *call {
 
 // fail completes a call with an error, unless it has already completed.
 func (r *Requests) fail(id uint64, why *status.Error) {
-	if c := r.take(id); c != nil {
+	if c := r.removeByID(id); c != nil {
 		c.done(nil, why)
 	}
 }
@@ -160,11 +160,11 @@ func (r *Requests) ReplyLoop() {
 		if m == nil {
 			return
 		}
-		r.answer(m)
+		r.handleResponse(m)
 	}
 }
 
-func (r *Requests) answer(m *nats.Msg) {
+func (r *Requests) handleResponse(m *nats.Msg) {
 	token, delivery := strings.CutPrefix(strings.TrimPrefix(m.Subject, r.Inbox), deliveryMark)
 	id, err := strconv.ParseUint(token, 36, 64)
 	if err != nil {
@@ -175,7 +175,7 @@ func (r *Requests) answer(m *nats.Msg) {
 		r.finishDelivery(id, m)
 		return
 	}
-	if r.isArchived(id, m) {
+	if r.handleStreamAck(id, m) {
 		return
 	}
 	r.Finish(id, m)
@@ -183,16 +183,16 @@ func (r *Requests) answer(m *nats.Msg) {
 
 // Finish completes the request with the given ID, using m as its response.
 func (r *Requests) Finish(id uint64, m *nats.Msg) {
-	c := r.take(id)
+	c := r.removeByID(id)
 	if c == nil {
 		r.Late.Add(1) // late or duplicate response
 		return
 	}
 	if len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder {
-		c.done(nil, r.Nobody(c.method))
+		c.done(nil, r.NoResponders(c.method))
 		return
 	}
-	if failure := answerError(c.method, m); failure != nil {
+	if failure := serviceError(c.method, m); failure != nil {
 		c.done(nil, failure)
 		return
 	}
@@ -201,7 +201,7 @@ func (r *Requests) Finish(id uint64, m *nats.Msg) {
 
 // serviceError returns the error described by the headers of a response, or nil if there is
 // none.
-func answerError(method string, m *nats.Msg) *status.Error {
+func serviceError(method string, m *nats.Msg) *status.Error {
 	if len(m.Header) == 0 {
 		return nil
 	}
@@ -235,12 +235,12 @@ func serviceCode(s string) uint32 {
 // there is one.
 func (r *Requests) Expire(now time.Time) (next time.Time, more bool) {
 	for {
-		c, next, more := r.takeDue(now)
+		c, next, more := r.popExpired(now)
 		if c == nil {
 			return next, more
 		}
-		if c.held != nil {
-			c.done(c.held, nil)
+		if c.fallback != nil {
+			c.done(c.fallback, nil)
 			continue
 		}
 		r.Timeouts.Add(1)
@@ -250,7 +250,7 @@ func (r *Requests) Expire(now time.Time) (next time.Time, more bool) {
 
 // popExpired removes and returns the oldest call if its deadline has passed. Otherwise it
 // returns that deadline.
-func (r *Requests) takeDue(now time.Time) (due *call, next time.Time, more bool) {
+func (r *Requests) popExpired(now time.Time) (due *call, next time.Time, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	front := r.order.Front()

@@ -32,7 +32,7 @@ const (
 	// of merging, each point covers a whole provider.
 	finest, coarsest = 8, 7
 	// maxDistance is the greatest distance at which two losses are neighbours.
-	reach = 0.3
+	maxDistance = 0.3
 )
 
 // Group describes a set of similar losses.
@@ -87,7 +87,7 @@ func Groups(all []Loss) []Group {
 	for k, of := range kinds {
 		providers := map[Network][]Loss{}
 		for _, l := range of {
-			near, _ := l.Network.near()
+			near, _ := l.Network.prefixLengths()
 			providers[l.Network&^(1<<(48-near)-1)] = append(providers[l.Network&^(1<<(48-near)-1)], l)
 		}
 		var rest []Loss
@@ -115,7 +115,7 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 	if len(all) < least {
 		return nil, all
 	}
-	points, steps := fold(k, all, byNetwork)
+	points, steps := mergePoints(k, all, byNetwork)
 	order := make([]point, 0, len(points))
 	for p := range points {
 		order = append(order, p)
@@ -124,7 +124,7 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 		return cmp.Or(cmp.Compare(a.network, b.network), cmp.Compare(a.duration, b.duration), strings.Compare(a.node, b.node))
 	})
 	for _, members := range dbscan(len(order), least, func(i int) int { return len(points[order[i]]) },
-		func(i, j int) bool { return distance(&order[i], &order[j], steps) <= reach }) {
+		func(i, j int) bool { return distance(&order[i], &order[j], steps) <= maxDistance }) {
 		var of []Loss
 		for _, i := range members {
 			of = append(of, points[order[i]]...)
@@ -140,7 +140,7 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 
 // mergePoints merges equivalent losses into points. steps is the resulting number of
 // duration buckets per doubling.
-func fold(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps float64) {
+func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps float64) {
 	for coarse := 0; ; coarse++ {
 		points, steps = make(map[point][]Loss), float64(max(1, finest>>coarse))
 		for _, l := range all {
@@ -149,7 +149,7 @@ func fold(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps fl
 				p.node = ""
 			}
 			if byNetwork {
-				near, whole := l.Network.near()
+				near, whole := l.Network.prefixLengths()
 				length := max(near, whole-4*max(0, coarse-3))
 				p.network = l.Network &^ (1<<(48-length) - 1)
 			}
@@ -171,7 +171,7 @@ func distance(a, b *point, steps float64) float64 {
 		d += 0.1
 	}
 	if a.network != b.network {
-		near, whole := a.network.near()
+		near, whole := a.network.prefixLengths()
 		same := bits.LeadingZeros64(uint64(a.network^b.network)) - 16
 		d += 0.3 * float64(whole-same) / float64(whole-near)
 	}
@@ -260,13 +260,13 @@ func trimmedRange(all []time.Duration, part int) (low, high time.Duration) {
 
 // dominantTenths is the share of a group, in tenths, that must be on one node for the group
 // to be attributed to that node.
-const mostly = 9
+const dominantTenths = 9
 
 // Node returns the node that had at least 90% of the group's connections, or "" if there is
 // none.
 func (g Group) Node() string {
 	for node, n := range g.Nodes {
-		if n*10 >= g.Count*mostly {
+		if n*10 >= g.Count*dominantTenths {
 			return node
 		}
 	}
@@ -282,7 +282,7 @@ func (g Group) isSimultaneous() bool { return g.Spread <= instant && !g.Successi
 // hasUniformLifetime reports whether the connections all lasted about equally long, which
 // suggests a timeout. It returns false if they ended simultaneously, or if their end time
 // is merely when a node failure was detected.
-func (g Group) steady() bool {
+func (g Group) hasUniformLifetime() bool {
 	return g.Shortest >= time.Second && g.Longest < g.Shortest*3/2 && !g.isSimultaneous() && g.End != cause.EndNodeLost
 }
 
@@ -298,7 +298,7 @@ func (g Group) suggestsTimeout() bool {
 // share a network, a lifetime or an end time, or if they were on one node and were not
 // closed from the client's side.
 func (g Group) Telling() bool {
-	return g.Network.IsValid() || g.steady() || g.isSimultaneous() || g.End != cause.EndFIN && g.End != cause.EndReset && g.Node() != ""
+	return g.Network.IsValid() || g.hasUniformLifetime() || g.isSimultaneous() || g.End != cause.EndFIN && g.End != cause.EndReset && g.Node() != ""
 }
 
 // Key returns an identifier for the group that stays the same while similar losses
@@ -353,9 +353,9 @@ func (g Group) String() string {
 	case g.End == cause.EndNodeLost:
 	case g.isSimultaneous():
 		fmt.Fprintf(&b, ", within about %s of each other", max(time.Second, g.Spread.Round(time.Second)))
-	case g.steady() && g.Successive:
+	case g.hasUniformLifetime() && g.Successive:
 		fmt.Fprintf(&b, ", each after about %s", typical)
-	case g.steady() && g.suggestsTimeout():
+	case g.hasUniformLifetime() && g.suggestsTimeout():
 		fmt.Fprintf(&b, ", each after about %s (either a timeout or a single event, because all were open at the same time)", typical)
 	}
 	return b.String()

@@ -98,7 +98,7 @@ func TestGroups_Bounded(t *testing.T) {
 		all[i] = Loss{Node: fmt.Sprint(r.IntN(100)), Network: NetworkOf(netip.AddrFrom16(a)), Code: cause.PeerLost, End: cause.EndFIN,
 			Time: noon, Lived: time.Duration(r.ExpFloat64() * float64(time.Hour))}
 	}
-	points, _ := fold(kind{}, all, true)
+	points, _ := mergePoints(kind{}, all, true)
 	if len(points) > maxPoints {
 		t.Errorf("%d points to compare, want at most %d", len(points), maxPoints)
 	}

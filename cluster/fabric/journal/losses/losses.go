@@ -91,7 +91,7 @@ func (n Network) prefix(bits int) netip.Prefix {
 
 // prefixLengths returns the prefix length of a provider and of a single network in n's
 // address family.
-func (n Network) near() (near, whole int) {
+func (n Network) prefixLengths() (near, whole int) {
 	if n>>48<<48 == mark6 {
 		return near6, bits6
 	}

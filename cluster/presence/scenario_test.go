@@ -201,7 +201,7 @@ func (w *world) has(id string, k key, want string) {
 func (w *world) ownedBy(id string) key {
 	for i := 0; ; i++ {
 		k := key{tenant: "t", channel: fmt.Sprint("c", i)}
-		if newChart(id, w.view).owner(k) == id {
+		if newOwnership(id, w.view).owner(k) == id {
 			return k
 		}
 	}
@@ -305,7 +305,7 @@ func TestLongClaims(t *testing.T) {
 		pass(time.Second)
 		for _, id := range w.live() {
 			w.nodes[id].service.Members("t", "room", func(members []*clientv1.Member, total int, err error) {
-				if want := maxAnswerClaims / len(claims); len(members) != want || total != maxMembers || err != nil {
+				if want := maxResponseClaims / len(claims); len(members) != want || total != maxMembers || err != nil {
 					t.Errorf("%s: got %d of %d members, %v, want %d of %d", id, len(members), total, err, want, maxMembers)
 				}
 			})
@@ -325,10 +325,10 @@ func TestQuestions(t *testing.T) {
 		foreign := w.ownedBy("n2")
 		w.kill("n2")
 		var failed, refused int
-		for range maxQuestions + 10 {
+		for range maxPendingRequests + 10 {
 			w.nodes["n1"].service.Members(foreign.tenant, foreign.channel, func(_ []*clientv1.Member, _ int, err error) {
 				switch err {
-				case errNoAnswer:
+				case errTimeout:
 					failed++
 				case errTooMany:
 					refused++
@@ -336,8 +336,8 @@ func TestQuestions(t *testing.T) {
 			})
 		}
 		pass(DefaultAnswer + time.Second)
-		if failed != maxQuestions || refused != 10 {
-			t.Errorf("%d without an answer, %d refused: want %d and 10", failed, refused, maxQuestions)
+		if failed != maxPendingRequests || refused != 10 {
+			t.Errorf("%d without an answer, %d refused: want %d and 10", failed, refused, maxPendingRequests)
 		}
 		w.nodes["n1"].service.Members(foreign.tenant, foreign.channel, func(_ []*clientv1.Member, _ int, err error) {
 			if err != errClosing {

@@ -14,36 +14,36 @@ import (
 // historyClient is the part of a Fabric that publishes and subscribes to channels with
 // history. It is nil if there are no such channels, and its open and expire methods accept
 // a nil receiver.
-type following struct {
+type historyClient struct {
 	// Immutable after newHistoryClient.
-	fabric  *Fabric
-	history *history.History
-	acks    *bus.Requests
-	lives   []*live // one per lane, in lane order
+	fabric   *Fabric
+	history  *history.History
+	acks     *bus.Requests
+	trackers []*tracker // one per lane, in lane order
 
-	live              liveCount
+	counters          trackerCounters
 	fetches, unproven atomic.Uint64
 	channelsRefused   atomic.Uint64
 }
 
 // newHistoryClient returns nil if no class has history.
-func newFollowing(f *Fabric) *following {
+func newHistoryClient(f *Fabric) *historyClient {
 	if f.history == nil {
 		return nil
 	}
-	h := &following{fabric: f, history: f.history, acks: bus.NewRequests(f.publisher, f.cfg.PendingPublishes, ackTimeout, f.wakeSweep)}
-	h.acks.Nobody = func(string) *status.Error { return status.ErrNoStream }
+	h := &historyClient{fabric: f, history: f.history, acks: bus.NewRequests(f.publisher, f.cfg.PendingPublishes, ackTimeout, f.wakeExpiry)}
+	h.acks.NoResponders = func(string) *status.Error { return status.ErrNoStream }
 	f.control.OnDown = func() { h.acks.FailAll(status.ErrAckLost) }
 	for _, n := range f.lanes {
-		l := newLive(n, f.history.Reader, f.receiver, &h.live)
+		l := newTracker(n, f.history.Reader, f.receiver, &h.counters)
 		l.drops = f.cfg.dropLive
-		n.Follower, h.lives = l, append(h.lives, l)
+		n.History, h.trackers = l, append(h.trackers, l)
 	}
 	return h
 }
 
 // open subscribes to JetStream acknowledgements.
-func (h *following) open() error {
+func (h *historyClient) open() error {
 	if h == nil {
 		return nil
 	}
@@ -56,41 +56,41 @@ func (h *following) open() error {
 
 // tick tells every tracker to run the checks that are due, and then reschedules itself. It
 // runs on readLoop.
-func (h *following) tick() {
+func (h *historyClient) tick() {
 	now := h.history.Reader.Now()
-	for _, l := range h.lives {
+	for _, l := range h.trackers {
 		l.lane.Post(func() { l.tick(now) })
 	}
-	h.history.Reader.After(liveTick, h.tick)
+	h.history.Reader.After(trackerTick, h.tick)
 }
 
 // handleEpochChange tells every tracker that the epoch of s has changed.
-func (h *following) changed(s *history.Stream) {
-	for _, l := range h.lives {
-		l.lane.Post(func() { l.changed(s) })
+func (h *historyClient) handleEpochChange(s *history.Stream) {
+	for _, l := range h.trackers {
+		l.lane.Post(func() { l.handleEpochChange(s) })
 	}
 }
 
 // newChannel returns the initial state for a channel stored in s.
-func (h *following) newChannel(s *history.Stream, tenant, name string) *channel {
+func (h *historyClient) newChannel(s *history.Stream, tenant, name string) *channel {
 	subject := h.fabric.subjects.Live + tenant + "." + name
 	return &channel{
-		subject: subject, stored: h.fabric.subjects.Pub + tenant + "." + name,
-		tenant: tenant, name: name, stream: s, live: h.lives[h.fabric.lanes.IndexOf(subject)],
+		subject: subject, storedSubject: h.fabric.subjects.Pub + tenant + "." + name,
+		tenant: tenant, name: name, stream: s, tracker: h.trackers[h.fabric.lanes.IndexOf(subject)],
 	}
 }
 
 // subscribe implements Fabric.Subscribe for a channel stored in s.
-func (h *following) subscribe(s *history.Stream, tenant, name string, ready func(*clientv1.Position, error)) {
+func (h *historyClient) subscribe(s *history.Stream, tenant, name string, ready func(*clientv1.Position, error)) {
 	c := h.newChannel(s, tenant, name)
-	n := c.live.lane
+	n := c.tracker.lane
 	n.Subscribe(c.subject, c, func(err error) {
 		if err != nil {
 			ready(nil, err)
 			return
 		}
 		joined := n.Post(func() {
-			c.live.join(c.subject, func(p *clientv1.Position, why *status.Error) { ready(p, status.OrNil(why)) })
+			c.tracker.awaitPosition(c.subject, func(p *clientv1.Position, why *status.Error) { ready(p, status.OrNil(why)) })
 		})
 		if !joined {
 			ready(nil, status.ErrStopping)
@@ -100,18 +100,18 @@ func (h *following) subscribe(s *history.Stream, tenant, name string, ready func
 
 // fetch implements Fabric.Fetch for a channel stored in s. The request goes through the
 // channel's tracker, which may be able to respond from memory.
-func (h *following) fetch(s *history.Stream, tenant, name string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
-	if !h.history.Admit() {
+func (h *historyClient) fetch(s *history.Stream, tenant, name string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
+	if !h.history.AcquireSlot() {
 		done(nil, false, status.ErrFetchesFull)
 		return
 	}
 	c := h.newChannel(s, tenant, name)
 	h.fetches.Add(1)
 	q := &history.FetchRequest{
-		Stream: c.stream, Subject: c.stored, Channel: c.name,
+		Stream: c.stream, Subject: c.storedSubject, Channel: c.name,
 		Epoch: since.GetIncarnation(), Since: since.GetSeq(),
-		Done: func(a history.FetchAnswer) {
-			defer h.history.Dismiss()
+		Done: func(a history.FetchResult) {
+			defer h.history.ReleaseSlot()
 			switch {
 			case a.Err != nil:
 				done(nil, false, a.Err)
@@ -125,13 +125,13 @@ func (h *following) fetch(s *history.Stream, tenant, name string, since *clientv
 			}
 		},
 	}
-	if !c.live.lane.Post(func() { c.live.fetch(c.subject, q) }) {
-		q.Done(history.FetchAnswer{Err: status.ErrStopping})
+	if !c.tracker.lane.Post(func() { c.tracker.fetch(c.subject, q) }) {
+		q.Done(history.FetchResult{Err: status.ErrStopping})
 	}
 }
 
 // expire fails the publications that were not acknowledged in time.
-func (h *following) expire(now time.Time) (next time.Time, more bool) {
+func (h *historyClient) expire(now time.Time) (next time.Time, more bool) {
 	if h == nil {
 		return time.Time{}, false
 	}
@@ -140,16 +140,16 @@ func (h *following) expire(now time.Time) (next time.Time, more bool) {
 
 // storeIfKnown is like store, but fails with ErrChannelsFull if the stream has no messages
 // for the channel yet.
-func (h *following) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(error)) {
-	if s.IsCrowded() {
-		s.Enter()
+func (h *historyClient) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(error)) {
+	if s.HasTooManyLookups() {
+		s.EndChannelLookup()
 		done(status.ErrPublishFull)
 		return
 	}
 	o.Data = bytes.Clone(o.Data) // the caller may reuse its buffer
 	asked := h.history.Reader.Do(func() {
 		h.history.Reader.Last(s, o.Subject, func(a history.End, err *status.Error) {
-			defer s.Enter()
+			defer s.EndChannelLookup()
 			switch {
 			case err != nil:
 				done(err)
@@ -162,7 +162,7 @@ func (h *following) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(er
 		})
 	})
 	if !asked {
-		s.Enter()
+		s.EndChannelLookup()
 		done(status.ErrStopping)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // last error was before. A round trip does not reveal this, because the server sends -ERR
 // and then a normal PONG. nats.go keeps only the most recent error, but creates a new value
 // for each violation.
-func (n *Lane) denied(before error) bool {
+func (n *Lane) wasDenied(before error) bool {
 	last := n.Link.Connection.LastError()
 	return last != before && errors.Is(last, nats.ErrPermissionViolation)
 }
@@ -20,14 +20,14 @@ func (n *Lane) denied(before error) bool {
 // isAtSubscriptionLimit reports whether the connection has reached the max_subscriptions
 // limit of its account or user. nats.go uses the same error value for every occurrence, so
 // after the first one the limit has to be probed.
-func (n *Lane) isFull() bool {
-	return errors.Is(n.Link.Connection.LastError(), nats.ErrMaxSubscriptionsExceeded) && !n.hasRoom()
+func (n *Lane) isAtSubscriptionLimit() bool {
+	return errors.Is(n.Link.Connection.LastError(), nats.ErrMaxSubscriptionsExceeded) && !n.probeSubscription()
 }
 
 // probeSubscription reports whether the server accepts another subscription. It creates a
 // temporary subscription and sends a message to it. It also returns true if the connection
 // breaks, because all subscriptions are then sent again.
-func (n *Lane) hasRoom() bool {
+func (n *Lane) probeSubscription() bool {
 	nc := n.Link.Connection
 	got := make(chan *nats.Msg, 1)
 	subject := nc.NewInbox()
@@ -52,12 +52,12 @@ func (n *Lane) sendEach(sent []*interest) (taken []*interest) {
 		before := n.Link.Connection.LastError()
 		switch {
 		case n.send(it) != nil || n.Link.Flush(n.ctx) != nil:
-			n.refuse(it, status.ErrDown)
-		case n.denied(before):
-			n.refuse(it, status.ErrDenied)
-		case n.isFull():
+			n.rejectInterest(it, status.ErrDown)
+		case n.wasDenied(before):
+			n.rejectInterest(it, status.ErrDenied)
+		case n.isAtSubscriptionLimit():
 			for _, it := range sent[i:] {
-				n.refuse(it, status.ErrLaneFull)
+				n.rejectInterest(it, status.ErrLaneFull)
 			}
 			n.count.Refused.Add(uint64(len(sent) - i))
 			return taken

@@ -25,13 +25,13 @@ type Replica struct {
 
 // RateMeter measures a stream's message rate between checks. The rate is needed to
 // interpret replica lag, because the replicas of a busy stream always lag slightly.
-type Flow struct {
+type RateMeter struct {
 	last uint64 // sequence number of the last message
 	at   time.Time
 }
 
 // Next returns the number of messages per second since the previous call, rounded up.
-func (f *Flow) Next(state jetstream.StreamState, now time.Time) (perSecond uint64) {
+func (f *RateMeter) Next(state jetstream.StreamState, now time.Time) (perSecond uint64) {
 	if took := now.Sub(f.at); !f.at.IsZero() && took > 0 && state.LastSeq > f.last {
 		perSecond = uint64(math.Ceil(float64(state.LastSeq-f.last) / max(1, took.Seconds())))
 	}
@@ -41,7 +41,7 @@ func (f *Flow) Next(state jetstream.StreamState, now time.Time) (perSecond uint6
 
 // ReplicaSetOf returns the replicas listed in stream info from the leader. A replica counts
 // as current if it is online and lags by at most late operations.
-func CopiesOf(info *jetstream.StreamInfo, late uint64) Copies {
+func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) Copies {
 	c := Copies{Want: max(1, info.Config.Replicas)}
 	if info.Cluster == nil {
 		c.Replicas = []Replica{{Up: true, Whole: true}}
@@ -60,10 +60,10 @@ func CopiesOf(info *jetstream.StreamInfo, late uint64) Copies {
 }
 
 // Missing returns the number of replicas that are offline, lagging or absent.
-func (c Copies) Missing() int { return max(c.Want, len(c.Replicas)) - c.whole() }
+func (c Copies) Missing() int { return max(c.Want, len(c.Replicas)) - c.countCurrent() }
 
 // Spare returns the number of replicas that can fail before the stream loses its quorum.
-func (c Copies) Spare() int { return max(0, c.whole()-(max(c.Want, len(c.Replicas))/2+1)) }
+func (c Copies) Spare() int { return max(0, c.countCurrent()-(max(c.Want, len(c.Replicas))/2+1)) }
 
 // Up returns the number of replicas whose server is up.
 func (c Copies) Up() (n int) {
@@ -75,7 +75,7 @@ func (c Copies) Up() (n int) {
 	return n
 }
 
-func (c Copies) whole() (n int) {
+func (c Copies) countCurrent() (n int) {
 	for _, r := range c.Replicas {
 		if r.Whole {
 			n++
@@ -100,7 +100,7 @@ const (
 )
 
 // NextCheck returns the time until the next check of a working stream.
-func (c Copies) NextLook() time.Duration {
+func (c Copies) NextCheck() time.Duration {
 	switch {
 	case c.Missing() == 0:
 		return CheckEvery
@@ -112,7 +112,7 @@ func (c Copies) NextLook() time.Duration {
 
 // WithLiveness returns a copy of c in which replicas are marked as down if isUp reports
 // that their server is down.
-func (c Copies) SeenBy(isUp func(server string) (up, known bool)) Copies {
+func (c Copies) WithLiveness(isUp func(server string) (up, known bool)) Copies {
 	c.Replicas = slices.Clone(c.Replicas)
 	for i := range c.Replicas {
 		if up, known := isUp(c.Replicas[i].Server); known && !up {

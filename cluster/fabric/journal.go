@@ -9,5 +9,5 @@ import "hawser/cluster/fabric/journal"
 // stream is not an error, and is reported by Journal.Stats instead.
 func (f *Fabric) OpenJournal(cfg journal.Config) (*journal.Journal, error) {
 	return journal.Open(cfg, journal.Node{ID: f.cfg.NodeID, Prefix: f.cfg.Prefix, JetStreamDomain: f.cfg.JetStreamDomain, Access: f.cfg.access(f.server),
-		Outage: f.outage, Publisher: f.publisher, Log: f.limit, Leads: f.cfg.leads(), Replicas: f.replicas, IsUp: f.server.IsUp})
+		Outage: f.outage, Publisher: f.publisher, Log: f.limitedLog, IsLeader: f.cfg.leaderFunc(), Replicas: f.replicaPolicy, IsUp: f.server.IsUp})
 }

@@ -38,7 +38,7 @@ func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done fu
 		done(nil, false, nil)
 		return
 	}
-	f.following.fetch(s, tenant, channel, since, done)
+	f.historyClient.fetch(s, tenant, channel, since, done)
 }
 
 // History reads one page of a channel's history. The page holds the publications after
@@ -74,30 +74,30 @@ func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *cli
 // until it has a result or ctx is done, and counts towards Config.PendingFetches. Errors
 // are of type *status.Error, with code 404 for a channel without history and code 503 if
 // the stream is not responding.
-func (f *Fabric) Kept(ctx context.Context, tenant, channel string) (history.Kept, error) {
+func (f *Fabric) Kept(ctx context.Context, tenant, channel string) (history.Retained, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
-		return history.Kept{}, bad
+		return history.Retained{}, bad
 	}
 	s := f.history.Find(channel)
 	if s == nil {
-		return history.Kept{}, status.ErrNoHistory
+		return history.Retained{}, status.ErrNoHistory
 	}
-	return f.history.Kept(ctx, s, subject)
+	return f.history.Retained(ctx, s, subject)
 }
 
 // Stored finds one retained publication of a channel by its sequence number. If seq is 0,
 // it scans the channel's history for a publication whose Nats-Msg-Id or idempotency key is
 // id. It returns the zero value if there is no match. It blocks and fails in the same way
 // as Retained.
-func (f *Fabric) Stored(ctx context.Context, tenant, channel string, seq uint64, id string) (history.Stored, error) {
+func (f *Fabric) Stored(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
-		return history.Stored{}, bad
+		return history.StoredPublication{}, bad
 	}
 	s := f.history.Find(channel)
 	if s == nil {
-		return history.Stored{}, status.ErrNoHistory
+		return history.StoredPublication{}, status.ErrNoHistory
 	}
 	if seq > 0 {
 		return f.history.FindStored(ctx, s, subject, seq)

@@ -28,7 +28,7 @@ func TestLagOfBusyStream(t *testing.T) {
 		{"down", 1000, 10 * time.Second, jetstream.PeerInfo{Offline: true, Lag: 1}, false, BrokenCheck},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var f Flow
+			var f RateMeter
 			if late := f.Next(jetstream.StreamState{LastSeq: 500}, start); late != 0 {
 				t.Fatalf("first look: %d messages a second, want 0: nothing to compare with", late)
 			}
@@ -37,11 +37,11 @@ func TestLagOfBusyStream(t *testing.T) {
 				Config:  jetstream.StreamConfig{Replicas: 2},
 				Cluster: &jetstream.ClusterInfo{Leader: "a", Replicas: []*jetstream.PeerInfo{&c.replica}},
 			}
-			got := CopiesOf(info, f.Next(jetstream.StreamState{LastSeq: 500 + c.came}, start.Add(c.took)))
+			got := ReplicaSetOf(info, f.Next(jetstream.StreamState{LastSeq: 500 + c.came}, start.Add(c.took)))
 			if whole := got.Missing() == 0; whole != c.whole {
 				t.Errorf("whole %v, want %v: %+v", whole, c.whole, got)
 			}
-			if next := got.NextLook(); next != c.nextLook {
+			if next := got.NextCheck(); next != c.nextLook {
 				t.Errorf("next look in %v, want %v", next, c.nextLook)
 			}
 		})
@@ -67,7 +67,7 @@ func TestSpareCopies(t *testing.T) {
 func TestIsWorse(t *testing.T) {
 	three := Copies{Leader: "a", Want: 3, Replicas: []Replica{{"a", true, 0, true}, {"b", true, 0, true}, {"c", true, 0, true}}}
 	without := func(gone string) Copies {
-		return three.SeenBy(func(server string) (up, known bool) { return server != gone, true })
+		return three.WithLiveness(func(server string) (up, known bool) { return server != gone, true })
 	}
 	for name, c := range map[string]struct {
 		seen Copies

@@ -8,7 +8,7 @@ import (
 
 // maxPendingDirects is the maximum number of direct messages that can wait for GoneDelay to
 // elapse. With the default delay, this allows 80,000 requests per second.
-const maxVerdicts = 16384
+const maxPendingDirects = 16384
 
 // PendingDirects tracks the direct messages that may need a "gone" response, keyed by reply
 // subject.
@@ -16,7 +16,7 @@ const maxVerdicts = 16384
 // A node that has the target user or session responds immediately. One node, the arbiter,
 // responds "gone" after GoneDelay unless it has already responded itself. The requester
 // uses the first response that it receives.
-type Verdicts struct {
+type PendingDirects struct {
 	// Immutable after NewPendingDirects.
 	delay time.Duration
 	wake  func() // called when the first deadline is added to an empty table
@@ -24,12 +24,12 @@ type Verdicts struct {
 	Gone, Dropped atomic.Uint64
 
 	mu    sync.Mutex
-	open  map[string]*verdict
-	order []*verdict // oldest first
+	open  map[string]*pendingDirect
+	order []*pendingDirect // oldest first
 }
 
 // A pendingDirect is a direct message that has a reply subject.
-type verdict struct {
+type pendingDirect struct {
 	reply    string
 	due      time.Time
 	arbiter  bool // this node is the arbiter
@@ -38,22 +38,22 @@ type verdict struct {
 
 // NewPendingDirects returns an empty table whose entries expire after delay. wake is called
 // when an entry is added to an empty table, and must not block.
-func NewVerdicts(delay time.Duration, wake func()) *Verdicts {
-	return &Verdicts{delay: delay, wake: wake, open: make(map[string]*verdict)}
+func NewPendingDirects(delay time.Duration, wake func()) *PendingDirects {
+	return &PendingDirects{delay: delay, wake: wake, open: make(map[string]*pendingDirect)}
 }
 
 // Record records that this node is the arbiter for reply, or that it has responded to it.
 // If the table is full, no "gone" response is sent and the requester times out.
-func (v *Verdicts) Note(reply string, now time.Time, arbiter, answered bool) {
+func (v *PendingDirects) Record(reply string, now time.Time, arbiter, answered bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	d := v.open[reply]
 	if d == nil {
-		if len(v.order) >= maxVerdicts {
+		if len(v.order) >= maxPendingDirects {
 			v.Dropped.Add(1)
 			return
 		}
-		d = &verdict{reply: reply, due: now.Add(v.delay)}
+		d = &pendingDirect{reply: reply, due: now.Add(v.delay)}
 		v.open[reply] = d
 		v.order = append(v.order, d)
 		if len(v.order) == 1 {
@@ -66,9 +66,9 @@ func (v *Verdicts) Note(reply string, now time.Time, arbiter, answered bool) {
 
 // Expire removes the expired entries and calls send for each one that needs a "gone"
 // response. It returns the next deadline, if there is one.
-func (v *Verdicts) Expire(now time.Time, send func(reply string)) (next time.Time, more bool) {
+func (v *PendingDirects) Expire(now time.Time, send func(reply string)) (next time.Time, more bool) {
 	for {
-		d, next, more := v.takeDue(now)
+		d, next, more := v.popExpired(now)
 		if d == nil {
 			return next, more
 		}
@@ -79,7 +79,7 @@ func (v *Verdicts) Expire(now time.Time, send func(reply string)) (next time.Tim
 	}
 }
 
-func (v *Verdicts) takeDue(now time.Time) (due *verdict, next time.Time, more bool) {
+func (v *PendingDirects) popExpired(now time.Time) (due *pendingDirect, next time.Time, more bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.order) == 0 {
@@ -97,7 +97,7 @@ func (v *Verdicts) takeDue(now time.Time) (due *verdict, next time.Time, more bo
 }
 
 // Size returns the number of entries in the table.
-func (v *Verdicts) Size() int {
+func (v *PendingDirects) Size() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return len(v.order)

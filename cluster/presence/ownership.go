@@ -10,18 +10,18 @@ import (
 
 // An ownership maps keys to their owners and lists the live nodes, according to one view of
 // the ring. It is immutable.
-type chart struct {
-	self  string
-	view  *ring.View
-	live  []string // sorted node IDs; always includes self
-	print uint64   // hash of the ring and of the live nodes' incarnations
+type ownership struct {
+	self        string
+	view        *ring.View
+	live        []string // sorted node IDs; always includes self
+	fingerprint uint64   // hash of the ring and of the live nodes' incarnations
 }
 
-func newChart(self string, v *ring.View) *chart {
-	c := &chart{self: self, view: v}
+func newOwnership(self string, v *ring.View) *ownership {
+	c := &ownership{self: self, view: v}
 	texts := []string{strconv.FormatUint(v.Ring.Hash(), 16)}
 	for _, n := range v.State.GetNodes() {
-		if n.GetId() == self || lives(n) {
+		if n.GetId() == self || isLive(n) {
 			c.live = append(c.live, n.GetId())
 			texts = append(texts, n.GetId(), strconv.FormatUint(n.GetIncarnation(), 16))
 		}
@@ -30,19 +30,19 @@ func newChart(self string, v *ring.View) *chart {
 		c.live = append(c.live, self)
 		slices.Sort(c.live)
 	}
-	c.print = digest(texts...)
+	c.fingerprint = digest(texts...)
 	return c
 }
 
-func lives(n *clusterv1.Node) bool {
+func isLive(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 }
 
-func (c *chart) index() uint64 { return c.view.State.GetModifyIndex() }
+func (c *ownership) index() uint64 { return c.view.State.GetModifyIndex() }
 
 // owner returns the node that keeps the roll for a key. If the ring is empty, for example
 // because all nodes are draining, it returns the first live node so that all nodes agree.
-func (c *chart) owner(k key) string {
+func (c *ownership) owner(k key) string {
 	if node, ok := c.view.Ring.Owner(k.point()); ok {
 		return node
 	}
@@ -52,11 +52,11 @@ func (c *chart) owner(k key) string {
 // hasEnded reports whether the ring shows that the given incarnation of a node has ended.
 // It returns false for an unknown node, which may have joined in a newer version of the
 // ring.
-func (c *chart) gone(node string, incarnation uint64) bool {
+func (c *ownership) hasEnded(node string, incarnation uint64) bool {
 	n := c.view.Node(node)
-	return n != nil && node != c.self && (n.GetIncarnation() > incarnation || n.GetIncarnation() == incarnation && !lives(n) && ended(n))
+	return n != nil && node != c.self && (n.GetIncarnation() > incarnation || n.GetIncarnation() == incarnation && !isLive(n) && isEnded(n))
 }
 
-func ended(n *clusterv1.Node) bool {
+func isEnded(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN || n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
 }

@@ -62,7 +62,7 @@ func TestChannelLimitTakesEffectPromptly(t *testing.T) {
 func lookAt(t *testing.T, f *Fabric, channel string) {
 	t.Helper()
 	looked := make(chan *status.Error, 1)
-	f.history.Find(channel).Ask(func(_ history.View, err *status.Error) { looked <- err })
+	f.history.Find(channel).AfterCheck(func(_ history.CheckResult, err *status.Error) { looked <- err })
 	if err := natstest.Take(t, "look", looked); err != nil {
 		t.Fatal(err)
 	}
@@ -81,15 +81,15 @@ func TestKnocksAreBounded(t *testing.T) {
 	lookAt(t, f, "h.x")
 	answers := make(chan struct{})
 	f.history.Reader.Do(func() { <-answers })
-	errs := make(chan error, history.MaxKnocks+1)
-	for range history.MaxKnocks + 1 {
+	errs := make(chan error, history.MaxChannelLookups+1)
+	for range history.MaxChannelLookups + 1 {
 		f.PublishChannel("acme", &clientv1.Publication{Channel: "h.x", Data: []byte("2")}, func(err error) { errs <- err })
 	}
 	if err := natstest.Take(t, "refusal", errs); err != status.ErrPublishFull {
 		t.Errorf("got %v, want %v", err, status.ErrPublishFull)
 	}
 	close(answers)
-	for range history.MaxKnocks {
+	for range history.MaxChannelLookups {
 		if err := natstest.Take(t, "answer", errs); err != nil {
 			t.Fatalf("one that waited: %v", err)
 		}

@@ -13,7 +13,7 @@ const maxMembers = 1000
 // maxPendingRequests is the maximum number of pending Members requests. It is high because
 // reconnecting clients request all of their channels at once. Further requests fail with
 // code 503.
-const maxQuestions = 16384
+const maxPendingRequests = 16384
 
 // Error explains why a Members request failed. It implements the actors' StatusError
 // interface.
@@ -28,17 +28,17 @@ func (e *Error) Status() (code uint32, message string, temporary bool) { return 
 
 // Predefined errors.
 var (
-	errNoAnswer = &Error{"the node that tracks this channel's presence is not responding"}
-	errTooMany  = &Error{"too many pending presence requests"}
-	errClosing  = &Error{"the node is shutting down"}
+	errTimeout = &Error{"the node that tracks this channel's presence is not responding"}
+	errTooMany = &Error{"too many pending presence requests"}
+	errClosing = &Error{"the node is shutting down"}
 )
 
 // A membersRequest is a pending request for the members of a channel.
-type question struct {
+type membersRequest struct {
 	key
-	due   time.Time
-	done  func(members []*clientv1.Member, total int, err error)
-	asked time.Time // when it was last sent to the owner, or zero
+	due    time.Time
+	done   func(members []*clientv1.Member, total int, err error)
+	sentAt time.Time // when it was last sent to the owner, or zero
 }
 
 // Members requests the members of a channel, and calls done once with the result. The list
@@ -50,12 +50,12 @@ type question struct {
 // rejected immediately, done runs on the caller's goroutine instead. Errors are of type
 // *Error.
 func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
-	q := &question{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.Answer), done: done}
+	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.Answer), done: done}
 	s.mu.Lock()
-	full, closed := s.waiting.Load() >= maxQuestions, s.closed
+	full, closed := s.waiting.Load() >= maxPendingRequests, s.closed
 	if !full && !closed {
 		s.waiting.Add(1)
-		s.fresh = append(s.fresh, q)
+		s.newRequests = append(s.newRequests, q)
 	}
 	s.mu.Unlock()
 	switch {
@@ -69,34 +69,34 @@ func (s *Service) Members(tenant, channel string, done func(members []*clientv1.
 }
 
 // processRequests completes the pending requests that have a result or have timed out.
-func (s *Service) answer(now time.Time) {
+func (s *Service) processRequests(now time.Time) {
 	s.mu.Lock()
-	fresh := s.fresh
-	s.fresh = nil
+	fresh := s.newRequests
+	s.newRequests = nil
 	s.mu.Unlock()
 	for _, q := range fresh {
 		s.next++
-		s.questions[s.next] = q
+		s.requests[s.next] = q
 	}
-	for id, q := range s.questions { // the order of independent requests does not matter
-		if members, total, ok := s.look(now, id, q); ok {
+	for id, q := range s.requests { // the order of independent requests does not matter
+		if members, total, ok := s.findMembers(now, id, q); ok {
 			s.finish(id, members, total, nil)
 		} else if !now.Before(q.due) {
-			s.finish(id, nil, 0, errNoAnswer)
+			s.finish(id, nil, 0, errTimeout)
 		}
 	}
 }
 
 func (s *Service) finish(id uint64, members []*clusterv1.RollMember, total int, err error) {
-	q := s.questions[id]
-	delete(s.questions, id)
+	q := s.requests[id]
+	delete(s.requests, id)
 	s.waiting.Add(-1)
 	q.done(forClients(members), total, err)
 }
 
 // findMembers returns the members if they are known locally. Otherwise it sends a request
 // to the owner if one is due.
-func (s *Service) look(now time.Time, id uint64, q *question) (members []*clusterv1.RollMember, total int, ok bool) {
+func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (members []*clusterv1.RollMember, total int, ok bool) {
 	s.mu.Lock()
 	watched := s.mirror.channels[q.key] != nil
 	if watched {
@@ -106,20 +106,20 @@ func (s *Service) look(now time.Time, id uint64, q *question) (members []*cluste
 	if watched {
 		return members, total, ok
 	}
-	owner := s.registry.chart.owner(q.key)
+	owner := s.registry.owners.owner(q.key)
 	if owner == s.config.NodeID {
 		return s.registry.members(q.key, maxMembers)
 	}
-	if q.asked.IsZero() || now.Sub(q.asked) >= again {
-		q.asked = now
+	if q.sentAt.IsZero() || now.Sub(q.sentAt) >= retryInterval {
+		q.sentAt = now
 		cluster, _ := s.deps.Self()
-		s.tell(owner, onGet, &clusterv1.RollGet{ClusterId: cluster, Node: s.config.NodeID, Id: id, Tenant: q.tenant, Channel: q.channel})
+		s.sendToNode(owner, onGet, &clusterv1.RollGet{ClusterId: cluster, Node: s.config.NodeID, Id: id, Tenant: q.tenant, Channel: q.channel})
 	}
 	return nil, 0, false
 }
 
 // handleGet responds to another node's request for the members of a channel.
-func (s *Service) reply(m *clusterv1.RollGet) {
+func (s *Service) handleGet(m *clusterv1.RollGet) {
 	k := key{tenant: m.GetTenant(), channel: m.GetChannel()}
 	members, total, ok := s.registry.members(k, maxMembers)
 	r := &clusterv1.Roll{Answer: m.GetId()}
@@ -128,13 +128,13 @@ func (s *Service) reply(m *clusterv1.RollGet) {
 	} else {
 		r.Refused = "the member list is not available on this node yet"
 	}
-	s.send(letter[*clusterv1.Roll]{m.GetNode(), r})
+	s.sendRoll(envelope[*clusterv1.Roll]{m.GetNode(), r})
 }
 
 // handleResponse completes a request with the owner's response. If the owner is not ready,
 // the request stays pending and is retried.
-func (s *Service) answered(r *clusterv1.Roll) {
-	if s.questions[r.GetAnswer()] == nil || r.GetRefused() != "" || len(r.GetChannels()) != 1 {
+func (s *Service) handleResponse(r *clusterv1.Roll) {
+	if s.requests[r.GetAnswer()] == nil || r.GetRefused() != "" || len(r.GetChannels()) != 1 {
 		return
 	}
 	c := r.GetChannels()[0]

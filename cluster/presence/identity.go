@@ -13,26 +13,26 @@ import (
 //
 // Checksums include only the user ID, so that they match on older nodes that do not support
 // public claims.
-type person string
+type identity string
 
 // separator cannot occur in a user ID (see names.CheckUser) or in JSON.
 const separator = "\x00"
 
-func personOf(user string, claims []byte) person {
+func identityOf(user string, claims []byte) identity {
 	if len(claims) == 0 {
-		return person(user)
+		return identity(user)
 	}
-	return person(user + separator + string(claims))
+	return identity(user + separator + string(claims))
 }
 
-func (p person) user() string {
+func (p identity) user() string {
 	user, _, _ := strings.Cut(string(p), separator)
 	return user
 }
 
 // publicClaims returns a copy of the claims that other clients can see, or nil if there are
 // none.
-func (p person) public() []byte {
+func (p identity) publicClaims() []byte {
 	if _, claims, some := strings.Cut(string(p), separator); some {
 		return []byte(claims)
 	}
@@ -40,8 +40,8 @@ func (p person) public() []byte {
 }
 
 // member returns the RollMember for a session of this user.
-func (p person) member(session string) *clusterv1.RollMember {
-	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.public()}
+func (p identity) member(session string) *clusterv1.RollMember {
+	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.publicClaims()}
 }
 
 // sizeOf returns the combined size of a member's session ID, user ID and public claims.
@@ -61,18 +61,18 @@ func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 // maxResponseClaims limits the total bytes of public claims in one Members response. It
 // keeps the response within the size limits for messages between nodes and to clients. The
 // member list is truncated at the limit.
-const maxAnswerClaims = 256 << 10
+const maxResponseClaims = 256 << 10
 
 // memberList collects the members for a response.
-type answerOf struct {
+type memberList struct {
 	list   []*clusterv1.RollMember
 	claims int // total bytes of public claims
 }
 
 // add appends a member. It returns false if the list is full.
-func (a *answerOf) add(session string, p person, most int) bool {
+func (a *memberList) add(session string, p identity, most int) bool {
 	m := p.member(session)
-	if a.claims += len(m.Claims); len(a.list) == most || a.claims > maxAnswerClaims {
+	if a.claims += len(m.Claims); len(a.list) == most || a.claims > maxResponseClaims {
 		return false
 	}
 	a.list = append(a.list, m)

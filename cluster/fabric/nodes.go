@@ -13,13 +13,13 @@ import (
 const subjectServer = "server."
 
 // listenForServers subscribes to the heartbeats of the other embedded servers.
-func (f *Fabric) listenServers() error {
+func (f *Fabric) listenForServers() error {
 	others := f.server.Servers()
 	if others == nil {
 		return nil
 	}
 	_, err := f.Listen(subjectServer+"*", "", func(subject string, data []byte, _ func([]byte)) {
-		if others.Hear(strings.TrimPrefix(subject, subjectServer), string(data), time.Now()) {
+		if others.RecordHeartbeat(strings.TrimPrefix(subject, subjectServer), string(data), time.Now()) {
 			f.checkChannels() // no local link reconnected, so nothing else triggers a check
 		}
 	})
@@ -29,7 +29,7 @@ func (f *Fabric) listenServers() error {
 // announceServer sends the embedded server's heartbeat. The heartbeat names the node's
 // hawser cluster, because several clusters may share one NATS cluster, either with separate
 // prefixes or by mistake.
-func (f *Fabric) tellServers() {
+func (f *Fabric) announceServer() {
 	if others := f.server.Servers(); others != nil {
 		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // a missed heartbeat correctly signals that the link is down
 	}

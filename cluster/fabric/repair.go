@@ -11,19 +11,19 @@ import (
 
 // fetchMissing starts a gap repair by reading the missing messages from the stream, at
 // least up to target.
-func (l *live) heal(c *channel, target uint64) {
-	c.state = stateHealing
-	c.wanted = max(c.wanted, target)
-	l.count.heals.Add(1)
-	request := c.next()
+func (l *tracker) fetchMissing(c *channel, target uint64) {
+	c.state = stateRepairing
+	c.target = max(c.target, target)
+	l.count.repairs.Add(1)
+	request := c.nextRequest()
 	since, sinceTime := c.chain.anchor()
 	q := &history.FetchRequest{
-		Stream: c.stream, Subject: c.stored, Channel: c.name, Epoch: c.epoch,
-		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.wanted, Splice: c.splice(),
-		Done: func(a history.FetchAnswer) {
+		Stream: c.stream, Subject: c.storedSubject, Channel: c.name, Epoch: c.epoch,
+		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.target, Splice: c.splicePoint(),
+		Done: func(a history.FetchResult) {
 			l.lane.Post(func() {
 				if c.request == request {
-					l.healed(c, a)
+					l.handleMissing(c, a)
 				}
 			})
 		},
@@ -34,9 +34,9 @@ func (l *live) heal(c *channel, target uint64) {
 // splicePoint returns the sequence number up to which the stream must be read to connect
 // with the buffered messages. Only the messages up to that point count as missed, because
 // the later ones have arrived live.
-func (c *channel) splice() uint64 {
+func (c *channel) splicePoint() uint64 {
 	if len(c.held.list) == 0 {
-		return c.wanted
+		return c.target
 	}
 	first := &c.held.list[0]
 	return cmp.Or(first.Prev, first.Seq)
@@ -44,32 +44,32 @@ func (c *channel) splice() uint64 {
 
 // handleMissing processes the result of fetchMissing. A failed read is retried and does not
 // count as a loss.
-func (l *live) healed(c *channel, a history.FetchAnswer) {
+func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	switch {
 	case a.Err != nil:
-		l.later(c, healRetry, l.healOn)
+		l.retryAfter(c, repairRetry, l.continueRepair)
 	case a.Rewound:
-		l.rewound(c)
-	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.ahead:
+		l.handleRewind(c)
+	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.clientSeq:
 		l.skipTrimmed(c, a)
-	case !a.Recovered || a.Short && c.shorts == healShort:
-		l.rebase(c)
+	case !a.Recovered || a.Short && c.shortReads == maxShortReads:
+		l.skipGap(c)
 	case a.Short: // the replica lags far behind, for example after a restart
-		c.shorts++
-		l.restore(c, a)
-		l.later(c, healRetry, l.healOn)
+		c.shortReads++
+		l.deliverMissing(c, a)
+		l.retryAfter(c, repairRetry, l.continueRepair)
 	default:
-		c.shorts = 0
-		l.restore(c, a)
-		l.resume(c)
+		c.shortReads = 0
+		l.deliverMissing(c, a)
+		l.resumeDelivery(c)
 	}
 }
 
 // continueRepair reads all messages that are known to be missing.
-func (l *live) healOn(c *channel) { l.heal(c, 0) }
+func (l *tracker) continueRepair(c *channel) { l.fetchMissing(c, 0) }
 
 // deliverMissing delivers the messages that a gap repair has read.
-func (l *live) restore(c *channel, a history.FetchAnswer) {
+func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
 	for i, p := range a.Pubs {
 		if p.Seq <= c.chain.last {
 			continue
@@ -78,7 +78,7 @@ func (l *live) restore(c *channel, a history.FetchAnswer) {
 		if i == len(a.Pubs)-1 {
 			time = a.LastTime
 		}
-		l.count.healed.Add(1)
+		l.count.repaired.Add(1)
 		l.deliver(c, &streams.Message{Seq: p.Seq, Time: time, From: p.Sender, Tags: p.Tags, Data: p.Data})
 	}
 }
@@ -86,41 +86,41 @@ func (l *live) restore(c *channel, a history.FetchAnswer) {
 // skipTrimmed reports a loss up to and including the oldest publication that remains in the
 // stream, and delivers the rest. A client whose position is at one of these publications
 // therefore sees no gap.
-func (l *live) skipTrimmed(c *channel, a history.FetchAnswer) {
+func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
 	oldest := history.End{Epoch: c.epoch, Seq: a.Pubs[0].Seq}
 	if len(a.Pubs) == 1 {
 		oldest.Time = a.LastTime
 	}
-	c.shorts = 0
-	l.restart(c, oldest)
-	l.restore(c, a)
-	l.resume(c)
+	c.shortReads = 0
+	l.resetChain(c, oldest)
+	l.deliverMissing(c, a)
+	l.resumeDelivery(c)
 }
 
 // skipGap gives up on the missing messages and requests a new position. startAt then
 // reports the loss.
-func (l *live) rebase(c *channel) {
-	c.state, c.wanted, c.shorts = stateRebase, 0, 0
-	l.ask(c)
+func (l *tracker) skipGap(c *channel) {
+	c.state, c.target, c.shortReads = stateSkipping, 0, 0
+	l.requestPosition(c)
 }
 
 // handleRewind reports that the stream has reused sequence numbers. The channel then waits
 // for the stream's new epoch, which triggers handleEpochChange.
-func (l *live) rewound(c *channel) {
-	c.state = stateDoubt
-	c.stream.Rewound()
-	l.later(c, healRetry, l.doubt)
+func (l *tracker) handleRewind(c *channel) {
+	c.state = stateVerifying
+	c.stream.MarkRewound()
+	l.retryAfter(c, repairRetry, l.verifyStream)
 }
 
 // verifyStream pauses the channel and requests a check of its stream, which may have been
 // recreated or may have lost its latest messages.
-func (l *live) doubt(c *channel) {
-	c.state = stateDoubt
-	request := c.next()
-	c.stream.Ask(func(v history.View, err *status.Error) {
+func (l *tracker) verifyStream(c *channel) {
+	c.state = stateVerifying
+	request := c.nextRequest()
+	c.stream.AfterCheck(func(v history.CheckResult, err *status.Error) {
 		l.lane.Post(func() {
 			if c.request == request {
-				l.doubted(c, v, err)
+				l.handleVerification(c, v, err)
 			}
 		})
 	})
@@ -128,84 +128,84 @@ func (l *live) doubt(c *channel) {
 
 // handleVerification processes the result of verifyStream. If the epoch has changed,
 // handleEpochChange is called instead.
-func (l *live) doubted(c *channel, v history.View, err *status.Error) {
+func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *status.Error) {
 	switch {
 	case err != nil:
-		l.later(c, healRetry, l.doubt)
-	case v.State.LastSeq < c.chain.last && c.shorts == 0:
-		c.shorts++ // try once more, because a paused leader may not know that it was replaced
-		l.later(c, healRetry, l.doubt)
+		l.retryAfter(c, repairRetry, l.verifyStream)
+	case v.State.LastSeq < c.chain.last && c.shortReads == 0:
+		c.shortReads++ // try once more, because a paused leader may not know that it was replaced
+		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last:
-		l.rewound(c)
+		l.handleRewind(c)
 	default:
 		// The stream may have been rewound and then grown past the chain. The repair
 		// detects this by comparing the anchor's timestamp.
-		kept := l.drop(c)
+		kept := l.takeBuffered(c)
 		for _, p := range kept {
 			if p.Seq > c.chain.last {
-				l.hold(c, p)
+				l.bufferMessage(c, p)
 			}
 		}
-		l.healOn(c)
+		l.continueRepair(c)
 	}
 }
 
 // handleEpochChange requests a new position for every channel of a stream whose epoch has
 // changed.
-func (l *live) changed(s *history.Stream) {
+func (l *tracker) handleEpochChange(s *history.Stream) {
 	epoch, created := s.Current()
-	for _, c := range l.inOrder() {
-		if c.stream != s || c.state == stateIdle || c.told && c.epoch == epoch {
+	for _, c := range l.sortedChannels() {
+		if c.stream != s || c.state == stateIdle || c.hasPosition && c.epoch == epoch {
 			continue
 		}
-		for _, p := range l.drop(c) {
+		for _, p := range l.takeBuffered(c) {
 			stored, err := time.Parse(time.RFC3339Nano, p.Time)
 			if err == nil && !stored.Before(created) {
-				l.hold(c, p) // belongs to the new stream
+				l.bufferMessage(c, p) // belongs to the new stream
 			}
 		}
-		c.wanted = 0
-		if c.told {
-			c.state = stateRebase
+		c.target = 0
+		if c.hasPosition {
+			c.state = stateSkipping
 		}
-		l.ask(c)
+		l.requestPosition(c)
 	}
 }
 
 // fetch completes a request immediately if the channel has no messages after the requested
 // position. Otherwise it passes the request to the stream reader.
-func (l *live) fetch(subject string, q *history.FetchRequest) {
+func (l *tracker) fetch(subject string, q *history.FetchRequest) {
 	c := l.channels[subject]
-	if c != nil && c.told && c.epoch == q.Epoch {
+	if c != nil && c.hasPosition && c.epoch == q.Epoch {
 		if c.state == stateLive && c.chain.isEnd(q.Since) {
-			q.Done(history.FetchAnswer{Recovered: true})
+			q.Done(history.FetchResult{Recovered: true})
 			return
 		}
 		q.Target = c.chain.last
 		if q.Since == c.chain.last {
 			q.SinceTime = c.chain.lastTime
 		}
-		l.noteAhead(c, q)
+		l.trackClientPosition(c, q)
 		if q.Since > c.position().GetSeq() {
-			q.Excuse()
+			q.AllowAhead()
 		}
 	}
 	if !l.reader.Do(func() { l.reader.Fetch(q) }) {
-		q.Done(history.FetchAnswer{Err: status.ErrStopping})
+		q.Done(history.FetchResult{Err: status.ErrStopping})
 	}
 }
 
 // trackClientPosition wraps q.Done so that it updates c.clientSeq if the client is
 // recovered to a position ahead of this node.
-func (l *live) noteAhead(c *channel, q *history.FetchRequest) {
+func (l *tracker) trackClientPosition(c *channel, q *history.FetchRequest) {
 	done, known := q.Done, c.chain.last
-	q.Done = func(a history.FetchAnswer) {
+	q.Done = func(a history.FetchResult) {
 		reached := q.Since
 		if n := len(a.Pubs); n > 0 {
 			reached = a.Pubs[n-1].Seq
 		}
 		if a.Recovered && reached > known {
-			l.lane.Post(func() { c.ahead = max(c.ahead, reached) })
+			l.lane.Post(func() { c.clientSeq = max(c.clientSeq, reached) })
 		}
 		done(a)
 	}

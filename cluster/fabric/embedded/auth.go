@@ -28,7 +28,7 @@ var _ server.Authentication = (*authentication)(nil)
 
 // installAuthentication adds the custom authentication to options. The caller must set the
 // result's server field before starting the server.
-func (e *Server) guard(options *server.Options) *authentication {
+func (e *Server) installAuthentication(options *server.Options) *authentication {
 	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret}
 	options.CustomClientAuthentication = a
 	if a.user == "" && a.token == "" { // otherwise the server would require credentials
@@ -42,23 +42,23 @@ func (a *authentication) Check(c server.ClientAuthentication) bool {
 	asked := c.GetOpts()
 	switch {
 	case asked.Username == systemUser:
-		if c.RemoteAddress().Network() != "pipe" || !same(asked.Password, a.secret) {
+		if c.RemoteAddress().Network() != "pipe" || !secretsEqual(asked.Password, a.secret) {
 			return false
 		}
 		c.RegisterUser(&server.User{Username: systemUser, Account: a.server.SystemAccount()})
 		return true
 	case a.token != "":
-		return same(asked.Token, a.token)
+		return secretsEqual(asked.Token, a.token)
 	case a.user != "":
-		return asked.Username == a.user && same(asked.Password, a.password)
+		return asked.Username == a.user && secretsEqual(asked.Password, a.password)
 	}
 	return true
 }
 
-func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+func secretsEqual(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
 // connectSystem connects as systemUser. The caller must close the connection.
-func (e *Server) system() (*nats.Conn, error) {
+func (e *Server) connectSystem() (*nats.Conn, error) {
 	return nats.Connect("", nats.Name("hawser "+e.cfg.NodeID+" system"), nats.InProcessServer(e),
 		nats.UserInfo(systemUser, e.secret), nats.CustomInboxPrefix("_INBOX."+e.cfg.NodeID), nats.NoReconnect())
 }

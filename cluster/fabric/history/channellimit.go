@@ -9,18 +9,18 @@ import "time"
 // MaxChannelLookups is the maximum number of publications per stream that can wait for a
 // channel lookup. Further publications fail with ErrPublishFull. With an
 // edge.max_message_bytes of 64 KiB, they use up to 64 MiB.
-const MaxKnocks = 1024
+const MaxChannelLookups = 1024
 
 // BeginChannelLookup reports whether the caller must verify that a channel exists before
 // publishing to it for a client. That is necessary if the stream is at its channel limit.
 // It is also necessary while other lookups are pending, to keep publications in order. If
 // the result is true, the caller must call EndChannelLookup.
-func (s *Stream) Knock() bool {
+func (s *Stream) BeginChannelLookup() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	full := s.Class.MaxChannels > 0 && s.info.NumSubjects >= uint64(s.Class.MaxChannels)
-	if full || s.knocks > 0 {
-		s.knocks++
+	if full || s.lookups > 0 {
+		s.lookups++
 		return true
 	}
 	s.recountIfFilling()
@@ -39,22 +39,22 @@ func (s *Stream) recountIfFilling() {
 	if s.Class.MaxChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class.MaxChannels) {
 		return
 	}
-	if now := s.now(); s.problem == nil && now.Sub(s.recounted) >= recountPause {
-		s.recounted = now
+	if now := s.now(); s.problem == nil && now.Sub(s.recountedAt) >= recountPause {
+		s.recountedAt = now
 		s.wake()
 	}
 }
 
 // EndChannelLookup completes a lookup that BeginChannelLookup required.
-func (s *Stream) Enter() {
+func (s *Stream) EndChannelLookup() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.knocks--
+	s.lookups--
 }
 
 // HasTooManyLookups reports whether more than MaxChannelLookups publications are waiting.
-func (s *Stream) IsCrowded() bool {
+func (s *Stream) HasTooManyLookups() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.knocks > MaxKnocks
+	return s.lookups > MaxChannelLookups
 }

@@ -14,7 +14,7 @@ var WakeMessage = &nats.Msg{}
 // A taskQueue holds the functions that other goroutines have posted to a dispatchLoop. They
 // run in order, between messages. There are at most a few per channel with history, plus
 // one per Fetch.
-type posts struct {
+type taskQueue struct {
 	pending atomic.Bool // true if list is not empty
 
 	mu    sync.Mutex
@@ -71,7 +71,7 @@ func (n *Lane) EndPosts() {
 	for _, fn := range n.takePosts(true) {
 		fn()
 	}
-	if n.Follower != nil {
-		n.Follower.End()
+	if n.History != nil {
+		n.History.End()
 	}
 }

@@ -54,24 +54,24 @@ func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Ex
 	if target == nil {
 		return nil
 	}
-	e.expelling.Lock()
-	defer e.expelling.Unlock()
-	x := &expulsion{Expulsion: how, node: node, peer: peer, up: target.Up, group: group, server: e, user: user}
+	e.removalMu.Lock()
+	defer e.removalMu.Unlock()
+	x := &removal{Expulsion: how, node: node, peer: peer, up: target.Up, group: group, server: e, user: user}
 	var err error
-	if x.system, err = e.system(); err != nil {
+	if x.system, err = e.connectSystem(); err != nil {
 		return fmt.Errorf("fabric: cannot connect to the embedded NATS server: %w", err)
 	}
 	defer x.system.Close()
-	ctx, cancel := context.WithTimeout(ctx, 3*expelTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*removalTimeout)
 	defer cancel()
 	if group.Leader == "" {
-		return x.rescue(ctx)
+		return x.forceElection(ctx)
 	}
 	return x.run(ctx)
 }
 
 // A removal is one attempt to remove a server.
-type expulsion struct {
+type removal struct {
 	Expulsion
 	node   string
 	peer   string
@@ -100,14 +100,14 @@ const rescuePause = 3 * time.Second
 
 // removalTimeout is the timeout for one JetStream API request. Listing the streams takes 4s
 // if one of them is not responding.
-const expelTimeout = 6 * time.Second
+const removalTimeout = 6 * time.Second
 
-func (x *expulsion) run(ctx context.Context) error {
-	streams, err := x.streams(ctx)
+func (x *removal) run(ctx context.Context) error {
+	streams, err := x.listStreams(ctx)
 	if err != nil {
 		return err
 	}
-	if err := x.judge(streams); err != nil {
+	if err := x.checkSafe(streams); err != nil {
 		return err
 	}
 	if x.DryRun {
@@ -115,12 +115,12 @@ func (x *expulsion) run(ctx context.Context) error {
 	}
 	var held []string
 	for _, s := range streams {
-		if slices.Contains(s.copies(), x.peer) {
+		if slices.Contains(s.replicaPeers(), x.peer) {
 			held = append(held, s.Config.Name)
 		}
 	}
 	if x.up && len(held) > 0 && !x.Abandon {
-		if err := x.ask(ctx, apiServerEvacuate, map[string]string{"peer": x.node, "peer_id": x.peer}); err != nil {
+		if err := x.requestLeader(ctx, apiServerEvacuate, map[string]string{"peer": x.node, "peer_id": x.peer}); err != nil {
 			return err
 		}
 		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server on %s is moving its replicas of these streams to other servers: %s", x.node, strings.Join(held, ", "))}
@@ -129,16 +129,16 @@ func (x *expulsion) run(ctx context.Context) error {
 		return nil
 	}
 	if x.group.Leader == x.node { // a leader would not notice its own removal
-		if err := x.ask(ctx, apiMetaStepDown, nil); err != nil {
+		if err := x.requestLeader(ctx, apiMetaStepDown, nil); err != nil {
 			return err
 		}
 		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node)}
 	}
-	return x.ask(ctx, apiServerRemove, map[string]string{"peer": x.node, "peer_id": x.peer})
+	return x.requestLeader(ctx, apiServerRemove, map[string]string{"peer": x.node, "peer_id": x.peer})
 }
 
 // checkSafe returns an error if removing the server would break the quorum or lose data.
-func (x *expulsion) judge(streams []listedStream) error {
+func (x *removal) checkSafe(streams []listedStream) error {
 	left := len(x.group.Servers) - 1
 	if x.up && x.group.Up()-1 < left/2+1 {
 		return &StayError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start them, or first remove any that are permanently lost",
@@ -164,7 +164,7 @@ func (x *expulsion) judge(streams []listedStream) error {
 // which is one short of a quorum. This is safe if all of them take part, because every
 // majority overlaps with any half. Removing one of the offline servers then restores a
 // normal quorum.
-func (x *expulsion) rescue(ctx context.Context) error {
+func (x *removal) forceElection(ctx context.Context) error {
 	all, up := len(x.group.Servers), x.group.Up()
 	if up >= x.group.Quorum {
 		return &StayError{Soon: true, Reason: "the NATS servers are electing a leader"}
@@ -176,8 +176,8 @@ func (x *expulsion) rescue(ctx context.Context) error {
 	if x.DryRun || x.Prepare {
 		return nil
 	}
-	if now := time.Now(); now.Sub(x.server.rescued) > rescuePause {
-		x.server.rescued = now
+	if now := time.Now(); now.Sub(x.server.lastRescue) > rescuePause {
+		x.server.lastRescue = now
 		request, err := json.Marshal(map[string]int{"quorum_needed": min(up, enough)})
 		if err == nil { // every server replies separately, so do not wait for a response
 			err = x.system.Publish(apiMetaRescue, request)
@@ -193,11 +193,11 @@ func (x *expulsion) rescue(ctx context.Context) error {
 }
 
 // requestLeader sends a request to the JetStream leader.
-func (x *expulsion) ask(ctx context.Context, subject string, body map[string]string) error {
+func (x *removal) requestLeader(ctx context.Context, subject string, body map[string]string) error {
 	var answer struct {
 		Error *apiFailure `json:"error"`
 	}
-	if err := askJetStream(ctx, x.system, subject, body, &answer); err != nil {
+	if err := requestJetStream(ctx, x.system, subject, body, &answer); err != nil {
 		return err
 	}
 	if answer.Error != nil && answer.Error.Code != apiNotMember {
@@ -212,8 +212,8 @@ type apiFailure struct {
 }
 
 // requestJetStream sends body as JSON and decodes the response into into.
-func askJetStream(ctx context.Context, connection *nats.Conn, subject string, body, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, expelTimeout)
+func requestJetStream(ctx context.Context, connection *nats.Conn, subject string, body, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	data, err := json.Marshal(body)
 	if err != nil {
@@ -221,7 +221,7 @@ func askJetStream(ctx context.Context, connection *nats.Conn, subject string, bo
 	}
 	answer, err := connection.RequestWithContext(ctx, subject, data)
 	if err != nil {
-		return fmt.Errorf("fabric: %s: %w", subject, streams.Plain(err))
+		return fmt.Errorf("fabric: %s: %w", subject, streams.ExplainError(err))
 	}
 	if err := json.Unmarshal(answer.Data, into); err != nil {
 		return fmt.Errorf("fabric: %s: %w", subject, err)
@@ -244,7 +244,7 @@ type listedStream struct {
 
 // listStreams returns all streams in the account, including streams that belong to
 // backends.
-func (x *expulsion) streams(ctx context.Context) (all []listedStream, err error) {
+func (x *removal) listStreams(ctx context.Context) (all []listedStream, err error) {
 	for {
 		var page struct {
 			Error   *apiFailure    `json:"error"`
@@ -252,7 +252,7 @@ func (x *expulsion) streams(ctx context.Context) (all []listedStream, err error)
 			Streams []listedStream `json:"streams"`
 			Missing []string       `json:"missing"`
 		}
-		if err := askJetStream(ctx, x.user, apiStreamList, map[string]int{"offset": len(all)}, &page); err != nil {
+		if err := requestJetStream(ctx, x.user, apiStreamList, map[string]int{"offset": len(all)}, &page); err != nil {
 			return nil, err
 		}
 		if page.Error != nil {
@@ -271,7 +271,7 @@ func (x *expulsion) streams(ctx context.Context) (all []listedStream, err error)
 }
 
 // replicaPeers returns the peer IDs of the servers that have a replica of the stream.
-func (s listedStream) copies() (peers []string) {
+func (s listedStream) replicaPeers() (peers []string) {
 	if s.Cluster.Leader != "" {
 		peers = append(peers, PeerID(s.Cluster.Leader))
 	}
@@ -293,7 +293,7 @@ func (s listedStream) survives(peer string, group *Group) bool {
 	// Acknowledged messages are on a majority of the replicas, so any half of the replicas
 	// includes them. Replicas on servers that have been down since the leader started are
 	// not listed. If none are listed, this server may have the only one.
-	copies := s.copies()
+	copies := s.replicaPeers()
 	whole := 0
 	for _, p := range copies {
 		if p != peer && up(p) {

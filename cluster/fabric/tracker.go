@@ -1,0 +1,416 @@
+package fabric
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/trace"
+)
+
+// Timing and limits for tracking channels with history.
+const (
+	trackerTick       = time.Second            // how often to look for checks that are due
+	firstCheckDelay   = time.Second            // lets the subscription reach all servers
+	idleCheckInterval = 30 * time.Second       // interval between checks of an idle channel
+	checkGrace        = 250 * time.Millisecond // time for a stored message to arrive live
+	repairRetry       = time.Second            // pause after a failed stream read
+	maxShortReads     = 5                      // incomplete reads before reporting a loss
+	maxEmptyResponses = 5                      // empty responses before the channel counts as empty
+	freshFor          = time.Minute            // two idle checks; see chain.classify
+
+	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
+	maxLaneHeld = 32 << 20
+)
+
+// A tracker delivers the messages of one lane's channels with history, and detects and
+// repairs gaps in them. It is owned by the lane's dispatchLoop. Other goroutines must use
+// Lane.Post.
+type tracker struct {
+	// Immutable after newTracker.
+	lane     *bus.Lane
+	reader   *history.Reader
+	receiver Receiver
+	count    *trackerCounters     // shared by all lanes
+	drops    func(*nats.Msg) bool // test hook that drops live messages; may be nil
+
+	// Owned by dispatchLoop.
+	channels                map[string]*channel // keyed by live subject
+	heldBytes               int                 // bytes buffered by all channels
+	now                     time.Time           // time of the last tick
+	firstChecks, idleChecks []dueCheck          // oldest first
+	recheckAt               time.Time           // when to check all channels again, or zero
+}
+
+// trackerCounters holds the counters that all trackers share.
+type trackerCounters struct {
+	repairs, repaired, lost, heldDropped, duplicates, checks atomic.Uint64
+}
+
+// A channel holds the state of a channel with history that this node subscribes to.
+type channel struct {
+	// Immutable after Track.
+	subject, storedSubject string // live subject and stream subject
+	tenant, name           string
+	stream                 *history.Stream
+	tracker                *tracker
+
+	// Owned by dispatchLoop.
+	state           channelState
+	chain           chain
+	epoch           string
+	joins           []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
+	held            heldQueue                                 // messages buffered while the channel is not live
+	request         uint32                                    // number of the current request; older responses are ignored
+	breaksAtRequest uint64                                    // Link.Breaks when the request was sent
+	hasPosition     bool                                      // a position has been given to subscribers
+	checking        bool                                      // a check is in progress
+	recheck         bool                                      // a check has been postponed
+	awaiting        bool                                      // repairIfOverdue is scheduled
+	scheduled       bool                                      // listed in firstChecks or idleChecks
+	target          uint64                                    // newest sequence number known to be in the stream
+	clientSeq       uint64                                    // highest position to which a client was recovered
+	shortReads      int                                       // consecutive reads or stream checks that ended too early
+	stalePositions  int                                       // consecutive position responses that were behind the chain
+	verifiedAt      time.Time                                 // when the chain was last verified
+	breaksAtVerify  uint64                                    // Link.Breaks when the chain was last verified
+}
+
+// channelState is the state of a channel with history. Live messages are delivered only in
+// stateLive, and are buffered in all other states.
+type channelState uint8
+
+// The channel states.
+const (
+	stateIdle      channelState = iota // no position has been requested
+	stateStarting                      // waiting for the first position
+	stateLive                          //
+	stateRepairing                     // reading missing messages
+	stateComparing                     // comparing the last message with the stream
+	stateVerifying                     // waiting for a stream check
+	stateSkipping                      // waiting for a new position after a loss
+)
+
+// A dueCheck schedules a comparison of a channel with its stream.
+type dueCheck struct {
+	channel *channel
+	due     time.Time
+}
+
+func newTracker(n *bus.Lane, r *history.Reader, receiver Receiver, count *trackerCounters) *tracker {
+	return &tracker{lane: n, reader: r, receiver: receiver, count: count,
+		channels: make(map[string]*channel), now: r.Now()}
+}
+
+// Track implements bus.HistoryChannel.
+func (c *channel) Track() { c.tracker.channels[c.subject] = c }
+
+// Untrack implements bus.HistoryChannel.
+func (c *channel) Untrack() {
+	l := c.tracker
+	if l.channels[c.subject] != c {
+		return
+	}
+	delete(l.channels, c.subject)
+	l.takeBuffered(c)
+	c.request++
+	c.state = stateIdle
+	l.failJoins(c, status.ErrDown) // normally a no-op, since waiting subscribers keep the interest alive
+}
+
+// awaitPosition calls ready with the channel's position as soon as it is known. The
+// channel's interest must already be confirmed.
+func (l *tracker) awaitPosition(subject string, ready func(*clientv1.Position, *status.Error)) {
+	c := l.channels[subject]
+	switch {
+	case c == nil:
+		ready(nil, status.ErrDown)
+	case c.state == stateIdle:
+		c.joins = append(c.joins, ready)
+		c.state = stateStarting
+		l.requestPosition(c)
+	case c.state == stateStarting || c.state == stateSkipping:
+		c.joins = append(c.joins, ready)
+	default:
+		ready(c.position(), nil)
+	}
+}
+
+// position returns the position up to which the channel has been delivered.
+func (c *channel) position() *clientv1.Position {
+	seq := c.chain.last
+	if seq == 0 {
+		seq = c.chain.through
+	}
+	return &clientv1.Position{Incarnation: c.epoch, Seq: seq}
+}
+
+// Receive implements bus.HistoryHandler.
+func (l *tracker) Receive(m *nats.Msg) (taken, foreign bool) {
+	c := l.channels[m.Subject]
+	if c == nil || l.drops != nil && l.drops(m) {
+		return false, false
+	}
+	p, ok := streams.ReadMessage(m)
+	if !ok || streams.ServerHeader(m.Header, streams.HeaderStream) != c.stream.Name {
+		return false, true
+	}
+	p.From, p.Tags = bus.ReadHeaders(m.Header, l.lane.Link.Log)
+	p.Trace = bus.ReadTrace(m.Header)
+	l.handleMessage(c, &p)
+	return true, false
+}
+
+// handleMessage processes a live message, or buffers it if the channel is not live.
+func (l *tracker) handleMessage(c *channel, p *streams.Message) {
+	if c.state != stateLive {
+		l.bufferMessage(c, *p)
+		return
+	}
+	l.applyMessage(c, p)
+}
+
+// applyMessage classifies a message on a live channel and takes the resulting action.
+func (l *tracker) applyMessage(c *channel, p *streams.Message) {
+	switch c.chain.classify(p, c.isFresh(l.now)) {
+	case actionDeliver:
+		if c.breaksAtVerify != l.lane.Link.Breaks.Load() && c.chain.lastTime != "" {
+			l.bufferMessage(c, *p)
+			l.verifyLastMessage(c)
+			return
+		}
+		l.deliver(c, p)
+	case actionDrop:
+		l.count.duplicates.Add(1)
+	case actionRepair:
+		l.bufferMessage(c, *p)
+		l.fetchMissing(c, cmp.Or(p.Prev, p.Seq))
+	case actionVerify:
+		l.bufferMessage(c, *p)
+		l.verifyStream(c)
+	}
+}
+
+// isFresh reports whether the chain was verified so recently that no later message can have
+// expired.
+func (c *channel) isFresh(now time.Time) bool {
+	limit := freshFor
+	if age := c.stream.Class.MaxAge; age > 0 {
+		limit = min(limit, age/2)
+	}
+	return now.Sub(c.verifiedAt) < limit
+}
+
+func (l *tracker) deliver(c *channel, p *streams.Message) {
+	c.chain.advance(p.Seq, p.Time)
+	c.verifiedAt = l.now
+	parent, state := trace.Split(p.Trace)
+	l.receiver.Deliver(c.tenant, &clientv1.Publication{Channel: c.name, Seq: p.Seq, Sender: p.From, Tags: p.Tags, Traceparent: parent, Tracestate: state, Data: p.Data})
+}
+
+// bufferMessage keeps a message for later delivery. If the buffer is full, the message is
+// dropped and the repair is extended to read it from the stream.
+func (l *tracker) bufferMessage(c *channel, p streams.Message) {
+	if l.heldBytes+len(p.Data) <= maxLaneHeld && c.held.push(p) {
+		l.heldBytes += len(p.Data)
+		return
+	}
+	l.count.heldDropped.Add(1)
+	c.target = max(c.target, p.Seq)
+}
+
+// takeBuffered removes and returns the channel's buffered messages.
+func (l *tracker) takeBuffered(c *channel) []streams.Message {
+	l.heldBytes -= c.held.bytes
+	return c.held.takeAll()
+}
+
+// resumeDelivery makes the channel live and processes its buffered messages. The stream has
+// just been read, so a buffered message between chain.last and chain.through no longer
+// exists and is discarded.
+func (l *tracker) resumeDelivery(c *channel) {
+	c.state = stateLive
+	c.verifiedAt, c.breaksAtVerify = l.now, c.breaksAtRequest
+	held := l.takeBuffered(c)
+	for i := range held {
+		p := &held[i]
+		switch {
+		case c.state != stateLive:
+			l.bufferMessage(c, *p)
+		case p.Seq > c.chain.last && p.Seq <= c.chain.through:
+			l.count.duplicates.Add(1)
+		default:
+			l.applyMessage(c, p)
+		}
+	}
+	switch {
+	case c.state != stateLive:
+	case c.target > c.chain.last:
+		l.continueRepair(c)
+	case c.recheck:
+		l.checkChannel(c)
+	}
+}
+
+// verifyLastMessage compares the channel's last message with the stream, because its
+// sequence number may have been reused while NATS was unreachable. Delivery resumes if the
+// stream has the same message or has removed it.
+func (l *tracker) verifyLastMessage(c *channel) {
+	c.state = stateComparing
+	request, last, time := c.nextRequest(), c.chain.last, c.chain.lastTime
+	l.reader.Do(func() {
+		l.reader.Compare(c.stream, c.storedSubject, last, time, func(same bool, err *status.Error) {
+			l.lane.Post(func() {
+				switch {
+				case c.request != request:
+				case err != nil:
+					l.retryAfter(c, repairRetry, l.verifyLastMessage)
+				case !same:
+					l.handleRewind(c)
+				default:
+					l.resumeDelivery(c)
+				}
+			})
+		})
+	})
+}
+
+// requestPosition requests the current end of the channel, either as its first position or
+// after a loss.
+func (l *tracker) requestPosition(c *channel) {
+	request := c.nextRequest()
+	l.reader.Do(func() {
+		l.reader.Last(c.stream, c.storedSubject, func(a history.End, err *status.Error) {
+			l.lane.Post(func() {
+				if c.request == request {
+					l.handlePosition(c, a, err)
+				}
+			})
+		})
+	})
+}
+
+// nextRequest returns a new request number. Responses to earlier requests are ignored from
+// now on.
+func (c *channel) nextRequest() uint32 {
+	c.request++
+	c.breaksAtRequest = c.tracker.lane.Link.Breaks.Load()
+	return c.request
+}
+
+// handlePosition processes the result of requestPosition. The response may come from a
+// replica that lags behind this node. Such a position is rejected, because it would move
+// clients backwards and would not cover the lost messages.
+func (l *tracker) handlePosition(c *channel, a history.End, err *status.Error) {
+	same := c.hasPosition && a.Epoch == c.epoch
+	switch {
+	case err != nil:
+		l.handlePositionError(c, err)
+	case !same:
+		l.startAt(c, a)
+	case a.IsEmpty() && c.stalePositions >= maxEmptyResponses:
+		a.UpTo = c.chain.through // all messages were removed, usually by expiry
+		l.startAt(c, a)
+	case c.chain.isAhead(a):
+		l.retryStalePosition(c)
+	case a.Seq > 0 && a.Seq < c.chain.last: // the stream was rewound; see handleCheck
+		l.notifyJoins(c)
+		l.handleRewind(c)
+	default:
+		l.startAt(c, a)
+	}
+}
+
+// startAt starts or restarts delivery at position a.
+func (l *tracker) startAt(c *channel, a history.End) {
+	l.resetChain(c, a)
+	l.notifyJoins(c)
+	if !c.scheduled {
+		c.scheduled = true
+		l.firstChecks = append(l.firstChecks, dueCheck{c, l.now.Add(firstCheckDelay)})
+	}
+	l.resumeDelivery(c)
+}
+
+// resetChain restarts the chain at position a. If subscribers already had a position, it
+// reports a loss.
+func (l *tracker) resetChain(c *channel, a history.End) {
+	if a.Epoch != c.epoch {
+		c.clientSeq = 0
+	}
+	c.chain = chain{last: a.Seq, lastTime: a.Time, through: max(a.Seq, a.UpTo)}
+	c.epoch, c.stalePositions = a.Epoch, 0
+	c.chain.start = c.position().GetSeq()
+	if c.hasPosition {
+		l.count.lost.Add(1)
+		l.receiver.Lost(c.tenant, c.name, c.position())
+	}
+	c.hasPosition = true
+}
+
+// notifyJoins gives the channel's position to the subscribers that are waiting for it.
+func (l *tracker) notifyJoins(c *channel) {
+	joins := c.joins
+	c.joins = nil
+	for _, ready := range joins {
+		ready(c.position(), nil)
+	}
+}
+
+// retryStalePosition handles a position response that is behind the chain. The channel
+// keeps its position, checks whether the stream was rewound, and tries the repair again.
+// This repeats for as long as the responses are stale, because no loss has been
+// established.
+func (l *tracker) retryStalePosition(c *channel) {
+	c.state = stateVerifying
+	c.stalePositions++
+	l.notifyJoins(c) // later subscribers get the same position
+	l.retryAfter(c, history.LastRetry, l.verifyStream)
+}
+
+// handlePositionError fails the subscribers that are waiting for a position. If the channel
+// has established subscribers, the request is retried.
+func (l *tracker) handlePositionError(c *channel, err *status.Error) {
+	if c.hasPosition {
+		l.failJoins(c, err)
+		l.retryAfter(c, repairRetry, l.requestPosition)
+		return
+	}
+	l.takeBuffered(c)
+	c.target = 0
+	c.state = stateIdle
+	l.failJoins(c, err)
+}
+
+// failJoins fails the subscribers that are waiting for a position, and releases their
+// references to the interest.
+func (l *tracker) failJoins(c *channel, err *status.Error) {
+	joins := c.joins
+	c.joins = nil
+	for _, ready := range joins {
+		l.lane.Unsubscribe(c.subject)
+		ready(nil, err)
+	}
+}
+
+// retryAfter calls fn after d, unless the channel has started another request in the
+// meantime.
+func (l *tracker) retryAfter(c *channel, d time.Duration, fn func(*channel)) {
+	request := c.nextRequest()
+	l.reader.Do(func() {
+		l.reader.After(d, func() {
+			l.lane.Post(func() {
+				if c.request == request {
+					fn(c)
+				}
+			})
+		})
+	})
+}
