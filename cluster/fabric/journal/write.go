@@ -357,7 +357,7 @@ func (j *Journal) handleFenced(b *batch) {
 	b.segment.sealed = true
 	j.mu.Unlock()
 	j.requeue(b)
-	j.log.Warn("other nodes recorded this node's connections as lost; the journal will be corrected after the node rejoins",
+	j.log.Warn("other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined",
 		"node", j.node, "incarnation", b.segment.incarnation)
 	if j.cfg.OnFenced != nil {
 		j.cfg.OnFenced(b.segment.incarnation)
