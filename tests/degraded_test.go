@@ -228,7 +228,7 @@ func publishAll(t *testing.T, c *client.Client, name string, count int) func() [
 				continue
 			}
 			harness.WantSDKError(t, o.err, 503)
-			if text := o.err.Error(); !strings.Contains(text, "outcome is unknown") && !strings.Contains(text, "no NATS connection") {
+			if text := o.err.Error(); !strings.Contains(text, "may or may not have been stored") && !strings.Contains(text, "not connected to NATS") {
 				t.Errorf("got %q, want it to say whether the outcome is known", text)
 			}
 		}

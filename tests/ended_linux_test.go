@@ -104,7 +104,7 @@ func TestWhy(t *testing.T) {
 		return err == nil && l.Lost == clients
 	})
 	out, complaint, code := harness.Run(t, nil, "why", "--admin=http://"+h.Admin)
-	if !strings.HasPrefix(out, "12 clients of 127.0.0.0/24 lost by reset since ") || strings.Count(out, "\n") != 1 {
+	if !strings.HasPrefix(out, "12 clients in 127.0.0.0/24 lost after a TCP reset since ") || strings.Count(out, "\n") != 1 {
 		t.Errorf("hawser why: got %q %q, code %d", out, complaint, code)
 	}
 }

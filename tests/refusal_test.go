@@ -18,7 +18,7 @@ import (
 
 // refusalErrors are the ERROR lines of these stories.
 var refusalErrors = append([]string{
-	"another process uses this node id: give each node its own, or wait for the old one to stop"}, harness.EvictionErrors...)
+	"another process is using this node ID; give each node a unique ID, or wait for the old process to stop"}, harness.EvictionErrors...)
 
 // TestRefusals: what operators and nodes get wrong on a cluster of three. Each
 // has its documented answer, and leaves the state as it was.

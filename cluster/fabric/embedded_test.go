@@ -53,8 +53,8 @@ func TestLoneClusterNodeIsForming(t *testing.T) {
 	cfg.Embedded.StoreDir = t.TempDir()
 	cfg.Embedded.Cluster = embedded.Cluster{Name: "c", Listen: "127.0.0.1:0", Routes: []string{"nats://" + testkit.RefusingAddress(t)}}
 	f := openFabric(t, cfg, newRecorder())
-	if err := f.Ready(); err == nil || !strings.Contains(err.Error(), "forming") {
-		t.Errorf("got %v, want forming", err)
+	if err := f.Ready(); err == nil || !strings.Contains(err.Error(), "no JetStream leader yet") {
+		t.Errorf("got %v, want an error about the missing JetStream leader", err)
 	}
 }
 
@@ -86,8 +86,8 @@ func TestLoneReturnIsForming(t *testing.T) {
 	}
 	alone := openFabric(t, nodes[2].cfg, newRecorder())
 	natstest.Eventually(t, "its own canary comes back", func() bool { return alone.canaryError(alone.lanes[0], time.Now()) == nil })
-	if err := alone.Ready(); err == nil || !strings.Contains(err.Error(), "forming") {
-		t.Errorf("got %v, want forming", err)
+	if err := alone.Ready(); err == nil || !strings.Contains(err.Error(), "no JetStream leader yet") {
+		t.Errorf("got %v, want an error about the missing JetStream leader", err)
 	}
 }
 
@@ -127,6 +127,6 @@ func TestSmallPartOfAClusterIsRed(t *testing.T) {
 	closeFabric(t, nodes[1])
 	natstest.Eventually(t, "the last one is red", func() bool {
 		err := nodes[2].Ready()
-		return err != nil && strings.Contains(err.Error(), "hears 1 of 3")
+		return err != nil && strings.Contains(err.Error(), "only 1 of 3")
 	})
 }

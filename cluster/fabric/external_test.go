@@ -267,7 +267,7 @@ func TestReadyNamesAHalfOpenServer(t *testing.T) {
 	g.hold()
 	natstest.Eventually(t, "red by the canary", func() bool {
 		err := f.Ready()
-		return err != nil && strings.Contains(err.Error(), "last canary came back")
+		return err != nil && strings.Contains(err.Error(), "last canary message received")
 	})
 	g.cut()
 	eventuallyReady(t, f)

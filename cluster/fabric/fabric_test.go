@@ -325,7 +325,7 @@ func TestReadyNamesABlockedReceiver(t *testing.T) {
 	}
 	natstest.Eventually(t, "red while the receiver blocks", func() bool {
 		err := f.Ready()
-		return err != nil && strings.Contains(err.Error(), "last canary came back")
+		return err != nil && strings.Contains(err.Error(), "last canary message received")
 	})
 	natstest.Take(t, "publication", got.got)
 	eventuallyReady(t, f)

@@ -338,7 +338,7 @@ func TestStreamIsMadeAndUpdated(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, cfg, s)
 	natstest.Eventually(t, "the stream is missing", func() bool {
-		return strings.Contains(fmt.Sprint(f.history.Ready()), "the node that leads makes it")
+		return strings.Contains(fmt.Sprint(f.history.Ready()), "waiting for the leader node to create it")
 	})
 	_, err := tryFollow(t, f, s, "h.room")
 	wantError(t, err, status.CodeUnavailable, true)

@@ -144,7 +144,7 @@ func asksOf(f *Fabric) int {
 func TestAskFails(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	_, err := f.Ask(t.Context(), "confirm.n2", nil)
-	if e := wantError(t, err, status.CodeUnavailable, true); !strings.Contains(e.Message, "no node listens on confirm.n2") {
+	if e := wantError(t, err, status.CodeUnavailable, true); !strings.Contains(e.Message, "no node is listening on confirm.n2") {
 		t.Errorf("got %q, want it to say that nobody listens", e.Message)
 	}
 	listen(t, f, "confirm.*") // never answers

@@ -70,7 +70,7 @@ func TestRequestErrors(t *testing.T) {
 func TestRequestWithoutService(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	e := wantError(t, request(t, f, "acme", "nobody.home", "", "s", nil).err, status.CodeUnavailable, true)
-	if want := "no service answers nobody.home"; e.Message != want {
+	if want := "no service is available for nobody.home"; e.Message != want {
 		t.Errorf("got %q, want %q", e.Message, want)
 	}
 }

@@ -28,12 +28,12 @@ func TestServersCountAMajority(t *testing.T) {
 	want(3*time.Second, "")
 	hear(4*time.Second, "n2")
 	want(5*time.Second, "")
-	want(8*time.Second, "hears 1 of 3")
+	want(8*time.Second, "only 1 of 3")
 	hear(9*time.Second, "n3")
 	want(9*time.Second, "")
 	hear(10*time.Second, "n4") // four of them: two are no majority
 	want(12*time.Second, "")
-	want(14*time.Second, "hears 1 of 4")
+	want(14*time.Second, "only 1 of 4")
 	want(20*time.Minute, "") // forgotten: JetStream knows by then
 	if err := (*Servers)(nil).ready(start); err != nil {
 		t.Errorf("without a cluster: got %v", err)

@@ -100,7 +100,7 @@ func TestStoreRefusesToHideTheOtherModesStreams(t *testing.T) {
 	dir := t.TempDir()
 	mustOpen(t, standalone(dir))
 	fakeStream(t, dir, dirStandalone)
-	mustRefuse(t, clustered(dir, "c"), dirStandalone, "would seem lost", "nats.accept_fresh_store")
+	mustRefuse(t, clustered(dir, "c"), dirStandalone, "not served in the current mode", "nats.accept_fresh_store")
 	accepting := clustered(dir, "c")
 	accepting.AcceptFreshStore = true
 	mustOpen(t, accepting)
@@ -117,7 +117,7 @@ func TestStoreIsForOneProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.release()
-	mustRefuse(t, standalone(dir), "used by another process", "data directory")
+	mustRefuse(t, standalone(dir), "in use by another process", "data directory")
 }
 
 func TestStoreDirWithGlobCharacters(t *testing.T) {
@@ -131,5 +131,5 @@ func TestStoreDirThatCannotBeMade(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	mustRefuse(t, standalone(file), "make the NATS store")
+	mustRefuse(t, standalone(file), "cannot create the NATS store")
 }

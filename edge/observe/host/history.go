@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 	"hawser/proto/support/ticks"
 )
 
@@ -31,7 +31,7 @@ const (
 // exported fields before calling Run.
 type History struct {
 	// Faults returns the streams that this node cannot use.
-	Faults func() []fabric.StreamFault
+	Faults func() []history.Fault
 	// Connected reports whether core NATS is working, regardless of JetStream.
 	Connected func() bool
 	// Others returns the other nodes that may accept clients.
@@ -41,7 +41,7 @@ type History struct {
 	Serves func(ctx context.Context, node string, keys []string) bool
 
 	// Owned by Run.
-	failingSince map[string]time.Time // by StreamFault.Key
+	failingSince map[string]time.Time // keyed by history.Fault.Key
 	next         int                  // index in Others of the node to check first
 	servedSince  time.Time            // when a failed stream was first seen working on another node; zero if it is not
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/history"
 )
 
 // historyStory drives a History in virtual time.
@@ -14,14 +14,14 @@ type historyStory struct {
 	*History
 	t         *testing.T
 	now       time.Time
-	faults    []fabric.StreamFault
+	faults    []history.Fault
 	connected bool
 	server    string // the node that serves the stream
 }
 
 func newHistoryStory(t *testing.T) *historyStory {
-	s := &historyStory{t: t, now: time.Unix(1e9, 0), connected: true, faults: []fabric.StreamFault{{Key: "S", Err: errors.New("no leader")}}}
-	s.History = &History{Faults: func() []fabric.StreamFault { return s.faults }, Connected: func() bool { return s.connected },
+	s := &historyStory{t: t, now: time.Unix(1e9, 0), connected: true, faults: []history.Fault{{Key: "S", Err: errors.New("no leader")}}}
+	s.History = &History{Faults: func() []history.Fault { return s.faults }, Connected: func() bool { return s.connected },
 		Others: func() []string { return []string{"n2", "n3", "n4", "n5", "n6"} },
 		Serves: func(_ context.Context, node string, _ []string) bool { return node == s.server }}
 	return s

@@ -45,7 +45,7 @@ func TestLossWatch(t *testing.T) {
 	w.check(t.Context(), now)
 	lose(lossThreshold, "203.0.113.1")
 	w.check(t.Context(), now)
-	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients of 203.0.113.0/24 lost by unacknowledged data since ") || !strings.Contains(told[0], "all through node-2") {
+	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients in 203.0.113.0/24 lost after data went unacknowledged since ") || !strings.Contains(told[0], "all on node-2") {
 		t.Errorf("got %q, want the group once", told)
 	}
 	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many clients were lost with the same cause") {

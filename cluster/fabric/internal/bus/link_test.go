@@ -53,8 +53,8 @@ func TestOutage(t *testing.T) {
 		o.markDown("control", fmt.Errorf("dial: %w", nats.ErrAuthorization))
 	})
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	for i, want := range []string{"level=WARN msg=\"no connection to NATS\" err=\"connection refused\"",
-		"level=INFO msg=\"connected to NATS again\" lasted=1m0s", "nats.user"} {
+	for i, want := range []string{"level=WARN msg=\"NATS connection lost\" err=\"connection refused\"",
+		"level=INFO msg=\"NATS connection restored\" lasted=1m0s", "nats.user"} {
 		if len(lines) != 3 || !strings.Contains(lines[i], want) {
 			t.Fatalf("got %s\nwant 3 lines, and in line %d %s", &out, i+1, want)
 		}

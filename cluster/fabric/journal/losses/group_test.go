@@ -50,10 +50,10 @@ func TestGroups_Planted(t *testing.T) {
 	began := time.Now()
 	groups := Groups(all)
 	t.Logf("%d losses in %v", len(all), time.Since(began))
-	want := []string{" of 100.64.0.0/20 lost by reset since 2026-12-20 14:02:00 UTC, each after about 5m0s",
-		" lost by FIN without a close frame since 2026-12-20 14:02:00 UTC, each after about 1m1s",
-		" lost by unacknowledged data since 2026-12-20 14:02:00 UTC, nearly all through node-3",
-		" of 203.0.113.0/24 lost by unacknowledged data since 2026-12-20 14:02:00 UTC, all through node-2"}
+	want := []string{" in 100.64.0.0/20 lost after a TCP reset since 2026-12-20 14:02:00 UTC, each after about 5m0s",
+		" lost after a FIN without a close frame since 2026-12-20 14:02:00 UTC, each after about 1m1s",
+		" lost after data went unacknowledged since 2026-12-20 14:02:00 UTC, nearly all on node-3",
+		" in 203.0.113.0/24 lost after data went unacknowledged since 2026-12-20 14:02:00 UTC, all on node-2"}
 	if len(groups) != len(want) {
 		t.Fatalf("got %v, want 4 groups", groups)
 	}
@@ -80,10 +80,10 @@ func TestGroups_Few(t *testing.T) {
 	if got := Groups(lost(leastLosses-1, "192.0.2.1")); len(got) != 0 {
 		t.Errorf("of too few: got %v", got)
 	}
-	if got, want := fmt.Sprint(Groups(lost(leastLosses, "[2001:db8:1:2::3]:4000"))), "[10 clients of 2001:db8:1::/48 lost by reset since 2026-12-20 14:02:00 UTC, all through n1, within about 1s of each other]"; got != want {
+	if got, want := fmt.Sprint(Groups(lost(leastLosses, "[2001:db8:1:2::3]:4000"))), "[10 clients in 2001:db8:1::/48 lost after a TCP reset since 2026-12-20 14:02:00 UTC, all on n1, within about 1s of each other]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got, want := fmt.Sprint(Groups(lost(leastLosses, ""))), "[10 clients lost by reset since 2026-12-20 14:02:00 UTC, all through n1, within about 1s of each other]"; got != want {
+	if got, want := fmt.Sprint(Groups(lost(leastLosses, ""))), "[10 clients lost after a TCP reset since 2026-12-20 14:02:00 UTC, all on n1, within about 1s of each other]"; got != want {
 		t.Errorf("of an unknown network: got %s, want %s", got, want)
 	}
 }
@@ -128,10 +128,10 @@ func TestTimeoutNeedsEvidence(t *testing.T) {
 		spread, lived time.Duration
 		want          string // the end of the sentence
 	}{
-		{"reset in one instant", cause.EndReset, 200 * time.Millisecond, 14 * time.Second, "all through n1, within about 1s of each other"},
-		{"black hole, found by pings", cause.EndUnacked, 10 * time.Second, 35 * time.Second, "all through n1"},
-		{"evicted node", cause.EndNodeLost, 0, 21 * time.Second, "presumed lost because their node stopped responding since 2026-12-20 14:02:00 UTC, all through n1"},
-		{"one generation", cause.EndReset, 20 * time.Second, time.Minute, "(unsure whether a timeout or one event, because all were open at the same time)"},
+		{"reset in one instant", cause.EndReset, 200 * time.Millisecond, 14 * time.Second, "all on n1, within about 1s of each other"},
+		{"black hole, found by pings", cause.EndUnacked, 10 * time.Second, 35 * time.Second, "all on n1"},
+		{"evicted node", cause.EndNodeLost, 0, 21 * time.Second, "presumed lost because their node stopped responding since 2026-12-20 14:02:00 UTC, all on n1"},
+		{"one generation", cause.EndReset, 20 * time.Second, time.Minute, "(either a timeout or a single event, because all were open at the same time)"},
 		{"idle timeout", cause.EndReset, 10 * time.Minute, time.Minute, "each after about 1m0s"},
 		{"NAT that drops silently", cause.EndUnacked, 10 * time.Minute, time.Minute, "each after about 1m0s"},
 	} {
