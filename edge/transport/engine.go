@@ -42,9 +42,6 @@ type Engine interface {
 
 // adopter is the part of an Engine that serves sockets it did not accept.
 type adopter interface {
-	// enterRelayed counts in a socket that another node relays; then adopt, or
-	// else leave, must follow.
-	enterRelayed() *admission.Refusal
 	// adopt serves a socket whose handshake is done, and that is counted in. It
 	// owns nc from then on, unless it fails, as an engine does that is closing.
 	adopt(nc net.Conn, s *pendingConn) error
@@ -107,22 +104,19 @@ type core struct {
 	events    *sse.Server // set before Serve
 	inflows   *message.Inflows
 	placer    Placer // nil: every session is here
-	guests    *guests
-	tunnels   *tunnels
-	links     *relay.Links
+	guests    *relay.Guests
+	relays    *relay.Entry
 
 	conns    sync.WaitGroup // sockets, handshakes included
 	stopping atomic.Bool
 	lastFail atomic.Int64 // unix second of the last logged panic
-	lastMiss atomic.Int64 // unix second of the last logged accept that failed
 }
 
-func (e *core) init(c Config, a *admission.Admission, d Deps, g *guests) {
+func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
 	e.config, e.admission, e.sessions, e.recorder = c, a, d.Sessions, d.Recorder
 	e.log, e.ready = d.Logger, d.Ready
 	e.placer, e.guests = d.Placer, g
-	e.links = relay.NewLinks(relay.Config{ClusterID: c.ClusterID, NodeID: c.NodeID, Timeout: c.RelayTimeout, Stall: c.RelayStall}, d.Relay, d.Logger)
-	e.tunnels = newTunnels(e.links)
+	e.relays = relay.NewEntry(c.relayConfig(), relay.EntryDeps{Dialer: d.Relay, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger, Release: e.leave})
 	e.web = newWebServer(e.handler(), d.Logger)
 	e.inflows = message.NewInflows(c.MaxMessageBytes, c.Compression)
 }
@@ -135,15 +129,6 @@ func (e *core) enter(from netip.Addr, descriptor int) (in admission.Entry, ok bo
 		e.conns.Add(1)
 	}
 	return in, ok
-}
-
-// enterRelayed implements adopter.
-func (e *core) enterRelayed() *admission.Refusal {
-	refusal := e.admission.EnterRelayed()
-	if refusal == nil {
-		e.conns.Add(1)
-	}
-	return refusal
 }
 
 // route reads a request and settles what it is for.
@@ -199,9 +184,6 @@ func appendHealthy(b []byte) []byte {
 // common implements adopter.
 func (e *core) common() *core { return e }
 
-// relays is how many clients are relayed to other nodes.
-func (e *core) relays() int { return e.tunnels.size() }
-
 // leave counts a socket out.
 func (e *core) leave(remote netip.Addr) {
 	e.admission.Leave(remote)
@@ -221,7 +203,7 @@ func (e *core) await(ctx context.Context, gone func()) error {
 	go func() {
 		gone()
 		e.conns.Wait()
-		e.links.Wait()
+		e.relays.Wait()
 		e.inflows.Close()
 		close(done)
 	}()
@@ -236,10 +218,7 @@ func (e *core) await(ctx context.Context, gone func()) error {
 // acceptFailed logs an accept that failed for lack of files or memory. They fail
 // many times a second then, so there is a line every ten.
 func (e *core) acceptFailed(err error) {
-	now := time.Now().Unix()
-	if last := e.lastMiss.Load(); now-last >= 10 && e.lastMiss.CompareAndSwap(last, now) {
-		e.log.Warn("accept failed, and clients wait: raise the limit of open files if it says so", "err", err)
-	}
+	e.log.Warn("accept failed, and clients wait: raise the limit of open files if it says so", "err", err)
 }
 
 // logPanic logs at most one panic a second: input that finds a defect must not

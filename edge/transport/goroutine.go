@@ -10,6 +10,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/h2"
 	"hawser/edge/transport/internal/h3"
+	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/message"
 )
 
@@ -31,7 +32,7 @@ type goroutineEngine struct {
 
 var _ Engine = (*goroutineEngine)(nil)
 
-func newGoroutineEngine(c Config, a *admission.Admission, d Deps, g *guests) *goroutineEngine {
+func newGoroutineEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) *goroutineEngine {
 	e := &goroutineEngine{pending: make(map[net.Conn]struct{})}
 	e.init(c, a, d, g)
 	e.heads.New = func() any { b := make([]byte, c.MaxHeaderBytes); return &b }
@@ -102,7 +103,7 @@ func (e *goroutineEngine) settleHome(nc net.Conn, s *pendingConn, buf []byte) bo
 	}
 	switch to, how := e.place(s, token); how {
 	case DecideRelay:
-		go e.carry(nc, s, to) // joined by conns
+		go e.relayClient(nc, s, to) // joined by conns
 		return true
 	case DecideRedirect:
 		e.sayLast(nc, redirection(s, to))
@@ -191,7 +192,7 @@ func (e *goroutineEngine) Stop() {
 func (e *goroutineEngine) Close(ctx context.Context) error {
 	e.Stop()
 	e.web.close()
-	e.tunnels.close()
+	e.relays.Close()
 	e.mu.Lock()
 	e.closed = true
 	for k := e.first; k != nil; k = k.next {

@@ -16,7 +16,7 @@ func TestPanicIsLoggedWithItsStack(t *testing.T) {
 		defer func() { e.logPanic(recover()) }()
 		none.lastFail.Load()
 	}()
-	if !strings.Contains(log.String(), "edge.TestPanicIsLoggedWithItsStack") {
+	if !strings.Contains(log.String(), "transport.TestPanicIsLoggedWithItsStack") {
 		t.Errorf("got %s, want the stack", &log)
 	}
 }

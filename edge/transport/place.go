@@ -92,7 +92,7 @@ func (e *core) place(s *pendingConn, resumeToken string) (Placement, Decision) {
 	case p.Here:
 	case e.config.Placement == PlaceRedirect && p.URL != "" && !e.keepsURL(s.ViaProxy):
 		how = DecideRedirect
-	case e.config.Placement == PlaceRelay && p.PeerAddr != "" && !e.links.Alone():
+	case e.config.Placement == PlaceRelay && p.PeerAddr != "" && e.relays.Enabled():
 		return p, DecideRelay
 	}
 	e.recorder.Placed(how)
@@ -115,5 +115,5 @@ func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)
 		e.sessions.Attach(params, bind)
 		return
 	}
-	e.sessions.Attach(params, func(c message.Conn) { bind(e.guests.add(c, s.from, e.recorder)) })
+	e.sessions.Attach(params, func(c message.Conn) { bind(e.guests.Add(c, s.from)) })
 }

@@ -319,12 +319,12 @@ func TestRelay_HomeRefuses(t *testing.T) {
 			return &clusterv1.RelayOpen{ClusterId: peertest.Cluster, From: "entry", To: "home", Tenant: "demo", Subprotocol: "hawser.v1.json"}
 		}
 		for want, change := range map[string]func(*clusterv1.RelayOpen){
-			relay.WrongCluster: func(o *clusterv1.RelayOpen) { o.ClusterId = "other" },
-			relay.WrongNode:    func(o *clusterv1.RelayOpen) { o.From = "third" },
-			relay.BadRequest:   func(o *clusterv1.RelayOpen) { o.Tenant = "a.b" },
-			"bad_request ":     func(o *clusterv1.RelayOpen) { o.Subprotocol = "graphql" },
-			"bad_request  ":    func(o *clusterv1.RelayOpen) { o.Deflate = true },
-			"wrong_node ":      func(o *clusterv1.RelayOpen) { o.To = "third" },
+			relay.ReasonWrongCluster: func(o *clusterv1.RelayOpen) { o.ClusterId = "other" },
+			relay.ReasonWrongNode:    func(o *clusterv1.RelayOpen) { o.From = "third" },
+			relay.ReasonBadRequest:   func(o *clusterv1.RelayOpen) { o.Tenant = "a.b" },
+			"bad_request ":           func(o *clusterv1.RelayOpen) { o.Subprotocol = "graphql" },
+			"bad_request  ":          func(o *clusterv1.RelayOpen) { o.Deflate = true },
+			"wrong_node ":            func(o *clusterv1.RelayOpen) { o.To = "third" },
 		} {
 			open := good()
 			change(open)

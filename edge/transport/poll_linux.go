@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hawser/edge/transport/admission"
+	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/tcp"
 )
 
@@ -35,7 +36,7 @@ var _ Engine = (*pollEngine)(nil)
 // pollSupported says that this system has the poll engine.
 const pollSupported = true
 
-func newPollEngine(c Config, a *admission.Admission, d Deps, g *guests) (Engine, error) {
+func newPollEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engine, error) {
 	e := &pollEngine{start: time.Now()}
 	e.init(c, a, d, g)
 	for range runtime.GOMAXPROCS(0) {
@@ -198,7 +199,7 @@ func (e *pollEngine) Stop() {
 func (e *pollEngine) Close(ctx context.Context) error {
 	e.Stop()
 	e.web.close()
-	e.tunnels.close()
+	e.relays.Close()
 	for _, l := range e.loops {
 		l.close()
 	}

@@ -8,8 +8,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
@@ -22,7 +20,7 @@ const tunnelBufferBytes = relay.MaxFrame
 // homing is the look for the home of a client, which leaves the loop.
 type homing struct {
 	to    Placement
-	key   relay.Way
+	key   relay.TrunkKey
 	trunk *relay.Trunk // owned by the loop; the home was asked in a line of it
 
 	found *foundHome // guarded by pollLoop.mu; nil until there is news
@@ -66,18 +64,18 @@ var _ relay.LineUser = (*pollTunnel)(nil)
 // waits in the kernel.
 func (s *pollSocket) relay(to Placement) {
 	l, st := s.loop, s.peeked()
-	if !l.engine.tunnels.enter() {
+	if !l.engine.relays.AddPolled() {
 		s.end()
 		return
 	}
 	if !st.client.IsValid() {
 		st.client = s.peerAddr()
 	}
-	h := &homing{to: to, key: relay.NewWay(to.Node, to.PeerAddr, l.number)}
+	h := &homing{to: to, key: relay.NewTrunkKey(to.Node, to.PeerAddr, l.number)}
 	s.stage = stageHoming
 	s.state = &pollState{pending: st, homing: h}
 	l.homeBy(s)
-	if t := l.engine.links.Up(h.key); t != nil {
+	if t := l.engine.relays.LookupTrunk(h.key); t != nil {
 		s.askIn(t)
 		return
 	}
@@ -99,26 +97,24 @@ func (s *pollSocket) lookAway(shared bool) {
 
 func (e *pollEngine) findHome(h *homing, st *pendingConn, shared bool) *foundHome {
 	if shared {
-		ctx, cancel := e.links.Limit()
-		defer cancel()
-		if t, err := e.links.Trunk(ctx, h.key); !errors.Is(err, relay.ErrUnshared) {
+		if t, err := e.relays.DialTrunk(h.key); !errors.Is(err, relay.ErrNeedsDedicated) {
 			return &foundHome{trunk: t, err: err}
 		}
 	}
-	nc, err := e.openRelay(st, h.to)
+	nc, err := e.relays.DialDedicated(e.relayRequest(st, h.to))
 	return &foundHome{nc: nc, err: err}
 }
 
 // askIn asks the home in a line of a trunk.
 func (s *pollSocket) askIn(t *relay.Trunk) {
 	e, h, st := s.loop.engine, s.state.homing, s.state.pending
-	first, err := proto.Marshal(e.relayOpen(st, h.to))
+	first, err := e.relayRequest(st, h.to).Encode()
 	switch {
+	case errors.Is(err, relay.ErrNeedsDedicated):
+		s.lookAway(false)
+		return
 	case err != nil:
 		s.stay(err)
-		return
-	case len(first) > relay.MaxFrame: // a long token
-		s.lookAway(false)
 		return
 	}
 	p := &pollTunnel{socket: s, homing: h, early: st.early}
@@ -126,7 +122,7 @@ func (s *pollSocket) askIn(t *relay.Trunk) {
 	p.line = t.Open(p, first)
 	p.mu.Unlock()
 	if p.line == nil { // it has just ended, or has no more numbers
-		e.links.Leave(h.key, t)
+		e.relays.RetireTrunk(h.key, t)
 		s.lookAway(true)
 		return
 	}
@@ -195,7 +191,7 @@ func (s *pollSocket) settleRelay() (settled bool) {
 func (s *pollSocket) stay(why error) {
 	h, st := s.state.homing, s.state.pending
 	s.endHoming()
-	s.loop.engine.fellBack(h.to, why)
+	s.loop.engine.recordRelayFailure(h.to, why)
 	s.open(st)
 }
 
@@ -212,16 +208,16 @@ func (s *pollSocket) endHoming() {
 	if rest.tunnel != nil {
 		rest.tunnel.close()
 	}
-	l.engine.tunnels.leave()
+	l.engine.relays.RemovePolled()
 }
 
 // expireHoming ends the look for a home that says nothing. A trunk in which no
 // answer comes gets no more clients: its other side may be gone.
 func (s *pollSocket) expireHoming() {
 	if h := s.state.homing; h.trunk != nil {
-		s.loop.engine.links.Leave(h.key, h.trunk)
+		s.loop.engine.relays.RetireTrunk(h.key, h.trunk)
 	}
-	s.stay(relay.ErrSilent)
+	s.stay(relay.ErrTimeout)
 }
 
 // carry leaves the client, and a stream of its own, to goroutines: its home is
@@ -234,7 +230,7 @@ func (s *pollSocket) carry(home net.Conn) {
 		home.Close()
 		return
 	}
-	e.begin(&tunnel{core: &e.core, client: nc, home: home}, remote)
+	e.relays.StartDedicated(nc, home, remote)
 }
 
 // join begins the tunnel.
@@ -245,8 +241,7 @@ func (s *pollSocket) join() {
 	p.mu.Lock()
 	p.open = true
 	p.mu.Unlock()
-	l.engine.recorder.Placed(DecideRelay)
-	l.engine.recorder.RelayOpened(RelayEntry)
+	relayRecorder{l.engine.recorder}.TunnelOpened()
 	s.readSoon()
 }
 
@@ -367,7 +362,7 @@ func (p *pollTunnel) Data(b []byte) {
 	switch {
 	case p.homing != nil:
 		p.line.Took(len(b))
-		p.socket.loop.tell(p.socket, p.homing, &foundHome{err: relay.Answer(b)})
+		p.socket.loop.tell(p.socket, p.homing, &foundHome{err: relay.ParseAnswer(b)})
 		p.homing = nil
 		return
 	case p.closed:
@@ -432,7 +427,7 @@ func (s *pollSocket) endRelay(stage pollStage, err error) {
 			p.line.Because(byte(tcp.EndOf(int(s.fd), err)))
 		}
 		s.state.tunnel.close()
-		s.loop.engine.tunnels.leave()
+		s.loop.engine.relays.RemovePolled()
 		s.loop.engine.recorder.RelayClosed(RelayEntry)
 	}
 }

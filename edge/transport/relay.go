@@ -4,203 +4,147 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"sync"
-	"time"
 
+	"hawser/actors"
+	"hawser/actors/ports"
+	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/relay"
-	"hawser/edge/transport/tcp"
+	"hawser/edge/transport/message"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// RelaySide says on which end of a relay a socket is counted: a metric label.
+// RelaySide identifies one end of a relay. It is used as a metric label.
 type RelaySide string
 
-// The sides.
+// The two ends of a relay.
 const (
-	RelayEntry RelaySide = "entry" // the node that the client connected to
-	RelayHome  RelaySide = "home"  // the node that serves it
+	RelayEntry RelaySide = "entry" // the node that accepted the client's socket
+	RelayHome  RelaySide = "home"  // the node that runs the client's session
 )
 
-// RelaySides holds both, for metrics.
+// RelaySides lists all values of RelaySide.
 var RelaySides = []RelaySide{RelayEntry, RelayHome}
 
-// cutter is a tunnel that goroutines carry.
-type cutter interface{ cut() }
+// ServeRelay accepts relayed clients from other nodes until Close is called, and then returns
+// nil. It trusts every connection from ln, so ln must authenticate its peers, as the listeners of
+// cluster/peer do.
+func (s *Server) ServeRelay(ln net.Listener) error { return s.relayHome.Serve(ln) }
 
-// tunnels are the relayed sockets of an engine, on the client's side.
-type tunnels struct {
-	links *relay.Links // immutable
+// Tunnels returns the number of clients that this node relays to other nodes.
+func (s *Server) Tunnels() int { return s.engine.common().relays.Tunnels() }
 
-	mu     sync.Mutex
-	open   map[cutter]struct{} // guarded by mu
-	polled int                 // guarded by mu; more of them, that epoll loops own
-	closed bool                // guarded by mu
+// RelayHomes returns the IDs of the nodes to which this node has an open relay trunk.
+func (s *Server) RelayHomes() []string { return s.engine.common().relays.Homes() }
+
+// CloseRelays disconnects the clients that are relayed to the given node over trunks.
+func (s *Server) CloseRelays(node string) { s.engine.common().relays.Disconnect(node) }
+
+// Guest is a connection that another node relays to this node.
+type Guest struct {
+	Conn  *actors.Conn
+	Entry string // ID of the relaying node
 }
 
-func newTunnels(l *relay.Links) *tunnels {
-	return &tunnels{links: l, open: make(map[cutter]struct{})}
-}
-
-// add reports false when the engine is closing.
-func (t *tunnels) add(one cutter) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
-		return false
-	}
-	t.open[one] = struct{}{}
-	return true
-}
-
-func (t *tunnels) remove(one cutter) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.open, one)
-}
-
-// enter counts in a tunnel that an epoll loop owns. It reports false when the
-// engine is closing; otherwise the tunnel owes a leave.
-func (t *tunnels) enter() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
-		return false
-	}
-	t.polled++
-	return true
-}
-
-func (t *tunnels) leave() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.polled--
-}
-
-// size is how many there are.
-func (t *tunnels) size() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.open) + t.polled
-}
-
-// goroutines is how many carry them now. One that has a connection of its own to the home
-// needs two.
-func (t *tunnels) goroutines() (n int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for one := range t.open {
-		if n++; isAlone(one) {
-			n++
+// Guests returns the connections that other nodes relay to this node.
+func (s *Server) Guests() (all []Guest) {
+	s.guests.Each(func(c message.Conn, entryNode string) {
+		if conn, ok := c.(*actors.Conn); ok {
+			all = append(all, Guest{conn, entryNode})
 		}
-	}
-	return n
+	})
+	return all
 }
 
-func isAlone(c cutter) bool { _, alone := c.(*tunnel); return alone }
+// GuestsFrom returns the number of connections that each other node relays to this node.
+func (s *Server) GuestsFrom() map[string]int { return s.guests.CountByEntry() }
 
-// close cuts all tunnels and lets no more begin. Their goroutines are joined
-// by core.conns.
-func (t *tunnels) close() {
-	t.links.Close()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.closed = true
-	for one := range t.open {
-		one.cut()
-	}
+func (c Config) relayConfig() relay.Config {
+	return relay.Config{ClusterID: c.ClusterID, NodeID: c.NodeID, OpenTimeout: c.RelayTimeout, RequestTimeout: c.HeaderTimeout,
+		StallTimeout: c.RelayStall, CloseTimeout: c.CloseTimeout, Compression: c.Compression, FrameLimits: c.frameLimits(false)}
 }
 
-// carry relays a client to its home, or serves it here when that fails. It
-// owns the client's socket and its place in admission. Run it on a goroutine
-// of its own, joined by conns.
-func (e *goroutineEngine) carry(client net.Conn, s *pendingConn, to Placement) {
+// relayRequest builds the request that asks the home node to accept a client.
+func (e *core) relayRequest(s *pendingConn, to Placement) relay.Request {
+	open := &clusterv1.RelayOpen{ClusterId: e.config.ClusterID, From: e.config.NodeID, To: to.Node, Version: to.Version,
+		Tenant: s.Tenant, Subprotocol: s.Protocol.Subprotocol(), Deflate: s.Deflate, Token: s.Token,
+		Remote: addrText(s.client), ViaProxy: s.ViaProxy, Fresh: to.Fresh, Header: s.Header, Path: s.Path}
+	return relay.Request{Open: open, Addr: to.PeerAddr, Early: s.early, Remote: s.remote}
+}
+
+// recordRelayFailure records that a client is served locally because its home node rejected the
+// relay request or was unreachable.
+func (e *core) recordRelayFailure(to Placement, err error) {
+	decision := DecideUnreachable
+	if refused := relay.RefusedError(""); errors.As(err, &refused) {
+		decision = DecideRefused
+	}
+	e.recorder.Placed(decision)
+	e.log.Debug("relay failed; serving the session locally", "peer", to.Node, "ring_version", to.Version, "err", err)
+}
+
+// relayClient relays a client to its home node, or serves it locally if that fails. It takes over
+// the socket and its admission slot. It blocks, so run it on its own goroutine.
+func (e *goroutineEngine) relayClient(client net.Conn, s *pendingConn, to Placement) {
 	if !s.client.IsValid() {
 		s.client = peerAddr(client.RemoteAddr())
 	}
-	shared := newLineTunnel(&e.core, client)
-	if !e.tunnels.add(shared) {
-		client.Close()
-		e.leave(s.remote)
-		return
-	}
-	err := shared.ask(s, to)
-	if err == nil {
-		e.recorder.Placed(DecideRelay)
-		e.recorder.RelayOpened(RelayEntry)
-		go shared.run(s.early, s.remote) // a fresh goroutine: this one's stack has grown
-		return
-	}
-	if errors.Is(err, relay.ErrUnshared) {
-		err = e.carryAlone(client, s, to)
-	}
-	e.tunnels.remove(shared)
+	err := e.relays.Relay(client, e.relayRequest(s, to))
 	if err == nil {
 		return
 	}
-	e.fellBack(to, err)
+	e.recordRelayFailure(to, err)
 	if err := e.adopt(client, s); err != nil {
-		e.log.Debug("client lost", "err", err)
+		e.log.Debug("cannot serve the client locally after a failed relay", "err", err)
 		client.Close()
 		e.leave(s.remote)
 	}
 }
 
-// carryAlone relays a client on a connection of its own.
-func (e *core) carryAlone(client net.Conn, s *pendingConn, to Placement) error {
-	home, err := e.openRelay(s, to)
-	if err == nil {
-		e.begin(&tunnel{core: e, client: client, home: home}, s.remote)
+// relayEngine adapts a socket engine to relay.Engine. Per-IP limits apply only on the entry
+// node, so relayed clients are counted without an address.
+type relayEngine struct{ adopter }
+
+var _ relay.Engine = relayEngine{}
+
+// Admit implements relay.Engine.
+func (e relayEngine) Admit() *admission.Refusal {
+	common := e.common()
+	refusal := common.admission.EnterRelayed()
+	if refusal == nil {
+		common.conns.Add(1)
 	}
-	return err
+	return refusal
 }
 
-// begin runs a tunnel, unless the engine closes.
-func (e *core) begin(t *tunnel, remote netip.Addr) {
-	if !e.tunnels.add(t) {
-		t.cut()
-		e.leave(remote)
-		return
-	}
-	e.recorder.Placed(DecideRelay)
-	e.recorder.RelayOpened(RelayEntry)
-	go t.run(remote) // a fresh goroutine: the dial has grown this one's stack
+// Release implements relay.Engine.
+func (e relayEngine) Release() { e.leave(netip.Addr{}) }
+
+// Adopt implements relay.Engine.
+func (e relayEngine) Adopt(nc net.Conn, c relay.Client) error { return e.adopt(nc, pendingGuest(c)) }
+
+// Attach implements relay.Engine.
+func (e relayEngine) Attach(t ports.Transport, c relay.Client, bind func(message.Conn)) {
+	e.common().attach(t, pendingGuest(c), bind)
 }
 
-// fellBack counts a client that is served here because its home could not take
-// it: a session in the wrong place is better than none.
-func (e *core) fellBack(to Placement, why error) {
-	how := DecideUnreachable
-	if refused := relay.Refused(""); errors.As(why, &refused) {
-		how = DecideRefused
-	}
-	e.recorder.Placed(how)
-	e.log.Debug("relay failed: the session is served here", "peer", to.Node, "ring_version", to.Version, "err", why)
+func pendingGuest(c relay.Client) *pendingConn {
+	return &pendingConn{Request: c.Request, client: c.Addr, from: c.EntryNode}
 }
 
-// openRelay opens a stream of its own for a client, and sends its home the client's
-// first bytes. None of them leaves before the home has agreed, so after an error the
-// client can still be served here.
-func (e *core) openRelay(s *pendingConn, to Placement) (net.Conn, error) {
-	home, err := e.links.Open(to.PeerAddr, e.relayOpen(s, to))
-	if err != nil {
-		return nil, err
-	}
-	tcp.BoundReceive(home)
-	home.SetDeadline(time.Now().Add(e.config.RelayStall))
-	home.Write(s.early) // an error comes again, as the tunnel's
-	home.SetDeadline(time.Time{})
-	return home, nil
+// relayRecorder adapts a Recorder to relay.Recorder.
+type relayRecorder struct{ Recorder }
+
+// TunnelOpened implements relay.Recorder.
+func (r relayRecorder) TunnelOpened() {
+	r.Placed(DecideRelay)
+	r.RelayOpened(RelayEntry)
 }
 
-func (e *core) relayOpen(s *pendingConn, to Placement) *clusterv1.RelayOpen {
-	return &clusterv1.RelayOpen{ClusterId: e.config.ClusterID, From: e.config.NodeID, To: to.Node, Version: to.Version,
-		Tenant: s.Tenant, Subprotocol: s.Protocol.Subprotocol(), Deflate: s.Deflate, Token: s.Token,
-		Remote: addrText(s.client), ViaProxy: s.ViaProxy, Fresh: to.Fresh, Header: s.Header, Path: s.Path}
-}
+// TunnelClosed implements relay.Recorder.
+func (r relayRecorder) TunnelClosed() { r.RelayClosed(RelayEntry) }
 
-func addrText(a netip.Addr) string {
-	if !a.IsValid() {
-		return ""
-	}
-	return a.String()
-}
+// GuestOpened implements relay.Recorder.
+func (r relayRecorder) GuestOpened() { r.RelayOpened(RelayHome) }
+
+// GuestClosed implements relay.Recorder.
+func (r relayRecorder) GuestClosed() { r.RelayClosed(RelayHome) }

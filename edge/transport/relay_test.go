@@ -120,7 +120,7 @@ func (l olderHome) Accept() (net.Conn, error) {
 			continue
 		}
 		if open.Shared {
-			relay.WriteMessage(c, &clusterv1.RelayAnswer{Reason: relay.BadRequest})
+			relay.WriteMessage(c, &clusterv1.RelayAnswer{Reason: relay.ReasonBadRequest})
 			c.Close()
 			continue
 		}
@@ -426,7 +426,7 @@ func TestRelay_FallsBack(t *testing.T) {
 				p.home.connected(t)
 				p.home.server.SetLimits(admission.Limits{MaxConns: 1})
 			}},
-			{"another cluster", DecideRefused, func(t *testing.T, p *pair) { p.home.server.config.ClusterID = "other" }},
+			{"another cluster", DecideRefused, func(t *testing.T, p *pair) { p.home.server.engine.common().config.ClusterID = "other" }},
 		} {
 			t.Run(test.name, func(t *testing.T) {
 				p := newPair(t, engine, files, rigOptions{})

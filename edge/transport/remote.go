@@ -31,3 +31,11 @@ func peerAddr(addr net.Addr) netip.Addr {
 	}
 	return at.AddrPort().Addr().Unmap()
 }
+
+// addrText formats a, or returns "" if a is invalid.
+func addrText(a netip.Addr) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}

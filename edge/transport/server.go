@@ -10,7 +10,6 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/sse"
-	"hawser/edge/transport/tcp"
 )
 
 // Deps are the parts that a Server needs from outside. All are required, except those
@@ -32,15 +31,11 @@ type Deps struct {
 // listener, and the door for clients that other nodes relay.
 type Server struct {
 	// Immutable after NewServer.
-	config     Config
-	admission  *admission.Admission
-	engine     Engine
-	aside      Engine // for relayed streams that are no plain TCP; engine itself, or beside it
-	guests     *guests
-	log        *slog.Logger
-	evacuating func() bool // nil: never
-
-	relayHome relayHome
+	admission *admission.Admission
+	engine    Engine
+	aside     Engine // for relayed streams that are no plain TCP; engine itself, or beside it
+	guests    *relay.Guests
+	relayHome *relay.Home
 }
 
 // NewServer returns a Server that listens to nothing yet.
@@ -48,9 +43,9 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{config: c, admission: admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom, ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, PassHeaders: c.PassHeaders}, d.Recorder, d.Logger), guests: &guests{all: make(map[*guest]struct{}), from: make(map[string]int)}, log: d.Logger}
-	s.evacuating = d.Evacuating
-	s.relayHome = relayHome{server: s, asking: make(map[net.Conn]struct{})}
+	s := &Server{guests: relay.NewGuests(relayRecorder{d.Recorder})}
+	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom,
+		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, PassHeaders: c.PassHeaders}, d.Recorder, d.Logger)
 	var err error
 	if s.engine, err = newEngine(c, s.admission, d, s.guests); err != nil {
 		return nil, err
@@ -61,22 +56,17 @@ func NewServer(c Config, d Deps) (*Server, error) {
 		d.Placer = nil // what is relayed here is not relayed again
 		s.aside = newGoroutineEngine(c, s.admission, d, s.guests)
 	}
-	s.engine.common().events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
+	common := s.engine.common()
+	common.events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
 		sse.Deps{Admission: s.admission, Engine: streamEngine{s.aside}, Others: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
+	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.aside},
+		Evacuating: d.Evacuating, LogPanic: common.logPanic, Inflows: common.inflows, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
 	return s, nil
-}
-
-// adopterOf is the engine that can serve a stream of another node.
-func (s *Server) adopterOf(nc net.Conn) adopter {
-	if tcp.Plain(nc) != nil {
-		return s.engine
-	}
-	return s.aside
 }
 
 // newEngine chooses: TLS needs a goroutine per connection, since crypto/tls
 // reads from a blocking connection.
-func newEngine(c Config, a *admission.Admission, d Deps, g *guests) (Engine, error) {
+func newEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engine, error) {
 	if c.Engine == "poll" || c.Engine == "auto" && pollSupported && c.TLS == nil {
 		return newPollEngine(c, a, d, g)
 	}
@@ -117,24 +107,12 @@ func (s *Server) Responses() uint64 { return s.admission.Responses() }
 // two elsewhere. Not counted are those that last for a request.
 func (s *Server) Goroutines() int {
 	common := s.engine.common()
-	n := common.tunnels.goroutines() + sse.Goroutines*common.events.Open()
+	n := common.relays.Goroutines() + sse.Goroutines*common.events.Open()
 	if e, ok := s.aside.(*goroutineEngine); ok { // or engine itself
 		n += e.goroutines()
 	}
 	return n
 }
-
-// Tunnels is the number of clients that this node relays to another.
-func (s *Server) Tunnels() int {
-	type relaying interface{ relays() int }
-	return s.engine.(relaying).relays()
-}
-
-// RelayHomes returns the nodes to which this node may be relaying clients.
-func (s *Server) RelayHomes() []string { return s.engine.common().links.Homes() }
-
-// CloseRelays disconnects the clients that are relayed to a node over shared connections.
-func (s *Server) CloseRelays(node string) { s.engine.common().links.Disconnect(node) }
 
 // Stop stops accepting: new handshakes get 503 while the listener closes.
 func (s *Server) Stop() {
@@ -146,7 +124,7 @@ func (s *Server) Stop() {
 func (s *Server) Close(ctx context.Context) error {
 	s.admission.Drain()
 	s.engine.Stop()
-	err := s.relayHome.close(ctx) // first: what it lets in is an engine's
+	err := s.relayHome.Close(ctx) // first: what it lets in is an engine's
 	err = errors.Join(err, s.engine.Close(ctx))
 	if s.aside != s.engine {
 		err = errors.Join(err, s.aside.Close(ctx))

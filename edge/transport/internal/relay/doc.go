@@ -1,15 +1,54 @@
-// Package relay opens the connections between nodes on which clients are relayed. The
-// node that a client reached asks its home with a RelayOpen, and the home answers with a
-// RelayAnswer before a byte of the client leaves.
+// Package relay forwards a client's bytes between the node that accepted its socket and
+// the node that owns its session.
 //
-// Links has them: trunks (edge/transport/internal/trunk), which many clients share, and a stream for one
-// client, as nodes before 0.2 take them. The tunnels on them are of the engines.
+// # Terms
 //
-// A trunk has a goroutine, and those of edge/transport/internal/trunk, until Links.Close. Wait joins them.
+//   - The entry node accepted the client's socket. [Entry] implements its side.
+//   - The home node runs the client's session. [Home] implements its side.
+//   - A tunnel is a relayed client as seen by the entry node. A guest is the same client
+//     as seen by the home node.
+//   - A [Trunk] is a connection between two nodes that carries many clients. Each client
+//     occupies one [Line] of the trunk.
+//   - A dedicated connection carries a single client. It is used if the home node runs a
+//     release before 0.2, or if the client's handshake is too large for a trunk frame.
 //
-// # Limits and their overflows
+// The entry node sends a RelayOpen message, and the home node responds with a RelayAnswer.
+// No client data is forwarded before the home node accepts. If the request fails, the entry
+// node can therefore still serve the client itself.
 //
-//	trunks to a node                 one for each CPU, 4 at most   clients take turns
-//	time to open a connection        Config.Timeout                the client is served where it is
-//	bytes of a RelayOpen             1 MiB                         the connection is closed
+// Home reaches the socket engines only through the [Engine] interface. The goroutine engine
+// relays a client by calling [Entry.Relay]. The poll engine keeps relayed sockets in its epoll
+// loops, so it implements [LineHandler] itself and uses the lower-level methods of Entry.
+//
+// # Trunk frames
+//
+// Each frame starts with an 8-byte, big-endian header: one byte for the kind, three bytes for
+// the length, and four bytes for the line ID.
+//
+//	open    opens a line and carries its RelayOpen; line IDs are never reused
+//	data    carries bytes of the line
+//	credit  has no body; the length is added to the line's send window
+//	end     closes the sender's half of the line; an optional byte gives the reason
+//
+// Flow control is per line, so a slow client never blocks its trunk. A handler that cannot
+// forward data buffers it, up to [Window] bytes. If a peer exceeds the window or sends a
+// malformed frame, the trunk is closed.
+//
+// # Goroutines
+//
+//   - Each trunk has a reader (Trunk.Run) and a writer.
+//   - A lineTunnel has a reader, and also a writer while data is waiting for the client.
+//   - A dedicatedTunnel has one goroutine for each direction.
+//   - Home has one goroutine for each incoming connection. It exits after the relay handshake,
+//     unless the connection is a trunk.
+//
+// # Limits
+//
+//	resource                      limit                   when the limit is reached
+//	trunks to one node            one per CPU, at most 4  clients share the trunks
+//	time to open a relay          Config.OpenTimeout      the entry node serves the client
+//	size of a RelayOpen           1 MiB + 4 KiB           the connection is closed
+//	bytes in flight on a line     Window                  Line.Write accepts fewer bytes
+//	bytes queued for a trunk      256 KiB                 Line.Write accepts no bytes
+//	time that a write may stall   Config.StallTimeout     the connection is closed
 package relay

@@ -86,7 +86,7 @@ type pair struct {
 
 func newPair(t *testing.T, lazy bool) *pair {
 	t.Helper()
-	a, b := tcp(t)
+	a, b := tcpPair(t)
 	p := &pair{boarded: make(chan *end, 100), down: make(chan struct{})}
 	p.home = NewTrunk(b, patience, func(l *Line, first []byte) {
 		e := newEnd(t)
@@ -104,7 +104,7 @@ func newPair(t *testing.T, lazy bool) *pair {
 	return p
 }
 
-func tcp(t *testing.T) (a, b net.Conn) {
+func tcpPair(t *testing.T) (a, b net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -230,7 +230,7 @@ func TestTrunk_Hostile(t *testing.T) {
 		"no window": append(head(kindOpen, 1, 1, "x"), window...),
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b2 := tcp(t)
+			a, b2 := tcpPair(t)
 			trunk := NewTrunk(a, patience, func(l *Line, _ []byte) {
 				e := newEnd(t)
 				e.line, e.lazy = l, true

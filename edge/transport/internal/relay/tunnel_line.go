@@ -1,4 +1,4 @@
-package transport
+package relay
 
 import (
 	"context"
@@ -8,9 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/tcp"
 )
 
@@ -19,9 +16,9 @@ import (
 // something, as a TLS connection can only be written to by waiting.
 type lineTunnel struct {
 	// Immutable after ask.
-	core   *core
+	entry  *Entry
 	client net.Conn
-	line   *relay.Line
+	line   *Line
 
 	answer chan error    // room for one, the home's
 	room   chan struct{} // room for one: the line has some again
@@ -39,41 +36,38 @@ type lineTunnel struct {
 	done  chan struct{} // closed when the client gets nothing more
 }
 
-var _ relay.LineUser = (*lineTunnel)(nil)
+var _ LineUser = (*lineTunnel)(nil)
 
-func newLineTunnel(e *core, client net.Conn) *lineTunnel {
-	return &lineTunnel{core: e, client: client, answer: make(chan error, 1), room: make(chan struct{}, 1), done: make(chan struct{})}
+func newLineTunnel(e *Entry, client net.Conn) *lineTunnel {
+	return &lineTunnel{entry: e, client: client, answer: make(chan error, 1), room: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
 // cut ends the tunnel at once. Any goroutine.
-func (t *lineTunnel) cut() {
+func (t *lineTunnel) abort() {
 	t.client.Close()
 	t.whole.Do(func() { close(t.done) })
 }
 
-// ask has the home take the client. It returns relay.ErrUnshared when that needs a
+// ask has the home take the client. It returns ErrUnshared when that needs a
 // connection of its own.
-func (t *lineTunnel) ask(s *pendingConn, to Placement) error {
-	first, err := proto.Marshal(t.core.relayOpen(s, to))
+func (t *lineTunnel) requestLine(r Request) error {
+	first, err := r.Encode()
 	if err != nil {
 		return err
 	}
-	if len(first) > relay.MaxFrame { // a long token
-		return relay.ErrUnshared
-	}
-	ctx, cancel := t.core.links.Limit()
+	ctx, cancel := t.entry.openContext()
 	defer cancel()
-	key := t.core.links.Next(to.Node, to.PeerAddr)
-	way, err := t.open(ctx, key, first)
+	key := t.entry.nextTrunkKey(r.Open.To, r.Addr)
+	trunk, err := t.open(ctx, key, first)
 	if err != nil {
 		return err
 	}
 	select {
 	case err = <-t.answer:
 	case <-ctx.Done():
-		t.reply(relay.ErrSilent) // unless there was one just now
-		if err = <-t.answer; err == relay.ErrSilent {
-			t.core.links.Leave(key, way)
+		t.reply(ErrTimeout) // unless there was one just now
+		if err = <-t.answer; err == ErrTimeout {
+			t.entry.RetireTrunk(key, trunk)
 		}
 	}
 	if err != nil {
@@ -95,19 +89,19 @@ func (t *lineTunnel) reply(err error) bool {
 	return true
 }
 
-func (t *lineTunnel) open(ctx context.Context, key relay.Way, first []byte) (*relay.Trunk, error) {
+func (t *lineTunnel) open(ctx context.Context, key TrunkKey, first []byte) (*Trunk, error) {
 	for {
-		way, err := t.core.links.Trunk(ctx, key)
+		trunk, err := t.entry.awaitTrunk(ctx, key)
 		if err != nil {
 			return nil, err
 		}
 		t.mu.Lock()
-		t.line = way.Open(t, first)
+		t.line = trunk.Open(t, first)
 		t.mu.Unlock()
 		if t.line != nil {
-			return way, nil
+			return trunk, nil
 		}
-		t.core.links.Leave(key, way) // it has just ended, or has no more numbers
+		t.entry.RetireTrunk(key, trunk) // it has just ended, or has no more numbers
 	}
 }
 
@@ -120,7 +114,7 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	t.line.Because(byte(tcp.EndOfConn(t.client, err)))
 	if err == io.EOF { // the client has ended its side: its home hears it, and may have sent more
 		t.line.End()
-		late := time.NewTimer(t.core.config.CloseTimeout)
+		late := time.NewTimer(t.entry.config.CloseTimeout)
 		select {
 		case <-t.done:
 		case <-late.C:
@@ -133,9 +127,9 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	t.over = true
 	t.mu.Unlock()
 	t.writers.Wait()
-	t.core.tunnels.remove(t)
-	t.core.recorder.RelayClosed(RelayEntry)
-	t.core.leave(remote)
+	t.entry.tunnels.remove(t)
+	t.entry.recorder.TunnelClosed()
+	t.entry.release(remote)
 }
 
 // send gives the line all of b, waiting for room. What comes when the home has
@@ -143,7 +137,7 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 func (t *lineTunnel) send(b []byte) error {
 	for len(b) > 0 {
 		n := t.line.Write(b)
-		t.core.recorder.Relayed(n)
+		t.entry.recorder.Relayed(n)
 		if b = b[n:]; len(b) == 0 {
 			break
 		}
@@ -158,7 +152,7 @@ func (t *lineTunnel) send(b []byte) error {
 
 // Data implements trunk.User.
 func (t *lineTunnel) Data(b []byte) {
-	if t.reply(relay.Answer(b)) {
+	if t.reply(ParseAnswer(b)) {
 		t.line.Took(len(b))
 		return
 	}
@@ -206,11 +200,11 @@ func (t *lineTunnel) write() {
 		if len(b) == 0 {
 			return
 		}
-		t.client.SetWriteDeadline(time.Now().Add(t.core.config.RelayStall))
+		t.client.SetWriteDeadline(time.Now().Add(t.entry.config.StallTimeout))
 		n, err := t.client.Write(b)
-		t.core.recorder.Relayed(n)
+		t.entry.recorder.Relayed(n)
 		if err != nil {
-			t.cut()
+			t.abort()
 			return // writing stays true: there will be no other
 		}
 		t.line.Took(n)
@@ -233,8 +227,8 @@ func (t *lineTunnel) finish() {
 	t.whole.Do(func() { close(t.done) })
 	half, ok := t.client.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil {
-		t.cut()
+		t.abort()
 		return
 	}
-	t.client.SetDeadline(time.Now().Add(t.core.config.CloseTimeout))
+	t.client.SetDeadline(time.Now().Add(t.entry.config.CloseTimeout))
 }

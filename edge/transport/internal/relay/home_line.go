@@ -1,8 +1,7 @@
-package transport
+package relay
 
 import (
 	"net"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
 	"hawser/edge/frame"
-	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/message"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -23,10 +21,9 @@ import (
 // trunk does everything but the Transport's methods and the deadline.
 type lineSocket struct {
 	// Immutable after board.
-	core   *core
-	line   *relay.Line
-	conn   message.Conn
-	remote netip.Addr // what admission counted
+	home *Home
+	line *Line
+	conn message.Conn
 
 	mu    sync.Mutex     // held while conn is called
 	in    message.Reader // guarded by mu, but for Deaf
@@ -40,37 +37,38 @@ var (
 	_ ports.Transport = (*lineSocket)(nil)
 	_ outbox.Writer   = (*lineSocket)(nil)
 	_ message.Host    = (*lineSocket)(nil)
-	_ relay.LineUser  = (*lineSocket)(nil)
+	_ LineUser        = (*lineSocket)(nil)
 )
 
 // board takes a client for which a node has opened a line, or answers why not.
-func (s *Server) board(nc net.Conn, l *relay.Line, first []byte) {
-	k := &lineSocket{core: s.engine.common(), line: l}
+func (h *Home) acceptLine(nc net.Conn, l *Line, first []byte) {
+	k := &lineSocket{home: h, line: l}
 	l.Serve(k)
 	var open clusterv1.RelayOpen
 	if proto.Unmarshal(first, &open) != nil || open.Shared {
 		open.Reset() // which is refused
 	}
-	st, reason := s.receive(nc, &open, s.engine)
+	client, reason := h.admitClient(nc, &open, h.deps.Engine)
 	answer, err := proto.Marshal(&clusterv1.RelayAnswer{Accepted: reason == "", Reason: reason})
 	if err != nil {
-		s.log.Error("the answer to a relayed client cannot be encoded", "err", err)
+		h.deps.Logger.Error("the answer to a relayed client cannot be encoded", "err", err)
 	}
 	l.Answer(answer)
 	if reason != "" {
 		l.Close()
 		return
 	}
-	k.open(st)
+	k.open(client)
 }
 
-func (k *lineSocket) open(st *pendingConn) {
+func (k *lineSocket) open(client Client) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer k.survive()
-	k.remote = st.remote
-	k.in.Start(k.core.config.frameLimits(st.Deflate))
-	k.core.attach(k, st, func(c message.Conn) { k.conn = c })
+	limits := k.home.config.FrameLimits
+	limits.AllowCompressed = client.Deflate
+	k.in.Start(limits)
+	k.home.deps.Engine.Attach(k, client, func(c message.Conn) { k.conn = c })
 }
 
 // Data implements trunk.User.
@@ -104,7 +102,7 @@ func (k *lineSocket) Ended() {
 // survive keeps a defect in the read path to its own connection.
 func (k *lineSocket) survive() {
 	if reason := recover(); reason != nil {
-		k.core.logPanic(reason)
+		k.home.deps.LogPanic(reason)
 		if k.conn != nil {
 			k.conn.Violate(cause.Internal)
 		}
@@ -127,7 +125,7 @@ func (k *lineSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 		offered += len(b)
 	}
 	n = k.line.Write(bufs...)
-	k.core.recorder.Wrote(len(bufs), n, n < offered)
+	k.home.deps.Recorder.Wrote(len(bufs), n, n < offered)
 	return n, nil
 }
 
@@ -147,16 +145,16 @@ func (k *lineSocket) Finish() {
 }
 
 // closeSoon gives the closing handshake CloseTimeout.
-func (k *lineSocket) closeSoon() { time.AfterFunc(k.core.config.CloseTimeout, k.Ended) }
+func (k *lineSocket) closeSoon() { time.AfterFunc(k.home.config.CloseTimeout, k.Ended) }
 
 // Closing implements message.Host.
 func (k *lineSocket) Closing() bool { return k.ending.Load() }
 
 // CountRead implements message.Host.
-func (k *lineSocket) CountRead(bytes int) { k.core.recorder.Read(bytes) }
+func (k *lineSocket) CountRead(bytes int) { k.home.deps.Recorder.Read(bytes) }
 
 // Inflows implements message.Host.
-func (k *lineSocket) Inflows() *message.Inflows { return k.core.inflows }
+func (k *lineSocket) Inflows() *message.Inflows { return k.home.deps.Inflows }
 
 // Closed implements message.Host: it answers the client's close frame with its own
 // code, RFC 6455 §5.5.1, unless ours is queued already.
@@ -200,5 +198,5 @@ func (k *lineSocket) end() {
 	default:
 		k.conn.SocketEnded(code, cause.EndUnknown, 0)
 	}
-	k.core.leave(k.remote)
+	k.home.deps.Engine.Release()
 }

@@ -1,0 +1,79 @@
+package relay
+
+import (
+	"maps"
+	"sync"
+
+	"hawser/edge/transport/message"
+	"hawser/proto/cause"
+)
+
+// Guests tracks the connections that other nodes relay to this node. Its methods are safe for
+// concurrent use.
+type Guests struct {
+	recorder Recorder // immutable
+
+	mu      sync.Mutex
+	all     map[*guest]struct{} // guarded by mu
+	byEntry map[string]int      // guarded by mu; number of guests per entry node
+}
+
+// NewGuests returns an empty set.
+func NewGuests(r Recorder) *Guests {
+	return &Guests{recorder: r, all: make(map[*guest]struct{}), byEntry: make(map[string]int)}
+}
+
+// Add registers a connection that the given entry node relays. The caller must use the returned
+// Conn in place of c, because its SocketEnded method removes the registration.
+func (s *Guests) Add(c message.Conn, entryNode string) message.Conn {
+	g := &guest{c, entryNode, s}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all[g] = struct{}{}
+	s.byEntry[entryNode]++
+	s.recorder.GuestOpened()
+	return g
+}
+
+// CountByEntry returns the number of guests for each entry node.
+func (s *Guests) CountByEntry() map[string]int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.byEntry)
+}
+
+// Each calls visit for every guest. It holds the lock, so visit must not call methods of s.
+func (s *Guests) Each(visit func(c message.Conn, entryNode string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for g := range s.all {
+		visit(g.Conn, g.entryNode)
+	}
+}
+
+func (s *Guests) remove(g *guest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.all, g)
+	if s.byEntry[g.entryNode]--; s.byEntry[g.entryNode] == 0 {
+		delete(s.byEntry, g.entryNode)
+	}
+}
+
+// guest wraps the message.Conn of a relayed client.
+type guest struct {
+	message.Conn
+	entryNode string
+	set       *Guests
+}
+
+// Pong implements message.Conn. It drops the payload so that no round-trip time is recorded,
+// because the measurement would include the entry node's delay.
+func (g *guest) Pong([]byte) { g.Conn.Pong(nil) }
+
+// SocketEnded implements message.Conn.
+func (g *guest) SocketEnded(code cause.Code, end cause.End, socket uint64) {
+	g.set.remove(g)
+	g.set.recorder.GuestClosed()
+	g.Conn.SocketEnded(code, end, socket)
+}

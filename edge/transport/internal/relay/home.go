@@ -1,0 +1,238 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"hawser/actors/ports"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/message"
+	"hawser/edge/transport/tcp"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/codec"
+	"hawser/proto/names"
+)
+
+// Engine is the interface through which a Home hands relayed clients to a socket engine.
+type Engine interface {
+	// Admit reserves an admission slot for a relayed client, or returns the reason for refusing
+	// it. The slot is freed by Release, or by the engine after a successful call to Adopt.
+	Admit() *admission.Refusal
+	// Release frees a slot that Admit reserved.
+	Release()
+	// Adopt serves an admitted client on a dedicated connection. On success, the engine owns nc.
+	Adopt(nc net.Conn, c Client) error
+	// Attach starts the connection actor for an admitted client whose I/O the caller handles. It
+	// calls bind with the new connection before anything can use t.
+	Attach(t ports.Transport, c Client, bind func(message.Conn))
+}
+
+// Client describes a relayed client as reported by its entry node.
+type Client struct {
+	admission.Request            // the result of the handshake; the HTTP field is nil
+	Addr              netip.Addr // the client's IP address, if known
+	EntryNode         string     // ID of the node that relays the client
+}
+
+// HomeDeps holds the dependencies of a Home. All fields except Evacuating are required.
+type HomeDeps struct {
+	// Engine serves clients on trunks, and on dedicated connections that use plain TCP.
+	Engine Engine
+	// BlockingEngine serves clients on other dedicated connections, such as TLS connections.
+	BlockingEngine Engine
+	// Evacuating reports whether the node is moving its clients to other nodes. While it returns
+	// true, new relayed clients are rejected.
+	Evacuating func() bool
+	// LogPanic logs a panic that was recovered while processing a client's frames.
+	LogPanic func(reason any)
+	Inflows  *message.Inflows
+	Recorder Recorder
+	Logger   *slog.Logger
+}
+
+// Home accepts the clients that other nodes relay to this node.
+type Home struct {
+	// Immutable after NewHome.
+	config Config
+	deps   HomeDeps
+
+	tasks sync.WaitGroup // one goroutine per entry in conns
+
+	mu       sync.Mutex
+	closed   bool                  // guarded by mu
+	listener net.Listener          // guarded by mu
+	conns    map[net.Conn]struct{} // guarded by mu; trunks, and connections in the relay handshake
+}
+
+// NewHome returns a Home. Call Serve to start accepting connections.
+func NewHome(c Config, d HomeDeps) *Home {
+	return &Home{config: c, deps: d, conns: make(map[net.Conn]struct{})}
+}
+
+// Serve accepts connections from other nodes until Close is called, and then returns nil. It
+// trusts every connection from ln, so the listener must authenticate its peers.
+func (h *Home) Serve(ln net.Listener) error {
+	h.mu.Lock()
+	h.listener = ln
+	closed := h.closed
+	h.mu.Unlock()
+	if closed {
+		ln.Close()
+	}
+	for {
+		nc, err := ln.Accept()
+		switch {
+		case err == nil:
+			h.startConn(nc)
+		case errors.Is(err, net.ErrClosed):
+			return nil
+		default:
+			return err
+		}
+	}
+}
+
+// Close closes the listener, all trunks and all connections in the relay handshake. It waits for
+// their goroutines to exit, or until ctx is done. Connections that an engine adopted stay open.
+func (h *Home) Close(ctx context.Context) error {
+	h.mu.Lock()
+	h.closed = true
+	if h.listener != nil {
+		h.listener.Close()
+	}
+	for nc := range h.conns {
+		nc.Close()
+	}
+	h.mu.Unlock()
+	done := make(chan struct{}) // closed when the last goroutine has exited
+	go func() {
+		h.tasks.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (h *Home) startConn(nc net.Conn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closed {
+		nc.Close()
+		return
+	}
+	h.conns[nc] = struct{}{}
+	h.tasks.Go(func() { h.serveConn(nc) })
+}
+
+// serveConn reads the RelayOpen on a new connection. Depending on the request, it runs the
+// connection as a trunk, hands it to an engine, or rejects it.
+func (h *Home) serveConn(nc net.Conn) {
+	defer func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.conns, nc)
+	}()
+	nc.SetDeadline(time.Now().Add(h.config.RequestTimeout))
+	var open clusterv1.RelayOpen
+	if err := ReadMessage(nc, &open); err != nil {
+		nc.Close()
+		return
+	}
+	if open.Shared && h.checkPeer(nc, &open) == "" {
+		h.serveTrunk(nc, open.From)
+		return
+	}
+	engine := h.deps.Engine
+	if tcp.Plain(nc) == nil {
+		engine = h.deps.BlockingEngine
+	}
+	client, reason := h.admitClient(nc, &open, engine)
+	if reason != "" {
+		WriteMessage(nc, &clusterv1.RelayAnswer{Reason: reason})
+		nc.Close()
+		return
+	}
+	tcp.BoundReceive(nc)
+	tcp.BoundUnsent(nc)
+	err := WriteMessage(nc, &clusterv1.RelayAnswer{Accepted: true})
+	nc.SetDeadline(time.Time{})
+	if err == nil {
+		err = engine.Adopt(nc, client)
+	}
+	if err != nil {
+		nc.Close()
+		engine.Release()
+	}
+}
+
+// serveTrunk accepts a trunk request and runs the trunk until its connection closes.
+func (h *Home) serveTrunk(nc net.Conn, entryNode string) {
+	err := WriteMessage(nc, &clusterv1.RelayAnswer{Accepted: true})
+	if err == nil {
+		nc.SetDeadline(time.Time{})
+		err = NewTrunk(nc, h.config.StallTimeout, func(l *Line, request []byte) { h.acceptLine(nc, l, request) }).Run()
+	}
+	nc.Close()
+	h.deps.Logger.Debug("relay trunk closed", "peer", entryNode, "err", err)
+}
+
+// admitClient validates a request for one client and reserves an admission slot in engine. If the
+// request is rejected, reason is the value for the RelayAnswer.
+func (h *Home) admitClient(nc net.Conn, open *clusterv1.RelayOpen, engine Engine) (c Client, reason string) {
+	if reason = h.checkPeer(nc, open); reason == "" {
+		c, reason = h.parseClient(open)
+	}
+	if reason == "" && h.deps.Evacuating != nil && h.deps.Evacuating() {
+		reason = ReasonDraining
+	}
+	if reason == "" {
+		switch engine.Admit() {
+		case nil:
+			return c, ""
+		case admission.RefuseDraining:
+			reason = ReasonDraining
+		default:
+			reason = ReasonFull
+		}
+	}
+	h.deps.Logger.Debug("relay request rejected", "peer", open.From, "remote", open.Remote, "reason", reason, "ring_version", open.Version)
+	return Client{}, reason
+}
+
+// checkPeer verifies that a request is addressed to this node and that its sender matches the
+// peer on nc. It returns the reason for rejecting the request, or "" if the request is valid.
+func (h *Home) checkPeer(nc net.Conn, open *clusterv1.RelayOpen) (reason string) {
+	peer, hasPeer := nc.(interface{ PeerNode() string })
+	switch {
+	case open.ClusterId != h.config.ClusterID:
+		return ReasonWrongCluster
+	case open.To != h.config.NodeID:
+		return ReasonWrongNode
+	case hasPeer && peer.PeerNode() != open.From, open.From == "":
+		return ReasonWrongNode
+	}
+	return ""
+}
+
+// parseClient extracts the client's handshake from a request. It returns ReasonBadRequest if the
+// tenant is invalid, or if this node does not support the subprotocol or compression.
+func (h *Home) parseClient(open *clusterv1.RelayOpen) (c Client, reason string) {
+	protocol, known := codec.Parse(open.Subprotocol)
+	if !known || names.CheckTenant(open.Tenant) != nil || open.Deflate && !h.config.Compression {
+		return Client{}, ReasonBadRequest
+	}
+	c.Request = admission.Request{Tenant: open.Tenant, Protocol: protocol, Deflate: open.Deflate, Token: open.Token,
+		Header: open.Header, Path: open.Path, ViaProxy: open.ViaProxy}
+	c.Addr, _ = netip.ParseAddr(open.Remote)
+	c.EntryNode = open.From
+	return c, ""
+}

@@ -1,0 +1,176 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"runtime"
+	"slices"
+	"time"
+
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+const (
+	// maxTrunks limits the number of trunks to one node. A single goroutine reads each trunk, so
+	// an Entry opens one trunk per CPU up to this limit.
+	maxTrunks = 4
+	// trunkRetryInterval is how long to wait before offering a trunk again to a node that does not
+	// support trunks. The node may have been upgraded in the meantime.
+	trunkRetryInterval = time.Minute
+	// maxTrunkAge is the age at which a trunk stops accepting new clients. Opening its
+	// replacement makes both nodes verify each other's certificates again.
+	maxTrunkAge = 24 * time.Hour
+)
+
+// TrunkKey identifies one of the trunks to a node.
+type TrunkKey struct {
+	node, addr string
+	number     int
+}
+
+// NewTrunkKey returns the key of the trunk that the given epoll loop uses to reach a node.
+func NewTrunkKey(node, addr string, loop int) TrunkKey { return TrunkKey{node, addr, loop % maxTrunks} }
+
+// nextTrunkKey selects a trunk to a node in round-robin order.
+func (e *Entry) nextTrunkKey(node, addr string) TrunkKey {
+	return TrunkKey{node, addr, int(e.turn.Add(1)) % min(runtime.GOMAXPROCS(0), maxTrunks)}
+}
+
+// trunkDial is a pending or completed attempt to open a trunk.
+type trunkDial struct {
+	done    chan struct{} // closed after the other fields are set
+	trunk   *Trunk
+	err     error
+	retryAt time.Time // err is cached until this time
+}
+
+// result returns the trunk, or nil if the attempt is pending or has failed.
+func (d *trunkDial) result() *Trunk {
+	select {
+	case <-d.done:
+		return d.trunk
+	default:
+		return nil
+	}
+}
+
+// shouldRetry reports whether the attempt has failed and its cached error has expired.
+func (d *trunkDial) shouldRetry(now time.Time) bool {
+	select {
+	case <-d.done:
+		return d.err != nil && now.After(d.retryAt)
+	default:
+		return false
+	}
+}
+
+// LookupTrunk returns the open trunk for key, or nil if there is none. It does not block.
+func (e *Entry) LookupTrunk(key TrunkKey) *Trunk {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if d := e.dials[key]; d != nil {
+		return d.result()
+	}
+	return nil
+}
+
+// DialTrunk returns the trunk for key, opening it if necessary. It waits for at most
+// Config.OpenTimeout, and returns ErrNeedsDedicated if the node does not support trunks.
+func (e *Entry) DialTrunk(key TrunkKey) (*Trunk, error) {
+	ctx, cancel := e.openContext()
+	defer cancel()
+	return e.awaitTrunk(ctx, key)
+}
+
+// awaitTrunk is like DialTrunk, but waits until ctx is done. Concurrent callers share one dial.
+func (e *Entry) awaitTrunk(ctx context.Context, key TrunkKey) (*Trunk, error) {
+	e.mu.Lock()
+	d := e.dials[key]
+	if d == nil || d.shouldRetry(time.Now()) {
+		d = &trunkDial{done: make(chan struct{})}
+		e.dials[key] = d
+		e.tasks.Go(func() { e.runTrunk(key, d) })
+	}
+	e.mu.Unlock()
+	select {
+	case <-d.done:
+		return d.trunk, d.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// runTrunk opens a trunk, stores the result in d, and runs the trunk until its connection closes.
+func (e *Entry) runTrunk(key TrunkKey, d *trunkDial) {
+	nc, err := e.dial(key.addr, &clusterv1.RelayOpen{To: key.node, Shared: true})
+	if err != nil {
+		if d.err = err; errors.Is(err, RefusedError(ReasonBadRequest)) {
+			d.err, d.retryAt = ErrNeedsDedicated, time.Now().Add(trunkRetryInterval)
+		}
+		close(d.done)
+		return
+	}
+	defer nc.Close()
+	d.trunk = NewTrunk(nc, e.config.StallTimeout, nil)
+	defer e.trackTrunk(d.trunk, key.node)()
+	stop := context.AfterFunc(e.ctx, d.trunk.Close)
+	defer stop()
+	expiry := time.AfterFunc(maxTrunkAge, func() { e.RetireTrunk(key, d.trunk) })
+	defer expiry.Stop()
+	close(d.done)
+	err = d.trunk.Run()
+	e.removeTrunk(key, d.trunk)
+	e.log.Debug("relay trunk closed", "peer", key.node, "err", err)
+}
+
+// removeTrunk removes t from the pool, so that the next client opens a new trunk.
+func (e *Entry) removeTrunk(key TrunkKey, t *Trunk) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if d := e.dials[key]; d != nil && d.result() == t {
+		delete(e.dials, key)
+	}
+}
+
+// RetireTrunk stops assigning new clients to t. Existing clients keep using the trunk, which
+// closes after its last line does.
+func (e *Entry) RetireTrunk(key TrunkKey, t *Trunk) {
+	e.removeTrunk(key, t)
+	t.Retire()
+}
+
+// trackTrunk adds t to e.running and returns a function that removes it. Unlike e.dials,
+// e.running includes retired trunks.
+func (e *Entry) trackTrunk(t *Trunk, node string) (untrack func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.running[t] = node
+	return func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		delete(e.running, t)
+	}
+}
+
+// Homes returns the sorted IDs of the nodes to which a trunk is open.
+func (e *Entry) Homes() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Compact(slices.Sorted(maps.Values(e.running)))
+}
+
+// Disconnect closes all trunks to a node, which disconnects the clients on those trunks.
+func (e *Entry) Disconnect(node string) {
+	var trunks []*Trunk
+	e.mu.Lock()
+	for t, home := range e.running {
+		if home == node {
+			trunks = append(trunks, t)
+		}
+	}
+	e.mu.Unlock()
+	for _, t := range trunks {
+		t.Close()
+	}
+}
