@@ -20,9 +20,9 @@ import (
 // unobserved has what a node does to observe its connections and itself, and what takes its
 // place in a build without that: it cannot be turned off. Traces can, and are.
 var unobserved = []struct{ file, old, new string }{
-	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"}, // metrics of states
-	{"edge/transport/tcpend/look_linux.go", "func look(fd int) (s state) {", "$ return"},       // causes from the kernel
-	{"edge/node/journal.go", "	w.Run(ctx)\n", "	_ = w\n"},                                      // losses that are alike
+	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"},        // metrics of states
+	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"}, // causes from the kernel
+	{"edge/node/journal.go", "	w.Run(ctx)\n", "	_ = w\n"},                                             // losses that are alike
 	{"edge/node/node.go", "n.loops.Go(func() { n.goroutines.Run(ticking) })", ""},
 }
 

@@ -10,36 +10,36 @@ import (
 )
 
 const (
-	// maxCallers is how many addresses are remembered. Further ones are not, until one
-	// of these is forgotten.
+	// maxCallers is the maximum number of tracked addresses. New addresses are ignored
+	// until an entry expires.
 	maxCallers = 64
-	// callerKept is how long one is remembered that asks no more.
-	callerKept = 10 * time.Minute
+	// callerRetention is how long an address is kept after its last connection closes.
+	callerRetention = 10 * time.Minute
 )
 
-// Caller is a load balancer that asks about the node, or has asked of late.
+// Caller is a load balancer that has recently connected to the port.
 type Caller struct {
 	Addr   netip.Addr
-	Silent time.Duration // since its last connection ended; 0 while it has one
+	Silent time.Duration // time since its last connection closed; 0 while it is connected
 }
 
-// callers are the balancers that the port knows.
+// callers tracks the load balancers that connect to the port.
 type callers struct {
 	mu  sync.Mutex
 	all map[netip.Addr]*caller // guarded by mu; at most maxCallers
 }
 
 type caller struct {
-	open int       // connections
-	last time.Time // when one of them ended
+	open int       // number of open connections
+	last time.Time // when a connection last closed
 }
 
-// enter counts a connection in. Each has a leave.
+// enter records a new connection. Each call must be matched by a call to leave.
 func (c *callers) enter(from netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.all[from] == nil {
-		maps.DeleteFunc(c.all, func(_ netip.Addr, one *caller) bool { return one.open == 0 && now.Sub(one.last) > callerKept })
+		maps.DeleteFunc(c.all, func(_ netip.Addr, one *caller) bool { return one.open == 0 && now.Sub(one.last) > callerRetention })
 		if len(c.all) >= maxCallers {
 			return
 		}
@@ -51,13 +51,14 @@ func (c *callers) enter(from netip.Addr, now time.Time) {
 func (c *callers) leave(from netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one := c.all[from]; one != nil && one.open > 0 { // one that had no place has no count
+	if one := c.all[from]; one != nil && one.open > 0 { // the address is untracked if the map was full
 		one.open--
 		one.last = now
 	}
 }
 
-// Callers returns the balancers that ask, by address. It may be called from any goroutine.
+// Callers returns the load balancers that have recently connected, sorted by address. It is
+// safe for concurrent use.
 func (s *Server) Callers() (all []Caller) {
 	now := time.Now()
 	s.callers.mu.Lock()
@@ -67,7 +68,7 @@ func (s *Server) Callers() (all []Caller) {
 		if one.open == 0 {
 			c.Silent = now.Sub(one.last)
 		}
-		if c.Silent <= callerKept {
+		if c.Silent <= callerRetention {
 			all = append(all, c)
 		}
 	}
@@ -75,7 +76,8 @@ func (s *Server) Callers() (all []Caller) {
 	return all
 }
 
-// addrOf is the address of the other end, invalid for one that is not TCP.
+// addrOf returns the remote IP address of c. The result is invalid if c is not an IP
+// connection.
 func addrOf(c net.Conn) netip.Addr {
 	at, _ := netip.ParseAddrPort(c.RemoteAddr().String())
 	return at.Addr().Unmap()

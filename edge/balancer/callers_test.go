@@ -18,7 +18,7 @@ func TestCallers(t *testing.T) {
 	if len(all) != 2 || all[0].Silent != 0 || all[1].Silent < 2*time.Minute {
 		t.Fatalf("got %+v, want one that asks and one that is silent for 2 minutes", all)
 	}
-	s.callers.leave(first, now.Add(-callerKept-time.Second))
+	s.callers.leave(first, now.Add(-callerRetention-time.Second))
 	if all = s.Callers(); len(all) != 1 || all[0].Addr != second {
 		t.Errorf("got %+v, want the old one forgotten", all)
 	}

@@ -10,23 +10,24 @@ import (
 	"time"
 
 	"hawser/edge/balancer/xds"
-	"hawser/edge/transport/admission"
+	"hawser/proto/support/proxyheader"
 )
 
-// silence is how long a connection may send nothing before it is treated as an agent check.
-// HAProxy sends nothing unless "agent-send" is set.
-const silence = 500 * time.Millisecond
+// agentCheckDelay is how long a new connection may stay silent before it is treated as an
+// agent check. HAProxy sends nothing unless "agent-send" is set.
+const agentCheckDelay = 500 * time.Millisecond
 
-// conn is a connection whose first bytes select the protocol. A PROXY header is skipped. All
-// HTTP methods begin with a capital letter; any other byte, or none, is an agent check. conn
-// responds to that itself, and net/http sees an empty connection and closes it.
+// conn detects a connection's protocol from the first byte after any PROXY header. All HTTP
+// methods start with a capital letter. Any other byte, or silence, indicates an agent
+// check. conn responds to an agent check itself and then returns EOF, which makes net/http
+// close the connection.
 type conn struct {
 	net.Conn
 	server *Server
 	peer   xds.Peer
-	active atomic.Int64 // pool.clock when the connection was accepted or last sent bytes
+	active atomic.Int64 // value of pool.clock at the connection's last activity
 
-	// Owned by the reader, which is one goroutine at a time.
+	// Accessed only by the goroutine that is reading the connection.
 	reader *bufio.Reader // nil before the first Read
 	expiry time.Time     // the deadline that net/http has set
 }
@@ -34,7 +35,7 @@ type conn struct {
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
 	if c.reader == nil {
-		c.reader = bufio.NewReaderSize(c.Conn, admission.MaxProxyBytes)
+		c.reader = bufio.NewReaderSize(c.Conn, proxyheader.MaxBytes)
 		if !c.detectHTTP() {
 			return 0, io.EOF
 		}
@@ -48,9 +49,9 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // detectHTTP reports whether an HTTP request follows, and responds to an agent check otherwise.
 func (c *conn) detectHTTP() bool {
-	c.Conn.SetReadDeadline(time.Now().Add(silence))
+	c.Conn.SetReadDeadline(time.Now().Add(agentCheckDelay))
 	if c.skipProxyHeader() {
-		c.Conn.SetReadDeadline(time.Now().Add(silence))
+		c.Conn.SetReadDeadline(time.Now().Add(agentCheckDelay))
 	}
 	first, err := c.reader.Peek(1)
 	if err == nil && first[0] >= 'A' && first[0] <= 'Z' {
@@ -71,7 +72,7 @@ func (c *conn) skipProxyHeader() bool {
 			return false
 		}
 		arrived, _ := c.reader.Peek(c.reader.Buffered())
-		_, size, err := admission.ParseProxy(arrived)
+		_, size, err := proxyheader.Parse(arrived)
 		if err != nil {
 			return false
 		}
@@ -90,7 +91,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	return c.Conn.SetReadDeadline(t)
 }
 
-// Close implements net.Conn, and makes room for another connection.
+// Close implements net.Conn. It also frees the connection's slot in the pool.
 func (c *conn) Close() error {
 	if c.server.pool.remove(c) {
 		c.server.callers.leave(addrOf(c), time.Now())

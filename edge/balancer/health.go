@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	// maxWatchers is how many streams of Watch there may be; more are refused.
+	// maxWatchers is the maximum number of concurrent Watch streams.
 	maxWatchers = 1024
-	// watchInterval is how often a stream of Watch looks for a change.
+	// watchInterval is how often a Watch stream checks for a status change.
 	watchInterval = 500 * time.Millisecond
 )
 
-// The messages of grpc.health.v1 have one field each, so that those of package
-// wrapperspb are the same bytes. Theirs are in a module that is larger than the rest of
-// this program's gRPC.
+// Each grpc.health.v1 message has a single field, so the wrapperspb types have the same
+// wire format. Using them avoids a dependency on the large grpc-go module.
 type (
 	healthRequest  = wrapperspb.StringValue // HealthCheckRequest: service
 	healthResponse = wrapperspb.UInt32Value // HealthCheckResponse: status
@@ -33,7 +32,8 @@ const (
 	serviceUnknown = 3
 )
 
-// addHealth serves grpc.health.v1. The service "" is the node, others are its parts.
+// addHealth registers the grpc.health.v1 service. The empty service name refers to the
+// whole node, and other names refer to its components.
 func (s *Server) addHealth(mux *http.ServeMux) {
 	const path = "/grpc.health.v1.Health/"
 	limit := connect.WithReadMaxBytes(1 << 10)
@@ -41,9 +41,9 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 	mux.Handle("POST "+path+"Watch", onlyGRPC(connect.NewServerStreamHandler(path+"Watch", s.watch, limit)))
 }
 
-// serving is the answer for a service. A draining or saturated node is NOT_SERVING,
-// because the protocol has no other status for it.
-func (s *Server) serving(service string) uint32 {
+// servingStatus returns the status of a service. A draining or saturated node is
+// NOT_SERVING, because the protocol has no more specific status.
+func (s *Server) servingStatus(service string) uint32 {
 	works := false
 	if service == "" {
 		works = s.node.Status().State() == Ready
@@ -61,23 +61,23 @@ func (s *Server) serving(service string) uint32 {
 }
 
 func (s *Server) check(_ context.Context, q *connect.Request[healthRequest]) (*connect.Response[healthResponse], error) {
-	now := s.serving(q.Msg.GetValue())
+	now := s.servingStatus(q.Msg.GetValue())
 	if now == serviceUnknown {
-		return nil, connect.NewError(connect.CodeNotFound, errors.New("no such part of a node"))
+		return nil, connect.NewError(connect.CodeNotFound, errors.New("unknown node component"))
 	}
 	return connect.NewResponse(wrapperspb.UInt32(now)), nil
 }
 
-// watch sends the answer, and again when it is another one, until the balancer goes.
+// watch sends the current status and every change to it until the client disconnects.
 func (s *Server) watch(ctx context.Context, q *connect.Request[healthRequest], out *connect.ServerStream[healthResponse]) error {
 	defer s.watchers.Add(-1)
 	if s.watchers.Add(1) > maxWatchers {
-		return connect.NewError(connect.CodeResourceExhausted, errors.New("too many streams of Watch: use Check"))
+		return connect.NewError(connect.CodeResourceExhausted, errors.New("too many Watch streams; use Check instead"))
 	}
-	look := time.NewTicker(watchInterval)
-	defer look.Stop()
+	ticker := time.NewTicker(watchInterval)
+	defer ticker.Stop()
 	for last := uint32(0); ; {
-		if now := s.serving(q.Msg.GetValue()); now != last {
+		if now := s.servingStatus(q.Msg.GetValue()); now != last {
 			if err := out.Send(wrapperspb.UInt32(now)); err != nil {
 				return err
 			}
@@ -86,44 +86,44 @@ func (s *Server) watch(ctx context.Context, q *connect.Request[healthRequest], o
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-look.C:
+		case <-ticker.C:
 		}
 	}
 }
 
-// onlyGRPC keeps the other protocols of package connect away: their JSON would be that
-// of wrapperspb.
+// onlyGRPC rejects the other protocols that package connect supports. Their JSON encoding
+// would follow wrapperspb instead of the real health messages.
 func onlyGRPC(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor < 2 || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-			http.Error(w, "this is for gRPC over HTTP/2", http.StatusUnsupportedMediaType)
+			http.Error(w, "this endpoint requires gRPC over HTTP/2", http.StatusUnsupportedMediaType)
 			return
 		}
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
-		h.ServeHTTP(stream{w}, r)
+		h.ServeHTTP(streamWriter{w}, r)
 	})
 }
 
-// stream is an answer that may go on for days: writeTimeout counts for each piece, so
-// that a balancer that does not read is let go.
-type stream struct{ http.ResponseWriter }
+// streamWriter is an http.ResponseWriter for long-lived responses. It applies writeTimeout
+// to each write, which disconnects a client that stops reading.
+type streamWriter struct{ http.ResponseWriter }
 
-// Unwrap is for http.ResponseController.
-func (s stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+// Unwrap supports http.ResponseController.
+func (s streamWriter) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-func (s stream) Write(p []byte) (n int, err error) {
+func (s streamWriter) Write(p []byte) (n int, err error) {
 	defer s.limit()()
 	return s.ResponseWriter.Write(p)
 }
 
 // Flush implements http.Flusher.
-func (s stream) Flush() {
+func (s streamWriter) Flush() {
 	defer s.limit()()
-	_ = http.NewResponseController(s.ResponseWriter).Flush() // the next Write has the error
+	_ = http.NewResponseController(s.ResponseWriter).Flush() // the next Write reports any error
 }
 
-func (s stream) limit() (end func()) {
+func (s streamWriter) limit() (end func()) {
 	c := http.NewResponseController(s.ResponseWriter)
-	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout)) // HTTP/2 has it
+	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout)) // always supported with HTTP/2
 	return func() { _ = c.SetWriteDeadline(time.Time{}) }
 }

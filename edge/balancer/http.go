@@ -7,28 +7,29 @@ import (
 	"hawser/edge/balancer/xds"
 )
 
-// The headers of an answer.
+// Response headers of an HTTP health check.
 const (
 	headerState  = "X-Health-State"  // ready, draining, saturated or unhealthy
-	headerWeight = "X-Health-Weight" // in percent of the heaviest node
-	headerLoad   = "X-Health-Load"   // in percent of edge.max_connections
-	headerRing   = "X-Health-Ring"   // the version of the ring
+	headerWeight = "X-Health-Weight" // percentage of the highest weight in the cluster
+	headerLoad   = "X-Health-Load"   // percentage of edge.max_connections in use
+	headerRing   = "X-Health-Ring"   // version of the placement ring
 	headerReason = "X-Health-Reason" // why the node is unhealthy
 	headerID     = "Health-Id"       // copied from the request
 )
 
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("HEALTH /{$}", func(w http.ResponseWriter, _ *http.Request) { s.answer(w, true) })
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { s.answer(w, false) })
-	mux.HandleFunc("HEALTH /{part...}", s.answerPart)
-	mux.HandleFunc("GET /{part...}", s.answerPart)
+	mux.HandleFunc("HEALTH /{$}", func(w http.ResponseWriter, _ *http.Request) { s.writeStatus(w, true) })
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { s.writeStatus(w, false) })
+	mux.HandleFunc("HEALTH /{part...}", s.servePart)
+	mux.HandleFunc("GET /{part...}", s.servePart)
 	s.addHealth(mux)
 	mux.Handle("POST "+xds.Path, onlyGRPC(s.xds.Handler()))
 	return echoID(mux)
 }
 
-// echoID copies the id of a check into its response, so that a balancer can match them in its logs.
+// echoID copies the Health-Id header into the response, so that a load balancer can match
+// requests and responses in its logs.
 func echoID(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if id := r.Header.Get(headerID); id != "" {
@@ -38,11 +39,13 @@ func echoID(next http.Handler) http.Handler {
 	})
 }
 
-// answer writes the status as headers alone. Those that stay the same take some bytes
-// in all on HTTP/2, so Date, which changes, is left out. A balancer that sends GET sees
-// only the status code, so a draining or saturated node responds with 503. A balancer that
-// sends HEALTH reads the state or the weight, and gets 200 from such a node.
-func (s *Server) answer(w http.ResponseWriter, readsState bool) {
+// writeStatus responds with the node's status, using only headers. It omits the Date
+// header, because HTTP/2 compresses unchanged headers to a few bytes.
+//
+// A load balancer that sends GET checks only the status code, so a draining or saturated
+// node responds with 503. A load balancer that sends HEALTH reads the state or weight
+// header, so it gets 200 from such a node.
+func (s *Server) writeStatus(w http.ResponseWriter, readsState bool) {
 	status := s.node.Status()
 	h := w.Header()
 	h.Set(headerWeight, strconv.Itoa(status.Percent))
@@ -52,8 +55,9 @@ func (s *Server) answer(w http.ResponseWriter, readsState bool) {
 	writeState(w, state, status.Unready, state == Unhealthy || state != Ready && !readsState)
 }
 
-// answerPart writes whether a part of the node works. It does not drain by itself.
-func (s *Server) answerPart(w http.ResponseWriter, r *http.Request) {
+// servePart responds with the health of one component of the node. A component is either
+// ready or unhealthy.
+func (s *Server) servePart(w http.ResponseWriter, r *http.Request) {
 	known, err := s.node.Part(r.PathValue("part"))
 	switch {
 	case !known:
@@ -71,7 +75,7 @@ func writeState(w http.ResponseWriter, state State, reason error, refuse bool) {
 	h["Date"] = nil
 	h.Set(headerState, string(state))
 	if reason != nil {
-		h.Set(headerReason, reason.Error()) // net/http writes no line break
+		h.Set(headerReason, reason.Error()) // net/http replaces any line breaks
 	}
 	if refuse {
 		w.WriteHeader(http.StatusServiceUnavailable)

@@ -7,20 +7,20 @@ import (
 	"hawser/edge/balancer/xds"
 )
 
-// MaxConns is the connection limit of the port. xDS clients can occupy only xds.MaxClients of
-// these connections, so the others are always available to health checks.
+// MaxConns is the connection limit of the port. xDS clients can occupy at most
+// xds.MaxClients connections, so the rest are always available for health checks.
 const MaxConns = xds.MaxClients + 256
 
 // pool is the set of open connections.
 type pool struct {
-	clock atomic.Int64 // orders the activity of connections
+	clock atomic.Int64 // logical clock that orders connection activity
 
 	mu    sync.Mutex
 	conns map[*conn]struct{} // guarded by mu
 }
 
-// add inserts c. If that exceeds MaxConns, it returns the connection that the caller must close:
-// the one that has been idle longest and has no xDS subscription.
+// add inserts c. If the pool then exceeds MaxConns, add returns the longest-idle connection
+// that has no xDS subscription. The caller must close that connection.
 func (p *pool) add(c *conn) (idlest *conn) {
 	p.touch(c)
 	p.mu.Lock()
@@ -43,7 +43,7 @@ func (p *pool) add(c *conn) (idlest *conn) {
 // touch records activity on c.
 func (p *pool) touch(c *conn) { c.active.Store(p.clock.Add(1)) }
 
-// remove reports whether c was in the pool.
+// remove removes c and reports whether it was in the pool.
 func (p *pool) remove(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

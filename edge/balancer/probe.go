@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// probeInterval is the time between two probes, and the timeout of each.
+	// probeInterval is both the time between probes and the timeout of each probe.
 	probeInterval = 2 * time.Second
 	// probeFailures is how many consecutive probes must fail before Err reports the failure.
 	probeFailures = 3
@@ -24,15 +24,17 @@ const (
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: aGF3c2VyIGhlYWx0aCAwMQ==\r\n\r\n"
 )
 
-// Probe verifies that the node's own client port responds to a WebSocket handshake. It cannot
-// see a firewall between a balancer and the node, so balancers must check that port too.
+// Probe verifies that the node's own client port responds to a WebSocket handshake. It
+// cannot detect a firewall between a load balancer and the node, so load balancers must
+// also check that port.
 type Probe struct {
 	// Immutable.
-	Addr      netip.AddrPort // of the listener
+	Addr      netip.AddrPort // address of the client listener
 	TLS       bool
 	ProxyFrom []netip.Prefix // sources that must send a PROXY header
-	// Responses counts the requests that the port has handled. While it grows, the port
-	// evidently works and is not probed, so an overloaded node is not mistaken for a dead one.
+	// Responses returns the number of requests that the port has handled. The probe is
+	// skipped while this number increases, so an overloaded node is not mistaken for a dead
+	// one.
 	Responses func() uint64
 
 	err atomic.Pointer[error]
@@ -42,7 +44,7 @@ type Probe struct {
 	failures  int
 }
 
-// Err returns why the client port does not respond, or nil.
+// Err returns an error if the client port is not responding, and nil otherwise.
 func (p *Probe) Err() error {
 	if err := p.err.Load(); err != nil {
 		return *err
@@ -50,7 +52,7 @@ func (p *Probe) Err() error {
 	return nil
 }
 
-// Run probes the port until ctx ends.
+// Run probes the port until ctx is done.
 func (p *Probe) Run(ctx context.Context) {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
@@ -81,13 +83,14 @@ func (p *Probe) check(ctx context.Context) {
 	}
 }
 
-// handshake accepts any HTTP response, because the node's status has the reason for a refusal.
+// handshake sends a WebSocket handshake to the client port. Any HTTP response counts as
+// success, because the node's status already reports the reason for a refusal.
 func (p *Probe) handshake(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
 	to := p.Addr.String()
 	if p.Addr.Addr().IsUnspecified() {
-		to = fmt.Sprintf(":%d", p.Addr.Port()) // Dial chooses the local system
+		to = fmt.Sprintf(":%d", p.Addr.Port()) // an empty host dials the local system
 	}
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", to)
 	if err != nil {
@@ -97,7 +100,7 @@ func (p *Probe) handshake(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { raw.SetDeadline(time.Now()) })()
 	from := raw.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 	if slices.ContainsFunc(p.ProxyFrom, func(network netip.Prefix) bool { return network.Contains(from) }) {
-		io.WriteString(raw, "PROXY UNKNOWN\r\n") // a failure shows in the next write
+		io.WriteString(raw, "PROXY UNKNOWN\r\n") // the next write reports any error
 	}
 	c := raw
 	if p.TLS {

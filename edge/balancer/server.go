@@ -15,37 +15,39 @@ import (
 )
 
 const (
-	// maxStreams is how many questions one connection may ask at a time.
+	// maxStreams is the maximum number of concurrent requests on one HTTP/2 connection.
 	maxStreams = 1024
-	// writeTimeout is how long one answer may take, or one message of a stream.
+	// writeTimeout limits the time to write one response or one streamed message.
 	writeTimeout = 5 * time.Second
 )
 
-// Node is what balancers ask about. Its functions are called from any goroutine.
+// Node holds the callbacks through which a Server queries the node. They must be safe for
+// concurrent use.
 type Node struct {
-	// Status is called for each question, as Part is, and must not block.
+	// Status returns the node's current status. It is called for each health check and must
+	// not block.
 	Status func() Status
-	// Part returns why a part of the node does not work, or nil. known is false when
-	// no part has that name.
+	// Part returns an error if the named component of the node is unhealthy. known is false
+	// if there is no such component. It must not block.
 	Part func(name string) (known bool, err error)
-	// Refused takes what xDS clients refuse of the ring, and nil when they take news
-	// again. It may block.
+	// Refused is called with an error when xDS clients reject an update, and with nil when
+	// they accept updates again. It may block.
 	Refused func(error)
 	// Dropped is called when a limit of the port closes a connection or rejects an xDS
 	// stream. It may be nil, and must not block.
 	Dropped func(limit Limit, cause error)
 }
 
-// Limit names a limit of the port. It is a metric label.
+// Limit identifies one of the port's limits. It is used as a metric label.
 type Limit string
 
-// The limits.
+// The values of Limit.
 const (
 	LimitConnections Limit = "connections"
 	LimitXDS         Limit = "xds_streams"
 )
 
-// Server is the port for balancers.
+// Server serves health checks and xDS to load balancers.
 type Server struct {
 	node     Node
 	xds      *xds.Server
@@ -55,7 +57,7 @@ type Server struct {
 	callers  callers
 }
 
-// New returns a server that listens to nothing yet.
+// New returns a Server. Call Serve to start accepting connections.
 func New(node Node, log *slog.Logger) *Server {
 	if node.Dropped == nil {
 		node.Dropped = func(Limit, error) {}
@@ -66,7 +68,7 @@ func New(node Node, log *slog.Logger) *Server {
 		Handler:           s.handler(),
 		ReadHeaderTimeout: 5 * time.Second,
 		WriteTimeout:      writeTimeout,
-		IdleTimeout:       2 * time.Minute, // above the interval of any check
+		IdleTimeout:       2 * time.Minute, // longer than any health check interval
 		MaxHeaderBytes:    4 << 10,
 		Protocols:         new(http.Protocols),
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: 30 * time.Second, PingTimeout: 10 * time.Second},
@@ -78,13 +80,14 @@ func New(node Node, log *slog.Logger) *Server {
 	return s
 }
 
-// SetRing tells xDS clients of the ring. They get no answer before the first call.
+// SetRing publishes the placement ring to xDS clients. They receive no responses until the
+// first call.
 func (s *Server) SetRing(r xds.Ring) { s.xds.Set(r) }
 
-// SetSaturated tells xDS clients which nodes have no room for new clients.
+// SetSaturated publishes to xDS clients which nodes have no capacity for new clients.
 func (s *Server) SetSaturated(ids []string) { s.xds.SetSaturated(ids) }
 
-// Serve answers on ln until Close, and returns nil then.
+// Serve accepts connections from ln until Close is called, and then returns nil.
 func (s *Server) Serve(ln net.Listener) error {
 	if err := s.http.Serve(&listener{ln, s}); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -92,7 +95,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	return nil
 }
 
-// Close ends the listener and all connections.
+// Close closes the listener and all connections.
 func (s *Server) Close() error { return s.http.Close() }
 
 // listener keeps at most MaxConns connections open.
@@ -111,7 +114,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	l.server.callers.enter(addrOf(c), time.Now())
 	if idlest := l.server.pool.add(c); idlest != nil {
 		idlest.Close()
-		l.server.node.Dropped(LimitConnections, fmt.Errorf("%d connections are open; closed the longest idle one, from %s", MaxConns, addrOf(idlest)))
+		l.server.node.Dropped(LimitConnections, fmt.Errorf("reached the limit of %d connections; closed the longest-idle connection, from %s", MaxConns, addrOf(idlest)))
 	}
 	return c, nil
 }

@@ -2,40 +2,42 @@ package balancer
 
 import "strconv"
 
-// Status is what a node says of itself.
+// Status is the state that a node reports to load balancers.
 type Status struct {
-	// Unready is why the node cannot serve clients; nil when it can.
+	// Unready is the reason why the node cannot serve clients, or nil if it is healthy.
 	Unready error
-	// Drains is true while the node gives its clients to others and takes no new ones.
+	// Drains is true while the node is moving its clients to other nodes and accepts no new
+	// clients.
 	Drains bool
 	// Saturated is true while the node is full or over its accept rate and another node has
-	// room. If no node has room, it is false, so that balancers keep all nodes in rotation.
+	// capacity. It is false if no node has capacity, so that load balancers keep all nodes
+	// in rotation.
 	Saturated bool
 	// Undrain makes the agent check cancel HAProxy's drain state. See MayHaveDrained.
 	Undrain bool
-	// Percent is the node's weight in the ring, health included, in percent of the
-	// heaviest node's.
+	// Percent is the node's weight in the placement ring, adjusted for health, as a
+	// percentage of the highest weight.
 	Percent int
-	// Connections is how many clients the node holds, and MaxConnections how many it
-	// may hold; 0 is no limit.
+	// Connections is the current number of clients, and MaxConnections is the limit. A
+	// limit of 0 means unlimited.
 	Connections, MaxConnections int
-	// Ring is the version of the ring that the node goes by.
+	// Ring is the version of the placement ring that the node is using.
 	Ring uint64
 }
 
-// State is one word for a status.
+// State summarizes a Status in one word.
 type State string
 
 // The states of a node.
 const (
-	Ready     State = "ready"     // it takes clients
-	Draining  State = "draining"  // it serves those it has
-	Saturated State = "saturated" // it serves its clients, and has no room for more
-	Unhealthy State = "unhealthy" // it cannot deliver
+	Ready     State = "ready"     // accepting new clients
+	Draining  State = "draining"  // serving existing clients only
+	Saturated State = "saturated" // serving existing clients, with no capacity for more
+	Unhealthy State = "unhealthy" // unable to deliver messages
 )
 
-// State returns the state of the node. A node that drains and cannot deliver is
-// unhealthy.
+// State returns the state of the node. Unhealthy takes precedence over Draining, which
+// takes precedence over Saturated.
 func (s Status) State() State {
 	switch {
 	case s.Unready != nil:
@@ -48,7 +50,7 @@ func (s Status) State() State {
 	return Ready
 }
 
-// load is how full the node is, in percent.
+// load returns the percentage of the connection limit that is in use.
 func (s Status) load() int {
 	if s.MaxConnections <= 0 {
 		return 0
@@ -56,9 +58,9 @@ func (s Status) load() int {
 	return min(100, 100*s.Connections/s.MaxConnections)
 }
 
-// agentLine is the response to HAProxy's agent check ("agent-check" in its configuration
-// manual). A node that wants no clients reports weight 0 and not "drain", because the
-// administrative state belongs to the operator.
+// agentLine returns the response to HAProxy's agent check (see "agent-check" in the HAProxy
+// manual). A node that should receive no new clients reports weight 0 instead of "drain",
+// because only the operator should change the administrative state.
 func (s Status) agentLine() string {
 	line := "up 0%\n"
 	switch s.State() {

@@ -8,24 +8,26 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Older releases answered the agent check with "drain" while they stopped. HAProxy keeps that
-// state until an agent sends "ready", which also cancels a drain that an operator has set. A node
-// therefore sends "ready" only for UndrainPeriod after it has replaced such a release.
+// Older releases responded to the agent check with "drain" during shutdown. HAProxy keeps
+// that state until an agent sends "ready", which would also cancel a drain that an operator
+// has set. A node therefore sends "ready" only for UndrainPeriod after an upgrade from such
+// a release.
 
-// UndrainPeriod is long enough for every balancer to run its agent check.
+// UndrainPeriod is long enough for every load balancer to run its agent check.
 const UndrainPeriod = 30 * time.Second
 
-// agentFile, in the data directory, has the version of the last program that left no drain behind.
+// agentFile is a file in the data directory. It records the last hawser version that is
+// known not to leave HAProxy in the drain state.
 const agentFile = "agent-version"
 
-// MayHaveDrained reports whether the previous process of this node, whose version is given,
-// may have left the server in HAProxy's drain state. previous is empty for a new node.
+// MayHaveDrained reports whether the node's previous process may have left its HAProxy
+// server in the drain state. previous is the version of that process, or "" for a new node.
 func MayHaveDrained(dataDir, previous string) bool {
 	recorded, _ := os.ReadFile(filepath.Join(dataDir, agentFile)) // an unreadable file counts as missing
 	return previous != "" && string(recorded) != previous
 }
 
-// RecordUndrained records that the program of the given version leaves no drain behind.
+// RecordUndrained records that the given version does not leave HAProxy in the drain state.
 func RecordUndrained(dataDir, version string) error {
 	return textfile.Replace(filepath.Join(dataDir, agentFile), []byte(version))
 }

@@ -8,7 +8,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// Opcode is the kind of a frame, RFC 6455 §5.2.
+// Opcode is the type of a frame (RFC 6455 §5.2).
 type Opcode uint8
 
 // The opcodes. 3–7 and 11–15 are reserved.
@@ -21,18 +21,18 @@ const (
 	Pong         Opcode = 10
 )
 
-// Control reports whether op is a control frame: never fragmented, at most
-// MaxControlPayload bytes, allowed between the fragments of a message.
+// Control reports whether op is a control opcode. Control frames cannot be fragmented,
+// carry at most MaxControlPayload bytes, and may appear between the fragments of a message.
 func (op Opcode) Control() bool { return op&8 != 0 }
 
 // Data reports whether op starts a message.
 func (op Opcode) Data() bool { return op == Text || op == Binary }
 
-// Sizes of RFC 6455 §5.2 and §5.5, in bytes.
+// Size limits in bytes, from RFC 6455 §5.2 and §5.5.
 const (
-	MaxControlPayload = 125                   // of a ping, pong or close
-	MaxCloseReason    = MaxControlPayload - 2 // after the status code
-	MaxHeader         = 14                    // 2, a 64-bit length, a mask key
+	MaxControlPayload = 125                   // payload of a ping, pong or close frame
+	MaxCloseReason    = MaxControlPayload - 2 // close reason, which follows the 2-byte status code
+	MaxHeader         = 14                    // 2 fixed bytes, a 64-bit length and a masking key
 )
 
 // The bits of the first two header bytes, RFC 6455 §5.2.
@@ -48,19 +48,18 @@ const (
 	length16 = 126 // the length is in the next 2 bytes
 	length64 = 127 // the length is in the next 8 bytes
 
-	max16 = 1<<16 - 1 // the longest length that 2 bytes hold
+	max16 = 1<<16 - 1 // the largest length that fits in 2 bytes
 )
 
-// Append adds one unmasked FIN frame, as a server sends it, to dst and returns
-// the extended slice. It panics when the payload of a control frame is longer
-// than MaxControlPayload: that is a bug of the caller, never of a peer.
+// Append appends an unmasked final frame, as sent by a server, to dst and returns the
+// extended slice. It panics if the payload of a control frame exceeds MaxControlPayload.
 func Append(dst []byte, op Opcode, payload []byte) []byte {
 	dst = appendHeader(dst, op, len(payload), 0)
 	return append(dst, payload...)
 }
 
-// AppendCompressed adds one unmasked FIN data frame whose payload is deflated,
-// RFC 7692 §6.
+// AppendCompressed is like Append, but marks the frame as compressed (RFC 7692 §6). The
+// payload must already be compressed.
 func AppendCompressed(dst []byte, op Opcode, payload []byte) []byte {
 	start := len(dst)
 	dst = Append(dst, op, payload)
@@ -68,9 +67,8 @@ func AppendCompressed(dst []byte, op Opcode, payload []byte) []byte {
 	return dst
 }
 
-// AppendMasked adds one masked FIN frame, as a client sends it. key must be
-// fresh and unpredictable for each frame, RFC 6455 §5.3. payload is not
-// changed. It panics as Append does.
+// AppendMasked is like Append, but appends a masked frame, as sent by a client. key must be
+// new and unpredictable for each frame (RFC 6455 §5.3). It does not modify payload.
 func AppendMasked(dst []byte, op Opcode, payload []byte, key [4]byte) []byte {
 	dst = appendHeader(dst, op, len(payload), bitMask)
 	dst = append(dst, key[:]...)
@@ -80,17 +78,16 @@ func AppendMasked(dst []byte, op Opcode, payload []byte, key [4]byte) []byte {
 	return dst
 }
 
-// AppendClose adds one unmasked close frame. reason is clipped as in
+// AppendClose appends an unmasked close frame. The reason is truncated as in
 // AppendClosePayload.
 func AppendClose(dst []byte, code cause.Code, reason string) []byte {
 	var room [MaxControlPayload]byte
 	return Append(dst, Close, AppendClosePayload(room[:0], code, reason))
 }
 
-// AppendClosePayload adds the payload of a close frame: code, then as much of
-// reason as fits in MaxCloseReason bytes without cutting a character in two.
-// Codes that RFC 6455 §7.4.1 bars from the wire (cause.NoStatus,
-// cause.PeerLost) add nothing: the frame is then a close without a code.
+// AppendClosePayload appends the payload of a close frame. It truncates reason to
+// MaxCloseReason bytes at a character boundary. It appends nothing for cause.NoStatus and
+// cause.PeerLost, because RFC 6455 §7.4.1 forbids sending those codes.
 func AppendClosePayload(dst []byte, code cause.Code, reason string) []byte {
 	if code == cause.NoStatus || code == cause.PeerLost {
 		return dst
@@ -99,8 +96,7 @@ func AppendClosePayload(dst []byte, code cause.Code, reason string) []byte {
 	return append(dst, clip(reason, MaxCloseReason)...)
 }
 
-// clip returns the longest prefix of s that has at most limit bytes and ends
-// between two characters.
+// clip truncates s to at most limit bytes without splitting a UTF-8 character.
 func clip(s string, limit int) string {
 	if len(s) <= limit {
 		return s
@@ -111,7 +107,7 @@ func clip(s string, limit int) string {
 	return s[:limit]
 }
 
-// Size is the length in bytes of an unmasked frame with n bytes of payload.
+// Size returns the length in bytes of an unmasked frame with an n-byte payload.
 func Size(n int) int {
 	switch {
 	case n < length16:
@@ -123,11 +119,11 @@ func Size(n int) int {
 	}
 }
 
-// appendHeader adds a FIN header with the shortest length encoding, which
-// RFC 6455 §5.2 demands. mask is bitMask or 0.
+// appendHeader appends the header of a final frame. It uses the shortest length encoding,
+// as RFC 6455 §5.2 requires. mask must be bitMask or 0.
 func appendHeader(dst []byte, op Opcode, n int, mask byte) []byte {
 	if op.Control() && n > MaxControlPayload {
-		panic(fmt.Sprintf("frame: control frame %d with %d bytes: want at most %d", op, n, MaxControlPayload))
+		panic(fmt.Sprintf("frame: control frame with opcode %d has a %d-byte payload; the limit is %d", op, n, MaxControlPayload))
 	}
 	dst = append(dst, bitFIN|byte(op))
 	switch {

@@ -1,31 +1,34 @@
-// Package frame is RFC 6455 framing without a socket. It builds frames, finds frames in
-// bytes, and checks a stream before a parser sees it. Both I/O engines, the Go SDK and the
-// bench tool share it, so they all read the RFC in the same way.
+// Package frame implements WebSocket framing (RFC 6455) on byte slices. It builds frames,
+// parses frame headers and validates frame streams. The socket engines, the Go SDK and the
+// benchmark tool all use it, so they interpret the RFC in the same way.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Frame: header and payload. Message: one data frame, or a first fragment and its
-//     continuations up to FIN. Control frames are no part of a message.
-//   - Guard: checks one direction of one connection, between the socket and the WebSocket
-//     library. It returns how many of the bytes just read may be passed on.
-//   - Violation: the broken rule, as the close code and reason to send.
-//   - Role: the side of the connection that the Guard protects.
+//   - A frame consists of a header and a payload.
+//   - A message is either a single data frame or a sequence of fragments that ends with the
+//     FIN bit. Control frames are never part of a message.
+//   - A [Guard] validates one direction of a connection before the bytes reach a parser.
+//     Its [Role] is the side of the connection that it protects.
+//   - A [Violation] describes a protocol error as a close code and a reason.
 //
-// # Why a Guard
+// # Why a Guard is needed
 //
-// The WebSocket library then sees only streams that RFC 6455 allows and that fit the limits.
-// gws 1.8.9 alone accepts a length with the top bit set, allocates the announced length, and
-// finds invalid UTF-8 only at the end of a message (Autobahn 6.4). tests/wsconform plays
-// Autobahn's case list against gws behind a Guard: all OK, none NON-STRICT.
+// Behind a Guard, the WebSocket library sees only input that conforms to RFC 6455 and to
+// the configured limits. On its own, gws 1.8.9 accepts a length with the top bit set and
+// allocates whatever length a header announces. It also detects invalid UTF-8 only at the
+// end of a message (Autobahn 6.4). The tests in tests/wsconform run the Autobahn cases
+// against gws behind a Guard, and all of them pass in strict mode.
 //
-// # Goroutines
+// # Concurrency
 //
-// None. A Guard belongs to the goroutine that reads its connection. All else are functions
-// of their arguments.
+// A Guard must be used by only one goroutine at a time. The rest of the package is
+// stateless.
 //
-// # What it refuses to do
+// # What a Guard does not do
 //
-//   - Write to, copy or keep the bytes that it checks.
-//   - Inflate: a compressed message counts as sent, and the inflater checks its UTF-8.
-//   - Limit rates: a million pings are legal, and the engine counts them.
+//   - It does not modify, copy or retain the bytes that it checks.
+//   - It does not decompress. Limits apply to the compressed size, and the caller must
+//     validate the UTF-8 of decompressed text.
+//   - It does not limit rates. Any number of pings is valid framing, so the caller must
+//     count them.
 package frame

@@ -190,7 +190,7 @@ func FuzzText(f *testing.F) {
 			var s textState
 			n := s.scan(maskedText[:cut], k)
 			if n == cut {
-				n += s.scan(maskedText[cut:], turn(k, cut))
+				n += s.scan(maskedText[cut:], rotateKey(k, cut))
 			}
 			if n != at || n == len(text) && s.complete() == open {
 				t.Fatalf("% x cut at %d: got %d, complete %v, want %d, open %v", text, cut, n, s.complete(), at, open)

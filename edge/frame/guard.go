@@ -10,54 +10,55 @@ import (
 // Role is the side of the connection that a Guard protects.
 type Role uint8
 
-// The roles.
+// The values of Role.
 const (
 	Server Role = iota // reads from a client: every frame must be masked
 	Client             // reads from a server: no frame may be masked
 )
 
-// The defaults of Limits.
+// Default values for Limits.
 const (
 	DefaultMaxMessageBytes = 64 << 10
 	DefaultMaxFragments    = 1024
 )
 
-// Limits bounds what a Guard lets through.
+// Limits configures a Guard.
 type Limits struct {
-	// Role is the side to protect. Default Server.
+	// Role is the side of the connection to protect. The default is Server.
 	Role Role
-	// MaxMessageBytes bounds the payload of one message, all its fragments
-	// together, as sent: compressed bytes when compressed. More closes with
-	// cause.TooBig. Default DefaultMaxMessageBytes.
+	// MaxMessageBytes limits the total payload of a message across all of its fragments,
+	// before decompression. Exceeding it is a cause.TooBig violation. The default is
+	// DefaultMaxMessageBytes.
 	MaxMessageBytes int
-	// MaxFrameBytes bounds the payload of one frame. More closes with
-	// cause.TooBig. Default MaxMessageBytes.
+	// MaxFrameBytes limits the payload of one frame. Exceeding it is a cause.TooBig
+	// violation. The default is MaxMessageBytes.
 	MaxFrameBytes int
-	// MaxFragments bounds the frames of one message: without it a client
-	// can keep a message open for ever with empty fragments. More closes with
-	// cause.TooBig. Default DefaultMaxFragments.
+	// MaxFragments limits the number of frames in a message, so that a peer cannot send
+	// empty fragments forever. Exceeding it is a cause.TooBig violation. The default is
+	// DefaultMaxFragments.
 	MaxFragments int
-	// AllowCompressed lets RSV1 through on the first frame of a message. Set
-	// it only when permessage-deflate was negotiated, RFC 7692 §6.
+	// AllowCompressed permits the RSV1 bit on the first frame of a message. Set it only if
+	// permessage-deflate was negotiated (RFC 7692 §6).
 	AllowCompressed bool
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that names the first invalid field, its value and the accepted
+// range.
 func (l Limits) Validate() error {
 	switch {
 	case l.Role > Client:
-		return fmt.Errorf("frame: Role %d: want Server or Client", l.Role)
+		return fmt.Errorf("frame: invalid Role %d: must be Server or Client", l.Role)
 	case l.MaxMessageBytes < 0 || l.MaxMessageBytes > math.MaxInt32:
-		return fmt.Errorf("frame: MaxMessageBytes %d: want 0 to %d", l.MaxMessageBytes, math.MaxInt32)
+		return fmt.Errorf("frame: invalid MaxMessageBytes %d: must be between 0 and %d", l.MaxMessageBytes, math.MaxInt32)
 	case l.MaxFrameBytes < 0 || l.MaxFrameBytes > math.MaxInt32:
-		return fmt.Errorf("frame: MaxFrameBytes %d: want 0 to %d", l.MaxFrameBytes, math.MaxInt32)
+		return fmt.Errorf("frame: invalid MaxFrameBytes %d: must be between 0 and %d", l.MaxFrameBytes, math.MaxInt32)
 	case l.MaxFragments < 0 || l.MaxFragments > math.MaxInt32:
-		return fmt.Errorf("frame: MaxFragments %d: want 0 to %d", l.MaxFragments, math.MaxInt32)
+		return fmt.Errorf("frame: invalid MaxFragments %d: must be between 0 and %d", l.MaxFragments, math.MaxInt32)
 	}
 	return nil
 }
 
-// withDefaults fills the fields left zero.
+// withDefaults returns l with default values in place of zero fields.
 func (l Limits) withDefaults() Limits {
 	if l.MaxMessageBytes == 0 {
 		l.MaxMessageBytes = DefaultMaxMessageBytes
@@ -71,10 +72,10 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Guard checks one direction of one connection, byte by byte as they arrive.
-// It is 48 bytes without a pointer, so a connection embeds it by value. It is
-// not for concurrent use. A Guard comes from NewGuard; the zero Guard refuses
-// every data frame.
+// Guard incrementally validates the frames in one direction of a connection. It is 48 bytes
+// and contains no pointers, so connections can embed it by value. It is not safe for
+// concurrent use. Create a Guard with NewGuard, because the zero value rejects every data
+// frame.
 type Guard struct {
 	// Immutable after NewGuard.
 	maxMessage   uint32 // bytes
@@ -85,38 +86,37 @@ type Guard struct {
 
 	// The frame being read.
 	stage  stage
-	first  byte   // its first header byte
-	left   uint64 // its length, then the payload bytes still to come
-	key    uint32 // its mask, turned so that the low byte belongs to the next byte; 0 in a Client
-	second byte   // its second header byte
-	due    uint8  // bytes still to come of the long length, the key or the close code
+	first  byte   // first header byte
+	left   uint64 // payload bytes remaining; also accumulates the extended length
+	key    uint32 // masking key, rotated so that its low byte applies to the next byte; 0 for Client
+	second byte   // second header byte
+	due    uint8  // bytes remaining in the extended length, the key or the close code
 
 	// The message being read.
-	message   uint32 // payload bytes announced so far
-	fragments uint32 // frames so far
-	open      byte   // first header byte of its first frame; 0: no open message
+	message   uint32 // total payload length of the frames so far
+	fragments uint32 // number of frames so far
+	open      byte   // first header byte of the first frame; 0 between messages
 	text      textState
 
 	// How the stream ended.
-	code   cause.Code // of the peer's close frame
-	broken rule       // in stageBroken
+	code   cause.Code // the code in the peer's close frame
+	broken rule       // the violated rule, in stageBroken
 }
 
-// stage is where in a frame the next byte belongs.
+// stage identifies the part of a frame that the Guard expects next.
 type stage uint8
 
 const (
 	stageFirst   stage = iota // FIN, RSV, opcode
 	stageSecond               // mask bit, short length
-	stageLength               // long length
-	stageKey                  // mask key
-	stagePayload              // left bytes of payload
+	stageLength               // extended length
+	stageKey                  // masking key
+	stagePayload              // payload
 	stageClosed               // after a close frame; final
 	stageBroken               // after a violation; final
 )
 
-// NewGuard returns a Guard at the start of a stream. It panics when l does not
-// Validate.
+// NewGuard returns a Guard for a new stream. It panics if l is invalid.
 func NewGuard(l Limits) Guard {
 	if err := l.Validate(); err != nil {
 		panic(err)
@@ -131,21 +131,22 @@ func NewGuard(l Limits) Guard {
 	}
 }
 
-// Scan looks at the next bytes of the stream, however it is split. The first
-// ok bytes of p may be handed on. v is the first violation, or nil; the byte
-// that breaks the rule is not handed on, nor anything after it, so a parser
-// behind the Guard never holds a complete bad header or a complete bad text.
-// From then on every Scan returns 0 and the same violation.
+// Scan validates the next bytes of the stream, which may be split at any position. The
+// first ok bytes of p are safe to pass to a parser.
 //
-// Bytes after the peer's close frame mean nothing (RFC 6455 §5.5.1): Scan
-// does not count them in ok and reports no violation. See CloseSeen.
+// If v is not nil, it describes the first violation. The offending byte is excluded from
+// ok, so a parser never receives a complete invalid header or text. All later calls return
+// 0 and the same violation.
 //
-// Scan does not change p, keep it, block or allocate.
+// Bytes after the peer's close frame are ignored (RFC 6455 §5.5.1). They are excluded from
+// ok and do not cause a violation. See CloseSeen.
+//
+// Scan does not modify or retain p, and it does not block or allocate.
 func (g *Guard) Scan(p []byte) (ok int, v *Violation) {
 	for ok < len(p) {
 		n, r := g.advance(p[ok:])
 		ok += n
-		if r != obeyed {
+		if r != noViolation {
 			g.stage, g.broken = stageBroken, r
 		}
 		if g.stage >= stageClosed {
@@ -158,12 +159,12 @@ func (g *Guard) Scan(p []byte) (ok int, v *Violation) {
 	return ok, nil
 }
 
-// AtBoundary reports whether the stream may pause here without a trace: no
-// frame partly read, no message open, not ended.
+// AtBoundary reports whether the stream is open and between messages, with no partial frame
+// pending.
 func (g *Guard) AtBoundary() bool { return g.stage == stageFirst && g.open == 0 }
 
-// CloseSeen returns the code of the peer's close frame once Scan has passed
-// all of it: cause.NoStatus when it carried none.
+// CloseSeen returns the code from the peer's close frame, once Scan has seen the whole
+// frame. The code is cause.NoStatus if the frame had none.
 func (g *Guard) CloseSeen() (code cause.Code, ok bool) {
 	if g.stage != stageClosed {
 		return 0, false
@@ -171,8 +172,8 @@ func (g *Guard) CloseSeen() (code cause.Code, ok bool) {
 	return g.code, true
 }
 
-// advance takes at least one byte of p, unless it breaks a rule or the stream
-// has ended, and returns how many it took.
+// advance validates the next part of a frame and returns the number of bytes consumed. It
+// consumes at least one byte unless it finds a violation or the stream has ended.
 func (g *Guard) advance(p []byte) (n int, r rule) {
 	switch g.stage {
 	case stageFirst:
@@ -188,13 +189,14 @@ func (g *Guard) advance(p []byte) (n int, r rule) {
 	default:
 		return 0, g.broken
 	}
-	if r != obeyed {
+	if r != noViolation {
 		return 0, r
 	}
-	return 1, obeyed
+	return 1, noViolation
 }
 
-// firstByte checks FIN, RSV bits and opcode against the open message.
+// firstByte validates the FIN bit, the RSV bits and the opcode, taking any unfinished
+// message into account.
 func (g *Guard) firstByte(c byte) rule {
 	op, fin := Opcode(c&maskOp), c&bitFIN != 0
 	switch {
@@ -218,11 +220,11 @@ func (g *Guard) firstByte(c byte) rule {
 		g.open = c
 	}
 	g.first, g.stage = c, stageSecond
-	return obeyed
+	return noViolation
 }
 
-// secondByte checks the mask bit and what a control frame may be, and learns
-// how long the length is.
+// secondByte validates the mask bit and the length of a control frame, and determines
+// whether an extended length follows.
 func (g *Guard) secondByte(c byte) rule {
 	g.second = c
 	n := c & maskLen
@@ -242,36 +244,36 @@ func (g *Guard) secondByte(c byte) rule {
 	case length64:
 		return g.expectLength(8)
 	default:
-		return g.announce(uint64(n))
+		return g.checkLength(uint64(n))
 	}
 }
 
-// expectLength starts a length of n bytes.
+// expectLength prepares to read an n-byte extended length.
 func (g *Guard) expectLength(n uint8) rule {
 	g.left, g.due, g.stage = 0, n, stageLength
-	return obeyed
+	return noViolation
 }
 
-// lengthByte takes one byte of a long length. The last one must not pass
-// before the length is known to be sane: gws 1.8.9 does not check the top bit.
+// lengthByte consumes one byte of an extended length. It accepts the last byte only if the
+// whole length is valid, because gws 1.8.9 does not check the top bit.
 func (g *Guard) lengthByte(c byte) rule {
 	if g.due == 8 && c&0x80 != 0 {
 		return topBit
 	}
 	g.left = g.left<<8 | uint64(c)
 	if g.due--; g.due > 0 {
-		return obeyed
+		return noViolation
 	}
 	// RFC 6455 §5.2: "the minimal number of bytes MUST be used".
 	if g.left < length16 || g.second&maskLen == length64 && g.left <= max16 {
 		return longEncoding
 	}
-	return g.announce(g.left)
+	return g.checkLength(g.left)
 }
 
-// announce checks a payload of n bytes against the limits, and opens what
-// follows the length.
-func (g *Guard) announce(n uint64) rule {
+// checkLength checks a payload length against the limits and advances to the masking key or
+// the payload.
+func (g *Guard) checkLength(n uint64) rule {
 	if !g.op().Control() {
 		switch {
 		case n > uint64(g.maxFrame):
@@ -286,59 +288,59 @@ func (g *Guard) announce(n uint64) rule {
 		return g.beginPayload()
 	}
 	g.due, g.stage = 4, stageKey
-	return obeyed
+	return noViolation
 }
 
-// keyBytes takes what p holds of the mask key. The last byte of the header is
-// not taken when an empty frame is bad as a whole.
+// keyBytes consumes the part of the masking key that is in p. If the key completes an
+// invalid empty frame, its last byte is not consumed.
 func (g *Guard) keyBytes(p []byte) (n int, r rule) {
 	for ; n < len(p) && g.due > 0; n++ {
 		g.key = g.key>>8 | uint32(p[n])<<24
 		g.due--
 	}
 	if g.due > 0 {
-		return n, obeyed
+		return n, noViolation
 	}
-	if r = g.beginPayload(); r != obeyed {
+	if r = g.beginPayload(); r != noViolation {
 		return n - 1, r
 	}
-	return n, obeyed
+	return n, noViolation
 }
 
-// beginPayload ends the header.
+// beginPayload is called at the end of a frame header.
 func (g *Guard) beginPayload() rule {
 	if g.op() == Close {
-		g.code, g.text = cause.NoStatus, textState{} // no message goes on after a close
+		g.code, g.text = cause.NoStatus, textState{} // a close frame abandons any unfinished message
 		g.due = 2
 	}
 	if g.left == 0 {
 		return g.endFrame()
 	}
 	g.stage = stagePayload
-	return obeyed
+	return noViolation
 }
 
-// payload takes what p holds of the payload. The last byte of a frame is not
-// taken when the frame as a whole is bad.
+// payload consumes the part of the payload that is in p. If the completed frame is invalid,
+// its last byte is not consumed.
 func (g *Guard) payload(p []byte) (n int, r rule) {
 	p = p[:min(uint64(len(p)), g.left)]
-	n, r = g.content(p)
-	if r != obeyed {
+	n, r = g.checkContent(p)
+	if r != noViolation {
 		return n, r
 	}
 	g.left -= uint64(n)
-	g.key = turn(g.key, n)
+	g.key = rotateKey(g.key, n)
 	if g.left > 0 {
-		return n, obeyed
+		return n, noViolation
 	}
-	if r = g.endFrame(); r != obeyed {
+	if r = g.endFrame(); r != noViolation {
 		return n - 1, r
 	}
-	return n, obeyed
+	return n, noViolation
 }
 
-// content reads payload bytes of which something is demanded.
-func (g *Guard) content(p []byte) (n int, r rule) {
+// checkContent validates close codes and UTF-8 text. Other payloads are accepted unchecked.
+func (g *Guard) checkContent(p []byte) (n int, r rule) {
 	switch {
 	case g.op() == Close && g.due > 0:
 		return g.codeByte(p[0])
@@ -347,20 +349,20 @@ func (g *Guard) content(p []byte) (n int, r rule) {
 			return n, badUTF8
 		}
 	}
-	return len(p), obeyed
+	return len(p), noViolation
 }
 
-// codeByte takes one byte of the status code of a close frame. Two of them
-// push out the cause.NoStatus that stood for no code.
+// codeByte consumes one byte of a close frame's status code. The two bytes shift out the
+// initial value, cause.NoStatus.
 func (g *Guard) codeByte(c byte) (n int, r rule) {
 	g.code = g.code<<8 | cause.Code(c^byte(g.key))
 	if g.due--; g.due == 0 && !validCode(g.code) {
 		return 0, badCloseCode
 	}
-	return 1, obeyed
+	return 1, noViolation
 }
 
-// endFrame looks at a frame whose last byte has come.
+// endFrame performs the checks that apply after the last byte of a frame.
 func (g *Guard) endFrame() rule {
 	g.stage = stageFirst
 	switch {
@@ -375,20 +377,20 @@ func (g *Guard) endFrame() rule {
 		}
 		g.message, g.fragments, g.open = 0, 0, 0
 	}
-	return obeyed
+	return noViolation
 }
 
-// op is the opcode of the frame being read.
+// op returns the opcode of the current frame.
 func (g *Guard) op() Opcode { return Opcode(g.first & maskOp) }
 
-// textOpen reports whether the open message is plain text.
+// textOpen reports whether the current message is uncompressed text.
 func (g *Guard) textOpen() bool {
 	return Opcode(g.open&maskOp) == Text && g.open&bitRSV1 == 0
 }
 
-// validCode reports whether a close frame may carry code: RFC 6455 §7.4.1,
-// plus 1012 to 1014 of the IANA registry, plus the ranges that §7.4.2 leaves
-// to libraries and applications.
+// validCode reports whether code may appear in a close frame. It allows the codes from RFC
+// 6455 §7.4.1, codes 1012 to 1014 from the IANA registry, and the ranges that §7.4.2
+// reserves for libraries and applications.
 func validCode(code cause.Code) bool {
 	switch {
 	case code >= 3000:

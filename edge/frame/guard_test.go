@@ -96,7 +96,7 @@ func TestGuardRefuses(t *testing.T) {
 			}
 		})
 	}
-	for r := obeyed + 1; r < rules; r++ {
+	for r := noViolation + 1; r < rules; r++ {
 		if !covered[r] {
 			t.Errorf("no stream breaks the rule %q", violations[r].Reason)
 		}
@@ -286,7 +286,7 @@ func mustPanic(t *testing.T, f func()) {
 
 // TestViolations checks that every row can go into a close frame.
 func TestViolations(t *testing.T) {
-	for r := obeyed + 1; r < rules; r++ {
+	for r := noViolation + 1; r < rules; r++ {
 		v := &violations[r]
 		if row := cause.Of(v.Code); row.Code != v.Code || row.Who != cause.Server || !row.OnWire {
 			t.Errorf("%v: code %d is no close code of a server", v, v.Code)

@@ -5,24 +5,23 @@ import (
 	"math"
 )
 
-// Header has the first bytes of a frame, decoded.
+// Header is a decoded frame header.
 type Header struct {
 	Op      Opcode
 	FIN     bool
-	RSV1    bool // compressed, when the extension was negotiated
+	RSV1    bool // marks a compressed message if permessage-deflate was negotiated
 	Masked  bool
-	Key     [4]byte // zero when not Masked
-	Offset  int     // of the payload, in bytes from the start of the frame
-	Payload int     // length in bytes
+	Key     [4]byte // masking key; zero if Masked is false
+	Offset  int     // offset of the payload from the start of the frame
+	Payload int     // payload length in bytes
 }
 
-// Next reads the header of the frame at the start of b. size is the length of
-// the whole frame, header included, or 0 while b does not hold the whole
-// header; the frame is complete when size <= len(b).
+// Next parses the header of the frame at the start of b. size is the length of the whole
+// frame, including the header, or 0 if the header is incomplete. The frame is complete if
+// size is nonzero and at most len(b).
 //
-// Next finds frames, it does not judge them: give it bytes that a Guard has
-// passed. A length that no int can hold comes back as a size of math.MaxInt,
-// never as a negative number.
+// Next does not validate the frame, so b should already have passed a Guard. If the length
+// overflows an int, size is math.MaxInt.
 func Next(b []byte) (h Header, size int) {
 	if len(b) < 2 {
 		return Header{}, 0
@@ -49,7 +48,7 @@ func Next(b []byte) (h Header, size int) {
 	return h, h.Offset + h.Payload
 }
 
-// headerSize is the length in bytes of the header whose second byte is b1.
+// headerSize returns the length of a header whose second byte is b1.
 func headerSize(b1 byte) int {
 	size := 2
 	switch b1 & maskLen {
@@ -64,7 +63,7 @@ func headerSize(b1 byte) int {
 	return size
 }
 
-// payloadLength reads the length from a whole header.
+// payloadLength returns the payload length from a complete header.
 func payloadLength(b []byte) uint64 {
 	switch n := b[1] & maskLen; n {
 	case length16:
@@ -76,8 +75,7 @@ func payloadLength(b []byte) uint64 {
 	}
 }
 
-// Mask masks or unmasks p in place, RFC 6455 §5.3: the operation is its own
-// inverse. key[0] belongs to p[0].
+// Mask masks or unmasks p in place (RFC 6455 §5.3). key[0] applies to p[0].
 func Mask(p []byte, key [4]byte) {
 	k := binary.LittleEndian.Uint32(key[:])
 	wide := widen(k)
@@ -90,5 +88,5 @@ func Mask(p []byte, key [4]byte) {
 	}
 }
 
-// widen repeats a mask key to the width of a word.
+// widen repeats a masking key to fill 64 bits.
 func widen(key uint32) uint64 { return uint64(key)<<32 | uint64(key) }

@@ -34,7 +34,7 @@ func reference(l Limits, b []byte) verdict {
 	at := 0
 	for at < len(b) {
 		f, bad := refHeader(l, m, b[at:])
-		if bad.rule != obeyed {
+		if bad.rule != noViolation {
 			return verdict{ok: at + bad.at, rule: bad.rule}
 		}
 		if f == nil { // the header is not whole
@@ -43,7 +43,7 @@ func reference(l Limits, b []byte) verdict {
 		start := at + f.size
 		end := min(len(b), start+f.length)
 		payload := refUnmask(b[start:end], f.key)
-		if bad := refPayload(f, &m, payload, end-start == f.length); bad.rule != obeyed {
+		if bad := refPayload(f, &m, payload, end-start == f.length); bad.rule != noViolation {
 			if bad.at < 0 { // an empty payload: the last header byte tells
 				return verdict{ok: start - 1, rule: bad.rule}
 			}
@@ -179,7 +179,7 @@ func refPayload(f *refFrame, m *refMessage, p []byte, whole bool) refBad {
 	m.payload = append(m.payload, p...)
 	m.frames++
 	if m.plainText {
-		if bad := refText(m.payload, -before, len(p), whole && f.fin); bad.rule != obeyed {
+		if bad := refText(m.payload, -before, len(p), whole && f.fin); bad.rule != noViolation {
 			return bad
 		}
 	}

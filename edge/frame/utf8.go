@@ -5,29 +5,28 @@ import (
 	"math/bits"
 )
 
-// textState is a UTF-8 check stopped between two bytes. The zero value is the
-// start of a text.
+// textState is the state of an incremental UTF-8 validator. The zero value is the initial
+// state.
 type textState struct {
-	need   uint8 // continuation bytes still due for the open character
-	lo, hi uint8 // what the next one may be, when need is above 0
+	need   uint8 // continuation bytes remaining in the current character
+	lo, hi uint8 // valid range of the next byte, if need is nonzero
 }
 
-// highBits is the top bit of each byte of a word: clear in ASCII.
+// highBits selects the top bit of each byte in a word. These bits are all zero for ASCII.
 const highBits = 0x8080808080808080
 
-// scan checks masked text as far as it goes and returns how many bytes of p
-// are fine: len(p), or the index of the first byte that no valid text has
-// there. key is turned so that its low byte belongs to p[0]; 0 when unmasked.
+// scan validates masked text and returns the index of the first invalid byte, or len(p) if
+// there is none. The low byte of key must apply to p[0]. For unmasked text, key is 0.
 func (s *textState) scan(p []byte, key uint32) int {
 	for i := 0; i < len(p); {
 		if s.need == 0 {
-			i += ascii(p[i:], turn(key, i))
-			i += characters(p[i:], turn(key, i))
+			i += ascii(p[i:], rotateKey(key, i))
+			i += characters(p[i:], rotateKey(key, i))
 			if i == len(p) {
 				break
 			}
 		}
-		if !s.step(p[i] ^ byte(turn(key, i))) {
+		if !s.step(p[i] ^ byte(rotateKey(key, i))) {
 			return i
 		}
 		i++
@@ -35,11 +34,11 @@ func (s *textState) scan(p []byte, key uint32) int {
 	return len(p)
 }
 
-// complete reports whether the text may end here.
+// complete reports whether the text so far ends at a character boundary.
 func (s *textState) complete() bool { return s.need == 0 }
 
-// ascii returns how many bytes at the start of p are surely ASCII. It looks
-// at whole words, and at single bytes only for the tail.
+// ascii returns the length of the ASCII prefix of the masked text p. It checks eight bytes
+// at a time.
 func ascii(p []byte, key uint32) int {
 	wide := widen(key)
 	n := 0
@@ -50,18 +49,18 @@ func ascii(p []byte, key uint32) int {
 		}
 		n += 8
 	}
-	for n < len(p) && (p[n]^byte(turn(key, n)))&0x80 == 0 {
+	for n < len(p) && (p[n]^byte(rotateKey(key, n)))&0x80 == 0 {
 		n++
 	}
 	return n
 }
 
-// characters returns how many bytes at the start of p are surely whole
-// characters of 2 to 4 bytes. Anything it is not sure of is for step.
+// characters returns the length of a prefix of p that consists of valid multibyte
+// characters. It is a fast path, and leaves the remaining cases to step.
 func characters(p []byte, key uint32) int {
 	n := 0
 	for len(p)-n >= 4 {
-		size := character(binary.LittleEndian.Uint32(p[n:]) ^ turn(key, n))
+		size := character(binary.LittleEndian.Uint32(p[n:]) ^ rotateKey(key, n))
 		if size == 0 {
 			break
 		}
@@ -70,9 +69,9 @@ func characters(p []byte, key uint32) int {
 	return n
 }
 
-// character returns the length of the multi-byte character at the low end of
-// word, or 0 when there is none or it is not valid. The limits are those of
-// step, as masks over the lead byte and the one after it.
+// character returns the length of the multibyte character in the low bytes of word, or 0 if
+// it does not recognize a valid one. It applies the same ranges as step, expressed as bit
+// masks over the first two bytes.
 func character(word uint32) int {
 	switch {
 	case word&0xc0e0 == 0x80c0 && word&0x1e != 0:
@@ -80,18 +79,17 @@ func character(word uint32) int {
 	case word&0xc0c0f0 == 0x8080e0 && word&0x200f != 0 && word&0x200f != 0x200d:
 		return 3
 	case word&0xc0c0c0f8 == 0x808080f0 && word&0x3007 != 0 && word&7 < 4:
-		return 4 // below plane 16, which is for private use: step may have it
+		return 4 // excludes private-use plane 16, which step handles
 	}
 	return 0
 }
 
-// turn rotates a mask key by n payload bytes.
-func turn(key uint32, n int) uint32 { return bits.RotateLeft32(key, -8*(n&3)) }
+// rotateKey rotates a masking key by n payload bytes.
+func rotateKey(key uint32, n int) uint32 { return bits.RotateLeft32(key, -8*(n&3)) }
 
-// step takes one byte and reports whether a valid text can go on with it.
-// The ranges are table 3-7 of the Unicode standard, which RFC 3629 §4 repeats:
-// they bar overlong forms, surrogates and anything above U+10FFFF at the
-// second byte of a character, the first at which it can be known.
+// step consumes one byte and reports whether the text is still valid. The ranges come from
+// table 3-7 of the Unicode standard and RFC 3629 §4. They reject overlong forms, surrogates
+// and values above U+10FFFF as early as possible, at the second byte of a character.
 func (s *textState) step(c byte) bool {
 	if s.need > 0 {
 		if c < s.lo || c > s.hi {
@@ -116,7 +114,7 @@ func (s *textState) step(c byte) bool {
 	default:
 		return false
 	}
-	switch c { // the leads after which not every continuation byte may come
+	switch c { // these lead bytes restrict the range of the second byte
 	case 0xe0:
 		s.lo = 0xa0 // below U+0800 is overlong
 	case 0xed:
@@ -124,7 +122,7 @@ func (s *textState) step(c byte) bool {
 	case 0xf0:
 		s.lo = 0x90 // below U+10000 is overlong
 	case 0xf4:
-		s.hi = 0x8f // above U+10FFFF is nothing
+		s.hi = 0x8f // above U+10FFFF is out of range
 	}
 	return true
 }

@@ -100,7 +100,7 @@ func TestPlaceBehindProxy(t *testing.T) {
 			"PROXY TCP4 192.0.2.1 192.0.2.2 1 2\n" + request + "\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var got placed
+			var got placeResponse
 			response := newPlainPair(t, "auto", rigOptions{edge: tt.config}).entry.get(tt.request)
 			if err := json.NewDecoder(response.Body).Decode(&got); err != nil || got.Node != "home" || got.URL != tt.want {
 				t.Errorf("got %+v, %v, want the URL %q", got, err, tt.want)

@@ -11,10 +11,10 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultHeaderTimeout   = 5 * time.Second
-	DefaultMaxHeaderBytes  = 24 << 10 // a token of 16 KiB, and as much as most servers take beside it
+	DefaultMaxHeaderBytes  = 24 << 10 // a 16 KiB token, plus the 8 KiB that most servers allow
 	DefaultCloseTimeout    = 5 * time.Second
 	DefaultMaxMessageBytes = frame.DefaultMaxMessageBytes
 	DefaultPeekTimeout     = 10 * time.Second
@@ -22,84 +22,88 @@ const (
 	DefaultRelayStall      = time.Minute
 )
 
-// Config tunes the WebSocket edge of one node. Start from DefaultConfig.
+// Config holds the settings of a Server. Start from DefaultConfig.
 type Config struct {
-	// Engine is "auto", or the name of an engine. Default auto: the best that
-	// the system and the configuration allow.
+	// Engine selects the socket engine: "poll", "goroutine" or "auto". The default, "auto",
+	// uses the poll engine on Linux without TLS, and the goroutine engine otherwise.
 	Engine string
-	// HeaderTimeout bounds the TLS handshake and the HTTP request, each.
-	// Default 5s: it ends slowloris connections.
+	// HeaderTimeout limits how long a client may take to complete the TLS handshake and
+	// send its HTTP request headers. It protects against slowloris attacks. The default is
+	// 5s.
 	HeaderTimeout time.Duration
-	// MaxHeaderBytes bounds the HTTP request line and headers. Default 24 KiB.
+	// MaxHeaderBytes limits the size of the HTTP request line and headers. The default is
+	// 24 KiB.
 	MaxHeaderBytes int
-	// PassHeaders are those headers of the handshake that the actors get, for the
-	// application. Default none.
+	// PassHeaders lists the handshake headers that are passed to the actors for use by the
+	// backend. The default is none.
 	PassHeaders []string
-	// RequireStreamSecret rejects commands for an event stream that lack the stream's
-	// secret. Default false, because SDKs of release 0.1 do not send it.
+	// RequireStreamSecret rejects event stream commands that do not include the stream's
+	// secret. The default is false, because SDKs from release 0.1 do not send the secret.
 	RequireStreamSecret bool
-	// CloseTimeout is how long a closing connection may take to send what is
-	// left and to answer the close frame. Default 5s.
+	// CloseTimeout limits how long a closing connection may take to flush its remaining
+	// data and complete the closing handshake. The default is 5s.
 	CloseTimeout time.Duration
-	// MaxMessageBytes bounds one message of a client. Default 64 KiB.
+	// MaxMessageBytes limits the size of a client message. The default is 64 KiB.
 	MaxMessageBytes int
-	// MaxFrameBytes bounds one frame. 0 means MaxMessageBytes.
+	// MaxFrameBytes limits the size of a client frame. If it is zero, MaxMessageBytes
+	// applies.
 	MaxFrameBytes int
-	// Compression offers permessage-deflate without context takeover, RFC
-	// 7692. Default off: it costs a compression per publication and protocol,
-	// and inflating what clients send. A message is bounded by MaxMessageBytes
-	// both as sent and inflated.
+	// Compression enables permessage-deflate (RFC 7692) without context takeover. It is off
+	// by default, because each publication must be compressed once per protocol and client
+	// messages must be decompressed. MaxMessageBytes applies to both the compressed and the
+	// decompressed size.
 	Compression bool
-	// Files is how many files the process may have open, 0 without a limit. Default
-	// admission.FileLimit.
+	// Files is the process's open file limit, or 0 if there is no limit. The default is
+	// admission.FileLimit().
 	Files int
-	// Limits are what admission refuses beyond.
+	// Limits holds the connection limits and the allowed origins.
 	Limits admission.Limits
-	// ProxyFrom are the addresses of balancers that send a PROXY protocol
-	// header before each connection; one without it is refused. From
-	// any other address such a header is not HTTP, and gets 400. Default none.
+	// ProxyFrom lists the networks of load balancers that start each connection with a
+	// PROXY protocol header. Connections from these networks are rejected if the header is
+	// missing. A PROXY header from any other address gets status 400. The default is none.
 	ProxyFrom []netip.Prefix
-	// ForwardedFrom are the addresses of proxies whose X-Forwarded-For header names
-	// the client. From any other address it is ignored. Default none.
+	// ForwardedFrom lists the networks of proxies whose X-Forwarded-For header is trusted.
+	// The header is ignored in requests from other addresses. The default is none.
 	ForwardedFrom []netip.Prefix
-	// PublicURLs says that the operator has configured the URLs of nodes, so they are valid
-	// behind a proxy too. Otherwise a client that came through a proxy is not told any.
+	// PublicURLs indicates that the operator has configured node URLs that are also valid
+	// behind a proxy. If it is false, node URLs are never sent to clients that connect
+	// through a proxy.
 	PublicURLs bool
-	// Paths are patterns of what may follow the tenant in the path of a client, for
-	// names.MatchPath. Default none.
+	// Paths lists the patterns that may follow the tenant in a client's URL path. See
+	// names.MatchPath for the syntax. The default is none.
 	Paths []string
-	// TLS ends TLS in this process. Nil serves plain TCP. With h2 among its NextProtos,
-	// clients may choose HTTP/2.
+	// TLS enables TLS termination in this process. If it is nil, the server uses plain TCP.
+	// Clients can negotiate HTTP/2 if NextProtos includes "h2".
 	TLS *tls.Config
-	// HTTP3 has the server serve HTTP/3, too: see Server.ServeHTTP3. It needs TLS.
+	// HTTP3 enables Server.ServeHTTP3. It requires TLS.
 	HTTP3 bool
-	// Fallback serves HTTP requests that are not for /ws/. Nil answers 404.
+	// Fallback handles HTTP requests for paths outside /ws/. If it is nil, those requests
+	// get status 404.
 	Fallback http.Handler
-	// NodeID and ClusterID are what other nodes call this one, where clients
-	// are relayed between them.
+	// NodeID and ClusterID identify this node in relay requests.
 	NodeID, ClusterID string
-	// Placement is what becomes of a client whose session lives on another node:
-	// PlaceRelay, the default, passes its bytes on; PlaceRedirect sends it there,
-	// for clients that follow; PlaceAccept serves it here. Without Deps.Placer
-	// every session is here.
+	// Placement selects how to handle a client whose session belongs to another node.
+	// PlaceRelay, the default, forwards the client's bytes to that node. PlaceRedirect
+	// sends the client that node's URL. PlaceAccept serves the client locally. If
+	// Deps.Placer is nil, all clients are served locally.
 	Placement string
-	// PeekTimeout is how long a client may take to send connect before its
-	// session is made here. Default 10s. It should be actors' ConnectTimeout,
-	// which counts from the handshake as well.
+	// PeekTimeout limits how long the server waits for the connect message that determines
+	// placement. After the timeout, the client is served locally. The default is 10s. It
+	// should equal the actors' ConnectTimeout, which also starts at the handshake.
 	PeekTimeout time.Duration
-	// RelayTimeout bounds opening a stream to another node. Default 2s: then the
-	// client is served here.
+	// RelayTimeout limits how long opening a relay to another node may take. After the
+	// timeout, the client is served locally. The default is 2s.
 	RelayTimeout time.Duration
-	// NameSockets has Conn.SocketEnded say what the kernel calls each socket, for
-	// tcpend/probe. Default off.
+	// NameSockets passes each socket's kernel cookie to Conn.SocketEnded, for use by
+	// package ebpf. It is off by default.
 	NameSockets bool
-	// RelayStall is how long a relayed client may take no bytes while some wait.
-	// Default 1m. It must be above ping interval plus pong timeout, by which a
-	// client that is gone is found.
+	// RelayStall limits how long a relayed client may leave pending data unread. The
+	// default is 1m. It must exceed the ping interval plus the pong timeout, so that the
+	// ping detects a dead client first.
 	RelayStall time.Duration
 }
 
-// DefaultConfig has every default.
+// DefaultConfig returns a Config with all default values.
 func DefaultConfig() Config {
 	return Config{
 		Engine:          "auto",
@@ -116,30 +120,31 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that names the first invalid field, its value and the accepted
+// range.
 func (c Config) Validate() error {
-	bad := func(field string, value any, want string) error {
-		return fmt.Errorf("edge: %s %v: want %s", field, value, want)
+	bad := func(field string, value any, accepted string) error {
+		return fmt.Errorf("transport: invalid %s %v: must be %s", field, value, accepted)
 	}
 	switch {
 	case c.Engine != "auto" && c.Engine != "goroutine" && c.Engine != "poll":
 		return bad("Engine", c.Engine, `"auto", "poll" or "goroutine"`)
 	case c.Engine == "poll" && !pollSupported:
-		return bad("Engine", c.Engine, `"goroutine": this system has no epoll`)
+		return bad("Engine", c.Engine, `"goroutine" or "auto" because this system does not support epoll`)
 	case c.Engine == "poll" && c.TLS != nil:
-		return bad("Engine", c.Engine, `"goroutine" with TLS, or TLS ended in front`)
+		return bad("Engine", c.Engine, `"goroutine" or "auto" when the node terminates TLS`)
 	case c.HTTP3 && c.TLS == nil:
-		return bad("HTTP3", c.HTTP3, "false without TLS")
+		return bad("HTTP3", c.HTTP3, "false unless TLS is configured")
 	case c.HeaderTimeout <= 0:
-		return bad("HeaderTimeout", c.HeaderTimeout, "above 0")
+		return bad("HeaderTimeout", c.HeaderTimeout, "positive")
 	case c.MaxHeaderBytes < 256 || c.MaxHeaderBytes > 1<<20:
-		return bad("MaxHeaderBytes", c.MaxHeaderBytes, "256 to 1 MiB")
+		return bad("MaxHeaderBytes", c.MaxHeaderBytes, "between 256 and 1 MiB")
 	case c.CloseTimeout <= 0:
-		return bad("CloseTimeout", c.CloseTimeout, "above 0")
+		return bad("CloseTimeout", c.CloseTimeout, "positive")
 	case c.MaxMessageBytes < 128 || c.MaxMessageBytes > 64<<20:
-		return bad("MaxMessageBytes", c.MaxMessageBytes, "128 to 64 MiB")
+		return bad("MaxMessageBytes", c.MaxMessageBytes, "between 128 and 64 MiB")
 	case c.MaxFrameBytes < 0 || c.MaxFrameBytes > c.MaxMessageBytes:
-		return bad("MaxFrameBytes", c.MaxFrameBytes, fmt.Sprintf("0 to MaxMessageBytes %d", c.MaxMessageBytes))
+		return bad("MaxFrameBytes", c.MaxFrameBytes, fmt.Sprintf("between 0 and MaxMessageBytes (%d)", c.MaxMessageBytes))
 	}
 	if err := c.validatePlacement(); err != nil {
 		return err
@@ -148,18 +153,18 @@ func (c Config) Validate() error {
 }
 
 func (c Config) validatePlacement() error {
-	bad := func(field string, value any, want string) error {
-		return fmt.Errorf("edge: %s %v: want %s", field, value, want)
+	bad := func(field string, value any, accepted string) error {
+		return fmt.Errorf("transport: invalid %s %v: must be %s", field, value, accepted)
 	}
 	switch {
 	case c.Placement != PlaceRelay && c.Placement != PlaceRedirect && c.Placement != PlaceAccept:
 		return bad("Placement", fmt.Sprintf("%q", c.Placement), `"relay", "redirect" or "accept"`)
 	case c.PeekTimeout <= 0:
-		return bad("PeekTimeout", c.PeekTimeout, "above 0")
+		return bad("PeekTimeout", c.PeekTimeout, "positive")
 	case c.RelayTimeout <= 0:
-		return bad("RelayTimeout", c.RelayTimeout, "above 0")
+		return bad("RelayTimeout", c.RelayTimeout, "positive")
 	case c.RelayStall <= 0:
-		return bad("RelayStall", c.RelayStall, "above 0")
+		return bad("RelayStall", c.RelayStall, "positive")
 	}
 	return nil
 }

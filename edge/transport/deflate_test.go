@@ -32,9 +32,9 @@ func TestDeflate_Negotiation(t *testing.T) {
 		want        string
 	}{
 		{"off", offer, false, ""},
-		{"browser", offer, true, message.DeflateTerms},
+		{"browser", offer, true, message.DeflateExtension},
 		{"window", "permessage-deflate; server_max_window_bits=9", true, ""},
-		{"second choice", "permessage-deflate; server_max_window_bits=9, permessage-deflate", true, message.DeflateTerms},
+		{"second choice", "permessage-deflate; server_max_window_bits=9, permessage-deflate", true, message.DeflateExtension},
 		{"none", "", true, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -1,93 +1,77 @@
-// Package transport serves the clients' sockets of a node: it accepts them, refuses some,
-// does the WebSocket handshake, and moves bytes between sockets and the actors.
-// DESIGN.md has the reasons.
+// Package transport serves a node's client connections. It accepts sockets, applies the
+// connection limits, performs the WebSocket handshake, and moves bytes between the sockets and
+// their actors. [Server] is the entry point. DESIGN.md explains the design decisions.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Socket: one TCP connection, from accept on. Connection (actors.Conn): what it
-//     becomes with the 101 response.
-//   - Admission: the limits that are checked before a socket costs anything, and the
-//     checks of its request. Refusal: one reason, with its HTTP status, its metric label,
-//     and the close code for pages. Both are of edge/transport/admission.
-//   - Engine: reads and writes sockets. There are two, with the same tests: poll
-//     (Linux, plain TCP) and goroutine (TLS in this process, other systems).
-//   - Home: the node that serves a session. Entry: the node that the client connected
-//     to. Placer: names the home.
-//   - Peek: reading a connection's first message to find its home.
-//   - Relay: carrying a client's bytes between entry and home. Tunnel: its end at the
-//     entry. Guest: its end at home. Trunk: a connection between two nodes that many
-//     relays share, each with a line.
-//   - Conn: what an engine calls for one connection: the actor, or in the conformance
-//     tests an echo. edge/transport/message reads the client's frames for it.
+//   - A socket is an accepted TCP connection. After the WebSocket handshake, it is attached to a
+//     connection actor (actors.Conn).
+//   - An [Engine] performs the I/O of sockets. The poll engine serves plain TCP on Linux. The
+//     goroutine engine serves TLS and other operating systems. Both run the same tests.
+//   - A session's home node is the node that the placement ring assigns to it. A [Placer] looks
+//     it up. The entry node is the node that accepted the client's socket.
+//   - To peek is to read a connection's first message, without consuming it, in order to find the
+//     home node.
+//   - To relay is to forward a client's bytes between the entry node and the home node.
 //
-// # Packages below it
+// # Subpackages
 //
-// Each does one job for the engines, which are here with what they share (core).
+//   - admission enforces the limits, validates requests and builds refusals.
+//   - message converts between bytes and messages.
+//   - tcp provides socket options and non-blocking I/O, and determines how a connection ended.
+//   - ebpf uses kernel tracing to find out why a connection failed.
+//   - sse serves clients over HTTP event streams.
+//   - internal/h2 and internal/h3 serve WebSockets over HTTP/2 and HTTP/3.
+//   - internal/relay implements both ends of a relay.
 //
-//   - admission: whether a socket becomes a connection, and what a refused client gets.
-//   - tcp: options, reads and writes of client sockets. tcpend: how they ended, and
-//     tcpend/probe: what broke them.
-//   - frame, message: the client's bytes as messages, and messages as frames.
-//   - eventstream: clients without WebSocket.
-//   - relay, trunk: the connections between nodes on which clients are relayed.
+// # Socket ownership
 //
-// # What owns a socket
+// In the goroutine engine, readLoop owns the socket. A writeLoop runs only while the socket's
+// send buffer is full, or for each burst on a TLS connection. The last of the two goroutines to
+// exit closes the descriptor and calls Conn.SocketEnded.
 //
-// In the goroutine engine, readLoop owns the socket. A writeLoop exists only while the
-// socket is full, or for each burst where writes block (TLS). The one that ends last
-// closes the descriptor and calls Conn.SocketEnded.
-//
-// In the poll engine, pollLoop owns the pollSocket. Other goroutines may call only its
-// methods of actors.Transport. end first calls Conn.SocketEnded, after which no goroutine
-// writes, and then closes the descriptor. The socket of a relayed client is also written
-// to by the goroutine that reads the trunk, under pollTunnel.mu.
+// In the poll engine, a pollLoop owns each pollSocket. Other goroutines may call only the
+// socket's ports.Transport methods. When the socket ends, the loop calls Conn.SocketEnded, which
+// stops all writes, and then closes the descriptor. For a relayed client, the goroutine that reads
+// the relay trunk also writes to the socket, while holding pollTunnel.mu.
 //
 // # Goroutines
 //
-// Server.Close joins all but those of its callers.
+// Serve, ServeRelay and ServeHTTP3 run on their callers' goroutines. [Server.Close] waits for
+// the following goroutines, and for those of the subpackages:
 //
-//   - goroutineEngine.Serve, pollEngine.Serve: the caller's; accepts.
-//   - Server.ServeRelay: the caller's; accepts what other nodes relay.
-//   - shake: one per handshake, at most HeaderTimeout long.
-//   - readLoop, writeLoop: see above.
-//   - pollLoop.run: one per CPU.
-//   - webServer: that of net/http, for the demo page and /v1/place.
-//   - lookAway: one per client that waits for a connection to its home, at most
-//     RelayTimeout long.
-//   - those of edge/transport/internal/relay and edge/transport/internal/trunk: per trunk.
-//   - carry: one per relay of the goroutine engine while it is opened, then
-//     lineTunnel.run, and its write while there is something for the client.
-//   - tunnel.run and its pump: two per relay with a connection of its own.
-//   - relayHome.ask: one per connection that another node opens, at most HeaderTimeout
-//     long, or for the life of a trunk.
+//   - The poll engine runs one pollLoop per CPU. It also starts a temporary goroutine for each
+//     client that has to wait for a new connection to its home node.
+//   - The goroutine engine runs one goroutine for each handshake or relay request, and a readLoop
+//     and an occasional writeLoop for each connection.
+//   - Each engine runs a net/http server for requests that are not WebSocket handshakes.
 //
-// # Limits and their overflows
+// # Limits
 //
-// deploy/manual/reference/configuration.md has the limits that are configuration keys. Beside them, and those of
-// edge/transport/admission and edge/transport/message:
+// The configurable limits are described in deploy/manual/reference/configuration.md. The
+// subpackages document their own limits.
 //
-//	waiting for the first message        PeekTimeout          the client is served here
-//	opening a relay                      RelayTimeout         the client is served here
-//	bytes under way to a relayed client  64 KiB               they wait in the home's outbox
-//	frames waiting for a trunk           256 KiB, 64 KiB a client  the same; at the entry, TCP pushes back
-//	time a relayed client takes no byte  RelayStall           TCP is closed
-//	question to /v1/place                16 KiB, session id 128 bytes  400
-//	frames waiting for the actor         64                   the reader waits; TCP pushes back
-//	bytes read after the last answer     1 MiB                TCP is closed
+//	resource                           limit         when the limit is reached
+//	time until the first message       PeekTimeout   the client is served locally
+//	time to open a relay               RelayTimeout  the client is served locally
+//	time a relayed client may stall    RelayStall    the socket is closed
+//	body of a /v1/place request        16 KiB        status 400
+//	session ID in a /v1/place request  128 bytes     status 400
+//	frames waiting for the actor       64            reading pauses and TCP applies backpressure
+//	bytes read after a final response  1 MiB         the socket is closed
 //
 // # Invariants
 //
-//   - Each byte of a connection passes a message.Reader, in both engines.
-//   - No client blocks this package: reads have a deadline until the handshake is done,
-//     and writes do not block or have a goroutine of their own.
-//   - A peek consumes nothing: the home gets every byte.
-//   - A relayed client is never relayed again.
-//   - Each socket that admission lets in leaves it once. Each Conn gets one SocketEnded, as
-//     its last call.
+//   - In both engines, every byte of a WebSocket passes through a message.Reader.
+//   - A client cannot block an engine. Reads have a deadline until the handshake completes, and
+//     writes are either non-blocking or run on their own goroutine.
+//   - Peeking consumes nothing, so the home node receives every byte.
+//   - A relayed client is never relayed a second time.
+//   - Each admitted socket frees its admission slot exactly once.
+//   - SocketEnded is called exactly once for each Conn, and is the last call.
 //
-// # What it refuses to do
+// # Scope
 //
-// It knows no channel, no token's meaning, no NATS and no ring: a Placer names the home,
-// and a Relay connects to it. It has no queue for clients: what waits for one is in its
-// outbox.Outbox, which is bounded.
+// This package does not interpret channels or tokens, and does not depend on NATS or the
+// placement ring. Outgoing messages are queued in each connection's bounded outbox.Outbox.
 package transport

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"hawser/actors"
 	"hawser/actors/mailbox"
 	"hawser/edge/frame"
@@ -25,39 +27,39 @@ import (
 	"hawser/proto/codec"
 )
 
-// Engine accepts sockets and moves their bytes. There are two kinds: one
-// goroutine per connection (goroutineEngine), and epoll loops.
+// Engine accepts client sockets and performs their I/O. There are two implementations.
+// goroutineEngine uses a goroutine per connection, and pollEngine uses epoll loops.
 type Engine interface {
-	// Name is what edge.engine calls it.
+	// Name returns the engine's name as used by the edge.engine setting.
 	Name() string
-	// Serve accepts from ln until Stop; it returns nil then.
+	// Serve accepts connections from ln until Stop is called, and then returns nil.
 	Serve(ln net.Listener) error
-	// Stop closes the listener. Connections that are up stay.
+	// Stop closes the listener. Established connections stay open.
 	Stop()
-	// Close cuts every connection and waits for all goroutines, until ctx
-	// ends.
+	// Close closes all connections immediately. It waits for the engine's goroutines to
+	// exit, or until ctx is done.
 	Close(ctx context.Context) error
 	adopter
 }
 
-// adopter is the part of an Engine that serves sockets it did not accept.
+// adopter is the part of an Engine that serves connections that were accepted elsewhere.
 type adopter interface {
-	// adopt serves a socket whose handshake is done, and that is counted in. It
-	// owns nc from then on, unless it fails, as an engine does that is closing.
+	// adopt starts serving a connection that has been admitted and has completed its
+	// handshake. On success, the engine owns nc. It fails if the engine is closing.
 	adopt(nc net.Conn, s *pendingConn) error
 	leave(remote netip.Addr)
 	common() *core
 }
 
-// Sessions takes the connections whose handshake is done. The node's is
-// Actors(system); conformance tests have one that echoes.
+// Sessions receives connections that have completed their handshake. A node uses the
+// implementation returned by Actors. The conformance tests use an echo server.
 type Sessions interface {
-	// Attach calls bind with the Conn before anything can use the Transport, and
-	// never after it returned.
+	// Attach creates the Conn for a connection. It must call bind before it returns, and
+	// before anything can use the Transport.
 	Attach(p actors.AttachParams, bind func(message.Conn))
 }
 
-// Actors makes a System the Sessions of an engine.
+// Actors returns a Sessions that attaches connections to system.
 func Actors(system *actors.System) Sessions { return actorSessions{system} }
 
 type actorSessions struct{ system *actors.System }
@@ -68,62 +70,65 @@ func (s actorSessions) Attach(p actors.AttachParams, bind func(message.Conn)) {
 	s.system.Attach(p)
 }
 
-// Recorder counts what happens below the actors; edge/observe/metrics implements it.
-// Calls are cheap, safe for concurrent use, and never block.
+// Recorder collects transport metrics. Package edge/observe/metrics provides the
+// implementation. Its methods must be cheap, safe for concurrent use, and non-blocking.
 type Recorder interface {
 	admission.Recorder
 	sse.Recorder
 	tcp.Recorder
-	// Secured counts a TLS handshake that this node has completed.
+	// Secured counts a TLS handshake that this node completed.
 	Secured(resumed bool)
-	// Handshake counts a completed one, with the time since accept. early: it came as TLS
-	// early data.
+	// Handshake counts a completed WebSocket handshake. took is the time since the socket
+	// was accepted, and early is true if the request arrived as TLS early data.
 	Handshake(took time.Duration, early bool)
-	// Read counts the bytes of one data frame of a client.
+	// Read counts the bytes of one data frame from a client.
 	Read(bytes int)
-	// Placed counts one look for the home of a session.
+	// Placed counts one placement decision.
 	Placed(how Decision)
-	// RelayOpened and RelayClosed count relayed sockets; on each side, the
-	// difference is up.
+	// RelayOpened and RelayClosed count relayed connections. For each side, the difference
+	// between the two counts is the number of open relays.
 	RelayOpened(side RelaySide)
 	RelayClosed(side RelaySide)
-	// Relayed counts bytes passed on, in either direction, on the entry side.
+	// Relayed counts the bytes that the entry node forwards in either direction.
 	Relayed(bytes int)
 }
 
-// core is what both engines are made of.
+// core holds the state and logic that both engines share.
 type core struct {
 	// Immutable after init.
-	config    Config
-	admission *admission.Admission
-	sessions  Sessions
-	recorder  Recorder
-	log       *slog.Logger
-	ready     func() error
-	web       *webServer
-	events    *sse.Server // set before Serve
-	inflows   *message.Inflows
-	placer    Placer // nil: every session is here
-	guests    *relay.Guests
-	relays    *relay.Entry
+	config     Config
+	admission  *admission.Admission
+	sessions   Sessions
+	recorder   Recorder
+	log        *slog.Logger
+	ready      func() error
+	web        *webServer
+	events     *sse.Server // set before Serve
+	assemblers *message.Assemblers
+	placer     Placer // nil if all sessions are local
+	guests     *relay.Guests
+	relays     *relay.Entry
 
-	conns    sync.WaitGroup // sockets, handshakes included
+	conns    sync.WaitGroup // open sockets, including those in the handshake
 	stopping atomic.Bool
-	lastFail atomic.Int64 // unix second of the last logged panic
+
+	acceptErrorLog rate.Sometimes // limits logAcceptError
+	panicLog       rate.Sometimes // limits logPanic
 }
 
 func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
 	e.config, e.admission, e.sessions, e.recorder = c, a, d.Sessions, d.Recorder
 	e.log, e.ready = d.Logger, d.Ready
 	e.placer, e.guests = d.Placer, g
+	e.acceptErrorLog.Interval, e.panicLog.Interval = 10*time.Second, time.Second
 	e.relays = relay.NewEntry(c.relayConfig(), relay.EntryDeps{Dialer: d.Relay, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger, Release: e.leave})
 	e.web = newWebServer(e.handler(), d.Logger)
-	e.inflows = message.NewInflows(c.MaxMessageBytes, c.Compression)
+	e.assemblers = message.NewAssemblers(c.MaxMessageBytes, c.Compression)
 }
 
-// enter asks admission about a new socket. It reports false when the socket is
-// to get the refusal at once, and else the socket owes a leave, or when it is not
-// counted a release.
+// enter applies the admission limits to a new socket. If ok is false, the caller must
+// refuse the socket immediately. Otherwise the caller must eventually call leave if
+// in.Counted is true, or release if it is false.
 func (e *core) enter(from netip.Addr, descriptor int) (in admission.Entry, ok bool) {
 	if in, ok = e.admission.Enter(from, descriptor); ok {
 		e.conns.Add(1)
@@ -131,7 +136,8 @@ func (e *core) enter(from netip.Addr, descriptor int) (in admission.Entry, ok bo
 	return in, ok
 }
 
-// route reads a request and settles what it is for.
+// route parses an HTTP request head and classifies the request. It returns a refusal if the
+// request is rejected or redirected.
 func (e *core) route(head []byte, in *admission.Entry) (admission.Request, *admission.Refusal) {
 	req, refusal := e.admission.Route(head, in)
 	switch {
@@ -139,24 +145,25 @@ func (e *core) route(head []byte, in *admission.Entry) (admission.Request, *admi
 	case req.Fallback && e.config.Fallback == nil && e.placer == nil && !strings.HasPrefix(req.HTTP.URL.Path, admission.WebSocketPath):
 		refusal = admission.RefuseNotFound
 	case !req.Fallback && !req.Health:
-		refusal = e.elsewhere(&req)
+		refusal = e.redirectHandshake(&req)
 	}
 	return req, refusal
 }
 
-// agree decides what the connection will be.
-func (e *core) agree(r *admission.Request) {
+// negotiate determines whether the connection uses compression, and selects the headers to
+// pass to the backend.
+func (e *core) negotiate(r *admission.Request) {
 	r.Deflate = e.config.Compression && r.Protocol != codec.Typed && message.OffersDeflate(r.HTTP.Header)
-	r.Header = admission.Select(r.HTTP, e.config.PassHeaders)
+	r.Header = admission.SelectHeaders(r.HTTP, e.config.PassHeaders)
 }
 
-// upgrade agrees, and returns the 101 response.
+// upgrade negotiates the connection's options and returns the 101 response.
 func (e *core) upgrade(r *admission.Request) []byte {
-	e.agree(r)
+	e.negotiate(r)
 	return r.Accept()
 }
 
-// healthRefusal returns why /ws/health fails, or nil.
+// healthRefusal returns the refusal to send for /ws/health, or nil if the node is healthy.
 func (e *core) healthRefusal() *admission.Refusal {
 	switch err := e.ready(); {
 	case err == nil:
@@ -167,8 +174,9 @@ func (e *core) healthRefusal() *admission.Refusal {
 	return admission.RefuseNotReady
 }
 
-// healthy is all that a balancer gets of /ws/health while the node delivers.
-func (e *core) healthy(r *http.Request) ([]byte, *admission.Refusal) {
+// healthResponse returns the complete response to a WebSocket health check, or a refusal if
+// the node is unhealthy.
+func (e *core) healthResponse(r *http.Request) ([]byte, *admission.Refusal) {
 	if refusal := e.healthRefusal(); refusal != nil {
 		return nil, refusal
 	}
@@ -176,7 +184,8 @@ func (e *core) healthy(r *http.Request) ([]byte, *admission.Refusal) {
 	return appendHealthy(health.Accept()), nil
 }
 
-// appendHealthy appends the frames of /ws/health.
+// appendHealthy appends the frames of a successful health check: the text "OK" and a close
+// frame.
 func appendHealthy(b []byte) []byte {
 	return frame.AppendClose(frame.Append(b, frame.Text, []byte("OK")), cause.ClientClosed, "")
 }
@@ -184,48 +193,51 @@ func appendHealthy(b []byte) []byte {
 // common implements adopter.
 func (e *core) common() *core { return e }
 
-// leave counts a socket out.
+// leave frees the admission slot of a closed socket.
 func (e *core) leave(remote netip.Addr) {
 	e.admission.Leave(remote)
 	e.conns.Done()
 }
 
-// release is leave for a socket that was only held.
+// release is the equivalent of leave for a refused socket that was only held open to
+// receive its response.
 func (e *core) release() {
 	e.admission.Release()
 	e.conns.Done()
 }
 
-// await waits for gone, which the engine's goroutines end, and closes what the
-// connections shared.
-func (e *core) await(ctx context.Context, gone func()) error {
-	done := make(chan struct{}) // closed below, when the last connection has gone
+// awaitShutdown calls stop, waits for all connections to end, and then frees their shared
+// resources. It returns an error if ctx is done first.
+func (e *core) awaitShutdown(ctx context.Context, stop func()) error {
+	done := make(chan struct{}) // closed when the shutdown is complete
 	go func() {
-		gone()
+		stop()
 		e.conns.Wait()
 		e.relays.Wait()
-		e.inflows.Close()
+		e.assemblers.Close()
 		close(done)
 	}()
 	select {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("edge: close: %d connections left: %w", e.admission.Count(), context.Cause(ctx))
+		return fmt.Errorf("transport: %d connections still open at shutdown: %w", e.admission.Count(), context.Cause(ctx))
 	}
 }
 
-// acceptFailed logs an accept that failed for lack of files or memory. They fail
-// many times a second then, so there is a line every ten.
-func (e *core) acceptFailed(err error) {
-	e.log.Warn("accept failed, and clients wait: raise the limit of open files if it says so", "err", err)
+// logAcceptError logs a failed accept, which usually means that the process is out of file
+// descriptors or memory. Such errors repeat many times per second, so at most one is logged
+// every 10 seconds.
+func (e *core) logAcceptError(err error) {
+	e.acceptErrorLog.Do(func() {
+		e.log.Warn("accept failed; if the process is out of file descriptors, raise its open file limit", "err", err)
+	})
 }
 
-// logPanic logs at most one panic a second: input that finds a defect must not
-// be able to fill the disk as well.
+// logPanic logs a recovered panic and its stack at most once per second, so that input that
+// triggers a bug cannot also fill the disk.
 func (e *core) logPanic(reason any) {
-	now := time.Now().Unix()
-	if e.lastFail.Swap(now) != now {
-		e.log.Error("connection failed and was closed", "err", reason, "stack", mailbox.PanicStack())
-	}
+	e.panicLog.Do(func() {
+		e.log.Error("panic while serving a connection; closing the connection", "err", reason, "stack", mailbox.PanicStack())
+	})
 }

@@ -14,19 +14,19 @@ import (
 	"hawser/edge/transport/message"
 )
 
-// goroutineEngine reads each connection on a goroutine of its own. It is the
-// engine for TLS in process and for systems without epoll.
+// goroutineEngine reads each connection on its own goroutine. It is used when the node
+// terminates TLS, and on systems without epoll.
 type goroutineEngine struct {
 	core
-	heads sync.Pool  // *[]byte of MaxHeaderBytes
-	http2 *h2.Server // nil: clients cannot choose HTTP/2
-	http3 *h3.Server // nil: there is no HTTP/3
+	headBuffers sync.Pool  // of *[]byte, each MaxHeaderBytes long
+	http2       *h2.Server // nil if HTTP/2 is disabled
+	http3       *h3.Server // nil if HTTP/3 is disabled
 
 	mu       sync.Mutex
 	listener net.Listener          // guarded by mu
-	first    *socket               // guarded by mu; list of all sockets
-	sockets  int                   // guarded by mu; in it
-	pending  map[net.Conn]struct{} // guarded by mu; in their handshake
+	first    *socket               // guarded by mu; head of the linked list of open sockets
+	sockets  int                   // guarded by mu; length of that list
+	pending  map[net.Conn]struct{} // guarded by mu; sockets in the handshake
 	closed   bool                  // guarded by mu
 }
 
@@ -35,13 +35,13 @@ var _ Engine = (*goroutineEngine)(nil)
 func newGoroutineEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) *goroutineEngine {
 	e := &goroutineEngine{pending: make(map[net.Conn]struct{})}
 	e.init(c, a, d, g)
-	e.heads.New = func() any { b := make([]byte, c.MaxHeaderBytes); return &b }
+	e.headBuffers.New = func() any { b := make([]byte, c.MaxHeaderBytes); return &b }
 	if h2.Offered(c.TLS) {
-		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.MaxHeaderBytes, HeaderTimeout: c.HeaderTimeout}, streams{e}, e.handler(), d.Logger)
+		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.MaxHeaderBytes, HeaderTimeout: c.HeaderTimeout}, multiplexEngine{e}, e.handler(), d.Logger)
 	}
 	if c.HTTP3 {
-		e.http3 = h3.New(h3.Config{TLS: c.TLS, Handshake: c.HeaderTimeout, Silence: c.RelayStall, MaxHeaderBytes: c.MaxHeaderBytes},
-			streams{e}, h2.NewHandler(streams{e}, e.handler(), c.MaxHeaderBytes), d.Logger)
+		e.http3 = h3.New(h3.Config{TLS: c.TLS, HeaderTimeout: c.HeaderTimeout, MaxSilence: c.RelayStall, MaxHeaderBytes: c.MaxHeaderBytes},
+			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.MaxHeaderBytes), d.Logger)
 	}
 	return e
 }
@@ -66,35 +66,35 @@ func (e *goroutineEngine) Serve(ln net.Listener) error {
 			e.accept(nc)
 		case e.stopping.Load() || errors.Is(err, net.ErrClosed):
 			return nil
-		default: // out of descriptors, most likely: those in use must end first
+		default: // probably out of file descriptors; wait for some to be closed
 			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
-			e.acceptFailed(err)
+			e.logAcceptError(err)
 			time.Sleep(delay)
 		}
 	}
 }
 
-// adopt implements adopter. The connection gets a fresh goroutine: parsing
-// HTTP has grown this one's stack, and the new one keeps its small stack for
-// as long as the client stays.
+// adopt implements adopter. It starts a new goroutine for the connection, because parsing
+// HTTP has grown the caller's stack. The new goroutine's stack stays small for the life of
+// the connection.
 func (e *goroutineEngine) adopt(nc net.Conn, s *pendingConn) error {
 	k := newSocket(e, nc, s.remote, s.Deflate)
-	if !e.remember(k) {
+	if !e.addSocket(k) {
 		return net.ErrClosed
 	}
 	e.attach(k, s, func(c message.Conn) { k.conn = c })
-	go k.readLoop(s) // joined by conns
+	go k.readLoop(s) // tracked by e.conns
 	return nil
 }
 
-// settleHome waits for the client's first message and lets the connection
-// begin where its session lives. It reports whether the connection goes on.
-func (e *goroutineEngine) settleHome(nc net.Conn, s *pendingConn, buf []byte) bool {
-	s.shaken = time.Now()
-	nc.SetReadDeadline(s.shaken.Add(e.config.PeekTimeout))
-	token, first, err := e.peekFrom(nc, s, buf)
+// placeConn waits for the client's first message, and then serves, relays or redirects the
+// client. It reports whether ownership of nc was transferred.
+func (e *goroutineEngine) placeConn(nc net.Conn, s *pendingConn, buf []byte) bool {
+	s.handshakeAt = time.Now()
+	nc.SetReadDeadline(s.handshakeAt.Add(e.config.PeekTimeout))
+	token, first, err := e.peekFirstMessage(nc, s, buf)
 	if err != nil || s.Early && len(s.early) == 0 {
-		return false // it has gone, or was never there
+		return false // the client disconnected, or the request was replayed early data
 	}
 	nc.SetReadDeadline(time.Time{})
 	if first != message.FirstConnect {
@@ -103,22 +103,22 @@ func (e *goroutineEngine) settleHome(nc net.Conn, s *pendingConn, buf []byte) bo
 	}
 	switch to, how := e.place(s, token); how {
 	case DecideRelay:
-		go e.relayClient(nc, s, to) // joined by conns
+		go e.relayClient(nc, s, to) // tracked by e.conns
 		return true
 	case DecideRedirect:
-		e.sayLast(nc, redirection(s, to))
+		e.sendFinal(nc, redirectFrames(s, to))
 		return false
 	}
 	return e.adopt(nc, s) == nil
 }
 
-// peekFrom reads until the first message is whole, PeekTimeout is over or it
-// turns out to be something else. What it has read is s.early then.
-func (e *goroutineEngine) peekFrom(nc net.Conn, s *pendingConn, buf []byte) (token string, first message.First, err error) {
+// peekFirstMessage reads until it can classify the first message or PeekTimeout expires. It
+// stores all bytes that it has read in s.early.
+func (e *goroutineEngine) peekFirstMessage(nc net.Conn, s *pendingConn, buf []byte) (token string, first message.First, err error) {
 	p := message.NewPeek(e.config.frameLimits(s.Deflate))
 	b := s.early
 	for {
-		token, first = p.Take(b, s.Protocol, e.inflows)
+		token, first = p.Feed(b, s.Protocol, e.assemblers)
 		if s.early, s.first = p.Seen, p.Decoded; first != message.FirstPartial {
 			return token, first, nil
 		}
@@ -133,8 +133,8 @@ func (e *goroutineEngine) peekFrom(nc net.Conn, s *pendingConn, buf []byte) (tok
 	}
 }
 
-// remember reports false when the engine has cut what it remembered.
-func (e *goroutineEngine) remember(k *socket) bool {
+// addSocket adds k to the list of open sockets. It returns false if the engine is closed.
+func (e *goroutineEngine) addSocket(k *socket) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
@@ -148,7 +148,8 @@ func (e *goroutineEngine) remember(k *socket) bool {
 	return true
 }
 
-// goroutines is how many the engine needs now, but for those that write.
+// goroutines returns the number of goroutines that the engine is using, excluding temporary
+// writers.
 func (e *goroutineEngine) goroutines() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -162,8 +163,8 @@ func (e *goroutineEngine) goroutines() int {
 	return n
 }
 
-// forget counts a socket out that has ended.
-func (e *goroutineEngine) forget(k *socket) {
+// removeSocket removes a closed socket from the list and frees its admission slot.
+func (e *goroutineEngine) removeSocket(k *socket) {
 	e.mu.Lock()
 	if k.prev != nil {
 		k.prev.next = k.next
@@ -196,13 +197,13 @@ func (e *goroutineEngine) Close(ctx context.Context) error {
 	e.mu.Lock()
 	e.closed = true
 	for k := e.first; k != nil; k = k.next {
-		k.cut()
+		k.abort()
 	}
 	for nc := range e.pending {
 		nc.Close()
 	}
 	e.mu.Unlock()
-	return e.await(ctx, func() {
+	return e.awaitShutdown(ctx, func() {
 		if e.http2 != nil {
 			e.http2.Close()
 		}

@@ -372,7 +372,7 @@ func (p *echoConn) Message(text bool, payload []byte) {
 		op = frame.Text
 	}
 	if p.deflate {
-		if b := message.Deflated(op, payload); b != nil {
+		if b := message.CompressedFrame(op, payload); b != nil {
 			p.put(b)
 			return
 		}

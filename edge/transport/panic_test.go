@@ -14,7 +14,7 @@ func TestPanicIsLoggedWithItsStack(t *testing.T) {
 	var none *core
 	func() {
 		defer func() { e.logPanic(recover()) }()
-		none.lastFail.Load()
+		none.stopping.Load()
 	}()
 	if !strings.Contains(log.String(), "transport.TestPanicIsLoggedWithItsStack") {
 		t.Errorf("got %s, want the stack", &log)

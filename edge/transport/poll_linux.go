@@ -19,21 +19,21 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// pollEngine serves plain TCP with one epoll loop per CPU and no goroutine,
-// buffer or gws.Conn per idle connection. See DESIGN.md, "The poll engine".
+// pollEngine serves plain TCP with one epoll loop per CPU. An idle connection needs no
+// goroutine, buffer or gws.Conn. See "The poll engine" in DESIGN.md.
 type pollEngine struct {
 	core
-	start   time.Time      // deadlines count from here; immutable
+	start   time.Time      // immutable; deadlines are measured from this time
 	loops   []*pollLoop    // immutable after newPollEngine
-	running sync.WaitGroup // loops
+	running sync.WaitGroup // one goroutine per loop
 
 	mu       sync.Mutex
-	accepter *os.File // guarded by mu; a duplicate of the listener, in Go's poller
+	listener *os.File // guarded by mu; a duplicate of the listener's descriptor
 }
 
 var _ Engine = (*pollEngine)(nil)
 
-// pollSupported says that this system has the poll engine.
+// pollSupported indicates whether the poll engine is available on this system.
 const pollSupported = true
 
 func newPollEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engine, error) {
@@ -46,7 +46,7 @@ func newPollEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (E
 			for _, l := range e.loops {
 				l.file.Close()
 			}
-			return nil, fmt.Errorf("edge: epoll: %w", err)
+			return nil, fmt.Errorf("transport: cannot create epoll instance: %w", err)
 		}
 		e.loops = append(e.loops, l)
 	}
@@ -63,56 +63,56 @@ func (e *pollEngine) Name() string { return "poll" }
 func (e *pollEngine) Serve(ln net.Listener) error {
 	tcp, ok := ln.(*net.TCPListener)
 	if !ok {
-		return fmt.Errorf("edge: the poll engine serves TCP listeners, got %T: use edge.engine goroutine", ln)
+		return fmt.Errorf("transport: the poll engine requires a TCP listener, not %T; set edge.engine to goroutine", ln)
 	}
-	// A TCPListener's own RawConn cannot be waited on; that of a duplicate can,
-	// and what it accepts stays a plain descriptor that Go's poller never
-	// hears of.
+	// The RawConn of a TCPListener does not support waiting, but the RawConn of a
+	// duplicated file does. Accepting this way also yields plain descriptors that are not
+	// registered with Go's network poller.
 	file, err := tcp.File()
 	if err != nil {
-		return fmt.Errorf("edge: duplicate the listener: %w", err)
+		return fmt.Errorf("transport: cannot duplicate the listener's descriptor: %w", err)
 	}
 	tcp.Close()
 	e.mu.Lock()
-	e.accepter = file
+	e.listener = file
 	e.mu.Unlock()
 	if e.stopping.Load() {
 		file.Close()
 	}
 	raw, err := file.SyscallConn()
 	if err != nil {
-		return fmt.Errorf("edge: listener: %w", err)
+		return fmt.Errorf("transport: cannot access the listener's descriptor: %w", err)
 	}
 	err = raw.Read(func(fd uintptr) (done bool) { return e.acceptAll(int(fd)) })
 	if e.stopping.Load() || errors.Is(err, os.ErrClosed) {
 		return nil
 	}
-	return fmt.Errorf("edge: accept: %w", err)
+	return fmt.Errorf("transport: accept: %w", err)
 }
 
-// acceptAll takes what waits in the listen queue. It returns true when the
-// listener is to be left for good.
+// acceptAll accepts connections until the listen queue is empty. It returns true if the
+// engine is stopping or the listener has failed permanently.
 func (e *pollEngine) acceptAll(listener int) (done bool) {
 	for !e.stopping.Load() {
 		fd, addr, err := syscall.Accept4(listener, syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC)
 		switch err {
 		case nil:
-			e.accepted(fd, remoteOf(addr))
+			e.admitSocket(fd, sockaddrIP(addr))
 		case syscall.EAGAIN:
 			return false
-		case syscall.EINTR, syscall.ECONNABORTED, syscall.EPROTO: // that client is gone
+		case syscall.EINTR, syscall.ECONNABORTED, syscall.EPROTO: // transient; try the next connection
 		case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM:
-			e.acceptFailed(err)
-			time.Sleep(50 * time.Millisecond) // those in use must end first
+			e.logAcceptError(err)
+			time.Sleep(50 * time.Millisecond) // wait for descriptors or memory to be freed
 		default:
-			e.log.Error("accept failed for good", "err", err)
+			e.log.Error("accept failed permanently; no longer accepting clients", "err", err)
 			return true
 		}
 	}
 	return true
 }
 
-func remoteOf(addr syscall.Sockaddr) netip.Addr {
+func sockaddrIP(addr syscall.Sockaddr) netip.Addr {
 	switch a := addr.(type) {
 	case *syscall.SockaddrInet4:
 		return netip.AddrFrom4(a.Addr)
@@ -122,17 +122,17 @@ func remoteOf(addr syscall.Sockaddr) netip.Addr {
 	return netip.Addr{}
 }
 
-// accepted turns the excess away before it costs anything, and gives the rest
-// to the loop with the fewest sockets.
-func (e *pollEngine) accepted(fd int, from netip.Addr) {
+// admitSocket applies the admission limits to a new socket. Unless the socket is refused
+// immediately, it is assigned to the loop with the fewest sockets.
+func (e *pollEngine) admitSocket(fd int, from netip.Addr) {
 	in, ok := e.enter(from, fd)
 	if !ok {
-		syscall.Write(fd, e.admission.RefuseAtOnce(in, fd))
+		syscall.Write(fd, e.admission.RefuseImmediately(in, fd))
 		syscall.Close(fd)
 		return
 	}
-	if err := e.least().accept(fd, in); err != nil {
-		e.log.Warn("epoll refused a socket", "err", err)
+	if err := e.leastLoaded().accept(fd, in); err != nil {
+		e.log.Warn("cannot register a client socket with epoll", "err", err)
 		syscall.Close(fd)
 		if in.Counted {
 			e.leave(in.Remote)
@@ -142,25 +142,25 @@ func (e *pollEngine) accepted(fd int, from netip.Addr) {
 	}
 }
 
-// least is the loop with the fewest sockets.
-func (e *pollEngine) least() *pollLoop {
+// leastLoaded returns the loop with the fewest sockets.
+func (e *pollEngine) leastLoaded() *pollLoop {
 	least := e.loops[0]
 	for _, l := range e.loops[1:] {
-		if l.open.Load() < least.open.Load() {
+		if l.sockets.Load() < least.sockets.Load() {
 			least = l
 		}
 	}
 	return least
 }
 
-// adopt implements adopter, for plain TCP. The loop gets a descriptor of its
-// own, that Go's poller does not know.
+// adopt implements adopter. nc must use plain TCP. The loop gets a duplicate of the
+// descriptor, which is not registered with Go's network poller.
 func (e *pollEngine) adopt(nc net.Conn, s *pendingConn) error {
-	fd, err := ownDescriptor(nc)
+	fd, err := dupDescriptor(nc)
 	if err != nil {
 		return err
 	}
-	if err := e.least().adopt(fd, s); err != nil {
+	if err := e.leastLoaded().adopt(fd, s); err != nil {
 		syscall.Close(fd)
 		return err
 	}
@@ -168,11 +168,11 @@ func (e *pollEngine) adopt(nc net.Conn, s *pendingConn) error {
 	return nil
 }
 
-// ownDescriptor duplicates the descriptor of a connection in plain TCP.
-func ownDescriptor(nc net.Conn) (fd int, err error) {
+// dupDescriptor duplicates the file descriptor of a plain TCP connection.
+func dupDescriptor(nc net.Conn) (fd int, err error) {
 	socket := tcp.Plain(nc)
 	if socket == nil {
-		return 0, fmt.Errorf("edge: the poll engine serves TCP, got %T", nc)
+		return 0, fmt.Errorf("transport: the poll engine requires a TCP connection, not %T", nc)
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
@@ -190,8 +190,8 @@ func (e *pollEngine) Stop() {
 	e.stopping.Store(true)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.accepter != nil {
-		e.accepter.Close()
+	if e.listener != nil {
+		e.listener.Close()
 	}
 }
 
@@ -203,5 +203,15 @@ func (e *pollEngine) Close(ctx context.Context) error {
 	for _, l := range e.loops {
 		l.close()
 	}
-	return e.await(ctx, e.running.Wait)
+	return e.awaitShutdown(ctx, e.running.Wait)
+}
+
+// listeningSocket returns the listener's socket, or nil before Serve is called.
+func (e *pollEngine) listeningSocket() syscall.Conn {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.listener == nil {
+		return nil
+	}
+	return e.listener
 }

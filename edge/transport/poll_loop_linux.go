@@ -12,64 +12,65 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// What a loop registers a socket for, once: edge-triggered, so that neither a
-// write nor its completion needs another epoll_ctl.
+// Each socket is registered once, in edge-triggered mode, so writes never need an extra
+// epoll_ctl call.
 const (
 	epollET     = 1 << 31
 	epollEvents = syscall.EPOLLIN | syscall.EPOLLOUT | syscall.EPOLLRDHUP | epollET
-	epollGone   = syscall.EPOLLHUP | syscall.EPOLLERR | syscall.EPOLLRDHUP
+	epollHangup = syscall.EPOLLHUP | syscall.EPOLLERR | syscall.EPOLLRDHUP
 )
 
 const (
-	// loopBufferBytes is the read buffer that all connections of a loop share.
+	// loopBufferBytes is the size of the read buffer that all connections in a loop share.
 	loopBufferBytes = 64 << 10
-	// loopEvents is how many sockets one epoll_wait reports.
+	// loopEvents is the maximum number of events that one epoll_wait call returns.
 	loopEvents = 256
-	// maxReads is how often one socket is read before the others get their
-	// turn. One buffer can hold 10,000 empty frames: a millisecond of work.
+	// maxReads is the number of reads that a socket gets before the loop moves on to the
+	// next socket. A single buffer can hold 10,000 empty frames, which take about a
+	// millisecond to process.
 	maxReads = 1
-	// loopTick is how often a loop looks at its deadlines while there are any, and
-	// the resolution of HeaderTimeout and CloseTimeout here.
+	// loopTick is the interval at which a loop checks its deadlines while any are pending.
+	// It determines the resolution of all timeouts in the poll engine.
 	loopTick = 50 * time.Millisecond
 )
 
-// pollLoop is one epoll descriptor, its sockets and the goroutine that serves
-// them. The descriptor is itself in Go's poller, so an idle loop holds no
-// thread.
+// pollLoop serves a set of sockets with one epoll instance and one goroutine. The epoll
+// descriptor is itself registered with Go's network poller, so an idle loop does not occupy
+// a thread.
 type pollLoop struct {
 	// Immutable after newPollLoop.
 	engine *pollEngine
-	number int // in engine.loops
+	number int // index in engine.loops
 	epoll  int
-	file   *os.File // owns epoll
+	file   *os.File // owns the epoll descriptor
 
-	open    atomic.Int32 // sockets
-	closing atomic.Bool  // cut everything, then end
+	sockets atomic.Int32 // number of registered sockets
+	closing atomic.Bool  // requests that run close all sockets and return
 
-	mu      sync.Mutex
-	slots   []*pollSocket // guarded by mu; by slot number; nil when free
-	free    []uint32      // guarded by mu; free slot numbers
-	due     []deadline    // guarded by mu; closing sockets, oldest first
-	shake   []deadline    // guarded by mu; sockets in their handshake, oldest first
-	peeks   []deadline    // guarded by mu; sockets before their first message, oldest first
-	homings []deadline    // guarded by mu; sockets whose home is looked for, oldest first
-	stalled []*pollTunnel // guarded by mu; clients that do not take what they are owed
-	ticks   bool          // guarded by mu; the loop wakes after loopTick, as a deadline waits
-	ended   bool          // guarded by mu; everything was cut
-	next    uint32        // guarded by mu; generation of the next socket
+	mu                 sync.Mutex
+	slots              []*pollSocket // guarded by mu; indexed by slot number; free slots are nil
+	free               []uint32      // guarded by mu; free slot numbers
+	closeDeadlines     []deadline    // guarded by mu; sockets that are closing
+	handshakeDeadlines []deadline    // guarded by mu; sockets in the handshake
+	peekDeadlines      []deadline    // guarded by mu; sockets waiting for their first message
+	relayDeadlines     []deadline    // guarded by mu; sockets waiting for their home node
+	stalled            []*pollTunnel // guarded by mu; relayed clients that are not reading their data
+	ticking            bool          // guarded by mu; the loop will wake up after loopTick
+	ended              bool          // guarded by mu; the loop accepts no more sockets
+	generation         uint32        // guarded by mu; the most recently assigned generation
 
 	// Owned by run.
-	events [loopEvents]syscall.EpollEvent
-	buf    []byte        // what read(2) fills
-	again  []*pollSocket // had more to read when their turn was over
+	events  [loopEvents]syscall.EpollEvent
+	buf     []byte        // shared read buffer
+	backlog []*pollSocket // sockets that may have more data to read
 }
 
-// deadline is when a socket has to have moved on. The queues have one timeout
-// each, so they are in order. It names the socket by slot and
-// generation: one that ended long before must not stay in memory.
+// deadline is an entry in one of a loop's timeout queues. All entries in a queue use the
+// same timeout, so appending keeps the queue sorted. An entry refers to its socket by slot
+// and generation, so it does not keep a closed socket in memory.
 type deadline struct {
 	slot, generation uint32
-	at               time.Duration // since pollEngine.start
+	at               time.Duration // measured from pollEngine.start
 }
 
 func newPollLoop(e *pollEngine) (*pollLoop, error) {
@@ -77,7 +78,7 @@ func newPollLoop(e *pollEngine) (*pollLoop, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.SetNonblock(epoll, true); err != nil { // else os.File would not use the poller
+	if err := syscall.SetNonblock(epoll, true); err != nil { // os.File uses the poller only for non-blocking descriptors
 		syscall.Close(epoll)
 		return nil, err
 	}
@@ -85,24 +86,25 @@ func newPollLoop(e *pollEngine) (*pollLoop, error) {
 		buf: make([]byte, loopBufferBytes)}, nil
 }
 
-// accept takes a new socket in. Only the accept loop calls it.
+// accept registers a newly accepted socket and starts its handshake timeout. It is called
+// only from the accept loop.
 func (l *pollLoop) accept(fd int, in admission.Entry) error {
 	s := &pollSocket{loop: l, fd: int32(fd), held: !in.Counted}
 	s.state = &pollState{entry: &in}
-	s.countAs(in.Remote)
+	s.setCountedAddr(in.Remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.add(s); err != nil {
 		return err
 	}
-	l.shake = append(l.shake, l.deadlineOf(s, l.engine.config.HeaderTimeout))
-	l.tick()
+	l.handshakeDeadlines = append(l.handshakeDeadlines, l.deadlineOf(s, l.engine.config.HeaderTimeout))
+	l.startTicking()
 	return nil
 }
 
-// adopt takes a socket in whose handshake is done. It begins with its first
-// event, on the loop's goroutine; that one comes at once, as it can be written
-// to. Any goroutine.
+// adopt registers a socket that has already completed its handshake. It may be called from
+// any goroutine. The loop opens the connection on the socket's first event, which arrives
+// immediately because the socket is writable.
 func (l *pollLoop) adopt(fd int, st *pendingConn) error {
 	s := &pollSocket{loop: l, fd: int32(fd), stage: stageAdopted}
 	s.state = &pollState{pending: st}
@@ -114,13 +116,13 @@ func (l *pollLoop) adopt(fd int, st *pendingConn) error {
 	return l.add(s)
 }
 
-// add registers a socket. mu is held.
+// add assigns a slot to s and registers it with epoll. The caller must hold l.mu.
 func (l *pollLoop) add(s *pollSocket) error {
 	if l.ended {
 		return net.ErrClosed
 	}
-	l.next++
-	s.generation = l.next
+	l.generation++
+	s.generation = l.generation
 	if n := len(l.free); n > 0 {
 		s.slot = l.free[n-1]
 		l.free = l.free[:n-1]
@@ -129,15 +131,15 @@ func (l *pollLoop) add(s *pollSocket) error {
 		s.slot = uint32(len(l.slots))
 		l.slots = append(l.slots, s)
 	}
-	// The kernel returns slot and generation with each event, so an event of a
-	// descriptor that was closed and reused meanwhile finds no socket.
+	// Events carry the slot and generation instead of the descriptor. A late event for a
+	// closed socket is therefore ignored, even if its descriptor has been reused.
 	ev := s.event()
 	if err := syscall.EpollCtl(l.epoll, syscall.EPOLL_CTL_ADD, int(s.fd), &ev); err != nil {
 		l.slots[s.slot] = nil
 		l.free = append(l.free, s.slot)
 		return os.NewSyscallError("epoll_ctl", err)
 	}
-	l.open.Add(1)
+	l.sockets.Add(1)
 	return nil
 }
 
@@ -145,14 +147,13 @@ func (s *pollSocket) event() syscall.EpollEvent {
 	return syscall.EpollEvent{Events: epollEvents, Fd: int32(s.slot), Pad: int32(s.generation)}
 }
 
-// remove takes a socket out of the table; its descriptor is closed by the
-// caller.
+// remove frees the slot of s. The caller is responsible for closing the descriptor.
 func (l *pollLoop) remove(s *pollSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.slots[s.slot] = nil
 	l.free = append(l.free, s.slot)
-	l.open.Add(-1)
+	l.sockets.Add(-1)
 }
 
 func (l *pollLoop) lookup(slot, generation uint32) *pollSocket {
@@ -175,87 +176,91 @@ func (l *pollLoop) deadlineOf(s *pollSocket, timeout time.Duration) deadline {
 	return deadline{s.slot, s.generation, time.Since(l.engine.start) + timeout}
 }
 
-// closeBy sets the deadline of a closing socket. Any goroutine.
-func (l *pollLoop) closeBy(s *pollSocket) {
+// setCloseDeadline starts the CloseTimeout of a socket. It may be called from any
+// goroutine.
+func (l *pollLoop) setCloseDeadline(s *pollSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.due = append(l.due, l.deadlineOf(s, l.engine.config.CloseTimeout))
-	l.tick()
+	l.closeDeadlines = append(l.closeDeadlines, l.deadlineOf(s, l.engine.config.CloseTimeout))
+	l.startTicking()
 }
 
-// peekBy sets the deadline of a socket's first message. Only the loop calls it.
-func (l *pollLoop) peekBy(s *pollSocket) {
+// setPeekDeadline starts the timeout for a socket's first message. It is called only on the
+// loop's goroutine.
+func (l *pollLoop) setPeekDeadline(s *pollSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.peeks = append(l.peeks, l.deadlineOf(s, l.engine.config.PeekTimeout))
-	l.tick()
+	l.peekDeadlines = append(l.peekDeadlines, l.deadlineOf(s, l.engine.config.PeekTimeout))
+	l.startTicking()
 }
 
-// tick has a loop that rests look at its deadlines again. mu is held.
-func (l *pollLoop) tick() {
-	if !l.ticks {
-		l.ticks = true
+// startTicking ensures that an idle loop wakes up to check its deadlines. The caller must
+// hold l.mu.
+func (l *pollLoop) startTicking() {
+	if !l.ticking {
+		l.ticking = true
 		l.file.SetReadDeadline(time.Now().Add(loopTick))
 	}
 }
 
-// rest sets when the loop wakes without events: after a tick, or not at all
-// while nothing has a deadline.
-func (l *pollLoop) rest(now time.Time) {
+// scheduleWakeup arranges for the loop to wake up after loopTick if any deadline is
+// pending. Otherwise the loop sleeps until the next event.
+func (l *pollLoop) scheduleWakeup(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ticks = l.closing.Load() || len(l.due)+len(l.shake)+len(l.peeks)+len(l.homings)+len(l.stalled) > 0
+	l.ticking = l.closing.Load() || len(l.closeDeadlines)+len(l.handshakeDeadlines)+len(l.peekDeadlines)+len(l.relayDeadlines)+len(l.stalled) > 0
 	wake := time.Time{}
-	if l.ticks {
+	if l.ticking {
 		wake = now.Add(loopTick)
 	}
 	l.file.SetReadDeadline(wake)
 }
 
-// close has the loop cut everything and end. Any goroutine.
+// close signals the loop to close all sockets and exit. It may be called from any goroutine
+// and does not wait.
 func (l *pollLoop) close() {
 	l.closing.Store(true)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.tick()
+	l.startTicking()
 }
 
-// run serves until closing is set and the last socket has gone.
+// run processes events and deadlines until close is called or epoll fails.
 func (l *pollLoop) run() {
 	defer l.file.Close()
 	raw, err := l.file.SyscallConn()
 	if err != nil {
-		l.engine.log.Error("epoll loop ended", "err", err)
+		l.engine.log.Error("epoll loop failed", "err", err)
 		return
 	}
 	for tick := (time.Time{}); ; {
 		now := time.Now()
 		if now.Sub(tick) >= loopTick {
 			tick = now
-			l.expire(now)
+			l.expireDeadlines(now)
 			if l.closing.Load() {
-				l.cutAll()
+				l.closeAllSockets()
 				return
 			}
-			l.rest(now)
+			l.scheduleWakeup(now)
 		}
 		n, err := l.poll(raw)
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-			l.engine.log.Error("epoll loop ended", "err", err)
-			l.cutAll()
+			l.engine.log.Error("epoll loop failed", "err", err)
+			l.closeAllSockets()
 			return
 		}
-		l.finishReading()
+		l.readBacklog()
 		for i := range n {
 			l.dispatch(&l.events[i])
 		}
 	}
 }
 
-// poll returns the next events. It waits for them unless sockets have more to
-// read.
+// poll returns the number of events that it stored in l.events. It blocks only if no socket
+// has unread data.
 func (l *pollLoop) poll(raw syscall.RawConn) (n int, err error) {
-	if len(l.again) == 0 {
+	if len(l.backlog) == 0 {
 		return l.wait(raw)
 	}
 	n, err = syscall.EpollWait(l.epoll, l.events[:], 0)
@@ -265,7 +270,8 @@ func (l *pollLoop) poll(raw syscall.RawConn) (n int, err error) {
 	return n, os.NewSyscallError("epoll_wait", err)
 }
 
-// wait returns the next events; none when the tick is over.
+// wait blocks until events arrive or the next tick is due, and returns the number of
+// events.
 func (l *pollLoop) wait(raw syscall.RawConn) (n int, err error) {
 	readErr := raw.Read(func(fd uintptr) (done bool) {
 		n, err = syscall.EpollWait(int(fd), l.events[:], 0)
@@ -290,58 +296,58 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 		return
 	}
 	if s.stage == stageAdopted {
-		s.begin()
+		s.openAdopted()
 	}
-	if s.stage == stageHoming && !s.settleRelay() {
-		return // its events come again with the home
+	if s.stage == stageRelayPending && !s.advanceRelay() {
+		return // the socket gets another event when the home node responds
 	}
 	if ev.Events&syscall.EPOLLOUT != 0 {
-		s.writable()
+		s.handleWritable()
 	}
-	if ev.Events&(syscall.EPOLLIN|epollGone) != 0 {
-		s.hangup = s.hangup || ev.Events&epollGone != 0
-		if !s.again && s.read(maxReads) {
-			s.again, l.again = true, append(l.again, s)
+	if ev.Events&(syscall.EPOLLIN|epollHangup) != 0 {
+		s.hangup = s.hangup || ev.Events&epollHangup != 0
+		if !s.inBacklog && s.read(maxReads) {
+			s.inBacklog, l.backlog = true, append(l.backlog, s)
 		}
 	}
 }
 
-// finishReading gives one more turn to each socket that had more to read. It
-// does not wait until they have no more: a client that sends without pause
-// would keep the loop from all others, and from its deadlines.
-func (l *pollLoop) finishReading() {
-	more := l.again[:0]
-	for _, s := range l.again {
-		if s.again = s.read(maxReads); s.again {
+// readBacklog gives one more turn to each socket that may have unread data. It does not
+// read until the sockets are empty, because a client that sends continuously would starve
+// the other sockets and delay the deadlines.
+func (l *pollLoop) readBacklog() {
+	more := l.backlog[:0]
+	for _, s := range l.backlog {
+		if s.inBacklog = s.read(maxReads); s.inBacklog {
 			more = append(more, s)
 		}
 	}
-	clear(l.again[len(more):])
-	l.again = more
+	clear(l.backlog[len(more):])
+	l.backlog = more
 }
 
-// expire ends the sockets whose time is up.
-func (l *pollLoop) expire(now time.Time) {
-	for _, s := range l.overdue(&l.shake, now) {
-		if s.stage == stageShaking {
+// expireDeadlines handles all timeouts that have expired.
+func (l *pollLoop) expireDeadlines(now time.Time) {
+	for _, s := range l.popExpired(&l.handshakeDeadlines, now) {
+		if s.stage == stageHandshake {
 			s.refuse(nil, admission.RefuseHeaderTimeout)
 		}
 	}
-	for _, s := range l.overdue(&l.peeks, now) {
+	for _, s := range l.popExpired(&l.peekDeadlines, now) {
 		switch {
 		case s.stage != stagePeeking:
 		case s.state.pending.Early && len(s.state.peek.Seen) == 0:
-			s.end() // it was never there
+			s.end() // probably a replay of TLS early data
 		default:
-			s.settleHere(DecideUnusual)
+			s.openLocally(DecideUnusual)
 		}
 	}
-	for _, s := range l.overdue(&l.homings, now) {
-		if s.stage == stageHoming {
-			s.expireHoming()
+	for _, s := range l.popExpired(&l.relayDeadlines, now) {
+		if s.stage == stageRelayPending {
+			s.expireRelayAttempt()
 		}
 	}
-	for _, s := range l.overdue(&l.due, now) {
+	for _, s := range l.popExpired(&l.closeDeadlines, now) {
 		if s.stage != stageEnded {
 			s.end()
 		}
@@ -349,7 +355,7 @@ func (l *pollLoop) expire(now time.Time) {
 	l.expireStalled(now)
 }
 
-func (l *pollLoop) overdue(queue *[]deadline, now time.Time) (sockets []*pollSocket) {
+func (l *pollLoop) popExpired(queue *[]deadline, now time.Time) (sockets []*pollSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, elapsed := 0, now.Sub(l.engine.start)
@@ -360,7 +366,7 @@ func (l *pollLoop) overdue(queue *[]deadline, now time.Time) (sockets []*pollSoc
 		n++
 	}
 	if n == len(*queue) {
-		*queue = nil // a storm's queue is not kept
+		*queue = nil // free the memory, which can be large after a connection storm
 		return sockets
 	}
 	left := copy(*queue, (*queue)[n:])
@@ -368,7 +374,7 @@ func (l *pollLoop) overdue(queue *[]deadline, now time.Time) (sockets []*pollSoc
 	return sockets
 }
 
-func (l *pollLoop) cutAll() {
+func (l *pollLoop) closeAllSockets() {
 	l.mu.Lock()
 	l.ended = true
 	sockets := make([]*pollSocket, 0, len(l.slots))

@@ -9,7 +9,7 @@ import (
 	"hawser/edge/transport/internal/relay"
 )
 
-// pollSupported says that this system has the poll engine.
+// pollSupported indicates whether the poll engine is available on this system.
 const pollSupported = false
 
 func newPollEngine(Config, *admission.Admission, Deps, *relay.Guests) (Engine, error) {

@@ -17,22 +17,24 @@ import (
 	"hawser/proto/cause"
 )
 
-// pollStage is where a pollSocket stands. It only goes forward.
+// pollStage is the lifecycle stage of a pollSocket. A socket never returns to an earlier
+// stage.
 type pollStage uint8
 
 const (
-	stageShaking pollStage = iota // reading the HTTP request
-	stagePeeking                  // reading the first message, for where the session lives
-	stageHoming                   // its home on another node is asked to take it
-	stageRelayed                  // served there
-	stageAdopted                  // from elsewhere, its handshake done; its first event opens it
-	stageOpen                     // a WebSocket
-	stageDeaf                     // what comes is read and dropped until the client ends TCP
-	stageEnded                    // the descriptor is closed or given away
+	stageHandshake    pollStage = iota // reading the HTTP request
+	stagePeeking                       // waiting for the first message, which determines placement
+	stageRelayPending                  // waiting for the home node to accept the relay request
+	stageRelayed                       // forwarding bytes to and from the home node
+	stageAdopted                       // accepted elsewhere; opens on its first event
+	stageOpen                          // serving a WebSocket on this node
+	stageDiscarding                    // response sent; discarding input until the client closes
+	stageEnded                         // the descriptor was closed or handed off
 )
 
-// pollSocket is one connection of the poll engine: idle, it is this struct and
-// its actor. Its loop's goroutine does everything but the Transport's methods.
+// pollSocket is one connection of the poll engine. An idle connection consists only of this
+// struct and its actor. All methods run on the loop's goroutine, except for the
+// ports.Transport methods.
 type pollSocket struct {
 	// Immutable after add.
 	loop       *pollLoop
@@ -40,29 +42,30 @@ type pollSocket struct {
 	slot       uint32
 	generation uint32
 
-	// Owned by the loop, but for in.Deaf. The order leaves no gaps: 128 bytes.
-	stage  pollStage
-	hangup bool         // the client has ended its side: read to the end
-	held   bool         // admission has refused it, and does not count it
-	again  bool         // in loop.again
-	remote *netip.Addr  // what admission counted; nil while it counts no addresses
-	state  *pollState   // nil in stageOpen
-	conn   message.Conn // from stageOpen on
-	in     message.Reader
-	code   cause.Code // of the client's close frame; 0: none yet
+	// Owned by the loop, except for in.Failed. The fields are ordered to avoid padding,
+	// which keeps the struct at 128 bytes.
+	stage     pollStage
+	hangup    bool         // the client has closed its side, so read until EOF
+	held      bool         // refused by admission, and not counted as a connection
+	inBacklog bool         // the socket is in loop.backlog
+	remote    *netip.Addr  // the address that admission counted; nil without a per-IP limit
+	state     *pollState   // nil in stageOpen
+	conn      message.Conn // set when the socket enters stageOpen
+	in        message.Reader
+	closeCode cause.Code // the client's close code, or 0 if it has not sent a close frame
 
-	ending atomic.Bool // any goroutine: a close frame is queued
+	closeQueued atomic.Bool // set from any goroutine once our close frame is queued
 }
 
-// pollState is what a socket owns in the stages in which it is no connection of this
-// node.
+// pollState holds the fields that a socket needs only outside stageOpen. They are kept
+// separate so that an open connection does not use memory for them.
 type pollState struct {
-	entry   *admission.Entry // in stageShaking
-	head    []byte           // in stageShaking; what has come of the request
-	pending *pendingConn     // from the handshake on: what the connection will be
-	peek    *message.Peek    // in stagePeeking
-	homing  *homing          // in stageHoming
-	tunnel  *pollTunnel      // in stageHoming, from when the home is asked in a line, and stageRelayed
+	entry   *admission.Entry // set in stageHandshake
+	head    []byte           // the partial request head, in stageHandshake
+	pending *pendingConn     // the result of the handshake, until the connection opens
+	peek    *message.Peek    // set in stagePeeking
+	attempt *relayAttempt    // set in stageRelayPending
+	tunnel  *pollTunnel      // set once a line to the home node has been opened
 }
 
 var (
@@ -71,44 +74,44 @@ var (
 	_ message.Host    = (*pollSocket)(nil)
 )
 
-// Flush implements actors.Transport. What the socket does not take waits for
-// EPOLLOUT, whose edge can only come after Drain has let go of the outbox.
+// Flush implements ports.Transport. Data that does not fit in the socket is sent on the
+// next EPOLLOUT event. That event cannot be missed, because the loop can handle it only
+// after Drain has unlocked the outbox.
 func (s *pollSocket) Flush() {
 	if blocked, err := s.conn.Outbox().Drain(s); err == nil && !blocked {
-		s.drained()
-	} // an error comes again as EPOLLERR or EPOLLHUP, which ends the socket
+		s.halfCloseIfFailed()
+	} // a write error also raises EPOLLERR or EPOLLHUP, which ends the socket
 }
 
-// WriteBatch implements outbox.Writer. Drain calls it under the outbox's lock
-// and never after SocketEnded, so the descriptor is still ours.
+// WriteBatch implements outbox.Writer. Drain calls it with the outbox locked and never
+// after SocketEnded, so the descriptor cannot have been closed or reused.
 func (s *pollSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 	n, blocked, err := tcp.Writev(uintptr(s.fd), bufs)
 	s.loop.engine.recorder.Wrote(len(bufs), n, blocked)
 	return n, err
 }
 
-// drained half-closes behind the close frame to a client that broke the
-// protocol: from it, only the end of TCP is of interest. The close frame is
-// queued before ending is set, and perhaps after the caller found the outbox
-// empty, so look again.
-func (s *pollSocket) drained() {
-	if s.ending.Load() && s.in.Deaf() && s.conn.Outbox().Queued() == 0 {
+// halfCloseIfFailed sends a FIN after a protocol violation, once our close frame has been
+// written. It checks the outbox again, because the close frame may have been queued after
+// the caller found the outbox empty.
+func (s *pollSocket) halfCloseIfFailed() {
+	if s.closeQueued.Load() && s.in.Failed() && s.conn.Outbox().Queued() == 0 {
 		s.conn.Outbox().WhileOpen(func() { syscall.Shutdown(int(s.fd), syscall.SHUT_WR) })
 	}
 }
 
-// Finish implements actors.Transport.
+// Finish implements ports.Transport.
 func (s *pollSocket) Finish() {
-	s.ending.Store(true)
-	s.loop.closeBy(s)
+	s.closeQueued.Store(true)
+	s.loop.setCloseDeadline(s)
 	s.Flush()
 }
 
-// writable continues a blocked write, and ends a socket whose closing
-// handshake waited for it.
-func (s *pollSocket) writable() {
+// handleWritable resumes a blocked write. It ends the socket if that write completes the
+// closing handshake.
+func (s *pollSocket) handleWritable() {
 	if s.stage == stageRelayed {
-		s.repay()
+		s.flushToClient()
 		return
 	}
 	if s.conn == nil || s.stage == stageEnded {
@@ -118,20 +121,22 @@ func (s *pollSocket) writable() {
 	s.endIfDone()
 }
 
-// endIfDone ends a socket once both close frames have passed.
+// endIfDone ends the socket if the client's close frame has arrived and ours has been sent.
 func (s *pollSocket) endIfDone() {
-	if s.code != 0 && s.conn.Outbox().Queued() == 0 {
+	if s.closeCode != 0 && s.conn.Outbox().Queued() == 0 {
 		s.end()
 	}
 }
 
 // end closes the socket.
-func (s *pollSocket) end() { s.endAfter(nil) }
+func (s *pollSocket) end() { s.endWithError(nil) }
 
-// endAfter is end when the last read returned err; io.EOF: the client has ended its
-// side. The order matters: after SocketEnded no other goroutine writes to the
-// descriptor, and it may be reused.
-func (s *pollSocket) endAfter(err error) {
+// endWithError closes the socket. err is the result of the last read, which is io.EOF if
+// the client closed its side.
+//
+// SocketEnded must be called before the descriptor is closed. It stops other goroutines
+// from writing to the descriptor, which the kernel may then reuse.
+func (s *pollSocket) endWithError(err error) {
 	stage := s.stage
 	if stage == stageEnded {
 		return
@@ -141,35 +146,35 @@ func (s *pollSocket) endAfter(err error) {
 	s.endRelay(stage, err)
 	switch {
 	case s.conn == nil:
-	case s.code == 0:
-		s.conn.SocketEnded(cause.PeerLost, tcp.EndOf(int(s.fd), err), s.name())
+	case s.closeCode == 0:
+		s.conn.SocketEnded(cause.PeerLost, tcp.ClassifyEnd(int(s.fd), err), s.cookie())
 	default:
-		s.conn.SocketEnded(s.code, cause.EndUnknown, s.name())
+		s.conn.SocketEnded(s.closeCode, cause.EndUnknown, s.cookie())
 	}
 	syscall.Close(int(s.fd))
 	s.state = nil
-	s.in.Drop()
+	s.in.Release()
 	if s.held {
 		s.loop.engine.release()
 		return
 	}
-	s.loop.engine.leave(s.counted())
+	s.loop.engine.leave(s.countedAddr())
 }
 
-// name is what the kernel calls the socket, where that is of use.
-func (s *pollSocket) name() uint64 {
+// cookie returns the socket's kernel cookie, or 0 unless Config.SocketCookies is set.
+func (s *pollSocket) cookie() uint64 {
 	if !s.loop.engine.config.NameSockets {
 		return 0
 	}
-	return tcp.EndName(int(s.fd))
+	return tcp.Cookie(int(s.fd))
 }
 
-// read takes what the socket has, at most turns buffers of it. It reports
-// whether there may be more.
+// read reads and processes at most turns buffers from the socket. It reports whether more
+// data may be available.
 func (s *pollSocket) read(turns int) (more bool) {
-	defer s.survive()
+	defer s.recoverPanic()
 	if s.stage == stageRelayed {
-		return s.pass()
+		return s.forwardToHome()
 	}
 	for ; turns > 0 && s.stage != stageEnded; turns-- {
 		n, err := tcp.Read(int(s.fd), s.loop.buf)
@@ -179,22 +184,23 @@ func (s *pollSocket) read(turns int) (more bool) {
 		case err == syscall.EINTR:
 			continue
 		case err != nil:
-			s.endAfter(err)
+			s.endWithError(err)
 			return false
 		case n == 0:
-			s.endAfter(io.EOF)
+			s.endWithError(io.EOF)
 			return false
 		}
-		s.take(s.loop.buf[:n])
+		s.handleInput(s.loop.buf[:n])
 		if n < len(s.loop.buf) && !s.hangup {
-			return false // edge-triggered: what comes later is a new event
+			return false // the socket is empty; new data triggers a new event
 		}
 	}
 	return s.stage != stageEnded
 }
 
-// survive keeps a defect in the read path to its own connection.
-func (s *pollSocket) survive() {
+// recoverPanic recovers from a panic in the read path and closes only the affected
+// connection. It must be deferred.
+func (s *pollSocket) recoverPanic() {
 	if reason := recover(); reason != nil {
 		s.loop.engine.logPanic(reason)
 		if s.conn != nil {
@@ -204,79 +210,96 @@ func (s *pollSocket) survive() {
 	}
 }
 
-// take handles bytes in the order in which they came.
-func (s *pollSocket) take(b []byte) {
+// handleInput processes received bytes according to the socket's stage.
+func (s *pollSocket) handleInput(b []byte) {
 	switch s.stage {
-	case stageShaking:
-		s.takeHead(b)
+	case stageHandshake:
+		s.handleHead(b)
 	case stagePeeking:
-		s.takePeek(b)
+		s.handlePeek(b)
 	case stageOpen:
-		s.takeFrames(b)
-	case stageDeaf: // an answer in HTTP was sent, and the client talks on
+		s.handleFrames(b)
+	case stageDiscarding: // the client is still sending after our final response
 		if !s.in.Discard(len(b)) {
 			s.end()
 		}
 	}
 }
 
-func (s *pollSocket) takeFrames(b []byte) {
-	if !s.in.Take(b, s, s.conn) {
+func (s *pollSocket) handleFrames(b []byte) {
+	if !s.in.Feed(b, s, s.conn) {
 		s.end()
 	}
 }
 
 // Closing implements message.Host.
-func (s *pollSocket) Closing() bool { return s.ending.Load() }
+func (s *pollSocket) Closing() bool { return s.closeQueued.Load() }
 
 // CountRead implements message.Host.
 func (s *pollSocket) CountRead(bytes int) { s.loop.engine.recorder.Read(bytes) }
 
-// Inflows implements message.Host.
-func (s *pollSocket) Inflows() *message.Inflows { return s.loop.engine.inflows }
+// Assemblers implements message.Host.
+func (s *pollSocket) Assemblers() *message.Assemblers { return s.loop.engine.assemblers }
 
-// Closed implements message.Host: it answers the client's close frame with its own
-// code, RFC 6455 §5.5.1, unless ours is queued already.
+// Closed implements message.Host. Unless a close frame is already queued, it responds with
+// one that echoes the client's code (RFC 6455 §5.5.1).
 func (s *pollSocket) Closed(code cause.Code) {
-	s.code = code
-	if !s.ending.Swap(true) {
-		s.conn.Outbox().Seal(false, outbox.NewFrame(frame.AppendClose(nil, s.code, "")))
-		s.loop.closeBy(s)
+	s.closeCode = code
+	if !s.closeQueued.Swap(true) {
+		s.conn.Outbox().Seal(false, outbox.NewFrame(frame.AppendClose(nil, s.closeCode, "")))
+		s.loop.setCloseDeadline(s)
 		s.Flush()
 	}
 	s.endIfDone()
 }
 
-// open attaches the connection and runs what the client has sent.
+// open attaches the connection to its actor and processes any bytes that the client has
+// already sent.
 func (s *pollSocket) open(st *pendingConn) {
 	e := s.loop.engine
 	s.stage = stageOpen
 	s.state = nil
-	s.in.Start(e.config.frameLimits(st.Deflate))
+	s.in.Init(e.config.frameLimits(st.Deflate))
 	e.attach(s, st, func(c message.Conn) { s.conn = c })
-	if !s.in.Begin(st.early, st.first, s, s.conn) {
+	if !s.in.FeedEarly(st.early, st.first, s, s.conn) {
 		s.end()
 	}
 }
 
-// begin opens an adopted socket.
-func (s *pollSocket) begin() {
-	defer s.survive()
+// openAdopted opens a socket that is in stageAdopted.
+func (s *pollSocket) openAdopted() {
+	defer s.recoverPanic()
 	s.open(s.state.pending)
 }
 
-// detach takes the socket out of the loop, as a net.Conn of its own. After an
-// error it has ended.
+// detach removes the socket from the loop and returns it as a net.Conn. On error, the
+// socket is closed and its admission slot is freed.
 func (s *pollSocket) detach() (net.Conn, error) {
 	e := s.loop.engine
 	syscall.EpollCtl(s.loop.epoll, syscall.EPOLL_CTL_DEL, int(s.fd), nil)
 	s.stage = stageEnded
 	s.loop.remove(s)
 	file := os.NewFile(uintptr(s.fd), "socket")
-	nc, err := net.FileConn(file) // duplicates
+	nc, err := net.FileConn(file) // duplicates the descriptor
 	file.Close()
 	if err != nil {
-		e.leave(s.counted())
+		e.leave(s.countedAddr())
 	}
 	return nc, err
+}
+
+// peerAddr implements peerAddresser. It queries the kernel, so that pollSocket does not
+// have to store an address that is needed only once.
+func (s *pollSocket) peerAddr() netip.Addr {
+	name, err := syscall.Getpeername(int(s.fd))
+	if err != nil {
+		return netip.Addr{} // the client has disconnected
+	}
+	switch name := name.(type) {
+	case *syscall.SockaddrInet4:
+		return netip.AddrFrom4(name.Addr)
+	case *syscall.SockaddrInet6:
+		return netip.AddrFrom16(name.Addr).Unmap()
+	}
+	return netip.Addr{}
 }

@@ -128,7 +128,7 @@ func (e relayEngine) Attach(t ports.Transport, c relay.Client, bind func(message
 }
 
 func pendingGuest(c relay.Client) *pendingConn {
-	return &pendingConn{Request: c.Request, client: c.Addr, from: c.EntryNode}
+	return &pendingConn{Request: c.Request, client: c.Addr, entryNode: c.EntryNode}
 }
 
 // relayRecorder adapts a Recorder to relay.Recorder.

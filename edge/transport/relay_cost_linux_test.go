@@ -19,7 +19,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// crowd makes TestRelay_Cost measure. The figures are in DESIGN.md.
+// crowd makes TestRelay_Cost measure. The results are in deploy/manual/reference/benchmarks.md.
 var crowd = flag.Int("crowd", 0, "clients of which TestRelay_Cost measures what relaying them costs; 0 skips it")
 
 // crowdEnv names the node and the first message of TestRelay_CostClients.

@@ -426,10 +426,14 @@ func TestRelay_FallsBack(t *testing.T) {
 				p.home.connected(t)
 				p.home.server.SetLimits(admission.Limits{MaxConns: 1})
 			}},
-			{"another cluster", DecideRefused, func(t *testing.T, p *pair) { p.home.server.engine.common().config.ClusterID = "other" }},
+			{"another cluster", DecideRefused, func(*testing.T, *pair) {}},
 		} {
 			t.Run(test.name, func(t *testing.T) {
-				p := newPair(t, engine, files, rigOptions{})
+				p := newPair(t, engine, files, rigOptions{edge: func(c *Config) {
+					if test.name == "another cluster" && c.NodeID == "home" {
+						c.ClusterID = "other"
+					}
+				}})
 				test.spoil(t, p)
 				c := p.entry.dial(t)
 				first := frame.AppendMasked(nil, frame.Text, []byte(resuming), [4]byte{1, 2, 3, 4})

@@ -12,33 +12,34 @@ import (
 	"hawser/edge/transport/sse"
 )
 
-// Deps are the parts that a Server needs from outside. All are required, except those
-// that say what nil means.
+// Deps holds the dependencies of a Server. A field is required unless its comment describes
+// the nil case.
 type Deps struct {
 	Sessions Sessions
 	Recorder Recorder
-	Ready    func() error // the result of /ws/health, which may be admission.RefuseSaturated; must be cheap
+	Ready    func() error // cheap check for /ws/health; may return admission.RefuseSaturated
 	Logger   *slog.Logger
-	Placer   Placer       // nil: every session is here
-	Relay    relay.Dialer // nil: no client is relayed to another node
-	Streams  sse.Others   // nil: event streams of other nodes are not found
-	// Evacuating reports whether the node is sending its clients away. It then refuses relayed
-	// clients, which their entry serves itself. Nil: never.
+	Placer   Placer       // if nil, all sessions are local
+	Relay    relay.Dialer // if nil, clients are never relayed
+	Streams  sse.Others   // if nil, event stream commands are not forwarded to other nodes
+	// Evacuating reports whether the node is moving its clients to other nodes. While it
+	// returns true, relay requests are rejected, and the entry nodes serve those clients
+	// themselves. If Evacuating is nil, the node is never evacuating.
 	Evacuating func() bool
 }
 
-// Server is the clients' side of a node: admission and one I/O engine over one
-// listener, and the door for clients that other nodes relay.
+// Server serves a node's client connections. It runs admission control and a socket engine
+// on one listener, and also accepts clients that other nodes relay.
 type Server struct {
 	// Immutable after NewServer.
-	admission *admission.Admission
-	engine    Engine
-	aside     Engine // for relayed streams that are no plain TCP; engine itself, or beside it
-	guests    *relay.Guests
-	relayHome *relay.Home
+	admission      *admission.Admission
+	engine         Engine
+	blockingEngine Engine // a goroutine engine for connections without plain TCP; may equal engine
+	guests         *relay.Guests
+	relayHome      *relay.Home
 }
 
-// NewServer returns a Server that listens to nothing yet.
+// NewServer validates c and returns a Server. Call Serve to start accepting clients.
 func NewServer(c Config, d Deps) (*Server, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -50,22 +51,22 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	if s.engine, err = newEngine(c, s.admission, d, s.guests); err != nil {
 		return nil, err
 	}
-	s.aside = s.engine
+	s.blockingEngine = s.engine
 	if s.engine.Name() == "poll" {
 		c.Fallback = nil
-		d.Placer = nil // what is relayed here is not relayed again
-		s.aside = newGoroutineEngine(c, s.admission, d, s.guests)
+		d.Placer = nil // a relayed client is never relayed a second time
+		s.blockingEngine = newGoroutineEngine(c, s.admission, d, s.guests)
 	}
 	common := s.engine.common()
 	common.events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
-		sse.Deps{Admission: s.admission, Engine: streamEngine{s.aside}, Others: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
-	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.aside},
-		Evacuating: d.Evacuating, LogPanic: common.logPanic, Inflows: common.inflows, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
+		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Others: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
+	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
+		Evacuating: d.Evacuating, LogPanic: common.logPanic, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
 	return s, nil
 }
 
-// newEngine chooses: TLS needs a goroutine per connection, since crypto/tls
-// reads from a blocking connection.
+// newEngine creates the configured engine. TLS requires the goroutine engine, because
+// crypto/tls only supports blocking reads.
 func newEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engine, error) {
 	if c.Engine == "poll" || c.Engine == "auto" && pollSupported && c.TLS == nil {
 		return newPollEngine(c, a, d, g)
@@ -73,19 +74,20 @@ func newEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engin
 	return newGoroutineEngine(c, a, d, g), nil
 }
 
-// Serve accepts clients from ln until Stop or Close; it returns nil then.
+// Serve accepts clients from ln until Stop or Close is called, and then returns nil.
 func (s *Server) Serve(ln net.Listener) error { return s.engine.Serve(ln) }
 
-// Command hands commands of a client to its event stream on this node, for another
-// node. It returns eventstream.ErrNoStream when there is none.
+// Command delivers commands that another node forwarded to an event stream on this node. It
+// returns sse.ErrNoStream if the event stream does not exist.
 func (s *Server) Command(tenant, id string, commands []byte) error {
 	return s.engine.common().events.Command(tenant, id, commands)
 }
 
-// Engine is the name of the I/O engine in use.
+// Engine returns the name of the socket engine in use.
 func (s *Server) Engine() string { return s.engine.Name() }
 
-// SetLimits changes what admission refuses, for connections to come.
+// SetLimits validates and applies new admission limits. Existing connections are not
+// affected.
 func (s *Server) SetLimits(l admission.Limits) error {
 	if err := l.Validate(); err != nil {
 		return err
@@ -94,40 +96,43 @@ func (s *Server) SetLimits(l admission.Limits) error {
 	return nil
 }
 
-// Sockets is the number of sockets, handshakes included.
+// Sockets returns the number of open sockets, including those in the handshake.
 func (s *Server) Sockets() int { return s.admission.Count() }
 
-// Saturated reports whether the node is full or over its accept rate.
+// Saturated reports whether the node is at its connection limit or has recently exceeded
+// its accept rate.
 func (s *Server) Saturated(now time.Time) bool { return s.admission.Saturated(now) }
 
-// Responses is a counter that grows while the client port handles requests.
+// Responses returns a counter that increases as long as the client port is handling
+// requests.
 func (s *Server) Responses() uint64 { return s.admission.Responses() }
 
-// Goroutines is how many the sockets of clients need now: none in an epoll loop, and one or
-// two elsewhere. Not counted are those that last for a request.
+// Goroutines returns the number of goroutines that client connections are expected to use.
+// A connection in an epoll loop uses none. Short-lived goroutines are not included.
 func (s *Server) Goroutines() int {
 	common := s.engine.common()
-	n := common.relays.Goroutines() + sse.Goroutines*common.events.Open()
-	if e, ok := s.aside.(*goroutineEngine); ok { // or engine itself
+	n := common.relays.Goroutines() + sse.Goroutines*common.events.Count()
+	if e, ok := s.blockingEngine.(*goroutineEngine); ok { // also true if the main engine is the goroutine engine
 		n += e.goroutines()
 	}
 	return n
 }
 
-// Stop stops accepting: new handshakes get 503 while the listener closes.
+// Stop closes the listener. Clients that are accepted while it closes get status 503.
 func (s *Server) Stop() {
 	s.admission.Drain()
 	s.engine.Stop()
 }
 
-// Close cuts what is left and waits for it until ctx ends.
+// Close closes all remaining connections immediately. It waits for their goroutines to
+// exit, or until ctx is done.
 func (s *Server) Close(ctx context.Context) error {
 	s.admission.Drain()
 	s.engine.Stop()
-	err := s.relayHome.Close(ctx) // first: what it lets in is an engine's
+	err := s.relayHome.Close(ctx) // must come first, because it hands connections to the engines
 	err = errors.Join(err, s.engine.Close(ctx))
-	if s.aside != s.engine {
-		err = errors.Join(err, s.aside.Close(ctx))
+	if s.blockingEngine != s.engine {
+		err = errors.Join(err, s.blockingEngine.Close(ctx))
 	}
 	return err
 }

@@ -12,23 +12,23 @@ import (
 	"hawser/edge/transport/internal/h2"
 )
 
-// webServer serves the HTTP requests that come to the clients' port and are
-// not for /ws/: the demo page. Its listener is fed by the engine, which has
-// read the head already to know.
+// webServer serves plain HTTP requests on the client port, such as event streams, /v1/place
+// and the demo page. It acts as its own net.Listener. The engine passes it a connection
+// after reading the request head.
 type webServer struct {
 	server   *http.Server
-	conns    chan net.Conn // unbuffered: a handshake goroutine waits, within its deadline
-	done     chan struct{} // closed by close
+	conns    chan net.Conn // unbuffered; carries connections from serve to Accept
+	done     chan struct{} // closed when the server shuts down
 	once     sync.Once
-	finished chan struct{} // closed when Serve has returned
+	finished chan struct{} // closed when http.Server.Serve has returned
 }
 
 func newWebServer(h http.Handler, log *slog.Logger) *webServer {
 	w := &webServer{conns: make(chan net.Conn), done: make(chan struct{}), finished: make(chan struct{}),
 		server: &http.Server{Handler: h, ReadTimeout: h2.ReadTimeout, WriteTimeout: h2.WriteTimeout, ConnContext: markProxied,
 			ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}}
-	// One request per connection: the next on it might be for /ws/, which this
-	// server does not know.
+	// Allow only one request per connection. A second request might be a WebSocket
+	// handshake, which only the engine can handle.
 	w.server.SetKeepAlivesEnabled(false)
 	go func() {
 		defer close(w.finished)
@@ -37,7 +37,8 @@ func newWebServer(h http.Handler, log *slog.Logger) *webServer {
 	return w
 }
 
-// markProxied tells the handler if a proxy has named the client of c.
+// markProxied marks the context of a connection whose client address was reported by a
+// proxy.
 func markProxied(ctx context.Context, c net.Conn) context.Context {
 	if web, ok := c.(*webConn); ok && web.client.IsValid() {
 		return admission.WithProxy(ctx)
@@ -45,7 +46,7 @@ func markProxied(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// serve hands c over; c.gone is called in the end.
+// serve passes c to the HTTP server, or closes c if the server has shut down.
 func (w *webServer) serve(c net.Conn) {
 	select {
 	case w.conns <- c:
@@ -79,16 +80,18 @@ func (w *webServer) Close() error {
 // Addr implements net.Listener.
 func (w *webServer) Addr() net.Addr { return &net.TCPAddr{} }
 
-// webConn gives back what was read of it, and says when it is gone.
+// webConn is a net.Conn that replays the bytes that the engine has already read. It calls
+// onClose when it is first closed.
 type webConn struct {
 	net.Conn
-	client netip.Addr // that a balancer named; invalid without one
-	early  []byte     // owned by the reader
-	gone   func()
-	once   sync.Once
+	client  netip.Addr // client address reported by a proxy, if any
+	early   []byte     // bytes to replay; accessed only by Read
+	onClose func()
+	once    sync.Once
 }
 
-// RemoteAddr implements net.Conn. It is the client's, also behind a balancer.
+// RemoteAddr implements net.Conn. Behind a trusted proxy, it returns the client's address
+// instead of the proxy's.
 func (c *webConn) RemoteAddr() net.Addr {
 	if c.client.IsValid() {
 		return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.client, 0))
@@ -109,6 +112,6 @@ func (c *webConn) Read(p []byte) (int, error) {
 // Close implements net.Conn.
 func (c *webConn) Close() error {
 	err := c.Conn.Close()
-	c.once.Do(c.gone)
+	c.once.Do(c.onClose)
 	return err
 }

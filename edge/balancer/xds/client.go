@@ -12,114 +12,114 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// client is one stream.
+// client holds the state of one xDS stream.
 type client struct {
 	server *Server
 
-	mu    sync.Mutex
-	send  func(*response) error    // guarded by mu
-	asked map[string]*subscription // guarded by mu; by type
-	count uint64                   // guarded by mu; of answers
+	mu            sync.Mutex
+	send          func(*response) error    // guarded by mu
+	subscriptions map[string]*subscription // guarded by mu; keyed by resource type
+	count         uint64                   // guarded by mu; number of responses sent
 }
 
-// subscription is what a client wants of a type, and has.
+// subscription tracks a client's subscription to one resource type.
 type subscription struct {
-	names []string
-	all   bool   // it began without names, which means the wildcard's
-	nonce string // of the last answer
-	sent  string // the version of it
-	waits bool   // for the client's word on it
-	due   bool   // a response is owed even if the version is unchanged
+	names       []string
+	wildcard    bool   // the client has never named a resource, which is a wildcard subscription
+	nonce       string // nonce of the last response
+	sent        string // version of the last response
+	awaitingAck bool   // the last response has not been acknowledged or rejected yet
+	due         bool   // a response is required even if the version is unchanged
 }
 
-// lookInterval is how often a stream looks whether the node is still ready.
-const lookInterval = time.Second
+// readyCheckInterval is how often a stream checks that the node is still ready.
+const readyCheckInterval = time.Second
 
-// follow sends each change until ctx ends, the client does not read, or the node is not
-// ready.
-func (c *client) follow(ctx context.Context) {
-	look := time.NewTicker(lookInterval)
-	defer look.Stop()
+// pushUpdates sends each change to the client. It returns when ctx is done, a send fails,
+// or the node is no longer ready.
+func (c *client) pushUpdates(ctx context.Context) {
+	ticker := time.NewTicker(readyCheckInterval)
+	defer ticker.Stop()
 	for c.server.ready() == nil {
-		_, changed := c.server.look()
-		if c.answerAll() != nil {
+		_, changed := c.server.loadSnapshot()
+		if c.sendAllDue() != nil {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-look.C:
+		case <-ticker.C:
 		}
 	}
 }
 
-// take reads a request: a first one, a word on the last answer, other names, or several
-// of these in one.
-func (c *client) take(r *request) error {
+// handleRequest processes a discovery request. A request can start a subscription,
+// acknowledge or reject the last response, and change the list of resource names.
+func (c *client) handleRequest(r *request) error {
 	kind, wanted := r.GetTypeUrl(), slices.Compact(slices.Sorted(slices.Values(r.GetResourceNames())))
 	if !slices.Contains(types, kind) {
-		return nil // there is none of it, now and later
+		return nil // this server never has resources of that type
 	}
 	if len(wanted) > maxNames {
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("there are not so many resources"))
+		return connect.NewError(connect.CodeInvalidArgument, errors.New("too many resource names in the request"))
 	}
 	c.mu.Lock()
-	s := c.asked[kind]
+	s := c.subscriptions[kind]
 	switch {
 	case s == nil:
-		c.asked[kind] = &subscription{names: wanted, all: len(wanted) == 0, due: true}
+		c.subscriptions[kind] = &subscription{names: wanted, wildcard: len(wanted) == 0, due: true}
 	case r.GetResponseNonce() != s.nonce:
 		c.mu.Unlock()
-		return nil // it has yet to see the last answer, and will say all of this again
+		return nil // stale nonce; the client repeats the request after the next response arrives
 	default:
-		if s.waits {
-			c.server.judged(s.sent, r)
+		if s.awaitingAck {
+			c.server.recordVerdict(s.sent, r)
 		}
 		// Envoy repeats its acknowledged request for endpoints while it warms a cluster.
-		repeated := kind == endpointType && !s.waits
-		s.waits, s.due = false, s.due || repeated || !slices.Equal(s.names, wanted)
-		s.names, s.all = wanted, s.all && len(wanted) == 0
+		repeated := kind == endpointType && !s.awaitingAck
+		s.awaitingAck, s.due = false, s.due || repeated || !slices.Equal(s.names, wanted)
+		s.names, s.wildcard = wanted, s.wildcard && len(wanted) == 0
 	}
 	c.mu.Unlock()
-	return c.answerAll()
+	return c.sendAllDue()
 }
 
-// answerAll sends the responses that are due, in the order of types.
-func (c *client) answerAll() error {
+// sendAllDue sends all responses that are due, in dependency order.
+func (c *client) sendAllDue() error {
 	for _, kind := range types {
-		if err := c.answer(kind); err != nil {
+		if err := c.sendIfDue(kind); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// answer sends what the client wants of a type, if that is news and the client has said
-// what it thinks of the last.
-func (c *client) answer(kind string) error {
-	now, _ := c.server.look()
+// sendIfDue sends the subscribed resources of one type if an update is due and the client
+// has responded to the previous update.
+func (c *client) sendIfDue(kind string) error {
+	now, _ := c.server.loadSnapshot()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.asked[kind]
-	if s == nil || now == nil || s.waits || !s.due && s.sent == now[kind].version {
+	s := c.subscriptions[kind]
+	if s == nil || now == nil || s.awaitingAck || !s.due && s.sent == now[kind].version {
 		return nil
 	}
-	// Envoy activates a changed cluster only after endpoints have followed it, even unchanged
-	// ones (xDS protocol, "Resource warming").
-	if endpoints := c.asked[endpointType]; kind == clusterType && endpoints != nil {
+	// Envoy activates a changed cluster only after it receives the endpoints again, even if
+	// they are unchanged (xDS protocol, "Resource warming").
+	if endpoints := c.subscriptions[endpointType]; kind == clusterType && endpoints != nil {
 		endpoints.due = true
 	}
 	c.count++
-	s.nonce, s.sent, s.waits, s.due = strconv.FormatUint(c.count, 10), now[kind].version, true, false
+	s.nonce, s.sent, s.awaitingAck, s.due = strconv.FormatUint(c.count, 10), now[kind].version, true, false
 	return c.send(&response{VersionInfo: s.sent, TypeUrl: kind, Nonce: s.nonce, Resources: now[kind].pick(s)})
 }
 
-// pick returns those that a client wants. It takes one that is missing for one that does
-// not exist.
-func (s *set) pick(wanted *subscription) (picked []*anypb.Any) {
+// pick returns the resources that a subscription selects. Clients treat an omitted resource
+// as nonexistent.
+func (s *resourceSet) pick(wanted *subscription) (picked []*anypb.Any) {
 	names := wanted.names
-	if wanted.all {
+	if wanted.wildcard {
 		names = s.wildcard
 	}
 	for _, name := range names {

@@ -1,30 +1,36 @@
-// Package xds tells Envoy and gRPC clients of the ring, by the aggregated discovery
-// service (ADS) of Envoy's xDS API, version 3, in its state-of-the-world form. The delta
-// form would send as much: all endpoints of a cluster are one resource.
+// Package xds publishes the placement ring to Envoy and gRPC clients. It implements the
+// state-of-the-world variant of the aggregated discovery service (ADS) from version 3 of
+// Envoy's xDS API. The delta variant would not save any traffic, because all endpoints of a
+// cluster form a single resource.
 //
-// # What there is
+// # Resources
 //
-//	type      name          for
-//	cluster   home          Envoy: sessions, by ring_hash with the points of the ring
-//	cluster   any           Envoy: all other clients, by weight
-//	endpoints clients       both: edge.listen of each node
-//	listener  hawser        gRPC clients: xds:///hawser
-//	route     hawser        the same
-//	cluster   applications  the same, by ring_hash with the header HashHeader
-//	endpoints applications  the same: applications.listen of each node
+//	type       name          client  purpose
+//	cluster    home          Envoy   routes existing sessions with ring_hash
+//	cluster    any           Envoy   routes all other clients by weight
+//	endpoints  clients       Envoy   lists the edge.listen address of each node
+//	listener   hawser        gRPC    serves the target xds:///hawser
+//	route      hawser        gRPC    hashes on the HashHeader header
+//	cluster    applications  gRPC    routes calls with ring_hash
+//	endpoints  applications  gRPC    lists the applications.listen address of each node
 //
-// Both ring sizes are the number of all points, and change with it. So a client's ring
-// is that of the cluster, and a drain moves the keys of its node only. gRPC rounds
-// weights that differ: a few points in a thousand are then a neighbour's. It also makes
-// no more than 4096 points, unless its environment has a higher GRPC_RING_HASH_CAP.
+// The minimum and maximum ring sizes are both set to the total number of points. A client
+// therefore builds the same ring as the cluster, and draining a node moves only that node's
+// keys.
+//
+// gRPC has two limitations. It rounds unequal weights, which assigns a few points per
+// thousand to a neighboring node. It also caps the ring at 4096 points, unless the
+// GRPC_RING_HASH_CAP environment variable raises the cap.
 //
 // # Goroutines
 //
-// Each stream has one that sends changes. Its handler joins it.
+// Each xDS stream has one extra goroutine that sends updates. The stream's handler waits
+// for it to exit.
 //
 // # Limits
 //
-// At most MaxClients streams are served, and at most 16 on one connection; further streams are
-// rejected. A stream that sends no request within 5 s is closed. For each type, one response at
-// a time awaits the client's acknowledgement, and the next response has the state at that time.
+// At most MaxClients streams are served, with at most 16 per connection. Further streams
+// are rejected. A stream that sends no request within 5 seconds is closed. Only one
+// response per resource type can be unacknowledged at a time, and the next response
+// contains the latest state.
 package xds

@@ -1,13 +1,15 @@
 //go:build ignore
 
-// grpcclient is a client of grpc-go and go-control-plane, for the tests of this package.
-// Its modules are in testdata: as modules of hawser, they would make it take newer
-// versions of what both use.
+// Grpcclient is an xDS client built on grpc-go and go-control-plane, which this package's
+// tests use. Its module files are in testdata, because adding these dependencies to
+// hawser's go.mod would force upgrades of shared modules.
 //
-//	grpcclient check ADDRESS   asks for all resources, and has their own types check them
-//	grpcclient call ADDRESS    calls xds:///hawser for each key that it reads, and writes
-//	                           the address of the node that has answered
-//	grpcclient file -          reads a configuration of Envoy as JSON, and has it checked
+// Usage:
+//
+//	grpcclient check ADDRESS   fetches all resources and validates them against Envoy's schema
+//	grpcclient call ADDRESS    calls xds:///hawser once for each key on standard input, and
+//	                           prints the address of the node that responded
+//	grpcclient file -          reads an Envoy configuration as JSON and validates it
 package main
 
 import (
@@ -63,7 +65,7 @@ func main() {
 	}
 }
 
-// wanted are the types with the names that are asked for.
+// wanted lists the resource types and names to request.
 var wanted = []struct {
 	kind  string
 	names []string
@@ -76,7 +78,7 @@ var wanted = []struct {
 	{resource.RouteType, []string{"hawser"}, func() proto.Message { return new(route.RouteConfiguration) }},
 }
 
-// check prints each resource as JSON, a line each.
+// check prints each resource as one line of JSON.
 func check(address string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -127,8 +129,8 @@ func file() error {
 	return valid(b)
 }
 
-// valid has the rules of the schema checked, in m and in all that it holds, and refuses
-// fields that the schema does not have.
+// valid checks m and all nested messages against the schema's validation rules. It also
+// rejects unknown fields.
 func valid(m proto.Message) error {
 	if v, ok := m.(interface{ ValidateAll() error }); ok {
 		if err := v.ValidateAll(); err != nil {
@@ -165,7 +167,8 @@ func valid(m proto.Message) error {
 	return err
 }
 
-// call ends with its input. A call fails when its node goes before it answers.
+// call makes one call per input line until EOF. A call fails if its node stops before
+// responding.
 func call(address string) error {
 	resolver, err := xds.NewXDSResolverWithConfigForTesting(fmt.Appendf(nil,
 		`{"xds_servers":[{"server_uri":"passthrough:///%s","channel_creds":[{"type":"insecure"}],"server_features":["xds_v3"]}],"node":{"id":"test"}}`, address))
@@ -184,7 +187,7 @@ func call(address string) error {
 		_, err := client.Check(metadata.AppendToOutgoingContext(ctx, "hawser-key", keys.Text()), new(grpc_health_v1.HealthCheckRequest), grpc.Peer(&node), grpc.WaitForReady(true))
 		cancel()
 		if err != nil {
-			fmt.Println(err) // in place of the address
+			fmt.Println(err) // print the error in place of the address
 			continue
 		}
 		fmt.Println(node.Addr)

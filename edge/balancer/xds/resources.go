@@ -17,27 +17,27 @@ import (
 	xdsv1 "hawser/proto/xds/v1"
 )
 
-// Ring is what clients are told.
+// Ring is the view of the placement ring that is published to xDS clients.
 type Ring struct {
 	Nodes []Node
-	// Proxy is true when Envoy has to tell the nodes its clients' addresses by PROXY
+	// Proxy is true if Envoy must send client addresses to the nodes with the PROXY
 	// protocol.
 	Proxy bool
 }
 
-// Node is one endpoint.
+// Node describes one node of the placement ring.
 type Node struct {
 	ID string
-	// Clients is edge.listen as others reach it, and Applications applications.listen.
-	// The zero value is none.
+	// Clients and Applications are the reachable addresses of edge.listen and
+	// applications.listen. A zero value means that the node has no such address.
 	Clients, Applications netip.AddrPort
-	// Points is how many points the node has in the ring. One without any keeps what it
-	// has, and gets nothing new.
+	// Points is the number of points that the node has in the ring. A node with no points
+	// keeps its existing connections but receives no new ones.
 	Points int
 }
 
-// HashHeader is the header, or gRPC metadata, with the key of a call in the ring:
-// TENANT/SESSION. Calls without it go to any node, by weight.
+// HashHeader is the header or gRPC metadata key that selects a call's position in the ring.
+// Its value has the form TENANT/SESSION. Calls without it are distributed by weight.
 const HashHeader = "hawser-key"
 
 // The type URLs.
@@ -49,23 +49,24 @@ const (
 	endpointType = prefix + "config.endpoint.v3.ClusterLoadAssignment"
 )
 
-// types are in the order in which a client needs them: a cluster before what leads to it.
+// types lists the resource types in the order in which they must be sent. A cluster must
+// arrive before the routes that refer to it.
 var types = []string{clusterType, endpointType, listenerType, routeType}
 
-// set is all resources of one type.
-type set struct {
-	version   string // of the content: all nodes call the same ring the same
+// resourceSet holds all resources of one type.
+type resourceSet struct {
+	version   string // hash of the content, so all nodes use the same version for the same ring
 	resources map[string]*anypb.Any
-	wildcard  []string // the names that a client gets which names none
+	wildcard  []string // the resources that a wildcard subscription receives
 }
 
-// snapshot has a set for each of types.
-type snapshot map[string]*set
+// snapshot maps each resource type to its resources.
+type snapshot map[string]*resourceSet
 
 func newSnapshot(r Ring, saturated []string) snapshot {
 	s := snapshot{}
 	for _, t := range types {
-		s[t] = &set{resources: map[string]*anypb.Any{}}
+		s[t] = &resourceSet{resources: map[string]*anypb.Any{}}
 	}
 	s.addClients(r, saturated)
 	s.addApplications(r)
@@ -76,10 +77,11 @@ func newSnapshot(r Ring, saturated []string) snapshot {
 }
 
 func (s snapshot) add(kind, name string, m proto.Message) {
-	s[kind].resources[name] = packed(kind, m)
+	s[kind].resources[name] = marshalAny(kind, m)
 }
 
-// addClients is for Envoy, whose listener and routes are in its file.
+// addClients adds the clusters and endpoints for Envoy. Envoy's listener and routes come
+// from its static configuration.
 func (s snapshot) addClients(r Ring, saturated []string) {
 	endpoints, points := endpointsOf("clients", r.Nodes, func(n Node) netip.AddrPort { return n.Clients })
 	home, others := ringHash("home", "clients", points), edsCluster("any", "clients")
@@ -114,8 +116,9 @@ func excludeSaturated(all *xdsv1.ClusterLoadAssignment, saturated []string) {
 	}
 }
 
-// checkClientPort makes Envoy check the client port of each node, which the ring knows nothing
-// about. If no node passes, Envoy uses all of them.
+// checkClientPort configures Envoy to health check each node's client port, because the
+// ring does not reflect that port's health. If no node passes the check, Envoy uses all of
+// them.
 func checkClientPort(c *xdsv1.Cluster) {
 	every := durationpb.New(2 * time.Second)
 	c.HealthChecks = []*xdsv1.HealthCheck{{Timeout: every, Interval: every, NoTrafficInterval: every, UnhealthyThreshold: wrapperspb.UInt32(2),
@@ -136,14 +139,14 @@ func (s snapshot) addApplications(r Ring) {
 		Match: &xdsv1.RouteMatch{Prefix: proto.String("")},
 		Route: &xdsv1.RouteAction{Cluster: cluster, HashPolicy: []*xdsv1.HashPolicy{{Header: &xdsv1.HashHeader{HeaderName: HashHeader}}}},
 	}}}}})
-	s.add(listenerType, name, &xdsv1.Listener{Name: name, ApiListener: &xdsv1.ApiListener{ApiListener: packed(
+	s.add(listenerType, name, &xdsv1.Listener{Name: name, ApiListener: &xdsv1.ApiListener{ApiListener: marshalAny(
 		prefix+"extensions.filters.network.http_connection_manager.v3.HttpConnectionManager", &xdsv1.HttpConnectionManager{
 			StatPrefix: name, Rds: &xdsv1.Rds{ConfigSource: ads(), RouteConfigName: name},
-			HttpFilters: []*xdsv1.HttpFilter{{Name: "router", TypedConfig: packed(prefix+"extensions.filters.http.router.v3.Router", &xdsv1.Empty{})}},
+			HttpFilters: []*xdsv1.HttpFilter{{Name: "router", TypedConfig: marshalAny(prefix+"extensions.filters.http.router.v3.Router", &xdsv1.Empty{})}},
 		})}})
 }
 
-// The numbers of Envoy's enums.
+// Numeric values of Envoy's enums.
 const (
 	apiV3        = 2
 	eds          = 3
@@ -158,11 +161,12 @@ func ads() *xdsv1.ConfigSource {
 	return &xdsv1.ConfigSource{Ads: &xdsv1.Empty{}, ResourceApiVersion: apiV3}
 }
 
-// noLimit replaces the default circuit breakers: 1024 connections and requests for a cluster in
-// Envoy, and 1024 calls in gRPC. The nodes enforce their own limits.
+// noLimit replaces the default circuit breaker thresholds, which are 1024 connections and
+// requests per cluster in Envoy and 1024 calls in gRPC. The nodes enforce their own limits.
 const noLimit = 1_000_000_000
 
-// edsCluster returns a cluster that never uses a draining node, however few nodes are left.
+// edsCluster returns a cluster that never uses a draining node, even if few other nodes
+// remain.
 func edsCluster(name, endpoints string) *xdsv1.Cluster {
 	limit := wrapperspb.UInt32(noLimit)
 	return &xdsv1.Cluster{Name: name, Type: eds, EdsClusterConfig: &xdsv1.EdsClusterConfig{EdsConfig: ads(), ServiceName: endpoints},
@@ -177,12 +181,13 @@ func ringHash(name, endpoints string, points uint64) *xdsv1.Cluster {
 	return c
 }
 
-// endpointsOf returns the nodes that have an address, and how many points they have. When
-// none takes anything new, all do, or clients would reach none.
+// endpointsOf returns the endpoints of the nodes that have an address, and their total
+// number of points. If none of them has any points, all are marked healthy so that clients
+// can still connect.
 func endpointsOf(name string, nodes []Node, address func(Node) netip.AddrPort) (all *xdsv1.ClusterLoadAssignment, points uint64) {
 	open := !slices.ContainsFunc(nodes, func(n Node) bool { return n.Points > 0 && address(n).IsValid() })
 	place := &xdsv1.LocalityLbEndpoints{Locality: &xdsv1.Empty{}, LoadBalancingWeight: wrapperspb.UInt32(1)}
-	taken := map[netip.AddrPort]bool{} // gRPC refuses all when two are the same
+	taken := map[netip.AddrPort]bool{} // gRPC rejects the whole list if it has duplicates
 	for _, n := range nodes {
 		at := address(n)
 		if !at.IsValid() || taken[at] {
@@ -193,7 +198,7 @@ func endpointsOf(name string, nodes []Node, address func(Node) netip.AddrPort) (
 			Endpoint:            &xdsv1.Endpoint{Address: &xdsv1.Address{SocketAddress: &xdsv1.SocketAddress{Address: at.Addr().String(), PortValue: uint32(at.Port())}}},
 			HealthStatus:        healthy,
 			Metadata:            &xdsv1.Metadata{FilterMetadata: map[string]*structpb.Struct{"envoy.lb": {Fields: map[string]*structpb.Value{"hash_key": structpb.NewStringValue(n.ID)}}}},
-			LoadBalancingWeight: wrapperspb.UInt32(uint32(max(1, n.Points))), // 0 is not valid
+			LoadBalancingWeight: wrapperspb.UInt32(uint32(max(1, n.Points))), // a weight of 0 is invalid
 		}
 		if n.Points == 0 && !open {
 			e.HealthStatus = draining
@@ -208,34 +213,35 @@ func endpointsOf(name string, nodes []Node, address func(Node) netip.AddrPort) (
 func proxyProtocol() *xdsv1.TransportSocket {
 	const sockets = "extensions.transport_sockets."
 	return &xdsv1.TransportSocket{Name: "envoy.transport_sockets.upstream_proxy_protocol",
-		TypedConfig: packed(prefix+sockets+"proxy_protocol.v3.ProxyProtocolUpstreamTransport", &xdsv1.ProxyProtocolUpstreamTransport{
+		TypedConfig: marshalAny(prefix+sockets+"proxy_protocol.v3.ProxyProtocolUpstreamTransport", &xdsv1.ProxyProtocolUpstreamTransport{
 			Config:          &xdsv1.ProxyProtocolConfig{Version: proxyV2},
-			TransportSocket: &xdsv1.TransportSocket{Name: "envoy.transport_sockets.raw_buffer", TypedConfig: packed(prefix+sockets+"raw_buffer.v3.RawBuffer", &xdsv1.Empty{})},
+			TransportSocket: &xdsv1.TransportSocket{Name: "envoy.transport_sockets.raw_buffer", TypedConfig: marshalAny(prefix+sockets+"raw_buffer.v3.RawBuffer", &xdsv1.Empty{})},
 		})}
 }
 
-// oneRequestEach is for PROXY protocol: a connection has the address of one client.
+// oneRequestEach returns options that limit each upstream connection to one request. The
+// PROXY protocol requires this, because its header identifies a single client.
 func oneRequestEach() map[string]*anypb.Any {
 	const name = "extensions.upstreams.http.v3.HttpProtocolOptions"
-	return map[string]*anypb.Any{"envoy." + name: packed(prefix+name, &xdsv1.HttpProtocolOptions{
+	return map[string]*anypb.Any{"envoy." + name: marshalAny(prefix+name, &xdsv1.HttpProtocolOptions{
 		CommonHttpProtocolOptions: &xdsv1.CommonHttpProtocolOptions{MaxRequestsPerConnection: wrapperspb.UInt32(1)},
 		ExplicitHttpConfig:        &xdsv1.ExplicitHttpConfig{HttpProtocolOptions: &xdsv1.Empty{}},
 	})}
 }
 
-// packed is m under the name that Envoy has for it.
-func packed(kind string, m proto.Message) *anypb.Any {
+// marshalAny wraps m in an Any with the given Envoy type URL.
+func marshalAny(kind string, m proto.Message) *anypb.Any {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
-		panic(err) // only text that is not UTF-8, and node ids are ASCII
+		panic(err) // fails only for invalid UTF-8, and node IDs are ASCII
 	}
 	return &anypb.Any{TypeUrl: kind, Value: b}
 }
 
-func (s *set) digest() string {
+func (s *resourceSet) digest() string {
 	d := xxhash.New()
 	for _, name := range slices.Sorted(maps.Keys(s.resources)) {
-		_, _ = fmt.Fprintf(d, "%s %d ", name, len(s.resources[name].GetValue())) // a digest takes everything
+		_, _ = fmt.Fprintf(d, "%s %d ", name, len(s.resources[name].GetValue())) // writing to a hash cannot fail
 		_, _ = d.Write(s.resources[name].GetValue())
 	}
 	return fmt.Sprintf("%016x", d.Sum64())

@@ -18,17 +18,21 @@ import (
 )
 
 const (
-	// Path is that of the only method.
+	// Path is the HTTP path of the ADS method.
 	Path = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources"
-	// MaxClients is how many streams there may be: each client has one.
+	// MaxClients is the maximum number of concurrent xDS streams. Each client uses one
+	// stream.
 	MaxClients = 256
-	// maxPeerStreams is how many streams one connection may have, so that it cannot exclude others.
+	// maxPeerStreams limits the streams per connection, so that one connection cannot lock
+	// out other clients.
 	maxPeerStreams = 16
 	// firstRequestTimeout is how long a new stream may stay silent.
 	firstRequestTimeout = 5 * time.Second
-	// maxRequestBytes has room for what Envoy says of its extensions.
+	// maxRequestBytes leaves room for the list of extensions that Envoy includes in its
+	// requests.
 	maxRequestBytes = 256 << 10
-	// maxNames is how many resources of a type a client may name. There are a few.
+	// maxNames limits the number of resource names in a request. The server has only a few
+	// resources of each type.
 	maxNames = 64
 )
 
@@ -37,40 +41,42 @@ type (
 	response = xdsv1.DiscoveryResponse
 )
 
-// Server has the ring for clients. Its methods may be called from any goroutine.
+// Server serves the placement ring to xDS clients. Its methods are safe for concurrent use.
 type Server struct {
 	// Rejected is called for each stream that a limit rejects. Set it before the server is used.
 	Rejected func(cause error)
 
-	ready   func() error
-	tell    func(refused error)
-	clients atomic.Int64
+	ready       func() error
+	onRejection func(refused error)
+	clients     atomic.Int64
 
 	mu        sync.Mutex
-	now       snapshot      // guarded by mu; nil before the first Set
+	current   snapshot      // guarded by mu; nil before the first Set
 	changed   chan struct{} // guarded by mu; closed by the next change
 	ring      Ring          // guarded by mu
-	saturated []string      // guarded by mu; node ids
+	saturated []string      // guarded by mu; node IDs
 
-	judging sync.Mutex         // also held while tell runs, so that its calls are in order
-	refused map[string]refusal // guarded by judging; by type, the last that there was
+	rejectionMu sync.Mutex           // held during onRejection, so that its calls are ordered
+	rejections  map[string]rejection // guarded by rejectionMu; the last rejection of each resource type
 }
 
-// refusal is what a client says of a version.
-type refusal struct {
+// rejection records why a client rejected a version.
+type rejection struct {
 	version string
-	why     error
+	err     error
 }
 
-// NewServer returns a server that answers nothing before Set: an empty answer would make
-// clients forget the nodes that they know. While ready returns an error, the node may have
-// an old ring, and its clients are sent to another one. tell is called with what clients
-// refuse, and with nil when they take news again.
-func NewServer(ready func() error, tell func(refused error)) *Server {
-	return &Server{Rejected: func(error) {}, ready: ready, tell: tell, changed: make(chan struct{}), refused: map[string]refusal{}}
+// NewServer returns a Server. It sends no responses until Set is called, because an empty
+// response would make clients discard their known nodes.
+//
+// While ready returns an error, the node's ring may be stale, so streams fail with a
+// request to try another node. onRejection is called with an error when clients reject an
+// update, and with nil when they accept updates again.
+func NewServer(ready func() error, onRejection func(refused error)) *Server {
+	return &Server{Rejected: func(error) {}, ready: ready, onRejection: onRejection, changed: make(chan struct{}), rejections: map[string]rejection{}}
 }
 
-// Set tells all clients of r.
+// Set publishes r to all clients.
 func (s *Server) Set(r Ring) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,45 +84,46 @@ func (s *Server) Set(r Ring) {
 	s.publish()
 }
 
-// SetSaturated tells Envoy which nodes have no room for new clients.
+// SetSaturated publishes to Envoy which nodes have no capacity for new clients.
 func (s *Server) SetSaturated(ids []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Equal(s.saturated, ids) {
 		return
 	}
-	if s.saturated = ids; s.now != nil {
+	if s.saturated = ids; s.current != nil {
 		s.publish()
 	}
 }
 
-// publish requires mu.
+// publish builds a new snapshot and wakes all streams. The caller must hold s.mu.
 func (s *Server) publish() {
-	s.now = newSnapshot(s.ring, s.saturated)
+	s.current = newSnapshot(s.ring, s.saturated)
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-func (s *Server) look() (snapshot, <-chan struct{}) {
+func (s *Server) loadSnapshot() (snapshot, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.now, s.changed
+	return s.current, s.changed
 }
 
-// hangUpKey is for a function that ends the next Receive of a stream, or the present one.
+// hangUpKey is the context key for a function that interrupts a stream's current or next
+// Receive call.
 type hangUpKey struct{}
 
-// Handler serves Path, by gRPC over HTTP/2.
+// Handler returns the gRPC handler for Path. It requires HTTP/2.
 func (s *Server) Handler() http.Handler {
 	h := connect.NewBidiStreamHandler(Path, s.serve, connect.WithReadMaxBytes(maxRequestBytes))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		hangUp := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) } // HTTP/2 has it
+		hangUp := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) } // always supported with HTTP/2
 		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), hangUpKey{}, hangUp)))
 	})
 }
 
-// serve admits a stream. It counts against MaxClients only from its first request on, so silent
-// streams do not exclude clients.
+// serve applies the stream limits and then runs the stream. A stream counts against
+// MaxClients only after its first request, so silent streams cannot lock out real clients.
 func (s *Server) serve(ctx context.Context, conn *connect.BidiStream[request, response]) error {
 	peer, hangUp := peerOf(ctx), ctx.Value(hangUpKey{}).(func())
 	defer peer.streams.Add(-1)
@@ -133,12 +140,12 @@ func (s *Server) serve(ctx context.Context, conn *connect.BidiStream[request, re
 	}
 	peer.subscribed.Add(1)
 	defer peer.subscribed.Add(-1)
-	return s.converse(ctx, conn, first, hangUp)
+	return s.runStream(ctx, conn, first, hangUp)
 }
 
 // receiveFirst waits up to firstRequestTimeout for a request.
 func receiveFirst(conn *connect.BidiStream[request, response], hangUp func()) (*request, error) {
-	expired := make(chan struct{}) // closed by the timer: hangUp must not outlive the handler
+	expired := make(chan struct{}) // closed after hangUp returns, which must happen before the handler exits
 	timer := time.AfterFunc(firstRequestTimeout, func() {
 		hangUp()
 		close(expired)
@@ -156,25 +163,26 @@ func (s *Server) reject(cause error) error {
 	return connect.NewError(connect.CodeResourceExhausted, cause)
 }
 
-// converse handles the requests of a stream, beginning with r, and sends changes until it ends.
-func (s *Server) converse(ctx context.Context, conn *connect.BidiStream[request, response], r *request, hangUp func()) (err error) {
-	c := &client{server: s, send: conn.Send, asked: map[string]*subscription{}}
+// runStream handles the requests on a stream, starting with r, and sends updates until the
+// stream ends.
+func (s *Server) runStream(ctx context.Context, conn *connect.BidiStream[request, response], r *request, hangUp func()) (err error) {
+	c := &client{server: s, send: conn.Send, subscriptions: map[string]*subscription{}}
 	ctx, cancel := context.WithCancel(ctx)
 	var follows sync.WaitGroup
 	defer follows.Wait()
 	defer cancel()
 	follows.Go(func() {
-		c.follow(ctx)
+		c.pushUpdates(ctx)
 		hangUp()
 	})
 	for ; ; r, err = conn.Receive() {
 		if unready := s.ready(); unready != nil {
-			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("ask another node: %w", unready))
+			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("this node is not ready; try another node: %w", unready))
 		}
 		if err != nil {
 			return ignoreEOF(err)
 		}
-		if err := c.take(r); err != nil {
+		if err := c.handleRequest(r); err != nil {
 			return err
 		}
 	}
@@ -187,26 +195,26 @@ func ignoreEOF(err error) error {
 	return err
 }
 
-// judged notes what a client says of a version. Each is told of once, however many
-// clients refuse it.
-func (s *Server) judged(version string, r *request) {
+// recordVerdict records whether a client accepted or rejected a version. Each rejected
+// version is reported once, regardless of how many clients reject it.
+func (s *Server) recordVerdict(version string, r *request) {
 	kind := r.GetTypeUrl()
-	s.judging.Lock()
-	defer s.judging.Unlock()
-	last, known := s.refused[kind]
+	s.rejectionMu.Lock()
+	defer s.rejectionMu.Unlock()
+	last, known := s.rejections[kind]
 	switch {
 	case known && last.version == version:
 		return
 	case r.GetErrorDetail() != nil:
-		s.refused[kind] = refusal{version, fmt.Errorf("%s: %s", kind, names.Clip(r.GetErrorDetail().GetMessage()))}
+		s.rejections[kind] = rejection{version, fmt.Errorf("%s: %s", kind, names.Clip(r.GetErrorDetail().GetMessage()))}
 	case known:
-		delete(s.refused, kind)
+		delete(s.rejections, kind)
 	default:
 		return
 	}
 	var all []error
 	for _, kind := range types {
-		all = append(all, s.refused[kind].why)
+		all = append(all, s.rejections[kind].err)
 	}
-	s.tell(errors.Join(all...))
+	s.onRejection(errors.Join(all...))
 }

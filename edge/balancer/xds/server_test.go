@@ -127,8 +127,8 @@ func TestRefusal(t *testing.T) {
 	for _, c := range clients {
 		hear(t, c, 3)
 	}
-	s.judging.Lock()
-	defer s.judging.Unlock()
+	s.rejectionMu.Lock()
+	defer s.rejectionMu.Unlock()
 	if want := []string{endpointType + ": no\nthanks", "<nil>"}; !slices.Equal(told, want) {
 		t.Errorf("got %q, want %q", told, want)
 	}

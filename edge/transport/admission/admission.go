@@ -10,93 +10,96 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// MaxHeld is how many refused sockets may wait at a time to be told why, and how
-// many may begin to at once.
+// MaxHeld is the maximum number of refused sockets that are held open until their request
+// arrives. It is also the burst size of the rate limit for holding sockets.
 const MaxHeld = 2000
 
-// Recorder counts refusals. Calls are cheap, safe for concurrent use, and never block.
+// Recorder counts refusals. Its methods must be cheap, safe for concurrent use, and
+// non-blocking.
 type Recorder interface {
-	// Refused counts a handshake that was turned down.
+	// Refused counts a refused handshake.
 	Refused(r *Refusal)
 }
 
-// Admission counts sockets and turns the excess away before it costs a read. The engines
-// of a node share one.
+// Admission counts sockets and enforces the connection limits. All engines of a node share
+// one Admission. Its methods are safe for concurrent use.
 type Admission struct {
 	// Immutable after New.
-	files         int      // no connection has a descriptor from here on; 0: no such limit
-	heldFiles     int      // the same for sockets that are only held
-	loginByHeader bool     // the application receives headers that may identify the user
-	proxyFrom     networks // of balancers that send a PROXY header
-	forwardedFrom networks // of proxies whose X-Forwarded-For is believed
+	files         int      // descriptors at or above this number are refused; 0 means no limit
+	heldFiles     int      // the corresponding limit for held sockets
+	loginByHeader bool     // the backend receives headers that may identify the user
+	proxyFrom     networks // load balancers that send a PROXY header
+	forwardedFrom networks // proxies whose X-Forwarded-For header is trusted
 	paths         []string // Config.Paths
 	recorder      Recorder
 	log           *slog.Logger
 	origins       *originLog
 	created       time.Time
 
-	proxyNoted sync.Once
+	proxyLogged sync.Once
 
-	lastShed  atomic.Int64 // time from created to the last refusal for lack of capacity; 0: none
+	lastShed  atomic.Int64 // time of the last capacity refusal, measured from created; 0 if none
 	responses atomic.Uint64
 	draining  atomic.Bool
-	pages     atomic.Pointer[pages]
+	policy    atomic.Pointer[originPolicy]
 
-	mu     sync.Mutex
-	limits Limits             // guarded by mu
-	bucket *rate.Limiter      // guarded by mu; nil: no limit
-	slots  Slots              // guarded by mu; of those that bucket refuses
-	conns  int                // guarded by mu
-	held   int                // guarded by mu; refused, and not in conns
-	holds  *rate.Limiter      // guarded by mu; of held
-	perIP  map[netip.Addr]int // guarded by mu; empty unless MaxConnsPerIP is set
+	mu          sync.Mutex
+	limits      Limits             // guarded by mu
+	bucket      *rate.Limiter      // guarded by mu; the accept rate limiter, or nil if unlimited
+	slots       Slots              // guarded by mu; retry times for rate-limited clients
+	conns       int                // guarded by mu
+	held        int                // guarded by mu; refused sockets that are not included in conns
+	holdLimiter *rate.Limiter      // guarded by mu; rate limiter for holding sockets
+	perIP       map[netip.Addr]int // guarded by mu; empty unless MaxConnsPerIP is set
 }
 
-// Config is what an Admission begins with.
+// Config holds the initial settings of an Admission.
 type Config struct {
-	Limits        Limits         // validated
-	Files         int            // how many the process may have open; 0: no limit
-	ProxyFrom     []netip.Prefix // of balancers that name the client in a PROXY header
-	ForwardedFrom []netip.Prefix // of proxies that name the client in X-Forwarded-For
-	Paths         []string       // names.MatchPath: what may follow the tenant
-	PassHeaders   []string       // request headers that the application receives
+	Limits        Limits         // must already be validated
+	Files         int            // the process's open file limit; 0 means no limit
+	ProxyFrom     []netip.Prefix // load balancers that send the client's address in a PROXY header
+	ForwardedFrom []netip.Prefix // proxies that send the client's address in X-Forwarded-For
+	Paths         []string       // patterns for the path after the tenant; see names.MatchPath
+	PassHeaders   []string       // request headers that are passed to the backend
 }
 
-// New returns an Admission that has let nothing in.
+// New returns an Admission with no connections.
 func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, paths: c.Paths, recorder: r, log: log,
 		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int)}
-	a.heldFiles = a.files + (c.Files-a.files)/4 // three quarters of the reserve stay free
+	a.heldFiles = a.files + (c.Files-a.files)/4 // held sockets may use a quarter of the reserve
 	a.loginByHeader = mayIdentifyUser(c.PassHeaders)
 	a.Set(c.Limits)
 	return a
 }
 
-// Drain refuses every new socket from now on.
+// Drain causes all new sockets to be refused.
 func (a *Admission) Drain() { a.draining.Store(true) }
 
 // Draining reports whether Drain was called.
 func (a *Admission) Draining() bool { return a.draining.Load() }
 
-// Set replaces the limits; l has been validated. Sockets that are up stay.
+// Set replaces the limits, which must already be validated. Existing connections are not
+// affected.
 func (a *Admission) Set(l Limits) {
-	a.pages.Store(newPages(l))
+	a.policy.Store(newOriginPolicy(l))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.limits = l
-	a.bucket, a.holds = nil, rate.NewLimiter(MaxHeld, MaxHeld)
+	a.bucket, a.holdLimiter = nil, rate.NewLimiter(MaxHeld, MaxHeld)
 	if l.AcceptRate > 0 {
 		a.bucket = rate.NewLimiter(rate.Limit(l.AcceptRate), l.AcceptBurst)
-		a.holds = rate.NewLimiter(rate.Limit(l.AcceptRate), MaxHeld)
+		a.holdLimiter = rate.NewLimiter(rate.Limit(l.AcceptRate), MaxHeld)
 	}
 }
 
-// countIn counts a socket in, or returns why not. An invalid address, of a balancer,
-// does not count per address: see Claim. counted is for Leave.
+// countIn counts a new socket, or returns the reason for refusing it. The caller must later
+// pass counted to Leave. If remote is invalid, as it is for a proxy, the per-IP limit is
+// applied once the client's address is known.
 //
-// The kernel gives out the lowest free descriptor, so a high one says how many
-// files the whole process has open: what is left belongs to NATS, the operators
-// and the disk.
+// The kernel always assigns the lowest free descriptor, so the descriptor's number shows
+// how many files the process has open. The highest descriptors are reserved for NATS, admin
+// connections and files.
 func (a *Admission) countIn(remote netip.Addr, descriptor int) (counted netip.Addr, refusal *Refusal) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -115,8 +118,9 @@ func (a *Admission) countIn(remote netip.Addr, descriptor int) (counted netip.Ad
 	return a.countAddr(remote), nil
 }
 
-// countAddr counts a socket for its address. It returns the address that Leave counts out:
-// none without a limit, as one may begin while the socket is up. Needs mu.
+// countAddr increments the per-IP count of remote and returns the address to pass to Leave.
+// Without a per-IP limit it returns an invalid address, so the counts stay correct if a
+// limit is set while the socket is open. The caller must hold a.mu.
 func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	if a.limits.MaxConnsPerIP == 0 || !remote.IsValid() {
 		return netip.Addr{}
@@ -125,29 +129,31 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	return remote
 }
 
-// hold reports whether a socket that was refused may stay until its request has
-// come, because the response depends on it: see farewell. It then owes a Release. That
-// costs the reading of a request, and must not become a way around the accept
-// rate: beyond it a socket gets its answer unread.
+// hold reports whether a refused socket may stay open until its request arrives, which
+// allows a response in the format that the client understands. If it returns true, the
+// caller must call Release.
+//
+// Reading a request has a cost, so holding is rate limited too. Otherwise refused clients
+// could bypass the accept rate.
 func (a *Admission) hold(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.files > 0 && descriptor >= a.heldFiles || a.held >= MaxHeld || !a.holds.Allow() {
+	if a.files > 0 && descriptor >= a.heldFiles || a.held >= MaxHeld || !a.holdLimiter.Allow() {
 		return false
 	}
 	a.held++
 	return true
 }
 
-// Release counts out a socket that was only held.
+// Release frees the slot of a socket that was held but not counted.
 func (a *Admission) Release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.held--
 }
 
-// EnterRelayed is Enter for a client that another node has let in: that node has
-// counted the client's address and the rate.
+// EnterRelayed counts a client that another node relays to this node. It skips the per-IP
+// limit and the accept rate, because the entry node has already applied them.
 func (a *Admission) EnterRelayed() *Refusal {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -161,7 +167,7 @@ func (a *Admission) EnterRelayed() *Refusal {
 	return nil
 }
 
-// countClient counts a socket of a balancer for the client behind it.
+// countClient applies the per-IP limit to a client that is behind a proxy.
 func (a *Admission) countClient(client netip.Addr) (counted netip.Addr, refusal *Refusal) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -171,7 +177,7 @@ func (a *Admission) countClient(client netip.Addr) (counted netip.Addr, refusal 
 	return a.countAddr(client), nil
 }
 
-// Leave counts a socket out. remote is what its Entry had.
+// Leave frees the slot of a counted socket. remote must be the Remote field of its Entry.
 func (a *Admission) Leave(remote netip.Addr) {
 	if remote == NotCounted {
 		return
@@ -188,22 +194,22 @@ func (a *Admission) Leave(remote netip.Addr) {
 	}
 }
 
-// Count is the number of sockets, handshakes included.
+// Count returns the number of counted sockets, including those in the handshake.
 func (a *Admission) Count() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.conns
 }
 
-// Held is the number of refused sockets that wait to be told why.
+// Held returns the number of refused sockets that are being held open.
 func (a *Admission) Held() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.held
 }
 
-// countedAddr is what MaxConnsPerIP counts by: the address, or its /64, which
-// is what one IPv6 customer gets.
+// countedAddr returns the key for the per-IP limit. IPv6 addresses are grouped by /64
+// prefix, because a single customer usually gets a whole /64.
 func countedAddr(ip netip.Addr) netip.Addr {
 	if !ip.Is6() {
 		return ip

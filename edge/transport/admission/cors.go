@@ -15,28 +15,29 @@ const preflightSeconds = "600"
 // anonymousHeaders are request headers that cannot identify the user of a browser.
 var anonymousHeaders = []string{"host", "origin", "user-agent", "accept-language", "traceparent", "tracestate"}
 
-// mayIdentifyUser reports whether the application could log a user in by one of the headers.
+// mayIdentifyUser reports whether the backend could use any of the headers to authenticate
+// a user.
 func mayIdentifyUser(headers []string) bool {
 	return slices.ContainsFunc(headers, func(name string) bool { return !slices.Contains(anonymousHeaders, strings.ToLower(name)) })
 }
 
-// AllowPage checks the origin of an HTTP request and sets the CORS headers of the response.
-// If the origin is not allowed, it responds with RefuseOrigin and returns false.
-func (a *Admission) AllowPage(w http.ResponseWriter, r *http.Request) bool {
+// AllowOrigin checks the origin of an HTTP request and sets the CORS headers of the
+// response. If the origin is not allowed, it responds with RefuseOrigin and returns false.
+func (a *Admission) AllowOrigin(w http.ResponseWriter, r *http.Request) bool {
 	if a.setCORS(w.Header(), r) {
 		return true
 	}
 	if page := r.Header.Get("Origin"); !isEmbedded(r) {
-		a.origins.refused(a.pages.Load(), page, r.Host, time.Now())
+		a.origins.logRejection(a.policy.Load(), page, r.Host, time.Now())
 	}
-	RefuseOrigin.Answer(w)
+	RefuseOrigin.Respond(w)
 	return false
 }
 
-// setCORS lets the page that sent r read the response. It returns false if the page's origin
-// is not allowed.
+// setCORS sets the headers that allow the requesting page to read the response. It returns
+// false if the page's origin is not allowed.
 func (a *Admission) setCORS(h http.Header, r *http.Request) bool {
-	p, page := a.pages.Load(), r.Header.Get("Origin")
+	p, page := a.policy.Load(), r.Header.Get("Origin")
 	h.Set("Vary", "Origin")
 	h.Set("Cache-Control", "no-store")
 	if !p.allowFetch(page, r.Host) || isEmbedded(r) {
@@ -45,7 +46,7 @@ func (a *Admission) setCORS(h http.Header, r *http.Request) bool {
 	if page != "" {
 		h.Set("Access-Control-Allow-Origin", page)
 		h.Set("Access-Control-Expose-Headers", "Retry-After")
-		if !a.loginByHeader || p.trusts(page) {
+		if !a.loginByHeader || p.allowsCredentials(page) {
 			h.Set("Access-Control-Allow-Credentials", "true")
 		}
 	}
@@ -58,9 +59,10 @@ func isEmbedded(r *http.Request) bool {
 	return r.Header.Get("Origin") == "" && r.Header.Get("Sec-Fetch-Site") == "cross-site"
 }
 
-// trusts reports whether an allowed page may use the cookies of its user. That excludes
-// pages that only "*" allows, and origins without a host, which any site can obtain.
-func (p *pages) trusts(header string) bool {
+// allowsCredentials reports whether an allowed origin may send cookies. This excludes
+// origins that match only "*". It also excludes origins without a host, because any site
+// can produce such an origin.
+func (p *originPolicy) allowsCredentials(header string) bool {
 	o, _ := origin.Parse(header)
 	for i, rule := range p.rules {
 		if p.texts[i] != origin.Any && o.Host != "" && rule.Allows(o) {
@@ -70,10 +72,11 @@ func (p *pages) trusts(header string) bool {
 	return len(p.rules) == 0
 }
 
-// AnswerPreflight responds to OPTIONS after AllowPage. An allowed page may send any header,
-// because tracing and HTTP libraries add their own. The names are echoed because browsers
-// do not treat "*" as a wildcard in requests with credentials (Fetch Standard, CORS protocol).
-func AnswerPreflight(w http.ResponseWriter, r *http.Request) {
+// RespondToPreflight responds to an OPTIONS request that has passed AllowOrigin. It allows
+// any request header, because tracing and HTTP libraries add their own. It echoes the
+// requested names, because browsers do not treat "*" as a wildcard in requests with
+// credentials (Fetch Standard, CORS protocol).
+func RespondToPreflight(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Vary", "Origin, Access-Control-Request-Headers")
 	h.Set("Access-Control-Allow-Methods", "GET, POST")

@@ -28,7 +28,7 @@ func TestAllowPage(t *testing.T) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/ws/demo", nil)
 		r.Header.Set("Origin", tt.origin)
 		r.Header.Set("Sec-Fetch-Site", tt.site)
-		allowed, h := a.AllowPage(w, r), w.Header()
+		allowed, h := a.AllowOrigin(w, r), w.Header()
 		if allowed != tt.allowed || (h.Get("Access-Control-Allow-Credentials") == "true") != tt.credentials || (h.Get("Access-Control-Allow-Origin") != "") != (tt.allowed && tt.origin != "") {
 			t.Errorf("%+v: got %v and %v", tt, allowed, h)
 		}

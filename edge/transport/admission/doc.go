@@ -1,25 +1,34 @@
-// Package admission decides which sockets become connections: by the limits, before a
-// byte is read; by the request; and it has the answer for those that do not.
+// Package admission decides which sockets become client connections, and builds the
+// responses for those that are refused.
 //
-// A socket comes with Enter, which counts it in or has a Refusal. Route reads its
-// request. Refuse is the last that a refused client gets: an HTTP answer, or for a page,
-// from which the browser hides those, a WebSocket that says why and ends.
+// An engine calls [Admission.Enter] for each new socket, which applies the connection and
+// rate limits before any bytes are read. It then calls [Admission.Route] to parse and
+// validate the HTTP request. If either step fails, [Admission.Refuse] builds the response.
 //
-// The engines of package edge own the sockets: nothing here starts a goroutine, and only
-// ReadProxy and RefuseAtOnce read from a socket.
+// A refusal is usually an HTTP error. Browsers hide the HTTP response of a failed handshake
+// from scripts, so for some refusals a browser gets a WebSocket that sends the reason and
+// closes.
 //
-// # Limits and their overflows
+// The engines own the sockets. This package starts no goroutines, and only
+// [Admission.RefuseImmediately] reads from a socket.
 //
-// deploy/manual/reference/configuration.md has the limits that are configuration keys. Beside them:
+// # Limits
 //
-//	open files                           all but a quarter of the process's limit, 1000 at most  full, 503
-//	refused sockets whose request is awaited  2000, and edge.accept_rate a second   a fixed answer, unread
-//	short requests above the limits      2000; per address, its limit plus 16   full or per_ip
-//	refused origins in the log           20 an hour           one line says that there are more
+// The configurable limits are described in deploy/manual/reference/configuration.md. These
+// limits are fixed:
+//
+//   - A quarter of the process's open file limit, but at most 1000 descriptors, is reserved
+//     for other uses. Further clients are refused with "full".
+//   - Up to 2000 refused sockets are held open until their request arrives, at a rate of at
+//     most edge.accept_rate per second. Other refused sockets get an immediate response.
+//   - Short requests, such as event stream commands, may exceed the connection limit by
+//     2000. They may exceed the per-IP limit by the value of that limit plus 16.
+//   - Up to 20 rejected origins are logged per hour, followed by one notice that logging is
+//     paused.
 //
 // # Invariants
 //
-//   - Each socket that Enter or EnterRelayed counts in gets one Leave, and each that
-//     Enter holds gets one Release.
-//   - What a client sends is logged quoted and short.
+//   - Each socket that Enter or EnterRelayed counts gets exactly one call to Leave. Each
+//     socket that Enter holds gets exactly one call to Release.
+//   - Text from clients is truncated and escaped before it is logged.
 package admission

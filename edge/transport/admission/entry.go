@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Entry is a socket that was accepted, and what admission decided about it.
+// Entry holds the admission state of an accepted socket.
 type Entry struct {
 	Accepted  time.Time
-	Remote    netip.Addr // what was counted, for Leave
-	Proxied   bool       // a PROXY header comes first and names the client: see Claim
-	Forwarded bool       // the request names the client: see Route
-	Counted   bool       // it is among the connections, and not only held
-	viaProxy  bool       // the peer is a proxy that the configuration lists
-	from      netip.Addr // the client, as far as it is known, for the log
-	refusal   *Refusal   // the socket stays only until its request has come
+	Remote    netip.Addr // the counted address, to be passed to Leave
+	Proxied   bool       // a PROXY header is expected; see ApplyProxyHeader
+	Forwarded bool       // the client's address is in X-Forwarded-For; see Route
+	Counted   bool       // the socket counts as a connection, as opposed to being held
+	viaProxy  bool       // the peer is a configured proxy
+	from      netip.Addr // the best known client address, for logging
+	refusal   *Refusal   // if set, it is sent once the request has arrived
 }
 
 // NodeUnavailable reports whether the socket was refused because the node is full or draining.
@@ -26,8 +26,9 @@ func (in *Entry) NodeUnavailable() bool {
 	return in.refusal == RefuseFull || in.refusal == RefuseDraining
 }
 
-// Enter decides about a new socket. It reports false when the socket is to get
-// RefuseAtOnce. Else the socket owes a Leave, or when it is not Counted a Release.
+// Enter applies the limits to a new socket. If ok is false, the caller must send the
+// response from RefuseImmediately and close the socket. Otherwise the caller must
+// eventually call Leave if in.Counted is true, or Release if it is false.
 func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 	in = Entry{Accepted: time.Now(), Proxied: a.proxyFrom.has(from), Forwarded: a.forwardedFrom.has(from), from: from}
 	var remote netip.Addr
@@ -35,8 +36,8 @@ func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 		remote = countedAddr(from)
 	}
 	if in.Remote, in.refusal = a.countIn(remote, descriptor); in.refusal != nil {
-		if ok = a.hold(descriptor); !ok { // Refuse counts a held socket, because its request may be admitted
-			a.refused(in.refusal, func() netip.Addr { return from })
+		if ok = a.hold(descriptor); !ok { // a held socket may still be admitted, so Refuse records it later
+			a.recordRefusal(in.refusal, func() netip.Addr { return from })
 		}
 		return in, ok
 	}
@@ -44,35 +45,38 @@ func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 	return in, true
 }
 
-// Claim takes the client that a PROXY header names, and counts the socket for it. That may
-// be another proxy.
-func (a *Admission) Claim(in *Entry, client netip.Addr) {
+// ApplyProxyHeader records the client address from a PROXY header and applies the per-IP
+// limit to it. If the address belongs to another trusted proxy, the limit is applied later
+// by Route.
+func (a *Admission) ApplyProxyHeader(in *Entry, client netip.Addr) {
 	in.Proxied, in.Forwarded, in.from = false, a.forwardedFrom.has(client), client
 	if !in.Forwarded {
-		a.claim(in, client)
+		a.applyClientLimit(in, client)
 	}
 }
 
-// claim counts a socket of a balancer for the client behind it.
-func (a *Admission) claim(in *Entry, client netip.Addr) {
+// applyClientLimit applies the per-IP limit to a counted socket once its client's address
+// is known.
+func (a *Admission) applyClientLimit(in *Entry, client netip.Addr) {
 	if !in.Counted {
 		return
 	}
 	in.Remote, in.refusal = a.countClient(countedAddr(client))
 }
 
-// Refuse returns the last bytes for a client, whose request is nil when none came. They
-// say what Enter or Claim decided, when that waited for the request, or else refusal.
+// Refuse records a refusal and returns the response to send. r is nil if no request was
+// parsed. An earlier refusal from Enter or ApplyProxyHeader takes precedence over the
+// refusal argument.
 func (a *Admission) Refuse(in *Entry, r *http.Request, refusal *Refusal) []byte {
 	refusal = cmp.Or(in.refusal, refusal)
-	a.refused(refusal, func() netip.Addr { return in.from })
-	return a.farewell(r, refusal)
+	a.recordRefusal(refusal, func() netip.Addr { return in.from })
+	return a.finalResponse(r, refusal)
 }
 
-// refused counts a handshake that was turned down, and has a debug line for it.
-func (a *Admission) refused(refusal *Refusal, from func() netip.Addr) {
+// recordRefusal counts a refused handshake and logs it at debug level.
+func (a *Admission) recordRefusal(refusal *Refusal, from func() netip.Addr) {
 	a.recorder.Refused(refusal)
-	a.noteRefusal(refusal)
+	a.recordShedding(refusal)
 	if a.log.Enabled(context.Background(), slog.LevelDebug) {
 		a.log.Debug("handshake refused", "remote", from(), "reason", refusal.Reason, "status", refusal.Status, "err", refusal.Sentence)
 	}

@@ -20,7 +20,7 @@ func TestRefusedLine(t *testing.T) {
 		var text bytes.Buffer
 		a := New(Config{}, uncounted{}, slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: level})))
 		asked := false
-		a.refused(RefuseOrigin, func() netip.Addr { asked = true; return netip.MustParseAddr("192.0.2.1") })
+		a.recordRefusal(RefuseOrigin, func() netip.Addr { asked = true; return netip.MustParseAddr("192.0.2.1") })
 		debug := level == slog.LevelDebug
 		if line := text.String(); asked != debug || debug != strings.Contains(line, "remote=192.0.2.1 reason=origin status=403") {
 			t.Errorf("%v: got %q, asked %v", level, line, asked)

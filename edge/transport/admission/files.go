@@ -1,9 +1,10 @@
 package admission
 
-// maxFileReserve is how many descriptors are kept for what is no connection:
-// NATS and its clients, nodes, operators, and files.
+// maxFileReserve is the maximum number of descriptors that are reserved for NATS, peer
+// connections, admin connections and files.
 const maxFileReserve = 1000
 
-// ConnsWithin is how many connections fit into a limit of open files. A small
-// limit keeps a quarter of itself, a large one 1000. 0 is no limit.
+// ConnsWithin returns the number of client connections that fit within an open file limit.
+// It reserves a quarter of the limit, up to 1000 descriptors. If files is 0, it returns 0,
+// which means no limit.
 func ConnsWithin(files int) int { return files - min(files/4, maxFileReserve) }

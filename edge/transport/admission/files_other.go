@@ -4,11 +4,11 @@ package admission
 
 import "net"
 
-// FileLimit is how many files this process may have open, or 0 without a limit.
+// FileLimit returns the process's open file limit, or 0 if there is no limit.
 func FileLimit() int { return 0 }
 
-// DescriptorOf is the number of a socket's descriptor, or -1 where it has none.
+// DescriptorOf returns the file descriptor of a TCP connection, or -1 if it has none.
 func DescriptorOf(net.Conn) int { return -1 }
 
-// readArrived returns nothing, because this system has no descriptors to read from.
+// readArrived returns nil, because this system does not expose socket descriptors.
 func readArrived(int, []byte) []byte { return nil }

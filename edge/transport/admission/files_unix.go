@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// FileLimit is how many files this process may have open, or 0 without a limit.
-// Go has raised the soft limit to the hard one when the process started.
+// FileLimit returns the process's open file limit, or 0 if there is no limit. Go raises the
+// soft limit to the hard limit at startup.
 func FileLimit() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || uint64(limit.Cur) > math.MaxInt32 {
@@ -18,7 +18,7 @@ func FileLimit() int {
 	return int(limit.Cur)
 }
 
-// DescriptorOf is the number of a socket's descriptor, or -1 where it has none.
+// DescriptorOf returns the file descriptor of a TCP connection, or -1 if it has none.
 func DescriptorOf(nc net.Conn) (fd int) {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {

@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// forwardedFor is where HTTP proxies name the client: each adds the address that it was
-// asked from, at the end.
+// forwardedFor is the header that lists a request's client and proxies. Each proxy appends
+// the address from which it received the request.
 const forwardedFor = "X-Forwarded-For"
 
-// networks are addresses that are believed.
+// networks is a list of trusted address ranges.
 type networks []netip.Prefix
 
 func (n networks) has(a netip.Addr) bool {
 	return slices.ContainsFunc(n, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// clientOf returns the client that the proxies in front name: the last address that is none
-// of theirs, as what comes before may be invented. Invalid when they name none.
+// clientOf returns the client's address from X-Forwarded-For. It uses the last address that
+// is not a trusted proxy, because the client can forge earlier entries. The result is
+// invalid if the header has no usable address.
 func (a *Admission) clientOf(h http.Header) (client netip.Addr) {
 	for _, line := range slices.Backward(h.Values(forwardedFor)) {
 		for more := true; more; {
@@ -41,7 +42,8 @@ func (a *Admission) clientOf(h http.Header) (client netip.Addr) {
 	return client
 }
 
-// parseHop reads an address as proxies write it: some with the port, IPv6 maybe in brackets.
+// parseHop parses one X-Forwarded-For entry. The entry may include a port, and an IPv6
+// address may be in brackets.
 func parseHop(s string) netip.Addr {
 	addr, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(s, "["), "]"))
 	if err != nil {
@@ -51,12 +53,13 @@ func parseHop(s string) netip.Addr {
 	return addr.Unmap().WithZone("")
 }
 
-// noteProxy has one line for a proxy nearby that names clients and is not believed.
-func (a *Admission) noteProxy(from netip.Addr, h http.Header) {
+// logUntrustedProxy logs a hint the first time that an untrusted private or loopback
+// address sends X-Forwarded-For.
+func (a *Admission) logUntrustedProxy(from netip.Addr, h http.Header) {
 	if len(h[forwardedFor]) == 0 || !from.IsLoopback() && !from.IsPrivate() {
 		return
 	}
-	a.proxyNoted.Do(func() {
-		a.log.Info("a proxy names clients in X-Forwarded-For: with its address in edge.forwarded_from, limits, logs and hooks have theirs instead of its own", "proxy", from)
+	a.proxyLogged.Do(func() {
+		a.log.Info("ignoring X-Forwarded-For from an untrusted proxy; add the proxy to edge.forwarded_from so that limits, logs and hooks use the client's address", "proxy", from)
 	})
 }

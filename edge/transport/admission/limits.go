@@ -6,52 +6,53 @@ import (
 	"hawser/proto/origin"
 )
 
-// Defaults of Limits.
+// Default values for Limits.
 const (
 	DefaultMaxConns   = 100_000
 	DefaultAcceptRate = 2000
 )
 
-// Limits bound what a node accepts. They may change while it runs.
+// Limits controls which connections a node accepts. The limits can be changed at run time.
 type Limits struct {
-	// MaxConns is the most sockets at a time, handshakes included. Default
-	// 100 000. 0 leaves it to the system.
+	// MaxConns is the maximum number of open sockets, including those in the handshake. The
+	// default is 100,000. If it is 0, only the system's limits apply.
 	MaxConns int
-	// MaxConnsPerIP is the most per client address, an IPv6 /64 counting as
-	// one. 0 means no limit.
+	// MaxConnsPerIP is the maximum number of sockets per client address. An IPv6 /64 counts
+	// as one address. 0 means no limit.
 	MaxConnsPerIP int
-	// AcceptRate and AcceptBurst bound new sockets per second. Default 2000
-	// each. Rate 0 means no limit.
+	// AcceptRate is the maximum number of new sockets per second, and AcceptBurst is the
+	// burst size. Both default to 2000. An AcceptRate of 0 means no limit.
 	AcceptRate, AcceptBurst int
-	// Origins are the pages that may connect, each an origin.Rule. Empty allows
-	// pages of the same host.
+	// Origins lists the web origins that may connect, in the syntax of origin.Rule. If it
+	// is empty, only pages on the same host may connect.
 	Origins []string
-	// Open says that clients need no token and only this machine reaches the
-	// listener: then a page must also have come here under a name of this
-	// machine, unless a rule names its host.
+	// Open indicates that the listener is on loopback and clients need no token. To prevent
+	// DNS rebinding, the Host header must then name the local machine, unless a rule
+	// explicitly allows the page's host.
 	Open bool
 }
 
-// DefaultLimits has every default.
+// DefaultLimits returns Limits with all default values.
 func DefaultLimits() Limits {
 	return Limits{MaxConns: DefaultMaxConns, AcceptRate: DefaultAcceptRate, AcceptBurst: DefaultAcceptRate}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that names the first invalid field, its value and the accepted
+// range.
 func (l Limits) Validate() error {
 	switch {
 	case l.MaxConns < 0:
-		return fmt.Errorf("edge: MaxConns %d: want 0 or more", l.MaxConns)
+		return fmt.Errorf("admission: invalid MaxConns %d: must not be negative", l.MaxConns)
 	case l.MaxConnsPerIP < 0:
-		return fmt.Errorf("edge: MaxConnsPerIP %d: want 0 or more", l.MaxConnsPerIP)
+		return fmt.Errorf("admission: invalid MaxConnsPerIP %d: must not be negative", l.MaxConnsPerIP)
 	case l.AcceptRate < 0:
-		return fmt.Errorf("edge: AcceptRate %d: want 0 or more", l.AcceptRate)
+		return fmt.Errorf("admission: invalid AcceptRate %d: must not be negative", l.AcceptRate)
 	case l.AcceptRate > 0 && l.AcceptBurst < 1:
-		return fmt.Errorf("edge: AcceptBurst %d: want 1 or more with AcceptRate", l.AcceptBurst)
+		return fmt.Errorf("admission: invalid AcceptBurst %d: must be at least 1 when AcceptRate is set", l.AcceptBurst)
 	}
 	for _, o := range l.Origins {
 		if _, err := origin.ParseRule(o); err != nil {
-			return fmt.Errorf("edge: Origins %q: want %w", o, err)
+			return fmt.Errorf("admission: invalid Origins entry %q: expected %w", o, err)
 		}
 	}
 	return nil

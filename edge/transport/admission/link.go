@@ -9,23 +9,24 @@ import (
 	"hawser/proto/names"
 )
 
-// Link is a connection of HTTP/2, in which a client may have many WebSockets. It counts as
-// one connection while it has none, and else each WebSocket does. So a page with one is
-// worth as much as over HTTP/1.1. Event streams count as WebSockets do.
+// Link holds the admission state of an HTTP/2 or HTTP/3 connection, which can carry many
+// WebSockets and event streams. Each of those counts as one connection. The link itself
+// counts only while it has none, so a page with one WebSocket uses one slot, as it does
+// over HTTP/1.1.
 type Link struct {
 	// Immutable after NewLink.
 	admission *Admission
-	client    netip.Addr // invalid while only requests name it
-	forwarded bool       // they do
+	client    netip.Addr // invalid if the address must be read from each request
+	forwarded bool       // the client's address is in X-Forwarded-For
 	viaProxy  bool
 
 	mu      sync.Mutex
-	in      Entry // guarded by mu, but for refusal; Counted while the link itself counts
+	in      Entry // guarded by mu, except for refusal; Counted is set while the link itself counts
 	streams int   // guarded by mu
 	closed  bool  // guarded by mu
 }
 
-// NewLink takes over the Entry of a socket.
+// NewLink returns a Link that takes over the admission slot of in.
 func (a *Admission) NewLink(in Entry) *Link {
 	l := &Link{admission: a, client: in.from, forwarded: in.Forwarded, viaProxy: in.viaProxy, in: in}
 	if l.forwarded {
@@ -34,10 +35,11 @@ func (a *Admission) NewLink(in Entry) *Link {
 	return l
 }
 
-// ViaProxy reports whether the peer is a proxy that the configuration lists.
+// ViaProxy reports whether the peer is a configured proxy.
 func (l *Link) ViaProxy() bool { return l.viaProxy }
 
-// Client returns the address of the client that a request is from; invalid: unknown.
+// Client returns the address of the client that sent r. The result is invalid if the
+// address is unknown.
 func (l *Link) Client(r *http.Request) netip.Addr {
 	if l.forwarded {
 		return l.admission.clientOf(r.Header)
@@ -45,9 +47,9 @@ func (l *Link) Client(r *http.Request) netip.Addr {
 	return l.client
 }
 
-// Check returns the refusal of a link that was beyond a limit when it opened, or nil. Such a
-// link still carries a command for an open event stream or a health check. In both cases the response asks the
-// client to close the link, because the link never becomes usable.
+// Check returns a refusal if the link exceeded a limit when it was opened, and nil
+// otherwise. Event stream commands and health checks are allowed even on such a link.
+// Because the link never becomes usable, every response on it asks the client to close it.
 func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 	if l.in.refusal == nil {
 		return nil
@@ -59,8 +61,8 @@ func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 	return l.in.refusal
 }
 
-// Enter counts a WebSocket of a client in, or returns why not. remote is for Leave, and
-// Exit must follow that.
+// Enter counts a new WebSocket, or returns the reason for refusing it. When the WebSocket
+// ends, the caller must pass remote to Admission.Leave and then call Exit.
 func (l *Link) Enter(client netip.Addr) (remote netip.Addr, refusal *Refusal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +84,8 @@ func (l *Link) Enter(client netip.Addr) (remote netip.Addr, refusal *Refusal) {
 	return remote, nil
 }
 
-// Exit ends a WebSocket. With the last one gone, the link counts again.
+// Exit records the end of a WebSocket. After the last WebSocket ends, the link counts as a
+// connection again.
 func (l *Link) Exit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,9 +94,9 @@ func (l *Link) Exit() {
 	}
 }
 
-// Do counts a request that is not for a WebSocket while f serves it, or returns why not. A
-// request that opens an event stream counts as a WebSocket does. Other requests are short and
-// use the allowance of countExtra.
+// Do runs f to serve a request that is not a WebSocket handshake, or returns the reason for
+// refusing it. A request that opens an event stream counts as a connection while f runs.
+// Other requests use the allowance for short requests.
 func (l *Link) Do(r *http.Request, client netip.Addr, f func()) *Refusal {
 	if !wantsStream(r) || isCommand(r) || r.Method == http.MethodOptions {
 		remote, refusal := l.admission.countExtra(client)
@@ -113,7 +116,7 @@ func (l *Link) Do(r *http.Request, client netip.Addr, f func()) *Refusal {
 	return nil
 }
 
-// Close ends the link.
+// Close frees the link's admission slot.
 func (l *Link) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,7 +130,7 @@ func (l *Link) Close() {
 	}
 }
 
-// countAgain counts a socket that is up, whatever the limits are.
+// countAgain counts an established connection without applying any limits.
 func (a *Admission) countAgain(client netip.Addr) netip.Addr {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -135,7 +138,8 @@ func (a *Admission) countAgain(client netip.Addr) netip.Addr {
 	return a.countAddr(client)
 }
 
-// RouteStream is Route for a request of a Link. Only WebSockets are not Fallback, RFC 8441.
+// RouteStream is like Route for a request on a Link, where WebSockets use extended CONNECT
+// (RFC 8441).
 func (a *Admission) RouteStream(r *http.Request) (Request, *Refusal) {
 	name, found := strings.CutPrefix(r.URL.Path, WebSocketPath)
 	switch {
@@ -152,13 +156,13 @@ func (a *Admission) RouteStream(r *http.Request) (Request, *Refusal) {
 	case name == names.Reserved:
 		return Request{HTTP: r, Health: true}, nil
 	}
-	return a.settle(r)
+	return a.checkHandshake(r)
 }
 
-// Refuse answers a request. Where another node might take the client, its browser is told
-// to open another connection.
+// Refuse records a refusal and writes it to w. For status 503, it also asks the client to
+// close the connection, so that a retry can reach another node.
 func (l *Link) Refuse(w http.ResponseWriter, r *http.Request, refusal *Refusal) {
-	l.admission.refused(refusal, func() netip.Addr { return l.Client(r) })
+	l.admission.recordRefusal(refusal, func() netip.Addr { return l.Client(r) })
 	h := w.Header()
 	if refusal.Status == http.StatusServiceUnavailable {
 		h.Set("Connection", "close")
@@ -170,11 +174,11 @@ func (l *Link) Refuse(w http.ResponseWriter, r *http.Request, refusal *Refusal) 
 	if protocol, known := chooseProtocol(r.Header); refusal.Close != 0 && r.Header.Get("Origin") != "" && known {
 		h.Set("Sec-WebSocket-Protocol", protocol.Subprotocol())
 		w.WriteHeader(http.StatusOK)
-		w.Write(refusal.disconnect(protocol)) // an error means that the client has gone
+		w.Write(refusal.disconnectFrames(protocol)) // fails only if the client has disconnected
 		return
 	}
 	if refusal.url != "" {
 		h.Set("Location", refusal.url+r.URL.RequestURI())
 	}
-	refusal.Answer(w)
+	refusal.Respond(w)
 }

@@ -6,18 +6,19 @@ import (
 	"hawser/proto/origin"
 )
 
-// pages decides which web pages may connect: Limits.Origins, parsed.
-type pages struct {
-	// Immutable after newPages.
+// originPolicy decides which web pages may connect. It is the parsed form of
+// Limits.Origins.
+type originPolicy struct {
+	// Immutable after newOriginPolicy.
 	rules []origin.Rule
-	texts []string // of rules
+	texts []string // the source text of each rule
 	open  bool     // Limits.Open
-	named bool     // a rule allows a host by its name
+	named bool     // at least one rule names a specific host
 }
 
-// newPages takes limits that have been validated.
-func newPages(l Limits) *pages {
-	p := &pages{open: l.Open, texts: l.Origins}
+// newOriginPolicy builds the policy from validated limits.
+func newOriginPolicy(l Limits) *originPolicy {
+	p := &originPolicy{open: l.Open, texts: l.Origins}
 	for _, text := range l.Origins {
 		rule, _ := origin.ParseRule(text)
 		p.rules = append(p.rules, rule)
@@ -26,12 +27,12 @@ func newPages(l Limits) *pages {
 	return p
 }
 
-// allow checks the Origin header of a handshake, RFC 6455 §10.2. Programs send none and
-// pass: the check protects users of browsers from pages of other sites.
+// allow checks the Origin header of a handshake (RFC 6455 §10.2). The check protects
+// browser users from other sites' pages, so requests without an Origin header are allowed.
 //
-// On an open listener, a name that is not of this machine in the Host header gives away
-// a foreign page whose DNS answer was changed to loopback.
-func (p *pages) allow(header, host string) bool {
+// On an open listener, it also checks the Host header. A host name that is not local
+// indicates DNS rebinding, in which another site's name resolves to the loopback address.
+func (p *originPolicy) allow(header, host string) bool {
 	if header == "" {
 		return true
 	}
@@ -45,9 +46,10 @@ func (p *pages) allow(header, host string) bool {
 	})
 }
 
-// allowFetch is allow for plain HTTP, where a browser leaves Origin out of what
-// a page reads from its own host.
-func (p *pages) allowFetch(header, host string) bool {
+// allowFetch is like allow for plain HTTP requests. Browsers omit the Origin header from
+// same-origin GET requests, so an open listener checks the Host header even if Origin is
+// missing.
+func (p *originPolicy) allowFetch(header, host string) bool {
 	if header == "" && p.open && !p.named {
 		return origin.LocalHost(host)
 	}

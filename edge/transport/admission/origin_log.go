@@ -9,65 +9,66 @@ import (
 )
 
 const (
-	// maxLoggedOrigins is how many refused origins are logged in loggedOriginsFor: any
-	// client chooses the text, and must not be able to fill the log.
-	maxLoggedOrigins = 20
-	loggedOriginsFor = time.Hour
-	// maxLoggedBytes is how much of such a text is logged.
+	// maxLoggedOrigins is the number of rejected origins that are logged per
+	// originLogInterval. Clients control the Origin header, so without a limit they could
+	// flood the log.
+	maxLoggedOrigins  = 20
+	originLogInterval = time.Hour
+	// maxLoggedBytes is the length to which client-supplied text is truncated in the log.
 	maxLoggedBytes = 200
 )
 
-// originLog logs refused pages, each origin once: a browser hides the answer from the
-// page's developer.
+// originLog logs each rejected origin once per interval. The log entry helps developers,
+// because browsers hide the response to a failed handshake.
 type originLog struct {
 	log *slog.Logger // immutable
 
-	mu    sync.Mutex
-	pages *pages              // guarded by mu; that seen is for: a new setting begins anew
-	since time.Time           // guarded by mu; of the first in seen
-	seen  map[string]struct{} // guarded by mu; at most maxLoggedOrigins+1
+	mu     sync.Mutex
+	policy *originPolicy       // guarded by mu; a change of policy resets seen
+	since  time.Time           // guarded by mu; start of the current interval
+	seen   map[string]struct{} // guarded by mu; at most maxLoggedOrigins+1
 }
 
-// refused logs a page that p did not allow. Without a header it asked its own
-// host.
-func (l *originLog) refused(p *pages, header, host string, now time.Time) {
+// logRejection logs an origin that p rejected. If header is empty, the request was
+// same-origin, and the origin is derived from host.
+func (l *originLog) logRejection(p *originPolicy, header, host string, now time.Time) {
 	if header == "" {
 		header = "http://" + host
 	}
 	page := printable(header)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pages != p || now.Sub(l.since) >= loggedOriginsFor {
-		l.pages, l.since, l.seen = p, now, make(map[string]struct{})
+	if l.policy != p || now.Sub(l.since) >= originLogInterval {
+		l.policy, l.since, l.seen = p, now, make(map[string]struct{})
 	}
 	if _, known := l.seen[page]; known || len(l.seen) > maxLoggedOrigins {
 		return
 	}
 	l.seen[page] = struct{}{}
 	if len(l.seen) > maxLoggedOrigins {
-		l.log.Warn("refused pages of more origins: they are not logged for a while", "logged", maxLoggedOrigins, "for", loggedOriginsFor)
+		l.log.Warn("too many rejected origins; temporarily not logging further ones", "logged", maxLoggedOrigins, "for", originLogInterval)
 		return
 	}
 	if header == "null" {
-		l.log.Warn("refused a page with the origin null, which is a local file or a sandboxed frame: serve the page over HTTP, for example with python3 -m http.server, and list that origin in edge.origins", "host", printable(host), "allowed", p.String())
+		l.log.Warn("rejected origin null, which is a local file or a sandboxed frame; serve the page over HTTP (for example, with python3 -m http.server) and add its origin to edge.origins", "host", printable(host), "allowed", p.String())
 		return
 	}
-	l.log.Warn("refused a page: to let it connect, add its origin to edge.origins", "origin", page, "host", printable(host), "allowed", p.String())
+	l.log.Warn("origin not allowed; add it to edge.origins to let the page connect", "origin", page, "host", printable(host), "allowed", p.String())
 }
 
-// String is what is allowed, for people.
-func (p *pages) String() string {
+// String describes the allowed origins for log messages.
+func (p *originPolicy) String() string {
 	switch {
 	case len(p.rules) > 0:
 		return strings.Join(p.texts, ", ")
 	case p.open:
-		return "pages of the same host, under a name of this machine"
+		return "pages on the same host, using a local host name"
 	}
-	return "pages of the same host"
+	return "pages on the same host"
 }
 
-// printable makes a client's text safe for a log or a terminal: quoted where it has
-// anything but visible ASCII, and short.
+// printable makes client-supplied text safe for a log or a terminal. It truncates s, and
+// quotes it if it contains a double quote or anything other than visible ASCII.
 func printable(s string) string {
 	s = s[:min(len(s), maxLoggedBytes)]
 	if strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' }) < 0 {

@@ -39,7 +39,7 @@ func TestPages(t *testing.T) {
 		{"open, behind a proxy", Limits{Open: true, Origins: []string{"https://app.example.org"}}, "https://app.example.org", "app.example.org", true},
 		{"anything", Limits{Open: true, Origins: []string{"*"}}, "strange", "evil.example", true},
 	} {
-		if got := newPages(tt.limits).allow(tt.origin, tt.host); got != tt.want {
+		if got := newOriginPolicy(tt.limits).allow(tt.origin, tt.host); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestPages(t *testing.T) {
 		{dev, "localhost:8080", true}, {dev, "evil.example:8080", false}, {Limits{Open: true}, "evil.example:8080", false}, {Limits{}, "app.example.org", true},
 		{Limits{Open: true, Origins: []string{"https://app.example.org"}}, "app.example.org", true},
 	} {
-		if got := newPages(tt.limits).allowFetch("", tt.host); got != tt.want {
+		if got := newOriginPolicy(tt.limits).allowFetch("", tt.host); got != tt.want {
 			t.Errorf("fetch from %s with %v: got %v, want %v", tt.host, tt.limits.Origins, got, tt.want)
 		}
 	}
@@ -62,27 +62,27 @@ func TestPages(t *testing.T) {
 func TestRefusedPageIsLogged(t *testing.T) {
 	var text bytes.Buffer
 	l := &originLog{log: slog.New(slog.NewTextHandler(&text, nil))}
-	p, now := newPages(Limits{Origins: []string{"https://app.example.org"}}), time.Unix(1e9, 0)
+	p, now := newOriginPolicy(Limits{Origins: []string{"https://app.example.org"}}), time.Unix(1e9, 0)
 	lines := func() int { return strings.Count(text.String(), "\n") }
 	for range 3 {
-		l.refused(p, "http://localhost:5173", "app.example.org", now)
+		l.logRejection(p, "http://localhost:5173", "app.example.org", now)
 	}
 	if got := text.String(); lines() != 1 || !strings.Contains(got, "level=WARN") || !strings.Contains(got, "edge.origins") ||
 		!strings.Contains(got, "origin=http://localhost:5173") || !strings.Contains(got, "allowed=https://app.example.org") {
 		t.Errorf("got %s, want one line with the origin and the setting", got)
 	}
-	l.refused(p, "x\x1b[2J\u202e\u009b"+strings.Repeat("x", 10_000), "\r\nlevel=ERROR", now)
+	l.logRejection(p, "x\x1b[2J\u202e\u009b"+strings.Repeat("x", 10_000), "\r\nlevel=ERROR", now)
 	if got := text.String(); lines() != 2 || strings.ContainsAny(got, "\x1b\r\u202e\u009b") || len(got) > 1500 {
 		t.Errorf("got %q, want it quoted and short", got)
 	}
 	for n := range 10_000 {
-		l.refused(p, fmt.Sprintf("https://%d.example", n), "x", now)
+		l.logRejection(p, fmt.Sprintf("https://%d.example", n), "x", now)
 	}
 	if lines() != maxLoggedOrigins+1 {
 		t.Errorf("got %d lines, want %d and one that says that there are more", lines(), maxLoggedOrigins)
 	}
-	l.refused(p, "https://later.example", "x", now.Add(loggedOriginsFor))
-	l.refused(newPages(Limits{}), "https://later.example", "x", now.Add(loggedOriginsFor))
+	l.logRejection(p, "https://later.example", "x", now.Add(originLogInterval))
+	l.logRejection(newOriginPolicy(Limits{}), "https://later.example", "x", now.Add(originLogInterval))
 	if lines() != maxLoggedOrigins+3 {
 		t.Errorf("got %d lines, want one more an hour later, and one after a change of the setting", lines())
 	}

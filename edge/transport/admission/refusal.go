@@ -15,73 +15,73 @@ import (
 	"hawser/proto/codec"
 )
 
-// Refusal is why a handshake was turned down: an HTTP status, a metric label and a
-// sentence for the developer of the client.
+// Refusal describes why a request was rejected. It has an HTTP status, a metric label and a
+// message for the client's developer.
 type Refusal struct {
 	Status     int
 	Reason     string // metric label: [a-z_]
 	Sentence   string
-	RetryAfter int        // seconds for Retry-After; 0: no such header
-	Close      cause.Code // with which a page is told, as its browser hides HTTP answers; 0: it is not
+	RetryAfter int        // Retry-After value in seconds; 0 omits the header
+	Close      cause.Code // close code for browsers; if 0, browsers get the HTTP response
 
-	wait time.Duration // RetryAfter to the millisecond; 0: as RetryAfter says
-	url  string        // where the session lives; its path is that of the request
+	wait time.Duration // a more precise RetryAfter; if 0, RetryAfter is used
+	url  string        // base URL of the node to redirect to
 }
 
-// NewRefusal returns one for a service beside the handshake. It is not among Refusals, and
-// not counted.
+// NewRefusal returns a Refusal. Only the values in Refusals are counted in metrics.
 func NewRefusal(status int, reason, sentence string, retryAfter int) *Refusal {
 	return &Refusal{Status: status, Reason: reason, Sentence: sentence, RetryAfter: retryAfter}
 }
 
-// toPages has pages told as well.
-func (r *Refusal) toPages(code cause.Code) *Refusal {
+// withCloseCode sets the close code that reports r to browsers, and returns r.
+func (r *Refusal) withCloseCode(code cause.Code) *Refusal {
 	r.Close = code
 	return r
 }
 
-// At is r with the URL of the node to connect to; its path is that of the request.
-func (r *Refusal) At(url string) *Refusal {
-	one := *r
-	one.url = url
-	return &one
+// RedirectTo returns a copy of r that redirects to the given base URL. The request's path
+// is appended to form the Location header.
+func (r *Refusal) RedirectTo(url string) *Refusal {
+	c := *r
+	c.url = url
+	return &c
 }
 
-// because is r with a sentence about one request.
-func (r *Refusal) because(sentence string) *Refusal {
-	one := *r
-	one.Sentence = sentence
-	return &one
+// withMessage returns a copy of r with a more specific message.
+func (r *Refusal) withMessage(sentence string) *Refusal {
+	c := *r
+	c.Sentence = sentence
+	return &c
 }
 
-// The refusals, in the order in which a handshake meets them.
+// Handshake refusals, in the order in which they are checked.
 //
-// Pages are told of what they, or their developers, can act on. full and
-// draining are not among these: a balancer that sees 503 asks another node, and
-// so does an SDK that knows several.
+// A refusal has a close code if a web page or its developer can act on it. RefuseFull and
+// RefuseDraining have none, because status 503 makes load balancers and SDKs try another
+// node.
 var (
-	RefuseFull          = NewRefusal(503, "full", "this node holds all the connections it may", 5)
-	RefuseRate          = NewRefusal(503, "accept_rate", "too many new connections right now", 1).toPages(cause.Overload)
-	RefusePerIP         = NewRefusal(429, "per_ip", "too many connections from this address", 30).toPages(cause.Overload)
-	RefuseDraining      = NewRefusal(503, "draining", "this node is stopping; connect again for another", 1)
-	RefuseHeaderTimeout = NewRefusal(408, "header_timeout", "the request did not arrive in time", 0)
-	RefuseHeaderTooBig  = NewRefusal(431, "header_too_big", "the request header is too large", 0)
-	RefuseBadRequest    = NewRefusal(400, "bad_request", "not an HTTP/1.1 request", 0)
-	RefuseNotFound      = NewRefusal(404, "not_found", "nothing here: clients connect to /ws/{tenant}", 0)
-	RefuseMethod        = NewRefusal(405, "method", "use GET", 0)
+	RefuseFull          = NewRefusal(503, "full", "this node has reached its connection limit", 5)
+	RefuseRate          = NewRefusal(503, "accept_rate", "too many new connections; retry later", 1).withCloseCode(cause.Overload)
+	RefusePerIP         = NewRefusal(429, "per_ip", "too many connections from this IP address", 30).withCloseCode(cause.Overload)
+	RefuseDraining      = NewRefusal(503, "draining", "this node is shutting down; reconnect to reach another node", 1)
+	RefuseHeaderTimeout = NewRefusal(408, "header_timeout", "timed out waiting for the request headers", 0)
+	RefuseHeaderTooBig  = NewRefusal(431, "header_too_big", "the request headers are too large", 0)
+	RefuseBadRequest    = NewRefusal(400, "bad_request", "the request is not valid HTTP/1.1", 0)
+	RefuseNotFound      = NewRefusal(404, "not_found", "not found: clients connect to /ws/{tenant}", 0)
+	RefuseMethod        = NewRefusal(405, "method", "method not allowed: use GET", 0)
 	RefuseNotWebSocket  = NewRefusal(426, "not_websocket", "this is a WebSocket endpoint: send Upgrade: websocket, Connection: Upgrade and Sec-WebSocket-Version: 13", 0)
-	RefuseKey           = NewRefusal(400, "bad_key", "Sec-WebSocket-Key must be 16 bytes in base64", 0)
-	RefuseTenant        = NewRefusal(404, "bad_tenant", "the tenant in the path must be 1 to 64 letters, digits, _ or -", 0).toPages(cause.BadRequest)
-	RefusePath          = NewRefusal(404, "bad_path", "no entry of paths allows what follows the tenant in this path", 0).toPages(cause.BadRequest)
-	RefuseEarly         = NewRefusal(425, "early_data", "this came as TLS early data, which others could send again: repeat it when the handshake is done", 0)
-	RefuseOrigin        = NewRefusal(403, "origin", "pages of this origin may not connect: see edge.origins", 0).toPages(cause.Forbidden)
-	RefuseSubprotocol   = NewRefusal(400, "subprotocol", "ask for the subprotocol hawser.v1.json or hawser.v1.proto", 0)
-	RefuseMoved         = NewRefusal(307, "moved", "this session lives on another node: connect to its Location", 0).toPages(cause.Moved)
-	RefuseNotReady      = NewRefusal(503, "not_ready", "this node is not delivering", 1)
-	RefuseSaturated     = NewRefusal(503, "saturated", "health check only: this node is full or rate-limited, and another node has room", 1)
+	RefuseKey           = NewRefusal(400, "bad_key", "Sec-WebSocket-Key must be 16 bytes encoded in base64", 0)
+	RefuseTenant        = NewRefusal(404, "bad_tenant", "the tenant in the path must be 1 to 64 letters, digits, underscores or hyphens", 0).withCloseCode(cause.BadRequest)
+	RefusePath          = NewRefusal(404, "bad_path", "the path after the tenant does not match any entry in the paths setting", 0).withCloseCode(cause.BadRequest)
+	RefuseEarly         = NewRefusal(425, "early_data", "TLS early data is not accepted for this request; retry after the TLS handshake completes", 0)
+	RefuseOrigin        = NewRefusal(403, "origin", "this origin is not allowed to connect; see edge.origins", 0).withCloseCode(cause.Forbidden)
+	RefuseSubprotocol   = NewRefusal(400, "subprotocol", "Sec-WebSocket-Protocol must include hawser.v1.json or hawser.v1.proto", 0)
+	RefuseMoved         = NewRefusal(307, "moved", "this session belongs to another node; connect to the URL in the Location header", 0).withCloseCode(cause.Moved)
+	RefuseNotReady      = NewRefusal(503, "not_ready", "this node is not ready to deliver messages", 1)
+	RefuseSaturated     = NewRefusal(503, "saturated", "health check failed: this node is full or rate-limited, and another node has capacity", 1)
 )
 
-// Refusals holds every refusal, for metrics, docs and tests.
+// Refusals lists all handshake refusals.
 var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, RefuseHeaderTimeout, RefuseHeaderTooBig,
 	RefuseBadRequest, RefuseNotFound, RefuseMethod, RefuseNotWebSocket, RefuseKey, RefuseTenant, RefusePath, RefuseEarly, RefuseOrigin,
 	RefuseSubprotocol, RefuseMoved, RefuseNotReady, RefuseSaturated}
@@ -89,7 +89,8 @@ var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, R
 // Error implements error.
 func (r *Refusal) Error() string { return r.Sentence }
 
-// response is the whole HTTP answer of a refusal.
+// response returns r as a complete HTTP/1.1 response. For a redirect, path is appended to
+// the URL.
 func (r *Refusal) response(path string) []byte {
 	body, _ := json.Marshal(r.body())
 	var b bytes.Buffer
@@ -113,45 +114,51 @@ func (r *Refusal) response(path string) []byte {
 	return b.Bytes()
 }
 
-// body is the answer of a refusal, in the form of an error message of the
-// protocol.
+// body returns the JSON body of the response, which has the same form as the protocol's
+// error message.
 func (r *Refusal) body() any {
 	return map[string]any{"error": map[string]any{
 		"code": r.Status, "reason": r.Reason, "message": r.Sentence, "temporary": r.RetryAfter > 0}}
 }
 
-// delay is how long the client should wait before it tries again.
+// delay returns how long the client should wait before retrying.
 func (r *Refusal) delay() time.Duration {
 	return cmp.Or(r.wait, time.Duration(r.RetryAfter)*time.Second)
 }
 
-// disconnect returns the frames that tell a page about the refusal. The page is told to
-// reconnect unless its path is wrong. That includes a refused origin, although the advice for
-// 4403 is to stop: a page that was sent to a node's own host name must return to its usual URL.
-func (r *Refusal) disconnect(protocol codec.Protocol) []byte {
-	return message.Goodbye(protocol, &clientv1.Disconnect{Code: uint32(r.Close), Reason: r.Reason, Reconnect: r.Close != cause.BadRequest,
+// disconnectFrames returns the frames that report r to a browser. They tell the client to
+// reconnect unless the path is invalid.
+//
+// This includes a rejected origin, even though code 4403 normally means that the client
+// should stop. A page that was redirected to a node's own host name must be able to return
+// to its original URL.
+func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
+	return message.DisconnectFrames(protocol, &clientv1.Disconnect{Code: uint32(r.Close), Reason: r.Reason, Reconnect: r.Close != cause.BadRequest,
 		RetryAfterMs: uint32(r.delay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Sentence)
 }
 
-// farewell is what a client that is refused gets: an HTTP answer, or for the
-// handshake of a page a WebSocket that says why and ends in the same write.
-// There is no connection behind it, and nothing that the page sends is read.
-// request is nil when none came.
-func (r *Refusal) farewell(request *http.Request) []byte {
+// finalResponse returns the bytes to send to a refused client. request is nil if no request
+// was parsed.
+//
+// If r has a close code and the request is a browser's handshake, the result is a 101
+// response followed by a disconnect message and a close frame. No connection is created,
+// and the client's frames are not processed. In all other cases, the result is an HTTP
+// error.
+func (r *Refusal) finalResponse(request *http.Request) []byte {
 	if request == nil {
 		return r.response("")
 	}
 	if r.Close != 0 && request.Header.Get("Origin") != "" && checkUpgrade(request) == nil {
 		if protocol, known := chooseProtocol(request.Header); known {
-			shaken := Request{HTTP: request, Protocol: protocol}
-			return append(shaken.Accept(), r.disconnect(protocol)...)
+			upgrade := Request{HTTP: request, Protocol: protocol}
+			return append(upgrade.Accept(), r.disconnectFrames(protocol)...)
 		}
 	}
 	return r.response(request.URL.RequestURI())
 }
 
-// Answer is the answer to a request that the HTTP server has.
-func (r *Refusal) Answer(w http.ResponseWriter) {
+// Respond writes r to w as an HTTP error with a JSON body.
+func (r *Refusal) Respond(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.RetryAfter > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(r.RetryAfter))
@@ -160,5 +167,5 @@ func (r *Refusal) Answer(w http.ResponseWriter) {
 		w.Header().Set("WWW-Authenticate", "Bearer") // required by RFC 9110 §15.5.2
 	}
 	w.WriteHeader(r.Status)
-	json.NewEncoder(w).Encode(r.body()) // an error means that the client has gone
+	json.NewEncoder(w).Encode(r.body()) // fails only if the client has disconnected
 }

@@ -16,8 +16,8 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%s: want a code of the table, and a sentence that fits into a close frame", r.Reason)
 		}
 	}
-	moved := RefuseMoved.At("ws://b:8081")
-	if got := string(moved.disconnect(codec.JSON)); !strings.Contains(got, `"code":4307,"reason":"moved","reconnect":true`) || !strings.Contains(got, `"url":"ws://b:8081"`) {
+	moved := RefuseMoved.RedirectTo("ws://b:8081")
+	if got := string(moved.disconnectFrames(codec.JSON)); !strings.Contains(got, `"code":4307,"reason":"moved","reconnect":true`) || !strings.Contains(got, `"url":"ws://b:8081"`) {
 		t.Errorf("got %q, want where to go", got)
 	}
 	if got := string(RefuseNotWebSocket.response("")); !strings.Contains(got, "\r\nConnection: close, Upgrade\r\n") { // RFC 9110 §7.8

@@ -18,28 +18,29 @@ import (
 	"hawser/proto/names"
 )
 
-// Request is a parsed handshake, before anything was allocated for it.
+// Request is a parsed and classified client request. If neither Health nor Fallback is set,
+// it is a WebSocket handshake for a client connection.
 type Request struct {
 	HTTP     *http.Request
-	Health   bool              // GET /ws/health
-	Fallback bool              // for the HTTP server: not for /ws/, or an event stream
-	Tenant   string            // else
-	Path     string            // as it came, where more follows the tenant; else ""
-	Client   netip.Addr        // as a proxy in front names it; invalid without one
-	ViaProxy bool              // it came through a proxy, listed or not
-	Protocol codec.Protocol    // else
-	Early    bool              // it came before the end of the TLS handshake, so maybe again and again
-	Deflate  bool              // permessage-deflate is agreed on; set by the engine
-	Token    string            // of Authorization: Bearer, or ""
-	Header   map[string]string // that the application wants; set by the engine, nil: none
+	Health   bool              // a WebSocket handshake for /ws/health
+	Fallback bool              // a plain HTTP request, including event stream requests
+	Tenant   string            // the tenant from the URL path
+	Path     string            // the escaped URL path if it continues after the tenant; otherwise empty
+	Client   netip.Addr        // client address from a trusted X-Forwarded-For header, if any
+	ViaProxy bool              // the request came through a proxy, whether trusted or not
+	Protocol codec.Protocol    // the negotiated subprotocol
+	Early    bool              // the request arrived as TLS early data and may be a replay
+	Deflate  bool              // permessage-deflate was negotiated; set by the engine
+	Token    string            // bearer token from the Authorization header, if any
+	Header   map[string]string // headers to pass to the backend; set by the engine
 }
 
-// WebSocketPath is where clients connect; their tenant follows.
+// WebSocketPath is the prefix of the client endpoint. It is followed by the tenant.
 const WebSocketPath = "/ws/"
 
-// headReader is what http.ReadRequest wants to read from. Making one for each
-// handshake was a third of all bytes that a storm of connections allocated. A
-// request that passes has no body, so nothing reads from it later.
+// headReader is a pooled bufio.Reader for http.ReadRequest. Without pooling, these readers
+// account for a third of the memory allocated during a connection storm. Reuse is safe,
+// because the body of the parsed request is never read.
 type headReader struct {
 	source   bytes.Reader
 	buffered bufio.Reader
@@ -47,7 +48,7 @@ type headReader struct {
 
 var headReaders = sync.Pool{New: func() any { return new(headReader) }}
 
-// parseRequest reads one HTTP request head; head ends with the blank line.
+// parseRequest parses an HTTP/1.x request head, which must end with the blank line.
 func parseRequest(head []byte) (*http.Request, *Refusal) {
 	reader := headReaders.Get().(*headReader)
 	defer func() {
@@ -63,9 +64,12 @@ func parseRequest(head []byte) (*http.Request, *Refusal) {
 	return r, nil
 }
 
-// Route reads the request of a socket and checks it in the order of cost: who may come,
-// then its shape, then origin. The token is the session's business, as it may also come
-// with connect. Where the request names the client, the socket counts for that one.
+// Route parses and validates the request on a socket. The cheapest checks come first: the
+// limits, then the form of the request, and then the origin. If a trusted proxy reports the
+// client's address, the per-IP limit is applied to that address.
+//
+// Route does not verify the token. The session does that, because the token may also arrive
+// in the connect message.
 func (a *Admission) Route(head []byte, in *Entry) (Request, *Refusal) {
 	a.responses.Add(1)
 	r, refusal := parseRequest(head)
@@ -77,9 +81,9 @@ func (a *Admission) Route(head []byte, in *Entry) (Request, *Refusal) {
 	if in.Forwarded {
 		client = a.clientOf(r.Header)
 		sender, in.from = client, cmp.Or(client, in.from)
-		a.claim(in, client)
+		a.applyClientLimit(in, client)
 	} else {
-		a.noteProxy(in.from, r.Header)
+		a.logUntrustedProxy(in.from, r.Header)
 	}
 	if in.refusal != nil && bypassesLimits(r, in.refusal) {
 		a.admitExtra(in, sender)
@@ -99,7 +103,7 @@ func (a *Admission) route(r *http.Request) (Request, *Refusal) {
 	}
 	if wantsStream(r) {
 		if isEarly(r) {
-			return Request{HTTP: r}, RefuseEarly // its commands have come, too
+			return Request{HTTP: r}, RefuseEarly // a replay would repeat the commands in the request
 		}
 		return Request{HTTP: r, Fallback: true}, nil
 	}
@@ -109,17 +113,18 @@ func (a *Admission) route(r *http.Request) (Request, *Refusal) {
 	if name == names.Reserved {
 		return Request{HTTP: r, Health: true}, nil
 	}
-	return a.settle(r)
+	return a.checkHandshake(r)
 }
 
-// settle checks what a handshake is for, however it came.
-func (a *Admission) settle(r *http.Request) (Request, *Refusal) {
+// checkHandshake validates the path, origin and subprotocol of a handshake in any HTTP
+// version.
+func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 	tenant, path, refusal := a.ReadPath(r)
 	if refusal != nil {
 		return Request{HTTP: r}, refusal
 	}
-	if p, page := a.pages.Load(), r.Header.Get("Origin"); !p.allow(page, r.Host) {
-		a.origins.refused(p, page, r.Host, time.Now())
+	if p, page := a.policy.Load(), r.Header.Get("Origin"); !p.allow(page, r.Host) {
+		a.origins.logRejection(p, page, r.Host, time.Now())
 		return Request{HTTP: r}, RefuseOrigin
 	}
 	protocol, ok := chooseProtocol(r.Header)
@@ -129,12 +134,14 @@ func (a *Admission) settle(r *http.Request) (Request, *Refusal) {
 	return Request{HTTP: r, Tenant: tenant, Path: path, Protocol: protocol, ViaProxy: ViaProxy(r), Early: isEarly(r), Token: Bearer(r.Header.Get("Authorization"))}, nil
 }
 
-// isEarly reports whether a balancer got a request as TLS early data, which others may send
-// again (RFC 8470). A client that says so itself only gets less.
+// isEarly reports whether a proxy received the request as TLS early data, which can be
+// replayed (RFC 8470). The header is trusted from any client, because it only imposes
+// restrictions.
 func isEarly(r *http.Request) bool { return r.Header.Get("Early-Data") == "1" }
 
-// ReadPath reads /ws/TENANT, and what follows where a rule allows it. path is the whole
-// then, escaped as it came, and else "".
+// ReadPath extracts the tenant from a path of the form /ws/TENANT. The path may continue
+// after the tenant if a configured pattern allows it. In that case, path is the full
+// escaped path. Otherwise path is empty.
 func (a *Admission) ReadPath(r *http.Request) (tenant, path string, refusal *Refusal) {
 	tenant, more, longer := strings.Cut(strings.TrimPrefix(r.URL.Path, WebSocketPath), "/")
 	switch {
@@ -150,12 +157,13 @@ func (a *Admission) ReadPath(r *http.Request) (tenant, path string, refusal *Ref
 	return tenant, path, nil
 }
 
-// Bearer is the token of an Authorization header, with its scheme or alone. What
-// has another scheme, as that of a site behind a password, is for others.
+// Bearer returns the token from an Authorization header. The "Bearer" prefix is optional.
+// It returns "" for other schemes, such as the Basic credentials of a password-protected
+// site.
 func Bearer(authorization string) string {
 	scheme, token, found := strings.Cut(strings.TrimSpace(authorization), " ")
 	switch {
-	case strings.EqualFold(scheme, "Bearer"): // RFC 9110 §11.1: in any case
+	case strings.EqualFold(scheme, "Bearer"): // the scheme is case-insensitive (RFC 9110 §11.1)
 		return strings.TrimSpace(token)
 	case !found:
 		return scheme
@@ -163,19 +171,19 @@ func Bearer(authorization string) string {
 	return ""
 }
 
-// checkUpgrade is RFC 6455 §4.2.1.
+// checkUpgrade validates an HTTP/1.1 WebSocket handshake as required by RFC 6455 §4.2.1.
 func checkUpgrade(r *http.Request) *Refusal {
 	switch {
-	case !r.ProtoAtLeast(1, 1): // RFC 9110 §7.8: HTTP/1.0 upgrades to nothing
-		return RefuseBadRequest.because("a WebSocket begins with HTTP/1.1: behind nginx, set proxy_http_version 1.1")
+	case !r.ProtoAtLeast(1, 1): // HTTP/1.0 does not support upgrades (RFC 9110 §7.8)
+		return RefuseBadRequest.withMessage("a WebSocket handshake requires HTTP/1.1; if you use nginx, set proxy_http_version 1.1")
 	case r.Host == "":
 		return RefuseBadRequest
 	case r.Method != http.MethodGet:
 		return RefuseMethod
-	case !lists(r.Header.Values("Connection"), "upgrade"), !lists(r.Header.Values("Upgrade"), "websocket"), r.Header.Get("Sec-Websocket-Version") != "13":
+	case !hasToken(r.Header.Values("Connection"), "upgrade"), !hasToken(r.Header.Values("Upgrade"), "websocket"), r.Header.Get("Sec-Websocket-Version") != "13":
 		return RefuseNotWebSocket
 	case r.ContentLength > 0 || len(r.TransferEncoding) > 0:
-		return RefuseBadRequest.because("a WebSocket handshake has no body")
+		return RefuseBadRequest.withMessage("a WebSocket handshake must not have a body")
 	}
 	if key, err := base64.StdEncoding.DecodeString(r.Header.Get("Sec-Websocket-Key")); err != nil || len(key) != 16 {
 		return RefuseKey
@@ -183,9 +191,9 @@ func checkUpgrade(r *http.Request) *Refusal {
 	return nil
 }
 
-// lists reports whether a header holds token, in any case. Its lines are one
-// list, RFC 9110 §5.3.
-func lists(lines []string, token string) bool {
+// hasToken reports whether a comma-separated header contains token, ignoring case. Multiple
+// lines form a single list (RFC 9110 §5.3).
+func hasToken(lines []string, token string) bool {
 	for _, line := range lines {
 		for part := range strings.SplitSeq(line, ",") {
 			if strings.EqualFold(strings.TrimSpace(part), token) {
@@ -196,8 +204,8 @@ func lists(lines []string, token string) bool {
 	return false
 }
 
-// chooseProtocol takes the first subprotocol of the client that we speak: the
-// client's order is its preference, RFC 6455 §4.1.
+// chooseProtocol returns the first supported subprotocol that the client offers. Clients
+// list subprotocols in order of preference (RFC 6455 §4.1).
 func chooseProtocol(h http.Header) (codec.Protocol, bool) {
 	for _, line := range h.Values("Sec-Websocket-Protocol") {
 		for name := range strings.SplitSeq(line, ",") {
@@ -209,12 +217,12 @@ func chooseProtocol(h http.Header) (codec.Protocol, bool) {
 	return 0, false
 }
 
-// Accept is the 101 to a request that checkUpgrade has passed, RFC 6455 §4.2.2.
+// Accept returns the 101 response for a valid handshake (RFC 6455 §4.2.2).
 func (r *Request) Accept() []byte {
 	const guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 	b := append(make([]byte, 0, 288), "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"...)
 	if r.Deflate {
-		b = append(b, "Sec-WebSocket-Extensions: "+message.DeflateTerms+"\r\n"...)
+		b = append(b, "Sec-WebSocket-Extensions: "+message.DeflateExtension+"\r\n"...)
 	}
 	sum := sha1.Sum([]byte(r.HTTP.Header.Get("Sec-Websocket-Key") + guid))
 	b = base64.StdEncoding.AppendEncode(append(b, "Sec-WebSocket-Accept: "...), sum[:])
@@ -224,8 +232,9 @@ func (r *Request) Accept() []byte {
 	return append(b, "\r\n\r\n"...)
 }
 
-// Select returns the named headers of a request, keyed as in names, or nil if it has none.
-func Select(r *http.Request, names []string) (chosen map[string]string) {
+// SelectHeaders returns the named headers of r, using the spelling in names for the keys.
+// It returns nil if r has none of them.
+func SelectHeaders(r *http.Request, names []string) (chosen map[string]string) {
 	for _, name := range names {
 		values := r.Header.Values(name)
 		if r.Host != "" && strings.EqualFold(name, "Host") { // net/http moves Host and :authority out of Header

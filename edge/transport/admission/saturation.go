@@ -7,12 +7,13 @@ import (
 	"hawser/proto/names"
 )
 
-// saturationHold is how long a node counts as saturated after it has refused a client for lack
-// of capacity. It exceeds the intervals of heartbeats and agent checks, so that both see it.
+// saturationHold is how long a node counts as saturated after refusing a client for lack of
+// capacity. It is longer than the heartbeat and agent check intervals, so that both observe
+// the saturation.
 const saturationHold = 2 * time.Second
 
-// Saturated reports whether the node is at its connection limit, or has just refused a client
-// because of that limit, the limit of open files or the accept rate.
+// Saturated reports whether the node is at its connection limit, or has recently refused a
+// client because of the connection limit, the open file limit or the accept rate.
 func (a *Admission) Saturated(now time.Time) bool {
 	if last := a.lastShed.Load(); last != 0 && now.Sub(a.created)-time.Duration(last) < saturationHold {
 		return true
@@ -22,19 +23,22 @@ func (a *Admission) Saturated(now time.Time) bool {
 	return a.limits.MaxConns > 0 && a.conns >= a.limits.MaxConns
 }
 
-// noteRefusal records a refusal for Saturated and Responses.
-func (a *Admission) noteRefusal(r *Refusal) {
+// recordShedding updates the state behind Saturated and Responses if r is a capacity
+// refusal.
+func (a *Admission) recordShedding(r *Refusal) {
 	if r.Reason == RefuseFull.Reason || r.Reason == RefuseRate.Reason {
 		a.lastShed.Store(max(1, int64(time.Since(a.created))))
 		a.responses.Add(1)
 	}
 }
 
-// Responses grows with each HTTP/1.1 request, and each socket that is refused for lack of capacity.
+// Responses returns the number of HTTP/1.1 requests handled plus the number of sockets
+// refused for lack of capacity.
 func (a *Admission) Responses() uint64 { return a.responses.Load() }
 
-// bypassesLimits reports whether a request is served despite a refusal of its socket. A health
-// check is, because its result depends on whether another node has room.
+// bypassesLimits reports whether a request is served even though its socket was refused.
+// Event stream commands always are. Health checks are served unless the node is draining,
+// because their result depends on whether another node has capacity.
 func bypassesLimits(r *http.Request, refusal *Refusal) bool {
 	return isCommand(r) || r.URL.Path == WebSocketPath+names.Reserved && refusal != RefuseDraining
 }

@@ -1,14 +1,33 @@
 package admission
 
-import (
-	"time"
-)
+import "time"
 
-// slotStep is how exactly a page is told its slot. Clients add more than that
-// of chance.
+// MaxSlotWait is the longest retry delay that Slots assigns.
+const MaxSlotWait = 60 * time.Second
+
+// Slots assigns a retry time to each client that the accept rate limit refuses. The times
+// are spaced at the accept rate, so the clients of a failed node return gradually instead
+// of all at once.
+//
+// The zero value is ready to use. Slots is not safe for concurrent use. It takes the
+// current time as an argument, so the simulator can use it too.
+type Slots struct{ last time.Time } // the most recently assigned time
+
+// Next returns the retry delay for the next client. perSecond must be at least 1. When the
+// delay reaches MaxSlotWait, the schedule wraps around, so a large crowd is spread evenly
+// over that interval.
+func (s *Slots) Next(now time.Time, perSecond int) time.Duration {
+	if s.last.Before(now) || s.last.Sub(now) >= MaxSlotWait {
+		s.last = now
+	}
+	s.last = s.last.Add(time.Second / time.Duration(perSecond))
+	return s.last.Sub(now)
+}
+
+// slotStep is the resolution of retry delays. Clients add more jitter than this.
 const slotStep = 50 * time.Millisecond
 
-// rateRefusals are RefuseRate with each wait that there is, in steps.
+// rateRefusals holds a preallocated copy of RefuseRate for each multiple of slotStep.
 var rateRefusals = func() (all [int(MaxSlotWait/slotStep) + 1]*Refusal) {
 	for step := range all {
 		r := *RefuseRate
@@ -19,7 +38,7 @@ var rateRefusals = func() (all [int(MaxSlotWait/slotStep) + 1]*Refusal) {
 	return all
 }()
 
-// rateRefusal is RefuseRate for one client, with the slot that is its own.
+// rateRefusal assigns the next retry slot and returns the matching copy of RefuseRate.
 func rateRefusal(s *Slots, now time.Time, acceptRate int) *Refusal {
 	wait := s.Next(now, acceptRate)
 	return rateRefusals[min(int((wait+slotStep-1)/slotStep), len(rateRefusals)-1)]

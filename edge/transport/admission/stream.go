@@ -10,10 +10,11 @@ import (
 // The media types of an event stream.
 const (
 	TypeEvents = "text/event-stream"    // server-sent events, WHATWG HTML §9.2
-	TypeLines  = "application/x-ndjson" // one JSON value a line
+	TypeLines  = "application/x-ndjson" // one JSON value per line
 )
 
-// StreamQuery is the query parameter that names the event stream that a request has commands for.
+// StreamQuery is the query parameter that identifies the event stream to which a request
+// sends commands.
 const StreamQuery = "stream"
 
 // wantsStream reports whether a request is for an event stream. An Upgrade header that does not
@@ -23,21 +24,22 @@ func wantsStream(r *http.Request) bool {
 	switch {
 	case !found, name == names.Reserved, offersWebSocket(r):
 		return false
-	case r.Method == http.MethodGet: // with a key, it is a handshake whose Upgrade header a proxy removed
+	case r.Method == http.MethodGet: // a request with a key is a handshake whose Upgrade header a proxy removed
 		return StreamType(r) != "" || r.URL.Query().Has("channel") && r.Header.Get("Sec-Websocket-Key") == ""
 	}
 	return r.Method == http.MethodPost || r.Method == http.MethodOptions
 }
 
-func offersWebSocket(r *http.Request) bool { return lists(r.Header.Values("Upgrade"), "websocket") }
+func offersWebSocket(r *http.Request) bool { return hasToken(r.Header.Values("Upgrade"), "websocket") }
 
-// isCommand reports whether a request has commands for an open event stream, or is the
-// preflight of such a request.
+// isCommand reports whether a request sends commands to an open event stream, or is the
+// preflight for such a request.
 func isCommand(r *http.Request) bool {
 	return r.Method != http.MethodGet && wantsStream(r) && r.URL.Query().Get(StreamQuery) != ""
 }
 
-// StreamType is the type of stream that a request accepts, or "".
+// StreamType returns the event stream media type that r accepts, or "" if it accepts
+// neither type.
 func StreamType(r *http.Request) string {
 	for _, accepted := range []string{TypeEvents, TypeLines} {
 		for _, line := range r.Header.Values("Accept") {

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"hawser/proto/cause"
+	"hawser/proto/support/proxyheader"
 )
 
 const (
-	// An EventSource reconnects after minRetry plus a random part of retrySpread, so that
-	// the clients of a lost node do not all return at once.
+	// An EventSource reconnects after minRetry plus a random fraction of retrySpread, so
+	// that the clients of a failed node do not all return at once.
 	minRetry    = time.Second
 	retrySpread = 2 * time.Second
 )
@@ -34,28 +35,30 @@ func SetStreamHeaders(h http.Header, mediaType string) {
 	h.Set("X-Content-Type-Options", "nosniff")
 }
 
-// RefuseStream responds to a request of an event stream with a refusal.
+// RefuseStream writes a refusal in response to an event stream request.
 //
-// An EventSource never reconnects after a status other than 200 (WHATWG HTML §9.2.3). If the
-// refusal is temporary, it therefore gets a stream that has only a delay and the reason.
+// An EventSource never reconnects after a status other than 200 (WHATWG HTML §9.2.3). A
+// temporary refusal is therefore sent as a short event stream that contains only a retry
+// delay and the reason.
 func (a *Admission) RefuseStream(w http.ResponseWriter, r *http.Request, refusal *Refusal) {
 	allowed := a.setCORS(w.Header(), r)
 	switch {
-	case allowed && r.Method == http.MethodOptions: // the request that follows learns the reason
-		AnswerPreflight(w, r)
+	case allowed && r.Method == http.MethodOptions: // allow the preflight, so that the actual request gets the refusal
+		RespondToPreflight(w, r)
 	case allowed && refusal.RetryAfter > 0 && r.Method == http.MethodGet && StreamType(r) == TypeEvents:
 		SetStreamHeaders(w.Header(), TypeEvents)
 		w.WriteHeader(http.StatusOK)
 		w.Write(fmt.Appendf(AppendRetry(nil, refusal.delay()), "event: close\ndata: {\"code\":%d,\"reason\":%q}\n\n", cause.Overload, refusal.Reason))
 	default:
-		refusal.Answer(w)
+		refusal.Respond(w)
 	}
 }
 
-// farewell returns the last bytes for a refused client. r is nil if no request arrived.
-func (a *Admission) farewell(r *http.Request, refusal *Refusal) []byte {
+// finalResponse returns the bytes to send to a refused client. r is nil if no request
+// arrived.
+func (a *Admission) finalResponse(r *http.Request, refusal *Refusal) []byte {
 	if r == nil || !wantsStream(r) {
-		return refusal.farewell(r)
+		return refusal.finalResponse(r)
 	}
 	w := &bufferedResponse{header: make(http.Header)}
 	a.RefuseStream(w, r, refusal)
@@ -79,25 +82,27 @@ func (b *bufferedResponse) Header() http.Header { return b.header }
 // WriteHeader implements http.ResponseWriter.
 func (b *bufferedResponse) WriteHeader(status int) { b.status = status }
 
-// arrivedBytes is how much of a request RefuseAtOnce reads: the default limit of a header.
+// arrivedBytes is the number of request bytes that RefuseImmediately reads. It equals the
+// default header size limit.
 const arrivedBytes = 24 << 10
 
 var arrivedBuffers = sync.Pool{New: func() any { return new([arrivedBytes]byte) }}
 
-// RefuseAtOnce returns the response for a plain TCP socket that Enter neither counted nor
-// held. It never waits for the request. During a flood the request has usually arrived while
-// the socket waited to be accepted, so most EventSources are still told to reconnect.
-func (a *Admission) RefuseAtOnce(in Entry, descriptor int) []byte {
+// RefuseImmediately returns the response for a plain TCP socket that Enter neither counted
+// nor held. It does not wait for the request, but uses the request if it has already
+// arrived. That is usually the case under heavy load, so most EventSource clients still get
+// a response that makes them reconnect.
+func (a *Admission) RefuseImmediately(in Entry, descriptor int) []byte {
 	buf := arrivedBuffers.Get().(*[arrivedBytes]byte)
 	defer arrivedBuffers.Put(buf)
 	head := readArrived(descriptor, buf[:])
 	if in.Proxied {
-		_, size, _ := ParseProxy(head) // after an error, head is not a request either
+		_, size, _ := proxyheader.Parse(head) // if the header is invalid, parsing the request fails too
 		head = head[size:]
 	}
 	if bytes.Contains(head, []byte(TypeEvents)) {
 		if r, refusal := parseRequest(head); refusal == nil && wantsStream(r) {
-			return a.farewell(r, in.refusal)
+			return a.finalResponse(r, in.refusal)
 		}
 	}
 	return in.refusal.response("")

@@ -25,7 +25,7 @@ func TestRefuseAtOnce(t *testing.T) {
 		if _, err := syscall.Write(pair[0], []byte(request)); err != nil {
 			t.Fatal(err)
 		}
-		if got := string(a.RefuseAtOnce(Entry{refusal: RefuseRate}, pair[1])); !strings.Contains(got, want) {
+		if got := string(a.RefuseImmediately(Entry{refusal: RefuseRate}, pair[1])); !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", request, got, want)
 		}
 		syscall.Close(pair[0])

@@ -1,36 +1,32 @@
-// Package ebpf learns from the kernel what broke TCP connections of clients, also after
-// their node has closed them. It is for what edge/transport/tcpend cannot see, as that looks at a
-// socket once, before the close.
+// Package ebpf uses kernel tracing to find out why client TCP connections failed. It
+// complements tcp.ClassifyEnd, which inspects a socket only once and cannot see events
+// after the close.
 //
-// Three eBPF programs are attached to tracepoints that the kernel passes when a
-// connection breaks: a reset that comes, a reset that it sends, an error of a socket. An
-// ordinary connection passes none of them, and so costs nothing. The programs are
-// assembled here for the running kernel, whose own type information (BTF) has the
-// places of the fields. So there is no compiler, and no file beside the program. They
-// need Linux 5.14, CAP_BPF and CAP_PERFMON.
+// Three eBPF programs attach to the tracepoints for received resets, sent resets and socket
+// errors. Healthy connections never reach these tracepoints, so they incur no overhead. The
+// programs are assembled at run time, using field offsets from the kernel's type
+// information (BTF). No compiler or object file is needed. The package requires Linux 5.14,
+// CAP_BPF and CAP_PERFMON.
 //
-// # Vocabulary
+// # Matching failures to connections
 //
-//   - Socket: the name that the kernel gives one for its life, SO_COOKIE.
-//   - Break: what broke a connection, cause.Break.
-//   - Account: whatever the caller knows a connection by.
+// A socket is identified by its SO_COOKIE value, and a failure is described by a
+// cause.Break. Before the node closes a socket, it calls [Probe.Watch] with the cookie and
+// an account, which is any value that identifies the connection to the caller.
 //
-// # How a break finds its connection
-//
-// The node says which socket it is about to close, for which account. The kernel's events
-// come through a ring that is read every period. Both sides wait for each other for
-// patience, whichever comes first. So no close waits for anything, and a living
-// connection takes no memory.
+// Kernel events arrive through a ring buffer that is polled periodically. A Watch call and
+// an event can arrive in either order, and are matched if they occur within matchWindow of
+// each other. Closing a socket therefore never waits, and open connections use no memory in
+// this package.
 //
 // # Goroutines
 //
-// run reads the ring, and calls what Config has. Close joins it. Watch may be called from
-// any goroutine.
+// One goroutine reads the ring buffer and calls the callbacks in [Config]. [Probe.Close]
+// waits for it to exit. Watch may be called from any goroutine.
 //
-// # Limits and their overflows
+// # Limits
 //
-//	events in the ring  ringBytes   lost, and counted: Probe.Lost
-//	sockets waited for  maxSockets  the same
-//
-// A break that is lost leaves the account as it is without this package.
+// The ring buffer holds ringBytes of events, and at most maxSockets sockets wait for a
+// match. Anything beyond these limits is dropped and counted by [Probe.Lost]. A connection
+// whose event is dropped keeps the cause that was determined without eBPF.
 package ebpf

@@ -17,26 +17,28 @@ import (
 	"hawser/proto/cause"
 )
 
-// kernel is the programs and what they write to.
+// kernel holds the loaded eBPF programs and their maps.
 type kernel struct {
-	reasons map[uint32]cause.Break // of resets that the kernel sends; nil: it does not say them
+	reasons map[uint32]cause.Break // by reset reason; nil if the kernel does not report reasons
 	ring    *ebpf.Map
-	missed  *ebpf.Map // events for which the ring had no room
+	missed  *ebpf.Map // counts events dropped because the ring buffer was full
 	links   []link.Link
 	reader  *ringbuf.Reader
 	record  ringbuf.Record
 }
 
-// openKernel loads the programs for connections of a local port, with a ring of room bytes.
+// openKernel loads and attaches the programs for connections on a local port. room is the
+// size of the ring buffer in bytes.
 func openKernel(port uint16, room uint32) (k *kernel, err error) {
 	k = new(kernel)
 	defer func() {
 		if err != nil {
 			k.close()
-			k, err = nil, explain(err)
+			k, err = nil, explainError(err)
 		}
 	}()
-	// The maps come first: without the right to them, nothing else is tried.
+	// Create the maps first, so that a process without eBPF privileges fails before doing
+	// any other work.
 	if k.ring, err = ebpf.NewMap(&ebpf.MapSpec{Name: "hawser_breaks", Type: ebpf.RingBuf, MaxEntries: room}); err != nil {
 		return k, err
 	}
@@ -60,7 +62,8 @@ func openKernel(port uint16, room uint32) (k *kernel, err error) {
 	return k, err
 }
 
-// attach loads and starts programs, each named for its tracepoint. Their links keep them.
+// attach loads the programs and attaches each one to the tracepoint named by its key. The
+// links keep the programs loaded.
 func (k *kernel) attach(programs map[string]*ebpf.ProgramSpec, types *btf.Cache) error {
 	loaded, err := ebpf.NewCollectionWithOptions(&ebpf.CollectionSpec{Programs: programs},
 		ebpf.CollectionOptions{Cache: types, Programs: ebpf.ProgramOptions{LogDisabled: true}})
@@ -78,33 +81,34 @@ func (k *kernel) attach(programs map[string]*ebpf.ProgramSpec, types *btf.Cache)
 	return nil
 }
 
-// explain says what to do about an error, where that is known.
-func explain(err error) error {
+// explainError adds the missing requirement to a permission or compatibility error.
+func explainError(err error) error {
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return errors.New("the process may not use eBPF: it takes CAP_BPF and CAP_PERFMON")
+		return errors.New("the process is not permitted to use eBPF: CAP_BPF and CAP_PERFMON are required")
 	case errors.Is(err, ebpf.ErrNotSupported), errors.Is(err, btf.ErrNotFound), errors.Is(err, syscall.EINVAL):
-		return fmt.Errorf("this kernel cannot: it takes Linux 5.14 with BTF: %w", err)
+		return fmt.Errorf("unsupported kernel: Linux 5.14 or later with BTF is required: %w", err)
 	}
 	return err
 }
 
-func (k *kernel) lacks() string {
+func (k *kernel) limitations() string {
 	if k.reasons == nil {
-		return "why this node's system sent a reset, which Linux 6.12 says"
+		return "the reasons for resets that this host sends (requires Linux 6.12)"
 	}
 	return ""
 }
 
-// past is a deadline for reads that do not wait.
+// past is an expired deadline, which makes reads non-blocking.
 var past = time.Unix(1, 0)
 
-// read fills buf with what is in the ring, and returns how much that is.
+// read fills buf with events from the ring buffer and returns their number. It does not
+// block.
 func (k *kernel) read(buf []event) (n int) {
 	k.reader.SetDeadline(past)
 	for n < len(buf) && k.reader.ReadInto(&k.record) == nil {
 		b, order := k.record.RawSample, binary.NativeEndian
-		how := k.judge(order.Uint16(b[offKind:]), order.Uint16(b[offState:]), order.Uint32(b[offValue:]))
+		how := k.classifyEvent(order.Uint16(b[offKind:]), order.Uint16(b[offState:]), order.Uint32(b[offValue:]))
 		if how != cause.BreakNone {
 			buf[n] = event{order.Uint64(b), how}
 			n++
@@ -113,10 +117,10 @@ func (k *kernel) read(buf []event) (n int) {
 	return n
 }
 
-// judge returns the break that an event is.
-func (k *kernel) judge(kind, state uint16, value uint32) cause.Break {
+// classifyEvent maps a kernel event to the cause of the failure.
+func (k *kernel) classifyEvent(kind, state uint16, value uint32) cause.Break {
 	switch kind {
-	case resetCame:
+	case resetReceived:
 		if state == unix.BPF_TCP_ESTABLISHED || state == unix.BPF_TCP_CLOSE_WAIT {
 			return cause.BreakReset
 		}
@@ -139,13 +143,13 @@ func (k *kernel) judge(kind, state uint16, value uint32) cause.Break {
 }
 
 func (k *kernel) lost() (lost uint64) {
-	if k.missed.Lookup(uint32(0), &lost) != nil { // it cannot fail for the one there is
+	if k.missed.Lookup(uint32(0), &lost) != nil { // cannot fail, because key 0 always exists
 		return 0
 	}
 	return lost
 }
 
-// close stops the programs. Several calls are as one.
+// close detaches the programs and frees the maps. It is safe to call more than once.
 func (k *kernel) close() {
 	for _, l := range k.links {
 		l.Close()
@@ -154,6 +158,6 @@ func (k *kernel) close() {
 	if k.reader != nil {
 		k.reader.Close()
 	}
-	k.missed.Close() // as those below, also when it is nil
+	k.missed.Close() // closing a nil map is allowed
 	k.ring.Close()
 }

@@ -4,12 +4,14 @@ package ebpf
 
 import "errors"
 
-// kernel cannot be asked here.
+// kernel is a stub for systems without eBPF.
 type kernel struct{}
 
-func openKernel(uint16, uint32) (*kernel, error) { return nil, errors.New("eBPF is of Linux") }
+func openKernel(uint16, uint32) (*kernel, error) {
+	return nil, errors.New("eBPF is supported only on Linux")
+}
 
-func (*kernel) lacks() string       { return "" }
+func (*kernel) limitations() string { return "" }
 func (*kernel) read([]event) int    { return 0 }
 func (*kernel) lost() (lost uint64) { return 0 }
 func (*kernel) close()              {}

@@ -10,74 +10,78 @@ import (
 )
 
 const (
-	// ringBytes is the room for events between two reads: 43,690, of which a connection
-	// that breaks has one or two.
+	// ringBytes is the size of the ring buffer. It holds 43,690 events, and a failed
+	// connection produces one or two.
 	ringBytes = 1 << 20
-	// period is how often the ring is read while sockets wait, and calm how often else: the
-	// node then has no other reason to wake.
-	period, calm = 250 * time.Millisecond, 5 * time.Second
-	// patience is how long a socket and its break wait for each other: for the client's
-	// answer to the last packet, which takes a round trip.
-	patience = 2 * time.Second
-	// atOnce is how many events are taken under one lock, which closes wait for.
-	atOnce = 256
+	// The ring buffer is polled every busyInterval while sockets are waiting for a match.
+	// Otherwise it is polled every idleInterval, which avoids waking an idle node.
+	busyInterval, idleInterval = 250 * time.Millisecond, 5 * time.Second
+	// matchWindow is how long a watched socket or a kernel event waits for its counterpart.
+	// It allows one round trip for the client's response to the last packet.
+	matchWindow = 2 * time.Second
+	// batchSize limits the number of events that are processed while holding the lock,
+	// because Watch waits for that lock.
+	batchSize = 256
 )
 
-// Config says what a Probe is for.
+// Config holds the settings and callbacks of a Probe.
 type Config struct {
-	// Port is that of the clients' listener: breaks of other ports are not looked at.
+	// Port is the port of the client listener. Failures on other ports are ignored.
 	Port uint16
-	// Count is called for each socket that broke, whether or not it is watched.
+	// Count is called for each failed socket, whether or not it was watched.
 	Count func(cause.Break)
-	// Tell is called for each socket that broke and is watched. Both functions are called
-	// on the probe's own goroutine, and must not block.
+	// Tell is called for each failed socket that was passed to Watch. Both callbacks run on
+	// the probe's goroutine and must not block.
 	Tell func(account any, how cause.Break)
 }
 
-// Probe learns what broke the connections of one port.
+// Probe reports why connections on one port failed.
 type Probe struct {
 	// Immutable after Open.
 	cfg    Config
 	stop   context.CancelFunc
-	loop   sync.WaitGroup // run
-	kernel *kernel        // but for lacks, owned by run
-	wake   chan struct{}  // 1 deep: a socket waits where none did; never closed
+	loop   sync.WaitGroup // tracks the run goroutine
+	kernel *kernel        // owned by run, except for its limitations method
+	wake   chan struct{}  // capacity 1; signals that the table is no longer empty; never closed
 
-	missed   atomic.Uint64 // events for which the ring had no room
-	overflow atomic.Uint64 // sockets and breaks beyond maxSockets
+	missed   atomic.Uint64 // events dropped because the ring buffer was full
+	overflow atomic.Uint64 // entries dropped because the table was full
 
 	mu    sync.Mutex
 	table table // guarded by mu
 }
 
-// Open loads the programs and goes by them. An error says why this system or process
-// cannot have them.
+// Open loads the eBPF programs and starts reading their events. It returns an error if the
+// system does not support them or the process lacks the required capabilities.
 func Open(cfg Config) (*Probe, error) {
 	k, err := openKernel(cfg.Port, ringBytes)
 	if err != nil {
 		return nil, err
 	}
-	ctx, stop := context.WithCancel(context.Background()) // a Probe is a lifetime: Close ends it
+	ctx, stop := context.WithCancel(context.Background()) // canceled by Close
 	p := &Probe{cfg: cfg, stop: stop, kernel: k, wake: make(chan struct{}, 1)}
 	p.loop.Go(func() { p.run(ctx) })
 	return p, nil
 }
 
-// Close tells what is known by now, and unloads the programs. Watch may not be called
-// after it.
+// Close reports all pending failures and unloads the programs. Watch must not be called
+// after Close.
 func (p *Probe) Close() {
 	p.stop()
 	p.loop.Wait()
 }
 
-// Lacks is what this kernel does not say, for people; "" for nothing.
-func (p *Probe) Lacks() string { return p.kernel.lacks() }
+// Lacks returns a human-readable description of the information that this kernel cannot
+// provide, or "" if there is none.
+func (p *Probe) Lacks() string { return p.kernel.limitations() }
 
-// Lost is how many breaks were not seen, or had no room to wait for their connection.
+// Lost returns the number of events and watched sockets that were dropped because a buffer
+// was full.
 func (p *Probe) Lost() uint64 { return p.missed.Load() + p.overflow.Load() }
 
-// Watch says that a connection ends, whose socket the kernel calls so. It may be called
-// before the socket is closed and shortly after, and never blocks.
+// Watch registers a closing socket by its cookie, so that a failure can be reported for
+// account. It may be called before the socket is closed or shortly afterward. It never
+// waits for the kernel.
 func (p *Probe) Watch(socket uint64, account any) {
 	p.mu.Lock()
 	first := len(p.table.sockets) == 0
@@ -94,39 +98,39 @@ func (p *Probe) Watch(socket uint64, account any) {
 	}
 }
 
-// run reads the ring until ctx ends.
+// run polls the ring buffer until ctx is done.
 func (p *Probe) run(ctx context.Context) {
-	next := time.NewTimer(calm)
+	next := time.NewTimer(idleInterval)
 	defer next.Stop()
 	defer p.kernel.close()
-	var events [atOnce]event
+	var events [batchSize]event
 	for {
 		select {
 		case <-p.wake:
-			next.Reset(period)
+			next.Reset(busyInterval)
 		case <-ctx.Done():
-			p.read(events[:])
-			p.settle(time.Now().Add(patience))
+			p.readEvents(events[:])
+			p.reportExpired(time.Now().Add(matchWindow))
 			return
 		case now := <-next.C:
-			p.read(events[:])
-			if p.settle(now) {
-				next.Reset(period)
+			p.readEvents(events[:])
+			if p.reportExpired(now) {
+				next.Reset(busyInterval)
 			} else {
-				next.Reset(calm)
+				next.Reset(idleInterval)
 			}
 		}
 	}
 }
 
-// read takes what is in the ring.
-func (p *Probe) read(buf []event) {
+// readEvents moves all events from the ring buffer into the table.
+func (p *Probe) readEvents(buf []event) {
 	for {
 		n := p.kernel.read(buf)
 		now := time.Now()
 		p.mu.Lock()
 		for _, e := range buf[:n] {
-			if !p.table.broke(e, now) {
+			if !p.table.recordFailure(e, now) {
 				p.overflow.Add(1)
 			}
 		}
@@ -138,13 +142,13 @@ func (p *Probe) read(buf []event) {
 	}
 }
 
-// settle tells of those sockets that have waited long enough. It reports whether others
-// wait on.
-func (p *Probe) settle(now time.Time) (more bool) {
-	var broken []waiting
+// reportExpired calls the callbacks for the failed sockets whose match window has expired.
+// It reports whether any sockets are still waiting.
+func (p *Probe) reportExpired(now time.Time) (more bool) {
+	var broken []match
 	for due := true; due; {
 		p.mu.Lock()
-		broken, due = p.table.settle(now, broken[:0])
+		broken, due = p.table.removeExpired(now, broken[:0])
 		more = len(p.table.sockets) > 0
 		p.mu.Unlock()
 		for _, w := range broken {

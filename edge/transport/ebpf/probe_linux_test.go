@@ -77,14 +77,14 @@ func TestKernel(t *testing.T) {
 		for n := len(events); n == len(events); {
 			n = k.read(events[:])
 			for _, e := range events[:n] {
-				seen[e.socket] = decisive(seen[e.socket], e.how)
+				seen[e.socket] = rootCause(seen[e.socket], e.how)
 			}
 		}
 	}
 	sockets := make([]uint64, len(ways))
 	for i, w := range ways {
 		node, client := pair(t, ln)
-		name := tcp.EndNameOf(node)
+		name := tcp.ConnCookie(node)
 		t.Run(w.name, func(t *testing.T) {
 			w.do(t, node, client)
 			sockets[i] = name // it was not skipped
@@ -98,7 +98,7 @@ func TestKernel(t *testing.T) {
 		if w.want == cause.BreakUnacked || w.want == cause.BreakKeepalive {
 			testkit.AwaitTimeoutEvent(t, func() bool { read(); return seen[sockets[i]] != cause.BreakNone }, func() {
 				node, client := pair(t, ln)
-				sockets[i] = tcp.EndNameOf(node)
+				sockets[i] = tcp.ConnCookie(node)
 				w.do(t, node, client)
 			})
 		}
@@ -181,7 +181,7 @@ func BenchmarkBreak(b *testing.B) {
 		b.Skipf("the kernel does not measure programs: %v", err)
 	}
 	defer stats.Close()
-	events := make([]event, atOnce)
+	events := make([]event, batchSize)
 	b.Run("reset", func(b *testing.B) {
 		for b.Loop() {
 			reset(b, ln)
@@ -237,7 +237,7 @@ func load(t testing.TB, ln net.Listener, room uint32) *kernel {
 func reset(t testing.TB, ln net.Listener) uint64 {
 	t.Helper()
 	node, client := pair(t, ln)
-	name := tcp.EndNameOf(node)
+	name := tcp.ConnCookie(node)
 	client.SetLinger(0)
 	client.Close()
 	node.Close()

@@ -15,7 +15,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// What the programs write to the ring: the socket, a value, its state and the kind.
+// Layout of a ring buffer record. The socket cookie is at offset 0, followed by a value,
+// the TCP state and the event kind.
 const (
 	offValue    = 8
 	offState    = 12
@@ -23,19 +24,19 @@ const (
 	recordBytes = 16
 )
 
-// Kinds of events, with their values.
+// Event kinds. The meaning of a record's value depends on its kind.
 const (
-	resetCame  = 1 // 0
-	resetSent  = 2 // an sk_rst_reason
-	socketFail = 3 // an errno
+	resetReceived = 1 // the value is 0
+	resetSent     = 2 // the value is an sk_rst_reason
+	socketError   = 3 // the value is an errno
 )
 
-// licence of the programs: the kernel lets only those that may be used under the GPL read
-// its structures.
-const licence = "Dual BSD/GPL"
+// license is the license that the programs declare. The kernel allows only GPL-compatible
+// programs to read its structures.
+const license = "Dual BSD/GPL"
 
-// reasons are those of the kernel's enum sk_rst_reason that have a Break of their own.
-// Their numbers differ between releases of Linux.
+// reasons maps the sk_rst_reason values that have a specific cause.Break. It is keyed by
+// name, because the numbers differ between Linux releases.
 var reasons = map[string]cause.Break{
 	"SK_RST_REASON_TCP_ABORT_ON_CLOSE":    cause.BreakUnread,
 	"SK_RST_REASON_TCP_ABORT_ON_DATA":     cause.BreakLateData,
@@ -43,14 +44,14 @@ var reasons = map[string]cause.Break{
 	"SK_RST_REASON_TCP_KEEPALIVE_TIMEOUT": cause.BreakKeepalive,
 }
 
-// assembler writes programs for the running kernel.
+// assembler generates eBPF programs for the running kernel.
 type assembler struct {
-	port         uint16 // in network order
-	network      int32  // number of this process's network namespace
-	ring, missed int    // descriptors of maps
+	port         uint16 // in network byte order
+	network      int32  // inode number of this process's network namespace
+	ring, missed int    // file descriptors of the eBPF maps
 	reasons      map[uint32]cause.Break
 
-	// Places in the kernel's structures.
+	// Offsets of fields in kernel structures.
 	state, netOf, numberOf, failure, localPort int16
 }
 
@@ -69,13 +70,13 @@ func newAssembler(kernel *btf.Spec, port uint16, ring, missed int) (*assembler, 
 		{&a.netOf, "sock", "__sk_common.skc_net.net"},
 		{&a.numberOf, "net", "ns.inum"},
 		{&a.failure, "sock", "sk_err"},
-		{&a.localPort, "tcp_sock", "inet_conn.icsk_inet.inet_sport"}, // skc_num is 0 once the port is given back
+		{&a.localPort, "tcp_sock", "inet_conn.icsk_inet.inet_sport"}, // skc_num is cleared when the port is released
 	} {
 		var root *btf.Struct
 		if err := kernel.TypeByName(place.root, &root); err != nil {
 			return nil, err
 		}
-		offset, ok := find(root.Members, strings.Split(place.path, "."))
+		offset, ok := memberOffset(root.Members, strings.Split(place.path, "."))
 		if !ok {
 			return nil, fmt.Errorf("%w: %s.%s", btf.ErrNotFound, place.root, place.path)
 		}
@@ -85,8 +86,8 @@ func newAssembler(kernel *btf.Spec, port uint16, ring, missed int) (*assembler, 
 	return a, nil
 }
 
-// reasonsOf returns the breaks by the numbers of this kernel; nil: it does not say why it
-// sends resets.
+// reasonsOf maps this kernel's sk_rst_reason numbers to causes. It returns nil if the
+// kernel does not report all of the required reasons.
 func reasonsOf(kernel *btf.Spec) map[uint32]cause.Break {
 	var names *btf.Enum
 	if kernel.TypeByName("sk_rst_reason", &names) != nil {
@@ -98,14 +99,15 @@ func reasonsOf(kernel *btf.Spec) map[uint32]cause.Break {
 			numbers[uint32(v.Value)] = how
 		}
 	}
-	if len(numbers) < len(reasons) { // Linux 6.10 and 6.11 say it of some
+	if len(numbers) < len(reasons) { // Linux 6.10 and 6.11 report only some reasons
 		return nil
 	}
 	return numbers
 }
 
-// find returns where a member is, in bytes, also within members without a name.
-func find(members []btf.Member, path []string) (offset uint32, ok bool) {
+// memberOffset returns the byte offset of the member at path. It also searches anonymous
+// structs and unions.
+func memberOffset(members []btf.Member, path []string) (offset uint32, ok bool) {
 	for _, m := range members {
 		rest := path
 		if m.Name != "" {
@@ -123,14 +125,15 @@ func find(members []btf.Member, path []string) (offset uint32, ok bool) {
 		case *btf.Union:
 			inner = t.Members
 		}
-		if offset, ok = find(inner, rest); ok {
+		if offset, ok = memberOffset(inner, rest); ok {
 			return m.Offset.Bytes() + offset, true
 		}
 	}
 	return 0, false
 }
 
-// programs are the three, by their tracepoints. The first argument of each is the socket.
+// programs returns the three programs, keyed by tracepoint. The first argument of each
+// tracepoint is the socket.
 func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
 	reason := asm.Mov.Imm(asm.R1, 0)
 	if a.reasons != nil {
@@ -139,37 +142,38 @@ func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
 	failure := asm.LoadMem(asm.R1, asm.R7, a.failure, asm.Word)
 	all := make(map[string]*ebpf.ProgramSpec)
 	for name, body := range map[string]asm.Instructions{
-		"tcp_receive_reset": a.program(resetCame, nil, asm.Mov.Imm(asm.R1, 0)),
+		"tcp_receive_reset": a.program(resetReceived, nil, asm.Mov.Imm(asm.R1, 0)),
 		"tcp_send_reset":    a.program(resetSent, nil, reason),
-		"inet_sk_error_report": a.program(socketFail, asm.Instructions{ // a reset that came is known
+		"inet_sk_error_report": a.program(socketError, asm.Instructions{ // skip resets, which tcp_receive_reset reports
 			failure,
 			asm.JEq.Imm(asm.R1, int32(unix.ECONNRESET), "out"),
 			asm.JEq.Imm(asm.R1, int32(unix.EPIPE), "out"),
 		}, failure),
 	} {
-		all[name] = &ebpf.ProgramSpec{Name: name[:min(len(name), 15)], Type: ebpf.Tracing, AttachType: ebpf.AttachTraceRawTp, AttachTo: name, License: licence, Instructions: body}
+		all[name] = &ebpf.ProgramSpec{Name: name[:min(len(name), 15)], Type: ebpf.Tracing, AttachType: ebpf.AttachTraceRawTp, AttachTo: name, License: license, Instructions: body}
 	}
 	return all
 }
 
-// program writes an event of a kind for sockets of our port. skip jumps to out for those
-// of no interest; value loads the event's value to R1. Both find the tracepoint's
-// arguments at R6 and the socket at R7.
+// program returns a program that records an event of the given kind for sockets on the
+// client port. The skip instructions jump to "out" to ignore an event. The value
+// instruction loads the event's value into R1. Both can use the tracepoint's arguments in
+// R6 and the socket in R7.
 func (a *assembler) program(kind int64, skip asm.Instructions, value asm.Instruction) asm.Instructions {
 	p := asm.Instructions{
 		asm.Mov.Reg(asm.R6, asm.R1),
 		asm.LoadMem(asm.R7, asm.R6, 0, asm.DWord),
-		asm.JEq.Imm(asm.R7, 0, "out"), // a reset for what has no socket
+		asm.JEq.Imm(asm.R7, 0, "out"), // a reset that has no associated socket
 	}
 	p = append(p, skip...)
 	return append(p,
-		// Other containers have the same ports.
+		// Check the network namespace, because other containers may use the same port.
 		asm.LoadMem(asm.R1, asm.R7, a.netOf, asm.DWord),
 		asm.LoadMem(asm.R1, asm.R1, a.numberOf, asm.Word),
 		asm.JNE.Imm32(asm.R1, a.network, "out"),
 		asm.Mov.Reg(asm.R1, asm.R7),
 		asm.FnSkcToTcpSock.Call(),
-		asm.JEq.Imm(asm.R0, 0, "out"), // no TCP, or no whole socket
+		asm.JEq.Imm(asm.R0, 0, "out"), // not a full TCP socket
 		asm.LoadMem(asm.R1, asm.R0, a.localPort, asm.Half),
 		asm.JNE.Imm(asm.R1, int32(a.port), "out"),
 
@@ -188,7 +192,7 @@ func (a *assembler) program(kind int64, skip asm.Instructions, value asm.Instruc
 		asm.StoreMem(asm.R8, offState, asm.R1, asm.Half),
 		asm.StoreImm(asm.R8, offKind, kind, asm.Half),
 		asm.Mov.Reg(asm.R1, asm.R8),
-		asm.Mov.Imm(asm.R2, unix.BPF_RB_NO_WAKEUP), // a wake-up would cost ten times the rest
+		asm.Mov.Imm(asm.R2, unix.BPF_RB_NO_WAKEUP), // a wakeup would cost ten times as much as the rest of the program
 		asm.FnRingbufSubmit.Call(),
 		asm.Ja.Label("out"),
 

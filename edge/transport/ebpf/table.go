@@ -6,75 +6,76 @@ import (
 	"hawser/proto/cause"
 )
 
-// maxSockets bounds a table: 6 MB, for as long as a crowd leaves.
+// maxSockets limits the size of a table. A full table uses 6 MB, which happens only during
+// a mass disconnect.
 const maxSockets = 1 << 16
 
-// event is a break of one socket.
+// event is a failure that the kernel reported for a socket.
 type event struct {
 	socket uint64
 	how    cause.Break
 }
 
-// waiting is a socket whose break, or whose account, is still to come.
-type waiting struct {
-	account any // nil: not known
+// match holds the account and the failure of a socket. Either may still be missing.
+type match struct {
+	account any // nil if Watch has not been called
 	how     cause.Break
 }
 
-// turn is when a socket has waited long enough.
-type turn struct {
+// expiry is the time at which a socket's match window ends.
+type expiry struct {
 	socket uint64
 	due    time.Time
 }
 
-// table joins breaks with accounts by socket, whichever comes first. The zero value is
-// ready.
+// table matches failures to accounts by socket cookie. They may arrive in either order. The
+// zero value is ready to use.
 type table struct {
-	sockets map[uint64]waiting
-	turns   []turn // one for each of sockets, in the order of time
+	sockets  map[uint64]match
+	expiries []expiry // one per socket, earliest first
 }
 
-// watch notes the account of a socket. It reports whether there was room.
+// watch records the account of a socket. It returns false if the table is full.
 func (t *table) watch(socket uint64, account any, now time.Time) bool {
 	w, known := t.sockets[socket]
 	w.account = account
 	return t.put(socket, w, known, now)
 }
 
-// broke notes a break. It reports whether there was room.
-func (t *table) broke(e event, now time.Time) bool {
+// recordFailure records a kernel event. It returns false if the table is full.
+func (t *table) recordFailure(e event, now time.Time) bool {
 	w, known := t.sockets[e.socket]
-	w.how = decisive(w.how, e.how)
+	w.how = rootCause(w.how, e.how)
 	return t.put(e.socket, w, known, now)
 }
 
-func (t *table) put(socket uint64, w waiting, known bool, now time.Time) bool {
+func (t *table) put(socket uint64, w match, known bool, now time.Time) bool {
 	if !known {
 		if len(t.sockets) >= maxSockets {
 			return false
 		}
 		if t.sockets == nil {
-			t.sockets = make(map[uint64]waiting)
+			t.sockets = make(map[uint64]match)
 		}
-		t.turns = append(t.turns, turn{socket, now.Add(patience)})
+		t.expiries = append(t.expiries, expiry{socket, now.Add(matchWindow)})
 	}
 	t.sockets[socket] = w
 	return true
 }
 
-// settle removes sockets that have waited long enough and appends those that broke to
-// list, at most atOnce at a time. more reports that there are others.
-func (t *table) settle(now time.Time, list []waiting) (broken []waiting, more bool) {
-	for range atOnce {
-		if len(t.turns) == 0 {
-			*t = table{} // a crowd has left: let its memory go
+// removeExpired removes up to batchSize expired sockets and appends the failed ones to
+// list. more is true if the caller should call it again.
+func (t *table) removeExpired(now time.Time, list []match) (broken []match, more bool) {
+	for range batchSize {
+		if len(t.expiries) == 0 {
+			*t = table{} // free the memory, which can be large after a mass disconnect
 			return list, false
 		}
-		next := t.turns[0]
+		next := t.expiries[0]
 		if next.due.After(now) {
 			return list, false
 		}
-		t.turns = t.turns[1:]
+		t.expiries = t.expiries[1:]
 		if w := t.sockets[next.socket]; w.how != cause.BreakNone {
 			list = append(list, w)
 		}
@@ -83,14 +84,14 @@ func (t *table) settle(now time.Time, list []waiting) (broken []waiting, more bo
 	return list, true
 }
 
-// decisive returns which of two breaks of one socket, in their order, says what broke it:
-// the first, unless that is a reset that the kernel sent for a reason of which only the
-// error behind it tells.
-func decisive(first, second cause.Break) cause.Break {
+// rootCause combines two consecutive failures of one socket. The first failure is usually
+// the cause. The exception is a reset that the kernel sent for an unspecified reason, which
+// the following socket error explains.
+func rootCause(first, second cause.Break) cause.Break {
 	switch {
 	case first == cause.BreakNone, first == cause.BreakAborted && second == cause.BreakDestroyed:
 		return second
-	case first == cause.BreakAborted && second == cause.BreakUnacked: // no reset goes before that of data
+	case first == cause.BreakAborted && second == cause.BreakUnacked: // only a keepalive timeout sends a reset first
 		return cause.BreakKeepalive
 	}
 	return first

@@ -14,24 +14,24 @@ func TestTable(t *testing.T) {
 	now := time.Unix(1000, 0)
 	joined.watch(1, "a", now)
 	joined.watch(2, "b", now)
-	joined.broke(event{3, cause.BreakUnread}, now)
-	joined.broke(event{1, cause.BreakAborted}, now.Add(patience/2))
-	joined.broke(event{1, cause.BreakDestroyed}, now.Add(patience/2))
-	joined.broke(event{4, cause.BreakReset}, now.Add(patience/2))
-	joined.watch(3, "c", now.Add(patience/2))
-	if got, more := joined.settle(now.Add(patience-1), nil); len(got) > 0 || more {
+	joined.recordFailure(event{3, cause.BreakUnread}, now)
+	joined.recordFailure(event{1, cause.BreakAborted}, now.Add(matchWindow/2))
+	joined.recordFailure(event{1, cause.BreakDestroyed}, now.Add(matchWindow/2))
+	joined.recordFailure(event{4, cause.BreakReset}, now.Add(matchWindow/2))
+	joined.watch(3, "c", now.Add(matchWindow/2))
+	if got, more := joined.removeExpired(now.Add(matchWindow-1), nil); len(got) > 0 || more {
 		t.Errorf("before its time: got %v, %v", got, more)
 	}
-	want := []waiting{{"a", cause.BreakDestroyed}, {"c", cause.BreakUnread}}
-	if got, more := joined.settle(now.Add(patience), nil); !slices.Equal(got, want) || more {
+	want := []match{{"a", cause.BreakDestroyed}, {"c", cause.BreakUnread}}
+	if got, more := joined.removeExpired(now.Add(matchWindow), nil); !slices.Equal(got, want) || more {
 		t.Errorf("got %v, %v, want %v", got, more, want)
 	}
-	want = []waiting{{nil, cause.BreakReset}}
-	if got, _ := joined.settle(now.Add(2*patience), nil); !slices.Equal(got, want) {
+	want = []match{{nil, cause.BreakReset}}
+	if got, _ := joined.removeExpired(now.Add(2*matchWindow), nil); !slices.Equal(got, want) {
 		t.Errorf("got %v, want the break without an account", got)
 	}
-	if joined.sockets != nil || joined.turns != nil {
-		t.Errorf("an empty table holds %d sockets and %d turns", len(joined.sockets), len(joined.turns))
+	if joined.sockets != nil || joined.expiries != nil {
+		t.Errorf("an empty table holds %d sockets and %d turns", len(joined.sockets), len(joined.expiries))
 	}
 }
 
@@ -44,21 +44,21 @@ func TestTable_Full(t *testing.T) {
 			t.Fatalf("no room for socket %d", socket)
 		}
 	}
-	if full.watch(maxSockets, "a", now) || full.broke(event{maxSockets, cause.BreakReset}, now) {
+	if full.watch(maxSockets, "a", now) || full.recordFailure(event{maxSockets, cause.BreakReset}, now) {
 		t.Error("there is room beyond the limit")
 	}
-	if !full.broke(event{7, cause.BreakReset}, now) {
+	if !full.recordFailure(event{7, cause.BreakReset}, now) {
 		t.Error("a socket that is known has no room for its break")
 	}
 	settled := 0
 	for more := true; more; settled++ {
-		var broken []waiting
-		if broken, more = full.settle(now.Add(patience), nil); settled == 0 && len(broken) != 1 {
+		var broken []match
+		if broken, more = full.removeExpired(now.Add(matchWindow), nil); settled == 0 && len(broken) != 1 {
 			t.Errorf("got %v, want the one that broke", broken)
 		}
 	}
-	if settled < maxSockets/atOnce {
-		t.Errorf("%d sockets in %d steps: want at most %d in each", maxSockets, settled, atOnce)
+	if settled < maxSockets/batchSize {
+		t.Errorf("%d sockets in %d steps: want at most %d in each", maxSockets, settled, batchSize)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestDecisive(t *testing.T) {
 		{cause.BreakAborted, cause.BreakUnacked, cause.BreakKeepalive}, // before Linux 6.12
 		{cause.BreakAborted, cause.BreakReset, cause.BreakAborted},
 	} {
-		if got := decisive(c.first, c.second); got != c.want {
+		if got := rootCause(c.first, c.second); got != c.want {
 			t.Errorf("%v, then %v: got %v, want %v", c.first, c.second, got, c.want)
 		}
 	}

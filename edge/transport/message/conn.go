@@ -6,37 +6,39 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Conn is a connection as its engine calls it; the node's is an actors.Conn. All
-// calls come from the goroutine that reads the socket, in order; none may block on
-// the network.
+// Conn receives the events of one connection from its engine. In a node, it is an
+// actors.Conn. The engine makes all calls in order from the goroutine that reads the
+// socket. The methods must not block on the network.
 type Conn interface {
-	// Message is one whole data message; payload is valid during the call.
+	// Message delivers a complete data message. payload is valid only during the call.
 	Message(text bool, payload []byte)
-	// Receive is Message for the first one, where it has been decoded.
+	// Receive delivers the first message in place of Message if a Peek has already decoded
+	// it.
 	Receive(commands []*clientv1.ClientMessage, payloadBytes int)
-	// Ping and Pong are control frames; payload is valid during the call.
+	// Ping and Pong deliver control frames. payload is valid only during the call.
 	Ping(payload []byte)
 	Pong(payload []byte)
-	// Violate says that the client broke the protocol. The engine reads no
-	// further frame.
+	// Violate reports that the client violated the protocol. The engine delivers no further
+	// frames.
 	Violate(code cause.Code)
-	// SocketEnded is the last call: the socket is gone. code is the client's close
-	// code, or cause.PeerLost: end is then how the socket ended. socket is what the
-	// kernel calls it (SO_COOKIE), or 0.
+	// SocketEnded reports that the socket has closed, and is always the last call. code is
+	// the client's close code. If the client sent no close frame, code is cause.PeerLost
+	// and end describes how the socket ended. socket is the kernel's SO_COOKIE value, or 0.
 	SocketEnded(code cause.Code, end cause.End, socket uint64)
-	// Outbox holds what the engine has to write.
+	// Outbox returns the queue of frames for the engine to write.
 	Outbox() *outbox.Outbox
 }
 
-// Host is the socket around a Reader: it does what follows when the client closes.
+// Host is the socket that owns a Reader. It handles the closing handshake and provides the
+// engine's shared resources.
 type Host interface {
-	// Closing reports whether a close frame is queued: then only the client's
-	// is of interest.
+	// Closing reports whether the server has queued its close frame. From then on, the
+	// Reader ignores all frames except the client's close frame.
 	Closing() bool
-	// Closed is called when the client's close frame has come.
+	// Closed is called when the client's close frame arrives.
 	Closed(code cause.Code)
 	// CountRead counts the bytes of one data frame.
 	CountRead(bytes int)
-	// Inflows are the engine's.
-	Inflows() *Inflows
+	// Assemblers returns the engine's pool of assemblers.
+	Assemblers() *Assemblers
 }

@@ -11,23 +11,25 @@ import (
 	"hawser/proto/cause"
 )
 
-// emptyBlock ends a flushed deflate stream. RFC 7692 §7.2.1: it is left off,
-// and the receiver puts it back.
+// emptyBlock is the suffix of a flushed deflate stream. The sender removes it and the
+// receiver restores it (RFC 7692 §7.2.1).
 var emptyBlock = []byte{0x00, 0x00, 0xff, 0xff}
 
-// deflatePool lends buffers for what comes out of the encoder.
+// deflatePool holds output buffers for the compressor.
 var deflatePool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// Deflated is a compressed frame of payload, or nil where compression would
-// not make it shorter. The encoder is the stateless one of klauspost/compress:
-// as fast as its level 1 (BenchmarkDeflate has its cost) and 4 to 7 % of JSON
-// larger, but without 490 KB of state for each frame in the making.
-func Deflated(op frame.Opcode, payload []byte) []byte {
+// CompressedFrame returns a frame that contains the compressed payload, or nil if
+// compression does not make the payload shorter.
+//
+// It uses the stateless encoder from klauspost/compress, which avoids 490 KB of state per
+// concurrent call. In BenchmarkDeflate, that encoder is as fast as level 1, and its output
+// for JSON is 4 to 7% larger.
+func CompressedFrame(op frame.Opcode, payload []byte) []byte {
 	out := deflatePool.Get().(*bytes.Buffer)
 	defer deflatePool.Put(out)
 	out.Reset()
 	if err := flate.StatelessDeflate(out, payload, false, nil); err != nil {
-		panic(fmt.Sprintf("message: deflate %d bytes into memory: %v", len(payload), err))
+		panic(fmt.Sprintf("message: cannot compress %d bytes in memory: %v", len(payload), err))
 	}
 	short := bytes.TrimSuffix(out.Bytes(), emptyBlock)
 	if len(short) >= len(payload) {
@@ -36,9 +38,9 @@ func Deflated(op frame.Opcode, payload []byte) []byte {
 	return frame.AppendCompressed(make([]byte, 0, frame.Size(len(short))), op, short)
 }
 
-// inflateCause returns why gws gave up on a message that the guard had passed. gws'
-// status code distinguishes the bound on inflated bytes from bad data; its type is not
-// exported.
+// inflateCause returns the close code for a message that passed the guard but was rejected
+// by gws. The status code in the gws error distinguishes an oversized message from corrupt
+// data. gws does not export the error's type.
 func inflateCause(err error) cause.Code {
 	if status, ok := err.(interface{ Uint16() uint16 }); ok && cause.Code(status.Uint16()) == cause.TooBig {
 		return cause.TooBig

@@ -96,7 +96,7 @@ func BenchmarkDeflate(b *testing.B) {
 			b.ReportAllocs()
 			n := 0
 			for b.Loop() {
-				n = len(Deflated(frame.Text, payload))
+				n = len(CompressedFrame(frame.Text, payload))
 			}
 			b.ReportMetric(float64(n)/float64(size), "ratio")
 		})

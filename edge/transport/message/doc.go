@@ -1,19 +1,21 @@
-// Package message turns the bytes of a client into messages for its Conn, and messages
-// of the server into WebSocket frames. It is between edge/frame, which checks and writes
-// frames, and the engines of edge, which own the sockets.
+// Package message converts a client's bytes into messages, and the server's messages into
+// WebSocket frames. It sits between package frame, which validates and builds frames, and
+// the socket engines, which own the sockets.
 //
-//   - Reader: the read side of one connection. Its socket is a Host.
-//   - Inflows: gws, for the few messages that are fragmented or compressed.
-//   - Peek: reads a connection's first message without taking it.
-//   - Encoder: makes the server's frames.
+//   - [Reader] parses the input of one connection and passes its messages to a [Conn].
+//   - [Assemblers] uses the gws library to reassemble fragmented messages and to decompress
+//     messages.
+//   - [Peek] inspects a connection's first message without consuming it.
+//   - [Encoder] builds the server's frames.
 //
-// Each byte passes frame.Guard before it reaches gws or a Conn. Nothing here starts a
-// goroutine, or reads or writes a socket.
+// Every byte is validated by a frame.Guard before it reaches gws or a Conn. This package
+// performs no I/O and runs nothing in the background.
 //
-// # Limits and their overflows
+// # Limits
 //
-//	first message that a Peek reads     24 KiB               FirstOther
-//	fragments of a message              1024                 close 1009 too_big
-//	bytes read after a protocol error   MaxDiscardBytes      Take reports false
-//	inflows kept for the next message   64                   more are made, and end after use
+//	resource                           limit            when the limit is reached
+//	first message that Peek inspects   24 KiB           Peek returns FirstOther
+//	fragments per message              1024             the connection closes with 1009 too_big
+//	bytes read after a protocol error  MaxDiscardBytes  Reader.Feed returns false
+//	idle assemblers                    64               extra assemblers are discarded after use
 package message

@@ -11,17 +11,18 @@ import (
 	"hawser/proto/codec"
 )
 
-// Encoder makes the server's WebSocket frames. It has no state.
+// Encoder builds the server's WebSocket frames. It is stateless.
 type Encoder struct {
-	// CompressMinBytes is how long a message must be to be compressed for the
-	// connections that agreed on it, RFC 7692 §6: below it the gain is not
-	// worth the work. 0 compresses whatever gets shorter.
+	// CompressMinBytes is the minimum size of a message to compress for connections that
+	// negotiated compression. Compressing smaller messages costs more than it saves, and
+	// RFC 7692 §6 allows sending them uncompressed. If it is 0, every message that gets
+	// shorter is compressed.
 	CompressMinBytes int
 }
 
 var _ ports.Encoder = Encoder{}
 
-// Message implements actors.Encoder.
+// Message implements ports.Encoder.
 func (e Encoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
 	op := frame.Binary
 	if w.Protocol.Text() {
@@ -34,10 +35,11 @@ func (e Encoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame 
 	}
 	payload := encode((*scratch)[:0], w.Protocol, m)
 	var b []byte
-	// A resume token is not compressed: the length of a frame would tell about
-	// it beside text that others chose (CRIME).
+	// The connected message is never compressed, because it contains the resume token. Its
+	// compressed length could reveal the token to an attacker who controls other parts of
+	// the message (CRIME).
 	if w.Deflate && len(payload) >= e.CompressMinBytes && m.GetConnected() == nil {
-		b = Deflated(op, payload)
+		b = CompressedFrame(op, payload)
 	}
 	if b == nil {
 		b = frame.Append(make([]byte, 0, frame.Size(len(payload))), op, payload)
@@ -49,28 +51,28 @@ func (e Encoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame 
 	return outbox.NewFrame(b)
 }
 
-// scratchPool lends payload buffers, so that a frame is allocated once, at its
-// size: it may wait in an outbox.
+// scratchPool holds buffers for encoding payloads. They let each frame be allocated once at
+// its exact size, which matters because frames may wait in an outbox.
 var scratchPool = sync.Pool{New: func() any { return new([]byte) }}
 
 const maxScratchBytes = 64 << 10
 
-// Ping implements actors.Encoder.
+// Ping implements ports.Encoder.
 func (Encoder) Ping() *outbox.Frame { return outbox.NewFrame(frame.Append(nil, frame.Ping, nil)) }
 
-// Pong implements actors.Encoder.
+// Pong implements ports.Encoder.
 func (Encoder) Pong(payload []byte) *outbox.Frame {
 	return outbox.NewFrame(frame.Append(nil, frame.Pong, payload))
 }
 
-// Close implements actors.Encoder: the code and, as reason, the cause's name.
+// Close implements ports.Encoder. The close reason is the name of the cause.
 func (Encoder) Close(c cause.Code) *outbox.Frame {
 	return outbox.NewFrame(frame.AppendClose(nil, c, cause.Of(c).Name))
 }
 
-// Goodbye is all that a client hears of a node that does not serve it: a
-// disconnect message and the close frame.
-func Goodbye(protocol codec.Protocol, d *clientv1.Disconnect, why string) []byte {
+// DisconnectFrames returns a disconnect message followed by a close frame. They are the
+// only frames sent to a client that the node refuses or redirects.
+func DisconnectFrames(protocol codec.Protocol, d *clientv1.Disconnect, reason string) []byte {
 	m := Encoder{}.Message(ports.Wire{Protocol: protocol}, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Disconnect{Disconnect: d}})
-	return frame.AppendClose(m.Bytes(), cause.Code(d.Code), why)
+	return frame.AppendClose(m.Bytes(), cause.Code(d.Code), reason)
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/lxzan/gws"
 )
 
-// DeflateTerms is the one form in which permessage-deflate is agreed on: no
-// context is kept from message to message, on either side, so that a
-// compressed frame can be shared between connections and an idle one needs no
-// window. RFC 7692 §7.1.1: a server may ask for both unasked.
-const DeflateTerms = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
+// DeflateExtension is the only permessage-deflate configuration that the server accepts.
+// Neither side keeps context between messages, so connections can share compressed frames
+// and an idle connection needs no compression window. A server may set both parameters even
+// if the client did not offer them (RFC 7692 §7.1.1).
+const DeflateExtension = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 
-// OffersDeflate reports whether one of the client's offers is acceptable. They
-// are alternatives, RFC 7692 §5.1; commas in quoted values, which no parameter
-// of this extension may have, spoil the offer they are in.
+// OffersDeflate reports whether the client made an acceptable permessage-deflate offer.
+// Multiple offers are alternatives (RFC 7692 §5.1). A comma inside a quoted value
+// invalidates its offer, but no valid parameter of this extension contains a comma.
 func OffersDeflate(h http.Header) bool {
 	for _, line := range h.Values("Sec-Websocket-Extensions") {
 		for offer := range strings.SplitSeq(line, ",") {
-			if acceptable(offer) {
+			if acceptableOffer(offer) {
 				return true
 			}
 		}
@@ -30,11 +30,13 @@ func OffersDeflate(h http.Header) bool {
 	return false
 }
 
-// acceptable checks one offer, RFC 7692 §7.1. An unknown, repeated or
-// malformed parameter must be declined. server_max_window_bits is declined as
-// well: frames are compressed once for all, and not in windows of many sizes.
-// client_max_window_bits needs no answer: any window can be inflated.
-func acceptable(offer string) bool {
+// acceptableOffer reports whether the server can accept one offer. RFC 7692 §7.1 requires
+// declining an offer with an unknown, repeated or malformed parameter.
+//
+// An offer with server_max_window_bits is also declined, because each frame is compressed
+// once for all clients with a single window size. client_max_window_bits needs no response,
+// because the server can decompress any window size.
+func acceptableOffer(offer string) bool {
 	parts := strings.Split(offer, ";")
 	if !strings.EqualFold(strings.TrimSpace(parts[0]), "permessage-deflate") {
 		return false
@@ -48,7 +50,7 @@ func acceptable(offer string) bool {
 		case "server_no_context_takeover", "client_no_context_takeover":
 			known = !valued
 		case "client_max_window_bits":
-			known = !valued || windowBits(strings.TrimSpace(value))
+			known = !valued || validWindowBits(strings.TrimSpace(value))
 		}
 		if !known || slices.Contains(seen, name) {
 			return false
@@ -58,9 +60,9 @@ func acceptable(offer string) bool {
 	return true
 }
 
-// windowBits reports whether value is 8 to 15 without leading zeros, RFC 7692
-// §7.1.2, bare or quoted.
-func windowBits(value string) bool {
+// validWindowBits reports whether value is a number from 8 to 15 without leading zeros,
+// optionally in quotes (RFC 7692 §7.1.2).
+func validWindowBits(value string) bool {
 	if n := len(value); n > 2 && value[0] == '"' && value[n-1] == '"' {
 		value = value[1 : n-1]
 	}
@@ -68,8 +70,9 @@ func windowBits(value string) bool {
 	return err == nil && n >= 8 && n <= 15 && strconv.Itoa(n) == value
 }
 
-// deflateOption configures gws: it inflates with inflaters of its own, shared
-// by connections. It compresses nothing, so its writers are the cheapest.
+// deflateOption returns the compression settings for gws, which decompresses with a shared
+// pool of readers. gws never compresses anything here, so the cheapest compression level is
+// selected.
 func deflateOption(enabled bool, inflaters int) gws.PermessageDeflate {
 	return gws.PermessageDeflate{Enabled: enabled, Level: flate.HuffmanOnly, PoolSize: inflaters}
 }

@@ -8,41 +8,44 @@ import (
 	"hawser/proto/codec"
 )
 
-// MaxPeekBytes is the longest first message that is looked into. Tokens make
-// a connect message long: 16 KiB by default, and the resume token beside it.
+// MaxPeekBytes is the size of the largest first message that a Peek inspects. It leaves
+// room for a connect message with a token at the default limit of 16 KiB and a resume
+// token.
 const MaxPeekBytes = 24 << 10
 
-// First is what a client has begun with, as far as a Peek knows.
+// First classifies a client's first message.
 type First uint8
 
-// The beginnings.
+// The results of Peek.Feed.
 const (
-	FirstPartial First = iota // it is not whole
-	FirstOther                // no plain connect: the session answers it
+	FirstPartial First = iota // the message is incomplete
+	FirstOther                // not a simple connect message; the local session handles it
 	FirstConnect
 )
 
-// Decoded is a message that a Peek has decoded, so that this is done once.
+// Decoded is a message that a Peek has already decoded. Passing it to the Reader avoids
+// decoding it twice.
 type Decoded struct {
 	commands       []*clientv1.ClientMessage
-	frame, payload int // bytes
+	frame, payload int // sizes in bytes
 }
 
-// Peek reads the first message of a client without taking it: the resume
-// token of its connect says where its session lives. Its guard sees each byte
-// once; the Reader that gets the bytes afterwards begins with a fresh one.
+// Peek inspects a client's first message without consuming it. The resume token in a
+// connect message determines the session's home node. A Peek has its own guard, so the
+// Reader that later receives the bytes validates them from the start.
 type Peek struct {
 	guard   frame.Guard
-	Seen    []byte   // all that came
-	Decoded *Decoded // of FirstConnect; nil when it was compressed
+	Seen    []byte   // all bytes received so far
+	Decoded *Decoded // set with FirstConnect, unless the message was compressed or partly invalid
 }
 
-// NewPeek takes the limits of the connection.
+// NewPeek returns a Peek for a connection with the given limits.
 func NewPeek(l frame.Limits) *Peek { return &Peek{guard: frame.NewGuard(l)} }
 
-// Take looks at b, which comes behind what was seen. A compressed message is
-// inflated within the limits of inflows.
-func (p *Peek) Take(b []byte, protocol codec.Protocol, inflows *Inflows) (resumeToken string, first First) {
+// Feed appends b to p.Seen and classifies the first message. For FirstConnect, it also
+// returns the resume token. A compressed message is decompressed within the limits of
+// assemblers.
+func (p *Peek) Feed(b []byte, protocol codec.Protocol, assemblers *Assemblers) (resumeToken string, first First) {
 	_, violation := p.guard.Scan(b)
 	p.Seen = append(p.Seen, b...)
 	if violation != nil {
@@ -57,16 +60,17 @@ func (p *Peek) Take(b []byte, protocol codec.Protocol, inflows *Inflows) (resume
 	case size > len(p.Seen):
 		return "", FirstPartial
 	}
-	commands := p.decode(head, p.Seen[:size], protocol, inflows)
+	commands := p.decode(head, p.Seen[:size], protocol, assemblers)
 	if len(commands) == 0 || commands[0].GetConnect() == nil {
 		return "", FirstOther
 	}
 	return commands[0].GetConnect().ResumeToken, FirstConnect
 }
 
-// decode returns the commands of a whole message, or nil. It leaves those of a
-// compressed one to be decoded again, as Reader checks its text.
-func (p *Peek) decode(head frame.Header, raw []byte, protocol codec.Protocol, inflows *Inflows) (commands []*clientv1.ClientMessage) {
+// decode returns the commands in a complete message, or nil if it cannot be decoded. It
+// does not cache the result for a compressed message, because the Reader still has to
+// validate that message's UTF-8.
+func (p *Peek) decode(head frame.Header, raw []byte, protocol codec.Protocol, assemblers *Assemblers) (commands []*clientv1.ClientMessage) {
 	var invalid codec.Invalid
 	decode := func(text bool, payload []byte) {
 		if text != protocol.Text() {
@@ -77,7 +81,7 @@ func (p *Peek) decode(head frame.Header, raw []byte, protocol codec.Protocol, in
 		}
 	}
 	if head.RSV1 {
-		inflows.Unfold(raw, decode)
+		assemblers.Assemble(raw, decode)
 		return commands
 	}
 	payload := bytes.Clone(raw[head.Offset:])

@@ -16,15 +16,15 @@ func FuzzPeek(f *testing.F) {
 	f.Add(frame.AppendCompressed(nil, frame.Text, []byte("x")), 2, true)
 	f.Add([]byte{0x81, 0xff, 0, 0, 0, 0, 0, 1, 0, 0, 1, 2, 3, 4}, 5, true)
 	limits := frame.Limits{AllowCompressed: true}
-	inflows := NewInflows(frame.DefaultMaxMessageBytes, true)
-	f.Cleanup(inflows.Close)
+	assemblers := NewAssemblers(frame.DefaultMaxMessageBytes, true)
+	f.Cleanup(assemblers.Close)
 	f.Fuzz(func(t *testing.T, b []byte, cut int, text bool) {
 		protocol := codec.Proto
 		if text {
 			protocol = codec.JSON
 		}
 		whole := NewPeek(limits)
-		token, g := whole.Take(b, protocol, inflows)
+		token, g := whole.Feed(b, protocol, assemblers)
 		if !bytes.Equal(whole.Seen, b) {
 			t.Fatalf("kept %d of %d bytes", len(whole.Seen), len(b))
 		}
@@ -36,7 +36,7 @@ func FuzzPeek(f *testing.F) {
 		last, taken := FirstPartial, 0
 		for taken < len(b) && last == FirstPartial {
 			n := min(1+max(cut, -cut-1)%16, len(b)-taken)
-			pieceToken, last = pieces.Take(b[taken:taken+n], protocol, inflows)
+			pieceToken, last = pieces.Feed(b[taken:taken+n], protocol, assemblers)
 			taken += n
 		}
 		// In one piece, what is wrong behind a good connect is seen as well.

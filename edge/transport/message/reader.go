@@ -9,60 +9,62 @@ import (
 	"hawser/proto/cause"
 )
 
-// MaxDiscardBytes is how much is read from a client that broke the protocol,
-// so that it sees our close frame rather than a reset.
+// MaxDiscardBytes is the number of bytes that the server reads and discards after a
+// protocol violation. Discarding input lets the client receive the close frame instead of a
+// TCP reset.
 const MaxDiscardBytes = 1 << 20
 
-// Reader turns the bytes of one client into calls of its Conn, the same way
-// in all engines. It is 64 bytes without anything allocated while no frame or
-// message is incomplete. Only the goroutine that reads the socket uses it, apart
-// from Deaf.
+// Reader parses the bytes from one client and calls the methods of its Conn. All engines
+// use it. A Reader occupies 64 bytes, and allocates only while a frame or message is
+// incomplete. Except for Failed, its methods must be called only by the goroutine that
+// reads the socket.
 type Reader struct {
-	guard frame.Guard
-	rest  *remainder  // nil unless something is incomplete
-	drops int32       // bytes that Discard has counted
-	deaf  atomic.Bool // the client broke the protocol
+	guard     frame.Guard
+	rest      *remainder  // nil unless a frame or message is incomplete
+	discarded int32       // total bytes counted by Discard
+	failed    atomic.Bool // the client violated the protocol
 }
 
-// remainder is what a connection owns while something is incomplete: a frame, or
-// a fragmented message.
+// remainder buffers an incomplete frame or a fragmented message.
 type remainder struct {
-	tail    []byte // bytes from the start of the frame
-	message []byte // complete frames of the open message, raw
+	tail    []byte // the received part of an incomplete frame
+	message []byte // the raw frames received so far for a fragmented message
 }
 
-// Start comes first, when the handshake has settled the extension.
-func (in *Reader) Start(l frame.Limits) { in.guard = frame.NewGuard(l) }
+// Init sets the connection's limits. Call it after the handshake and before any other
+// method.
+func (in *Reader) Init(l frame.Limits) { in.guard = frame.NewGuard(l) }
 
-// Drop lets go of what is incomplete, as the connection has ended.
-func (in *Reader) Drop() { in.rest = nil }
+// Release frees any buffered input. Call it when the connection has ended.
+func (in *Reader) Release() { in.rest = nil }
 
-// Deaf reports whether the client broke the protocol: nothing that it sends means
-// anything any more. It is so before the Conn is told. Any goroutine.
-func (in *Reader) Deaf() bool { return in.deaf.Load() }
+// Failed reports whether the client has violated the protocol, after which all input is
+// discarded. It becomes true before Conn.Violate is called. It may be called from any
+// goroutine.
+func (in *Reader) Failed() bool { return in.failed.Load() }
 
-// Discard counts bytes that mean nothing. It reports false when there were too many.
+// Discard counts ignored input. It returns false once the total exceeds MaxDiscardBytes.
 func (in *Reader) Discard(bytes int) bool {
-	in.drops += int32(bytes)
-	return in.drops <= MaxDiscardBytes
+	in.discarded += int32(bytes)
+	return in.discarded <= MaxDiscardBytes
 }
 
-// Begin takes what the client sent before its connection was open, as Take does.
-// first is the message at the start of early, if a Peek has decoded it.
-func (in *Reader) Begin(early []byte, first *Decoded, h Host, conn Conn) bool {
+// FeedEarly is like Feed for the bytes that arrived before the connection was opened. If
+// first is not nil, it is the decoded form of the message at the start of early.
+func (in *Reader) FeedEarly(early []byte, first *Decoded, h Host, conn Conn) bool {
 	if first != nil {
-		in.guard.Scan(early[:first.frame]) // without a violation, as the peek's guard has seen it
+		in.guard.Scan(early[:first.frame]) // cannot fail, because the Peek has validated these bytes
 		h.CountRead(first.payload)
 		conn.Receive(first.commands, first.payload)
 		early = early[first.frame:]
 	}
-	return len(early) == 0 || in.Take(early, h, conn)
+	return len(early) == 0 || in.Feed(early, h, conn)
 }
 
-// Take handles bytes in the order in which they came; it may change b. It
-// reports false when the socket is to be closed without further ado.
-func (in *Reader) Take(b []byte, h Host, conn Conn) bool {
-	if in.deaf.Load() {
+// Feed processes the next bytes from the client, and may modify b. It returns false if the
+// caller should close the socket immediately.
+func (in *Reader) Feed(b []byte, h Host, conn Conn) bool {
+	if in.failed.Load() {
 		return in.Discard(len(b))
 	}
 	ok, violation := in.guard.Scan(b)
@@ -71,12 +73,12 @@ func (in *Reader) Take(b []byte, h Host, conn Conn) bool {
 		in.rest.tail = append(in.rest.tail, left...)
 		left = in.rest.tail
 	}
-	left = in.run(left, h, conn)
-	if in.deaf.Load() {
+	left = in.handleFrames(left, h, conn)
+	if in.failed.Load() {
 		return true
 	}
-	in.keep(left)
-	// The good frames before a violation count; only now it takes effect.
+	in.bufferPartial(left)
+	// Report the violation only after delivering the valid frames that preceded it.
 	if violation != nil {
 		in.fail(conn, violation.Code)
 	}
@@ -84,14 +86,14 @@ func (in *Reader) Take(b []byte, h Host, conn Conn) bool {
 }
 
 func (in *Reader) fail(conn Conn, code cause.Code) {
-	in.deaf.Store(true)
+	in.failed.Store(true)
 	in.rest = nil
 	conn.Violate(code)
 }
 
-// keep stores an incomplete frame; memory follows the bytes that came, never
-// a length that was announced.
-func (in *Reader) keep(left []byte) {
+// bufferPartial stores an incomplete frame. Memory use depends on the bytes received, never
+// on the length in the frame's header.
+func (in *Reader) bufferPartial(left []byte) {
 	switch {
 	case len(left) == 0 && (in.rest == nil || in.rest.message == nil):
 		in.rest = nil
@@ -101,36 +103,37 @@ func (in *Reader) keep(left []byte) {
 		in.rest = &remainder{tail: bytes.Clone(left)}
 	case len(in.rest.tail) == 0:
 		in.rest.tail = bytes.Clone(left)
-	case len(left) == len(in.rest.tail): // nothing was complete: it is the tail itself
-	default: // left is the end of the tail
+	case len(left) == len(in.rest.tail): // no frame was consumed, so the buffer is unchanged
+	default: // left is a suffix of the buffer
 		in.rest.tail = in.rest.tail[:copy(in.rest.tail, left)]
 	}
 }
 
-// run runs the complete frames at the start of b and returns the rest.
-func (in *Reader) run(b []byte, h Host, conn Conn) []byte {
-	for !in.deaf.Load() {
+// handleFrames processes the complete frames at the start of b and returns the remaining
+// bytes.
+func (in *Reader) handleFrames(b []byte, h Host, conn Conn) []byte {
+	for !in.failed.Load() {
 		head, size := frame.Next(b)
 		if size == 0 || size > len(b) {
 			break
 		}
-		in.runFrame(head, b[:size], h, conn)
+		in.handleFrame(head, b[:size], h, conn)
 		b = b[size:]
 	}
 	return b
 }
 
-// runFrame is the fast path: control frames and whole uncompressed messages
-// need nothing but their mask taken off, and the guard has checked the rest.
-// Everything else goes to gws once its message is complete.
-func (in *Reader) runFrame(head frame.Header, raw []byte, h Host, conn Conn) {
+// handleFrame processes one frame that the guard has validated. Control frames and
+// unfragmented, uncompressed messages only need to be unmasked. Other frames are buffered
+// until their message is complete.
+func (in *Reader) handleFrame(head frame.Header, raw []byte, h Host, conn Conn) {
 	payload := raw[head.Offset:]
 	switch {
 	case head.Op == frame.Close:
 		if code, ok := in.guard.CloseSeen(); ok {
 			h.Closed(code)
 		}
-	case h.Closing(): // only the close frame is of interest
+	case h.Closing(): // ignore everything except the close frame
 	case head.Op == frame.Ping:
 		frame.Mask(payload, head.Key)
 		conn.Ping(payload)
@@ -142,12 +145,13 @@ func (in *Reader) runFrame(head frame.Header, raw []byte, h Host, conn Conn) {
 		h.CountRead(len(payload))
 		conn.Message(head.Op == frame.Text, payload)
 	default:
-		in.collect(head, raw, h, conn)
+		in.collectFragment(head, raw, h, conn)
 	}
 }
 
-// collect gathers the frames of a message and gives gws the whole.
-func (in *Reader) collect(head frame.Header, raw []byte, h Host, conn Conn) {
+// collectFragment buffers one frame of a fragmented or compressed message. After the final
+// frame, it assembles and delivers the message.
+func (in *Reader) collectFragment(head frame.Header, raw []byte, h Host, conn Conn) {
 	if in.rest == nil {
 		in.rest = new(remainder)
 	}
@@ -159,8 +163,8 @@ func (in *Reader) collect(head frame.Header, raw []byte, h Host, conn Conn) {
 	in.rest.message = nil
 	first, _ := frame.Next(message)
 	notUTF8 := false
-	bad := h.Inflows().Unfold(message, func(text bool, payload []byte) {
-		if notUTF8 = text && first.RSV1 && !utf8.Valid(payload); notUTF8 { // the guard cannot see inside
+	bad := h.Assemblers().Assemble(message, func(text bool, payload []byte) {
+		if notUTF8 = text && first.RSV1 && !utf8.Valid(payload); notUTF8 { // the guard cannot validate compressed text
 			return
 		}
 		h.CountRead(len(payload))

@@ -22,19 +22,19 @@ func (c *counter) Outbox() *outbox.Outbox                    { return nil }
 func (c *counter) Closing() bool                             { return false }
 func (c *counter) Closed(cause.Code)                         {}
 func (c *counter) CountRead(int)                             {}
-func (c *counter) Inflows() *Inflows                         { return nil }
+func (c *counter) Assemblers() *Assemblers                   { return nil }
 
 // BenchmarkReader is the cost of reading one small message, which allocates nothing.
 func BenchmarkReader(b *testing.B) {
 	var in Reader
-	in.Start(frame.Limits{})
+	in.Init(frame.Limits{})
 	var c counter
 	sent := frame.AppendMasked(nil, frame.Text, []byte(`{"id":7,"publish":{"channel":"room.1","data":{"text":"hello"}}}`), [4]byte{1, 2, 3, 4})
 	buf := make([]byte, len(sent))
 	b.ReportAllocs()
 	for b.Loop() {
 		copy(buf, sent) // Take has removed the mask
-		if !in.Take(buf, &c, &c) || in.Deaf() {
+		if !in.Feed(buf, &c, &c) || in.Failed() {
 			b.Fatal("the reader gave up")
 		}
 	}

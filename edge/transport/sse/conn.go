@@ -16,34 +16,35 @@ import (
 	"hawser/proto/cause"
 )
 
-// streamConn is an event stream as a connection of the engine. What the engine writes
-// are WebSocket frames, which become events; commands become frames that it reads.
+// streamConn adapts an event stream to net.Conn. It converts the WebSocket frames that the
+// engine writes into events, and converts the client's commands into frames for the engine
+// to read.
 type streamConn struct {
-	net.Conn          // a pipe, on which the engine reads commands
-	commands net.Conn // its other end
+	net.Conn          // the engine reads from this end of a pipe
+	commands net.Conn // commands are written to this end
 	tenant   string
-	secret   string // that commands carry; "" if the stream accepts no commands
+	secret   string // authenticates commands; empty if the stream is read-only
 	control  *http.ResponseController
-	begun    chan struct{} // closed by serve, when the engine has the commands that the stream was opened with
-	done     chan struct{} // closed by Close, when nothing writes to out any more
+	started  chan struct{} // closed once the engine has read the initial commands
+	done     chan struct{} // closed by Close; out is not written to afterward
 	closing  sync.Once
-	replies  sync.WaitGroup // of sendAfter; each ends with the stream at the latest
+	replies  sync.WaitGroup // goroutines started by sendAfter; they exit when done is closed
 
-	usesSecret atomic.Bool // a command had the secret, so all later commands need it
+	usesSecret atomic.Bool // set once a command includes the secret; all later commands must too
 
 	mu       sync.Mutex
 	out      *output   // guarded by mu
 	follower *follower // guarded by mu; nil if the stream was opened by POST
-	over     bool      // guarded by mu
+	closed   bool      // guarded by mu
 }
 
 const (
 	commandWait = 5 * time.Second // how long the engine may take to read commands
-	endWait     = time.Second     // how long the end of the answer may take: browsers and proxies report one without
+	endWait     = time.Second     // time allowed to finish the response; clients report a truncated one as an error
 )
 
-// open writes the first event, which has the name and the secret of the stream. The response
-// to a GET is held back until the follower knows its status.
+// open writes the first event, which contains the stream's name and secret. For a GET
+// request, the event is buffered until the follower has determined the response status.
 func (c *streamConn) open(name string) {
 	data, _ := json.Marshal(struct {
 		Stream string `json:"stream"`
@@ -61,8 +62,8 @@ func (c *streamConn) open(name string) {
 	c.out.flush() // the next write returns the error
 }
 
-// command hands commands to the engine as one message of the client; none close the
-// connection normally.
+// command passes commands to the engine as one client message. If commands is empty, it
+// closes the connection normally.
 func (c *streamConn) command(commands []byte) error {
 	if len(commands) == 0 {
 		return c.send(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
@@ -81,8 +82,9 @@ func (c *streamConn) send(op frame.Opcode, payload []byte) error {
 	return nil
 }
 
-// sendAfter implements sender. It is called by Write, during which the engine may not be
-// reading. If the engine does not accept the frame, the stream ends.
+// sendAfter implements sender. It sends asynchronously, because it is called from Write,
+// when the engine may not be reading. If the engine does not accept the frame in time, the
+// event stream is closed.
 func (c *streamConn) sendAfter(delay time.Duration, op frame.Opcode, payload []byte) {
 	c.replies.Go(func() {
 		select {
@@ -95,11 +97,11 @@ func (c *streamConn) sendAfter(delay time.Duration, op frame.Opcode, payload []b
 	})
 }
 
-// Write implements net.Conn: b has whole frames, as the engine writes them.
+// Write implements net.Conn. b must contain only complete frames.
 func (c *streamConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.over {
+	if c.closed {
 		return 0, net.ErrClosed
 	}
 	for rest := b; len(rest) > 0; {
@@ -107,7 +109,7 @@ func (c *streamConn) Write(b []byte) (int, error) {
 		payload := rest[h.Offset:size]
 		rest = rest[size:]
 		switch {
-		case h.Op == frame.Ping: // TCP detects a client that has gone, so the pong is sent for it
+		case h.Op == frame.Ping: // respond on the client's behalf; TCP detects a dead client
 			c.out.writeHeartbeat()
 			c.sendAfter(0, frame.Pong, nil)
 		case h.Op == frame.Close:
@@ -122,7 +124,8 @@ func (c *streamConn) Write(b []byte) (int, error) {
 	return len(b), c.out.flush()
 }
 
-// writeClose writes the code and reason of a close frame as the last event. It needs mu.
+// writeClose writes the code and reason of a close frame as the last event. The caller must
+// hold c.mu.
 func (c *streamConn) writeClose(payload []byte) {
 	var end struct {
 		Code   cause.Code `json:"code"`
@@ -139,17 +142,18 @@ func (c *streamConn) writeClose(payload []byte) {
 	c.out.writeEvent(eventClose, "", data)
 }
 
-// CloseWrite tells the engine that the client is done: after its close frame it waits for
-// nothing else of a client that broke the protocol.
+// CloseWrite closes the command pipe, so the engine reads EOF. After a protocol violation,
+// the engine waits for this EOF before ending the connection.
 func (c *streamConn) CloseWrite() error { return c.commands.Close() }
 
 // SetDeadline implements net.Conn.
 func (c *streamConn) SetDeadline(t time.Time) error {
-	c.control.SetWriteDeadline(t) // fails when the answer is over
+	c.control.SetWriteDeadline(t) // fails if the response has already ended
 	return c.Conn.SetDeadline(t)
 }
 
-// Close implements net.Conn. A write under way ends at once, and breaks the answer off.
+// Close implements net.Conn. If a write is in progress, it is interrupted and the response
+// is aborted.
 func (c *streamConn) Close() error {
 	c.closing.Do(func() {
 		c.Conn.Close()
@@ -158,7 +162,7 @@ func (c *streamConn) Close() error {
 			c.control.SetWriteDeadline(time.Unix(1, 0))
 			c.mu.Lock()
 		}
-		c.over = true
+		c.closed = true
 		c.mu.Unlock()
 		close(c.done)
 	})

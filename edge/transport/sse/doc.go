@@ -1,22 +1,26 @@
-// Package sse serves clients that do not use a WebSocket. The server's messages are
-// the events of one long HTTP response, and each frame of the client is a request of its own.
-// To an Engine, a stream is an ordinary connection: streamConn translates the frames.
+// Package sse serves clients over HTTP event streams instead of WebSockets. Server messages
+// are sent as events in one long HTTP response. The client sends its commands in separate
+// HTTP requests. A streamConn translates between HTTP and WebSocket frames, so the [Engine]
+// sees an ordinary connection.
 //
-// A stream that was opened by POST belongs to an SDK. It accepts commands that prove to be
-// from its owner: see secret.go. A stream that was opened by GET accepts none. Its client, an
-// EventSource or curl, understands only the status and the end of the response, so a follower
-// does the work of an SDK for it.
+// SDKs open an event stream with POST. Such a stream accepts commands from its owner, who
+// is identified by a secret (see secret.go).
 //
-// # Limits and their overflows
+// Clients such as EventSource and curl open a read-only event stream with GET. They cannot
+// handle the protocol's subscription logic, so a follower runs that logic for them on the
+// server.
 //
-//	commands of one request       edge.max_message_bytes  413 too_big
-//	time to send them             h2.ReadTimeout          408 body_timeout
-//	time to hand them over        commandWait             503 busy
-//	channels that a GET follows   maxFollowed             400 bad_request
-//	events before the status      maxHeldBytes            the status is 200
+// # Limits
+//
+//	resource                              limit                   when the limit is reached
+//	size of the commands in a request     edge.max_message_bytes  413 too_big
+//	time to send the request body         h2.ReadTimeout          408 body_timeout
+//	time for the engine to read commands  commandWait             503 busy
+//	channels in a GET request             maxFollowed             400 bad_request
+//	events buffered before the status     maxHeldBytes            status 200 is sent
 //
 // # Goroutines
 //
-// ServeHTTP uses the goroutine of the request until the stream ends. It waits for one more
-// goroutine for each reply to the engine and for each subscription that waits for a retry.
+// ServeHTTP blocks until the event stream ends. Each reply to the engine and each pending
+// subscription retry uses a temporary goroutine, which ServeHTTP waits for.
 package sse

@@ -11,29 +11,30 @@ import (
 	"hawser/proto/codec"
 )
 
-// maxFollowed bounds the channels that one GET follows, because the id of each event lists them.
+// maxFollowed limits the number of channels in a GET request, because every event ID lists
+// all of them.
 const maxFollowed = 16
 
-var refuseFilter = admission.NewRefusal(400, "bad_request", `want &filter= with a JSON object, as {"region":"eu"}`, 0)
+var refuseFilter = admission.NewRefusal(400, "bad_request", `the filter parameter must be a JSON object, such as {"region":"eu"}`, 0)
 
-// follow serves GET: a read-only stream of some channels, for EventSource and curl.
+// follow serves a GET request with a read-only event stream of the requested channels.
 func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
 	query := r.URL.Query()
 	if refusal := checkQuery(query); refusal != nil {
-		refusal.Answer(w)
+		refusal.Respond(w)
 		return
 	}
 	options, ok := readOptions(query)
 	if !ok {
-		refuseFilter.Answer(w)
+		refuseFilter.Respond(w)
 		return
 	}
-	// Polyfills, and pages that reopen a stream themselves, send the last event id as a query
-	// parameter. The header takes precedence, because an EventSource keeps its URL and sends
-	// newer ids in the header.
+	// Polyfills, and pages that reopen a stream themselves, send the last event ID as a
+	// query parameter. The header takes precedence, because an EventSource keeps its
+	// original URL and sends newer IDs in the header.
 	lastID := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("lastEventId"), query.Get("lastEventID"))
 	if final, found := readFinalCause(lastID); found {
-		refusalOfCause(final).Answer(w)
+		refusalOfCause(final).Respond(w)
 		return
 	}
 	f := newFollower(query["channel"], options, lastID)

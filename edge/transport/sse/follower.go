@@ -16,8 +16,8 @@ import (
 	"hawser/proto/codec"
 )
 
-// A subscription that failed temporarily is retried after about firstRetry. The delay doubles
-// up to lastRetry.
+// A subscription that failed temporarily is retried after about firstRetry. The delay
+// doubles after each failure, up to lastRetry.
 const (
 	firstRetry = time.Second
 	lastRetry  = 16 * time.Second
@@ -33,13 +33,13 @@ const (
 	stateRefused
 )
 
-// followedChannel is a channel in the query of a GET. The id of its subscribe command is its
-// index plus one.
+// followedChannel is a channel requested in a GET query. The ID of its subscribe command is
+// its index plus one.
 type followedChannel struct {
 	name     string
 	position *clientv1.Position // nil if unknown, or if the channel has no history
 	state    subscriptionState
-	delay    time.Duration // before the latest retry
+	delay    time.Duration // the base delay of the most recent retry
 }
 
 // sender delivers a frame to the engine after a delay, without blocking the caller.
@@ -47,23 +47,24 @@ type sender interface {
 	sendAfter(delay time.Duration, op frame.Opcode, payload []byte)
 }
 
-// follower acts as the SDK of a stream that was opened by GET. It chooses the status of the
-// response, retries subscriptions, tracks positions and reports gaps. It is not safe for
-// concurrent use.
+// follower performs the work of an SDK for an event stream that was opened with GET. It
+// chooses the response status, retries subscriptions, tracks positions and reports gaps. It
+// is not safe for concurrent use.
 type follower struct {
-	options  *clientv1.Subscribe // recover and filter, for every channel
+	options  *clientv1.Subscribe // the recover and filter options, which apply to every channel
 	channels []followedChannel
-	resumed  bool // the client sent the id of an event, so it expects to have missed nothing
+	resumed  bool // the client sent a last event ID and expects to resume without a gap
 
 	connected  bool
 	anonymous  bool                 // connected without a user
 	temporary  bool                 // connect failed, but may succeed later
 	refusal    *admission.Refusal   // the first permanent error
 	disconnect *clientv1.Disconnect // nil until the server sends it
-	leaving    bool                 // every channel was refused, and the close frame is on its way
+	leaving    bool                 // every channel was refused, and a close frame has been scheduled
 }
 
-// newFollower takes the id of the last event that the client received, or "".
+// newFollower returns a follower for the given channels. lastID is the ID of the last event
+// that the client received, or "" for a new client.
 func newFollower(channels []string, options *clientv1.Subscribe, lastID string) *follower {
 	f := &follower{options: options, resumed: lastID != ""}
 	positions := readPositions(lastID)
@@ -84,8 +85,8 @@ func (f *follower) find(channel string) *followedChannel {
 	return nil
 }
 
-// eventID returns the id for the next event. A new client gets none before its first
-// subscription, because it has missed nothing if it reconnects until then.
+// eventID returns the ID for the next event. A new client gets no ID until its first
+// subscription succeeds, because it cannot have missed anything before then.
 func (f *follower) eventID() string {
 	if !f.resumed && f.count(stateSubscribed) == 0 {
 		return ""
@@ -108,11 +109,13 @@ func (f *follower) appendSubscribe(b []byte, i int) []byte {
 		Subscribe: &clientv1.Subscribe{Channel: c.name, Since: c.position, Recover: f.options.GetRecover(), Filter: f.options.GetFilter()}}})
 }
 
-// handleText passes on a text frame of the server.
+// handleText updates the follower's state from a server text frame and writes the frame as
+// an event.
 func (f *follower) handleText(payload []byte, out *output, engine sender) {
-	messages, _ := codec.DecodeServer(codec.JSON, payload) // this node encoded it
+	messages, _ := codec.DecodeServer(codec.JSON, payload) // cannot fail, because this node encoded it
 	for _, m := range messages {
-		// The gap event has the old positions, so it is repeated if the stream ends behind it.
+		// The gap event carries the old positions, so the gap is reported again if the
+		// stream ends right after it.
 		if f.isGap(m, out.started) {
 			data, _ := json.Marshal(map[string]string{"channel": m.GetSubscribed().GetChannel()})
 			out.writeEvent(eventGap, f.eventID(), data)
@@ -126,15 +129,16 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 	case !f.connected || f.leaving || f.count(statePending) > 0:
 	case f.count(stateRefused) < len(f.channels):
 		out.start()
-	default: // if the status 200 was already sent, the client's next request gets the refusal
+	default: // if status 200 was already sent, the client's next request gets the refusal
 		f.leaving = true
 		out.refuse(f.refusal)
 		engine.sendAfter(0, frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
 	}
 }
 
-// isGap reports whether m says that the client may have missed publications. opened is whether
-// the client has the status 200, from which moment it assumes that it receives its channels.
+// isGap reports whether m indicates that the client may have missed publications. opened is
+// true if status 200 has been sent, after which the client assumes that it is subscribed to
+// all of its channels.
 func (f *follower) isGap(m *clientv1.ServerMessage, opened bool) bool {
 	s := m.GetSubscribed()
 	lostOnTheWay, late := m.GetId() == 0 && s.GetGrant() == "", m.GetId() != 0 && opened
@@ -177,7 +181,7 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	case i >= len(f.channels), i < 0 && f.connected:
 	case i < 0 && temporary:
 		f.temporary = true
-	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized: // it cannot send the rpc that logs in
+	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized: // a read-only stream cannot send the login RPC
 		f.refusal, f.channels[i].state = cmp.Or(f.refusal, refuseAnonymous), stateRefused
 	case temporary:
 		c := &f.channels[i]
@@ -191,7 +195,9 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	}
 }
 
-// handleClose passes on the close frame of the server. data is the frame as JSON.
+// handleClose writes the server's close frame as the last event, or as an HTTP error if the
+// status has not been sent and retrying would not help. data is the frame's code and reason
+// as JSON.
 func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
 	switch why := cause.Of(code); {
 	case !f.connected && f.refusal != nil:
@@ -208,13 +214,13 @@ func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
 	out.start()
 }
 
-var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token", "the stream is not authenticated: send a token, or a cookie that the connect hook accepts", 0)
+var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token", "the event stream is not authenticated: send a token, or a cookie that the connect hook accepts", 0)
 
-// refusalReasons has the error codes that are used as the status of a response.
+// refusalReasons lists the error codes that are used directly as the HTTP status.
 var refusalReasons = map[int]string{400: "bad_request", 401: "bad_token", 403: "forbidden", 404: "not_found"}
 
-// refusalOfError returns the response for a permanent error. Other codes, such as the
-// application's own, become 403.
+// refusalOfError returns the response for a permanent error. Codes that are not in
+// refusalReasons, such as application-defined codes, become status 403.
 func refusalOfError(e *clientv1.Error) *admission.Refusal {
 	status := int(e.GetCode())
 	if refusalReasons[status] == "" {
@@ -223,7 +229,7 @@ func refusalOfError(e *clientv1.Error) *admission.Refusal {
 	return admission.NewRefusal(status, refusalReasons[status], e.GetMessage(), 0)
 }
 
-// refusalOfCause returns the response for a close after which reconnecting does not help.
+// refusalOfCause returns the response for a close cause that reconnecting cannot fix.
 func refusalOfCause(c cause.Cause) *admission.Refusal {
 	status := http.StatusForbidden
 	switch {

@@ -7,18 +7,20 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// maxHeldBytes bounds the events that wait for the status of the response.
+// maxHeldBytes limits the size of the events that are buffered before the response status
+// is known.
 const maxHeldBytes = 64 << 10
 
-// The names of events. Messages of the server have no name.
+// Event names. Ordinary server messages are sent as unnamed events.
 const (
 	eventStream = "stream"
 	eventGap    = "gap"
 	eventClose  = "close"
 )
 
-// output writes the response of a stream. It holds events back until start or refuse decides
-// the status. It is not safe for concurrent use. Write errors are returned by flush.
+// output writes the HTTP response of an event stream. It buffers events until start or
+// refuse sets the status. It is not safe for concurrent use. Write errors are returned by
+// flush.
 type output struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
@@ -41,7 +43,7 @@ func newOutput(w http.ResponseWriter, r *http.Request) *output {
 
 func (o *output) isHolding() bool { return !o.started && !o.refused }
 
-// start responds with status 200 and the events so far, unless the status is already decided.
+// start sends status 200 and the buffered events, unless the status has already been set.
 func (o *output) start() {
 	if o.isHolding() {
 		o.started = true
@@ -50,11 +52,11 @@ func (o *output) start() {
 	}
 }
 
-// refuse responds with a refusal and discards all events, unless the status is already decided.
+// refuse sends a refusal and discards all events, unless the status has already been set.
 func (o *output) refuse(refusal *admission.Refusal) {
 	if o.isHolding() {
 		o.refused, o.held = true, nil
-		refusal.Answer(o.w)
+		refusal.Respond(o.w)
 	}
 }
 
@@ -99,8 +101,8 @@ func appendField(b []byte, name, value string) []byte {
 	return append(append(append(append(b, name...), ": "...), value...), '\n')
 }
 
-// appendAsLine appends JSON with spaces in place of line ends. JSON has line ends only
-// between tokens, so the value stays the same.
+// appendAsLine appends JSON to b, replacing line breaks with spaces. This does not change
+// the value, because JSON allows raw line breaks only between tokens.
 func appendAsLine(b, data []byte) []byte {
 	b = append(b, data...)
 	for i := len(b) - len(data); i < len(b); i++ {
@@ -119,7 +121,8 @@ func (o *output) writeRetry(floor time.Duration) {
 	}
 }
 
-// writeHeartbeat writes bytes that clients ignore, because balancers close silent responses.
+// writeHeartbeat writes bytes that clients ignore, so that load balancers do not close the
+// response as idle.
 func (o *output) writeHeartbeat() {
 	o.start()
 	if o.lines {

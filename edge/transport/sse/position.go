@@ -9,18 +9,19 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// The id of an event has the form of a URL query with the position of each followed channel,
-// such as chat=k3x9.41&news=. A channel without a position is listed too, so that the id is
-// never empty and a client that reconnects can be told from a new one.
+// An event ID is formatted as a URL query that contains the position of each followed
+// channel, such as chat=k3x9.41&news=. Channels without a position are included too. The ID
+// is therefore never empty, which distinguishes a reconnecting client from a new one.
 
-// finalMark and a close code follow the positions in the id of a close event after which the
-// client must not reconnect. An EventSource reconnects anyway, and its request is refused.
+// finalMark is appended to the ID of a close event, followed by the close code, if the
+// client must not reconnect. An EventSource reconnects anyway, and the mark causes that
+// request to be refused.
 const finalMark = "&!="
 
-// readPositions returns the positions in the id of an event. It ignores malformed entries.
+// readPositions returns the positions in an event ID. It ignores malformed entries.
 func readPositions(id string) map[string]*clientv1.Position {
 	positions := make(map[string]*clientv1.Position)
-	values, _ := url.ParseQuery(id) // returns the valid entries in any case
+	values, _ := url.ParseQuery(id) // returns the valid entries even after an error
 	for channel := range values {
 		incarnation, text, _ := strings.Cut(values.Get(channel), ".")
 		if seq, err := strconv.ParseUint(text, 10, 64); err == nil && isIncarnation(incarnation) {
@@ -30,19 +31,20 @@ func readPositions(id string) map[string]*clientv1.Position {
 	return positions
 }
 
-// isIncarnation reports whether subscribe accepts s. A damaged id must cause a gap, not a refusal.
+// isIncarnation reports whether s is acceptable as an incarnation in a subscribe command. A
+// corrupt event ID should cause a gap instead of a refusal.
 func isIncarnation(s string) bool {
 	return len(s) <= 64 && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// readFinalCause returns the cause in an id that has finalMark.
+// readFinalCause returns the close cause from an event ID that contains finalMark.
 func readFinalCause(id string) (c cause.Cause, found bool) {
 	_, text, _ := strings.Cut(id, finalMark)
 	code, err := strconv.ParseUint(text, 10, 16)
 	return cause.Of(cause.Code(code)), err == nil
 }
 
-// formatID returns the id of an event.
+// formatID returns the event ID for the current positions of channels.
 func formatID(channels []followedChannel) string {
 	var b []byte
 	for i, c := range channels {

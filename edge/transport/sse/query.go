@@ -11,9 +11,10 @@ import (
 )
 
 var (
-	// parameters are the query parameters of a GET. lastEventID is the spelling of Mercure.
+	// parameters lists the query parameters of a GET request. The spelling lastEventID is
+	// used by Mercure clients.
 	parameters = []string{"channel", "recover", "filter", "lastEventId", "lastEventID"}
-	// unsupportedOptions are options of a subscription in the SDKs that a GET does not have.
+	// unsupportedOptions lists SDK subscription options that GET requests do not support.
 	unsupportedOptions = []string{"history", "since", "presence"}
 )
 

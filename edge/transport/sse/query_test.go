@@ -24,7 +24,7 @@ func TestCheckQuery(t *testing.T) {
 		query, _ := url.ParseQuery(text)
 		w := httptest.NewRecorder()
 		if refusal := checkQuery(query); refusal != nil {
-			refusal.Answer(w)
+			refusal.Respond(w)
 		}
 		if (w.Code == 400) != (want != "") || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: got %d %s, want %q", text, w.Code, w.Body, want)

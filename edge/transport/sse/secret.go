@@ -12,30 +12,32 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// The name of a stream appears in URLs, and therefore in access logs. Its secret does not:
-// a request with commands has the line "secret=SECRET" at the start of its body. The secret is
-// not in a header because nodes of release 0.1 forward only the body to the stream's node, and
-// their CORS responses allow no further header.
+// An event stream's name appears in URLs and therefore in access logs, so commands are
+// authenticated with a separate secret. A request with commands starts its body with the
+// line "secret=SECRET". A header would not work with nodes from release 0.1, which forward
+// only the body and do not allow additional headers in CORS requests.
 //
-// SDKs of release 0.1 send only the name. Their commands are accepted unless
-// Config.RequireSecret is set or the stream has already received its secret.
+// SDKs from release 0.1 send only the name. Their commands are accepted unless
+// Config.RequireSecret is set or an earlier command on the stream included the secret.
 const (
 	secretPrefix = "secret="
-	// maxSecretLine is how many bytes a body may have in addition to its commands.
+	// maxSecretLine is the number of bytes that a request body may contain in addition to
+	// its commands.
 	maxSecretLine = 64
 )
 
-// Proof says how a request with commands identified its sender. It is a metric label.
+// Proof describes how a request with commands was authenticated. It is used as a metric
+// label.
 type Proof string
 
-// The proofs.
+// The values of Proof.
 const (
 	ProofSecret   Proof = "secret"   // accepted with the stream's secret
 	ProofName     Proof = "name"     // accepted with only the stream's name
 	ProofRejected Proof = "rejected" // the secret was wrong, or it was missing and required
 )
 
-// Proofs lists every proof, for metrics.
+// Proofs lists all values of Proof.
 var Proofs = []Proof{ProofSecret, ProofName, ProofRejected}
 
 // cutSecret splits the body of a request into the secret, if it has one, and the commands.
@@ -48,8 +50,9 @@ func cutSecret(body []byte) (secret, commands []byte, found bool) {
 	return bytes.TrimSuffix(secret, []byte("\r")), commands, true
 }
 
-// authorize returns the commands in body if their sender may use the stream. The error is
-// always ErrNoStream, because nodes of release 0.1 report any other refusal as a success.
+// authorize returns the commands in body if the sender may use the stream. The only error
+// that it returns is ErrNoStream, because nodes from release 0.1 treat any other error as
+// success.
 func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 	secret, commands, found := cutSecret(body)
 	switch {
@@ -59,13 +62,13 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 		return commands, nil
 	case found, c.usesSecret.Load():
 	case s.config.RequireSecret:
-		s.noteName.Do(func() {
-			s.log.Warn("rejected a command for an event stream because it lacks the stream's secret: update the client's SDK, or set edge.stream_secret to optional", "tenant", c.tenant)
+		s.secretWarning.Do(func() {
+			s.log.Warn("rejected an event stream command without the stream's secret; update the client's SDK, or set edge.stream_secret to optional", "tenant", c.tenant)
 		})
 	default:
 		s.recorder.StreamCommand(ProofName)
-		s.noteName.Do(func() {
-			s.log.Warn("accepted a command for an event stream without the stream's secret, so a reader of access logs could act as that user: update the client's SDK, then set edge.stream_secret to required", "tenant", c.tenant)
+		s.secretWarning.Do(func() {
+			s.log.Warn("accepted an event stream command without the stream's secret, so anyone who can read access logs could impersonate the user; update the client's SDK, then set edge.stream_secret to required", "tenant", c.tenant)
 		})
 		return commands, nil
 	}
@@ -73,9 +76,10 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 	return nil, ErrNoStream
 }
 
-// newName returns the name for a stream that r opens: NODE.RANDOM. If r has a bearer token,
-// digests of the token and of the client's address follow, which any node can check with
-// matchesOpener. They cannot be removed, because the whole name identifies the stream.
+// newName returns a name of the form NODE.RANDOM for the stream that r opens. If r has a
+// bearer token, digests of the token and the client's address are appended, so that any
+// node can check them with matchesOpener. A client cannot strip the digests, because the
+// full name identifies the stream.
 func newName(node string, r *http.Request) string {
 	salt := rand.Text()
 	token := admission.Bearer(r.Header.Get("Authorization"))
@@ -85,10 +89,10 @@ func newName(node string, r *http.Request) string {
 	return strings.Join([]string{node, salt, digest(salt, token), digest(salt, clientOf(r).String())}, ".")
 }
 
-// matchesOpener reports whether a command without a secret may come from the client that
-// opened the stream: it has the same bearer token or the same address. A stream that was opened
-// without such a token is not bound to its address, because many corporate proxies send each
-// request from a different one.
+// matchesOpener reports whether a command without a secret has the same bearer token or
+// address as the request that opened the stream. It always returns true for a stream that
+// was opened without a bearer token. Such a stream is not bound to an address, because many
+// corporate proxies use a different address for each request.
 func matchesOpener(name string, r *http.Request) bool {
 	parts := strings.Split(name, ".")
 	if len(parts) != 4 {

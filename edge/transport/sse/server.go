@@ -20,41 +20,42 @@ import (
 	"hawser/proto/codec"
 )
 
-// ErrNoStream says that an event stream has ended.
-var ErrNoStream = errors.New("eventstream: no such stream")
+// ErrNoStream is returned if an event stream does not exist or the sender may not use it.
+var ErrNoStream = errors.New("sse: event stream not found")
 
-// errBusy says that a stream takes no commands for now.
-var errBusy = errors.New("eventstream: the stream takes no commands")
+// errBusy is returned if the engine does not read a stream's commands within commandWait.
+var errBusy = errors.New("sse: event stream is not accepting commands")
 
-// Others finds the event streams of other nodes: a balancer may lead a client's
-// requests anywhere.
+// Others forwards commands to event streams on other nodes. It is needed because a load
+// balancer may send each of a client's requests to a different node.
 type Others interface {
-	// Command hands commands to a stream of another node, and returns ErrNoStream when
-	// that node has no such stream.
+	// Command delivers commands to an event stream on the given node. It returns
+	// ErrNoStream if the node has no such stream.
 	Command(ctx context.Context, node, tenant, id string, commands []byte) error
 }
 
-// Engine serves the connection behind a stream.
+// Engine serves the connection of an event stream.
 type Engine interface {
-	// Serve takes a connection whose request admission has counted. It owns nc from then on,
-	// unless it fails.
+	// Serve starts serving a connection whose HTTP request admission has already counted.
+	// On success, the engine owns nc.
 	Serve(nc net.Conn, r admission.Request, client netip.Addr) error
 }
 
-// Recorder counts requests. Calls are cheap, safe for concurrent use, and never block.
+// Recorder counts event stream requests. Its methods must be cheap, safe for concurrent
+// use, and non-blocking.
 type Recorder interface {
-	// StreamCommand counts a request with commands for an event stream.
+	// StreamCommand counts a request that sends commands to an event stream.
 	StreamCommand(Proof)
 }
 
-// Config tunes a Server.
+// Config holds the settings of a Server.
 type Config struct {
-	Node            string // id of this node
-	MaxMessageBytes int    // bounds the commands of one request
-	RequireSecret   bool   // commands without the stream's secret are rejected
+	Node            string // ID of this node
+	MaxMessageBytes int    // maximum size of the commands in one request
+	RequireSecret   bool   // reject commands that do not include the stream's secret
 }
 
-// Deps are the parts that a Server uses. All but Others are required.
+// Deps holds the dependencies of a Server. All fields except Forwarder are required.
 type Deps struct {
 	Admission *admission.Admission
 	Engine    Engine
@@ -73,34 +74,34 @@ type Server struct {
 	recorder  Recorder
 	log       *slog.Logger
 
-	noteName rate.Sometimes // limits the log lines about commands without a secret
+	secretWarning rate.Sometimes // rate limits the warnings about commands without a secret
 
 	mu  sync.Mutex
-	all map[string]*streamConn // guarded by mu; by name
+	all map[string]*streamConn // guarded by mu; open streams by name
 }
 
-// New returns a Server without streams.
+// New returns a Server with no open event streams.
 func New(c Config, d Deps) *Server {
 	return &Server{config: c, admission: d.Admission, engine: d.Engine, others: d.Others, recorder: d.Recorder, log: d.Logger,
-		noteName: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*streamConn)}
+		secretWarning: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*streamConn)}
 }
 
-// ServeHTTP serves /ws/{tenant}:
+// ServeHTTP serves the following requests to /ws/{tenant}:
 //
-//	OPTIONS          a CORS preflight
-//	POST             opens a stream; the body has the first commands
-//	GET ?channel=    opens a stream that follows channels
-//	POST ?stream=    more commands for a stream; without commands, its normal end
+//	OPTIONS        responds to a CORS preflight
+//	POST           opens an event stream; the body contains the first commands
+//	GET ?channel=  opens a read-only event stream of the given channels
+//	POST ?stream=  sends commands to a stream, or closes it if there are no commands
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !s.admission.AllowPage(w, r) {
+	if !s.admission.AllowOrigin(w, r) {
 		return
 	}
 	tenant, _, refusal := s.admission.ReadPath(r)
 	switch {
 	case r.Method == http.MethodOptions: // a page cannot read the status of a failed preflight
-		admission.AnswerPreflight(w, r)
+		admission.RespondToPreflight(w, r)
 	case refusal != nil:
-		refusal.Answer(w)
+		refusal.Respond(w)
 	case r.Method == http.MethodGet:
 		s.follow(w, r, tenant)
 	default:
@@ -108,14 +109,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Refusals of event streams only; as those of /v1/place they are not counted.
+// These refusals are specific to event streams. They are not handshake refusals, so they
+// are not counted in metrics.
 var (
-	refuseCommands = admission.NewRefusal(413, "too_big", "the commands are larger than edge.max_message_bytes", 0)
-	refuseSlowBody = admission.NewRefusal(408, "body_timeout", "the request body did not arrive in time", 0)
+	refuseCommands = admission.NewRefusal(413, "too_big", "the commands exceed edge.max_message_bytes", 0)
+	refuseSlowBody = admission.NewRefusal(408, "body_timeout", "timed out waiting for the request body", 0)
 	refuseBadBody  = admission.NewRefusal(400, "bad_request", "the request body is incomplete or malformed", 0)
-	refuseNoStream = admission.NewRefusal(404, "no_stream", "this stream has ended: open another one", 0)
-	refuseNoSecret = admission.NewRefusal(403, "stream_secret", "the body must begin with the line secret=SECRET, from the first event of the stream: update the SDK", 0)
-	refuseBusy     = admission.NewRefusal(503, "busy", "the node of this stream takes no commands now", 1)
+	refuseNoStream = admission.NewRefusal(404, "no_stream", "this event stream has ended; open a new one", 0)
+	refuseNoSecret = admission.NewRefusal(403, "stream_secret", "the request body must start with the line secret=SECRET, using the secret from the stream's first event; update the SDK", 0)
+	refuseBusy     = admission.NewRefusal(503, "busy", "the node that serves this event stream is temporarily not accepting commands", 1)
 )
 
 func (s *Server) servePost(w http.ResponseWriter, r *http.Request, tenant string) {
@@ -124,22 +126,22 @@ func (s *Server) servePost(w http.ResponseWriter, r *http.Request, tenant string
 	name := r.URL.Query().Get(admission.StreamQuery)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)), len(commands) > s.config.MaxMessageBytes:
-		refuseCommands.Answer(w)
+		refuseCommands.Respond(w)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		refuseSlowBody.Answer(w)
+		refuseSlowBody.Respond(w)
 	case err != nil:
-		refuseBadBody.Answer(w)
+		refuseBadBody.Respond(w)
 	case name == "":
 		s.serve(w, r, tenant, body, nil)
 	case !hasSecret && !matchesOpener(name, r):
 		s.recorder.StreamCommand(ProofRejected)
-		refuseNoSecret.Answer(w)
+		refuseNoSecret.Respond(w)
 	default:
-		s.answerCommands(w, r, tenant, name, body)
+		s.serveCommands(w, r, tenant, name, body)
 	}
 }
 
-func (s *Server) answerCommands(w http.ResponseWriter, r *http.Request, tenant, name string, body []byte) {
+func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, name string, body []byte) {
 	node, _, _ := strings.Cut(name, ".")
 	err := s.Command(tenant, name, body)
 	if errors.Is(err, ErrNoStream) && node != "" && node != s.config.Node && s.others != nil {
@@ -150,26 +152,27 @@ func (s *Server) answerCommands(w http.ResponseWriter, r *http.Request, tenant, 
 	case err == nil:
 		w.WriteHeader(http.StatusNoContent)
 	case !errors.Is(err, ErrNoStream):
-		refuseBusy.Answer(w)
-	case s.config.RequireSecret && !hasSecret: // the stream's node does not report its reason
-		refuseNoSecret.Answer(w)
+		refuseBusy.Respond(w)
+	case s.config.RequireSecret && !hasSecret: // infer the reason, because the stream's node does not report it
+		refuseNoSecret.Respond(w)
 	default:
-		refuseNoStream.Answer(w)
+		refuseNoStream.Respond(w)
 	}
 }
 
-// Goroutines is how many net/http needs for an event stream, beside that of the engine.
+// Goroutines is the number of goroutines that net/http uses for each event stream. It does
+// not include the engine's goroutine.
 const Goroutines = 2
 
-// Open is how many event streams there are.
-func (s *Server) Open() int {
+// Count returns the number of open event streams.
+func (s *Server) Count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.all)
 }
 
-// Command hands the commands in the body of a request to a stream of this node. It returns
-// ErrNoStream if there is no such stream, or if the sender may not use it.
+// Command delivers the commands in a request body to an event stream on this node. It
+// returns ErrNoStream if the stream does not exist or the sender may not use it.
 func (s *Server) Command(tenant, name string, body []byte) error {
 	s.mu.Lock()
 	c := s.all[name]
@@ -182,14 +185,14 @@ func (s *Server) Command(tenant, name string, body []byte) error {
 		return err
 	}
 	select {
-	case <-c.begun:
+	case <-c.started:
 		return c.command(commands)
 	case <-c.done:
 		return ErrNoStream
 	}
 }
 
-// serve opens a stream, and returns when it has ended. f is nil for a POST.
+// serve opens an event stream and blocks until it ends. f is nil for a POST request.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, commands []byte, f *follower) {
 	control := http.NewResponseController(w)
 	if s.admission.Draining() {
@@ -201,29 +204,29 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 		return
 	}
 	engineSide, clientSide := net.Pipe()
-	c := &streamConn{Conn: engineSide, commands: clientSide, tenant: tenant, control: control, out: newOutput(w, r), follower: f, begun: make(chan struct{}), done: make(chan struct{})}
+	c := &streamConn{Conn: engineSide, commands: clientSide, tenant: tenant, control: control, out: newOutput(w, r), follower: f, started: make(chan struct{}), done: make(chan struct{})}
 	if f == nil {
 		c.secret = rand.Text()
 	}
 	name := newName(s.config.Node, r)
-	defer s.register(name, c)() // before the client has the name
+	defer s.register(name, c)() // register before the client receives the name
 	c.open(name)
-	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has let it pass
+	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has already validated the path
 	request := admission.Request{HTTP: r, Tenant: tenant, Path: path, Protocol: codec.JSON, Token: admission.Bearer(r.Header.Get("Authorization"))}
 	if s.engine.Serve(c, request, clientOf(r)) != nil {
 		c.Close()
 	} else if len(commands) > 0 {
-		c.command(commands) // an error means that the stream has ended
+		c.command(commands) // fails only if the stream has ended
 	}
-	close(c.begun)
+	close(c.started)
 	select {
 	case <-c.done:
-	case <-r.Context().Done(): // the client has gone
+	case <-r.Context().Done(): // the client has disconnected
 		c.Close()
 	}
 	c.replies.Wait()
-	control.SetWriteDeadline(time.Now().Add(endWait)) // the engine's may have passed
-	c.out.start()                                     // if the connection was cut before its status was known, the client reconnects
+	control.SetWriteDeadline(time.Now().Add(endWait)) // the engine's deadline may have expired
+	c.out.start()                                     // if no status was sent yet, 200 makes the client reconnect
 }
 
 // register makes a stream reachable by its name until the returned function is called.
@@ -238,7 +241,8 @@ func (s *Server) register(name string, c *streamConn) (remove func()) {
 	}
 }
 
-// clientOf returns the address of the client. It is invalid if a proxy names none.
+// clientOf returns the client's address. The result is invalid if a proxy did not report
+// one.
 func clientOf(r *http.Request) netip.Addr {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr)
 	return remote.Addr().Unmap()

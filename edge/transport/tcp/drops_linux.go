@@ -7,9 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ListenDrops returns the number of packets that the kernel dropped at a listening socket, which it
-// does when the accept queue is full. Unlike ListenOverflows in /proc/net/netstat, the number is of
-// this socket alone. ok is false if the socket is closed or the kernel is older than Linux 4.12.
+// ListenDrops returns the number of packets that the kernel dropped at a listening socket,
+// which happens when the accept queue is full. Unlike ListenOverflows in /proc/net/netstat,
+// the count covers only this socket. ok is false if the socket is closed or the kernel is
+// older than Linux 4.12.
 func ListenDrops(listener syscall.Conn) (drops uint32, ok bool) {
 	raw, err := listener.SyscallConn()
 	if err != nil {

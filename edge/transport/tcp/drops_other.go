@@ -4,5 +4,5 @@ package tcp
 
 import "syscall"
 
-// ListenDrops reports false, because only Linux counts the drops of one listening socket.
+// ListenDrops always returns false, because only Linux counts drops per listening socket.
 func ListenDrops(syscall.Conn) (drops uint32, ok bool) { return 0, false }

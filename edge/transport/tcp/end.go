@@ -9,38 +9,30 @@ import (
 	"hawser/proto/cause"
 )
 
-// This file tells how a TCP connection has ended: which side ended it, and by
-// what. It looks once, just before the descriptor is closed, at the error that the
-// last read or write returned and, on Linux, at the kernel's TCP_INFO. It needs no
-// capability, and costs nothing while a connection lives.
-//
-// The error alone does not do. A read returns ETIMEDOUT for data that was never
-// acknowledged and for keepalive probes without an answer alike. And the node finds
-// silent clients by its own pings long before TCP gives up: then there is no error,
-// and only the kernel knows whether the client's machine acknowledged the ping.
+// ClassifyEnd returns how the connection on fd ended. err is the result of the last read or
+// write. It is io.EOF at the end of the stream, and nil if this node is closing the
+// connection. A result of cause.EndUnknown means that TCP showed no sign of failure.
+func ClassifyEnd(fd int, err error) cause.End { return classify(err, readKernelState(fd)) }
 
-// EndOf returns how the connection behind a descriptor ended. err is what its last read
-// or write returned, io.EOF for the end of the stream; nil: this node closes it.
-// With EndUnknown, TCP was in order until then.
-func EndOf(fd int, err error) cause.End { return judge(err, look(fd)) }
-
-// EndOfConn is EndOf for a connection of package net, also below TLS. EndOf one without a
-// socket, or that is closed, only the error is known.
-func EndOfConn(c net.Conn, err error) (end cause.End) {
-	if onSocket(c, func(fd int) { end = EndOf(fd, err) }) {
+// ClassifyConnEnd is like ClassifyEnd for a net.Conn, which may use TLS. If c has no socket
+// or is already closed, the result depends only on err.
+func ClassifyConnEnd(c net.Conn, err error) (end cause.End) {
+	if withDescriptor(c, func(fd int) { end = ClassifyEnd(fd, err) }) {
 		return end
 	}
-	return judge(err, state{})
+	return classify(err, kernelState{})
 }
 
-// EndNameOf is EndName for a connection of package net, as EndOfConn.
-func EndNameOf(c net.Conn) (name uint64) {
-	onSocket(c, func(fd int) { name = EndName(fd) })
+// ConnCookie is like Cookie for a net.Conn, which may use TLS. It returns 0 if c has no
+// open socket.
+func ConnCookie(c net.Conn) (name uint64) {
+	withDescriptor(c, func(fd int) { name = Cookie(fd) })
 	return name
 }
 
-// onSocket calls use with the descriptor of a connection, and reports whether there is one.
-func onSocket(c net.Conn, use func(fd int)) bool {
+// withDescriptor calls use with the descriptor of c. It returns false if c has no open TCP
+// socket.
+func withDescriptor(c net.Conn, use func(fd int)) bool {
 	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = secure.NetConn()
 	}
@@ -52,25 +44,26 @@ func onSocket(c net.Conn, use func(fd int)) bool {
 	return err == nil && raw.Control(func(fd uintptr) { use(int(fd)) }) == nil
 }
 
-// state is what the kernel knows of a connection; the zero value is nothing.
-type state struct {
-	closed   bool          // TCP is over: it broke, or both sides have ended it
-	pending  syscall.Errno // by what, unless a read or write has returned it
-	finished bool          // the other side has ended it, in order
-	unacked  bool          // data was sent again and not acknowledged, or nothing says that more may be sent
-	probed   bool          // keepalive probes have no answer
+// kernelState is the kernel's view of a connection. The zero value means that no
+// information is available.
+type kernelState struct {
+	closed   bool          // the connection has failed, or both sides have closed it
+	pending  syscall.Errno // the socket error, unless a read or write already returned it
+	finished bool          // the peer has sent a FIN
+	unacked  bool          // retransmitted data or zero-window probes are unacknowledged
+	probed   bool          // probes are unanswered
 }
 
-// judge prefers the error, which is of the moment when the connection broke. It may
-// be missing though the connection is broken: the kernel reports it once, maybe to
-// another goroutine, and after the end of the stream.
-func judge(err error, s state) cause.End {
+// classify gives the error priority over the kernel state, because the error describes the
+// moment of failure. A failed connection may still have no error. The kernel reports an
+// error only once, possibly to another goroutine, and only after the end of the stream.
+func classify(err error, s kernelState) cause.End {
 	errno := s.pending
 	errors.As(err, &errno)
 	switch errno {
 	case syscall.ECONNRESET:
 		return cause.EndReset
-	case syscall.EPIPE: // a reset as well, but for data sent after the client's FIN
+	case syscall.EPIPE: // a reset caused by data that we sent after the client's FIN
 		return cause.EndFIN
 	case syscall.ECONNABORTED:
 		return cause.EndDestroyed

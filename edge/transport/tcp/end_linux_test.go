@@ -69,7 +69,7 @@ func TestOf(t *testing.T) {
 			t.Parallel()
 			node, client := pair(t)
 			err := c.cause(t, node, client)
-			if got := EndOfConn(node, err); got != c.want {
+			if got := ClassifyConnEnd(node, err); got != c.want {
 				t.Errorf("after %v: got %v, want %v", err, got, c.want)
 			}
 		})
@@ -80,25 +80,25 @@ func TestOf(t *testing.T) {
 func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		err  error
-		saw  state
+		saw  kernelState
 		want cause.End
 	}{
-		{unix.ECONNABORTED, state{closed: true}, cause.EndDestroyed},
-		{&net.OpError{Op: "read", Err: os.NewSyscallError("read", unix.EHOSTUNREACH)}, state{closed: true, unacked: true}, cause.EndUnreachable},
-		{unix.EPIPE, state{closed: true}, cause.EndFIN},
-		{nil, state{closed: true, pending: unix.ETIMEDOUT, probed: true}, cause.EndKeepalive},
+		{unix.ECONNABORTED, kernelState{closed: true}, cause.EndDestroyed},
+		{&net.OpError{Op: "read", Err: os.NewSyscallError("read", unix.EHOSTUNREACH)}, kernelState{closed: true, unacked: true}, cause.EndUnreachable},
+		{unix.EPIPE, kernelState{closed: true}, cause.EndFIN},
+		{nil, kernelState{closed: true, pending: unix.ETIMEDOUT, probed: true}, cause.EndKeepalive},
 		// Systems without TCP_INFO.
-		{io.EOF, state{}, cause.EndFIN},
-		{io.ErrUnexpectedEOF, state{}, cause.EndFIN},
-		{unix.ETIMEDOUT, state{}, cause.EndUnacked},
-		{os.ErrDeadlineExceeded, state{}, cause.EndUnknown},
-		{nil, state{}, cause.EndUnknown},
+		{io.EOF, kernelState{}, cause.EndFIN},
+		{io.ErrUnexpectedEOF, kernelState{}, cause.EndFIN},
+		{unix.ETIMEDOUT, kernelState{}, cause.EndUnacked},
+		{os.ErrDeadlineExceeded, kernelState{}, cause.EndUnknown},
+		{nil, kernelState{}, cause.EndUnknown},
 	} {
-		if got := judge(c.err, c.saw); got != c.want {
+		if got := classify(c.err, c.saw); got != c.want {
 			t.Errorf("%v, %+v: got %v, want %v", c.err, c.saw, got, c.want)
 		}
 	}
-	if got := EndOfConn(nil, io.EOF); got != cause.EndFIN {
+	if got := ClassifyConnEnd(nil, io.EOF); got != cause.EndFIN {
 		t.Errorf("the end of what is no socket: got %v, want %v", got, cause.EndFIN)
 	}
 }
@@ -173,7 +173,7 @@ func BenchmarkOf(b *testing.B) {
 	b.ReportAllocs()
 	if err := raw.Control(func(fd uintptr) {
 		for b.Loop() {
-			EndOf(int(fd), io.EOF)
+			ClassifyEnd(int(fd), io.EOF)
 		}
 	}); err != nil {
 		b.Fatal(err)

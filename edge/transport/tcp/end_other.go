@@ -2,8 +2,8 @@
 
 package tcp
 
-// look knows nothing here: the error has to do.
-func look(int) state { return state{} }
+// readKernelState returns the zero value, because TCP_INFO is used only on Linux.
+func readKernelState(int) kernelState { return kernelState{} }
 
-// EndName is 0: other systems have no names for sockets.
-func EndName(int) uint64 { return 0 }
+// Cookie always returns 0, because only Linux has socket cookies.
+func Cookie(int) uint64 { return 0 }

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketOptions sets what accepted sockets inherit.
+// socketOptions returns a net.ListenConfig.Control function that sets the options that
+// accepted sockets inherit.
 func socketOptions(userTimeout time.Duration) func(network, address string, raw syscall.RawConn) error {
 	return func(_, _ string, raw syscall.RawConn) error {
 		var err error
@@ -34,10 +35,10 @@ func socketOptions(userTimeout time.Duration) func(network, address string, raw 
 	}
 }
 
-// BoundUnsent gives a socket that another node's port has accepted what
-// socketOptions sets on clients' listeners, as far as a relay needs it: its
-// backlog must wait in the outbox.
-func BoundUnsent(nc net.Conn) {
+// LimitUnsent sets TCP_NOTSENT_LOWAT on a relay connection, so that its backlog stays in
+// the outbox. Relay connections arrive on the peer port, so they do not inherit the client
+// listener's options.
+func LimitUnsent(nc net.Conn) {
 	tcp := socketOf(nc)
 	if tcp == nil {
 		return

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// socketOptions has nothing to add to what net sets.
+// socketOptions returns nil, because no additional options are set on this system.
 func socketOptions(time.Duration) func(string, string, syscall.RawConn) error { return nil }
 
-// BoundUnsent has no such option here.
-func BoundUnsent(net.Conn) {}
+// LimitUnsent does nothing on this system.
+func LimitUnsent(net.Conn) {}

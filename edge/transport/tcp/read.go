@@ -8,11 +8,11 @@ import (
 	"syscall"
 )
 
-// ownBufferBytes is the read buffer of a connection that can only be read by
-// waiting in Read, as with TLS.
+// ownBufferBytes is the size of the read buffer for a connection that supports only
+// blocking reads, such as a TLS connection.
 const ownBufferBytes = 2 << 10
 
-// readBuffer is lent to a connection while there is something to read.
+// readBuffer is a pooled buffer that a connection holds only while it has data to read.
 type readBuffer struct{ bytes [16 << 10]byte }
 
 var readPool = sync.Pool{New: func() any { return new(readBuffer) }}
@@ -27,12 +27,12 @@ func rawReader(nc net.Conn) (syscall.RawConn, bool) {
 	return raw, err == nil
 }
 
-// LendReads gives what comes from src to use, in order, until use fails or src
-// ends, with io.EOF when its other side is done. The bytes are lent: they are
-// good until use returns.
-func LendReads(src net.Conn, use func([]byte) error) error {
+// ReadLoop reads from src and calls use with each chunk until either one returns an error.
+// It returns that error, which is io.EOF if the peer closed its side. The chunk is valid
+// only until use returns.
+func ReadLoop(src net.Conn, use func([]byte) error) error {
 	if raw, ok := rawReader(src); ok {
-		return lendRaw(raw, use)
+		return readLoopRaw(raw, use)
 	}
 	buf := make([]byte, ownBufferBytes)
 	for {
@@ -48,18 +48,19 @@ func LendReads(src net.Conn, use func([]byte) error) error {
 	}
 }
 
-// lendRaw is LendReads for a socket that can be waited for without a buffer.
-func lendRaw(raw syscall.RawConn, use func([]byte) error) error {
+// readLoopRaw implements ReadLoop for a plain TCP socket, which can wait for data without
+// holding a buffer.
+func readLoopRaw(raw syscall.RawConn, use func([]byte) error) error {
 	for {
 		var got *readBuffer
 		var n int
 		var err error
 		waitErr := raw.Read(func(fd uintptr) (done bool) {
-			got, n, err = readLent(int(fd))
+			got, n, err = readPooled(int(fd))
 			return got != nil
 		})
 		if got == nil {
-			return errors.Join(waitErr, net.ErrClosed) // a deadline, or closed
+			return errors.Join(waitErr, net.ErrClosed) // the deadline expired or the socket was closed
 		}
 		switch {
 		case waitErr != nil:
@@ -76,8 +77,8 @@ func lendRaw(raw syscall.RawConn, use func([]byte) error) error {
 	}
 }
 
-// readLent reads into a lent buffer; got is nil when there was nothing yet.
-func readLent(fd int) (got *readBuffer, n int, err error) {
+// readPooled reads into a buffer from readPool. got is nil if no data is available.
+func readPooled(fd int) (got *readBuffer, n int, err error) {
 	got = readPool.Get().(*readBuffer)
 	for {
 		if n, err = Read(fd, got.bytes[:]); err != syscall.EINTR {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Read is read(2) for a socket, and never blocks. The runtime is not told of it, as of
-// writes.
+// Read reads from a socket without blocking. Like the write functions, it uses a raw system
+// call that bypasses the Go scheduler.
 func Read(fd int, b []byte) (n int, err error) {
 	read, _, errno := syscall.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)),
 		unix.MSG_DONTWAIT, 0, 0)

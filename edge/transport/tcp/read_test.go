@@ -36,7 +36,7 @@ func TestLendReads_BlockingMode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []byte
-	err = LendReads(nc, func(b []byte) error {
+	err = ReadLoop(nc, func(b []byte) error {
 		got = append(got, b...)
 		return nc.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	})

@@ -2,20 +2,22 @@ package tcp
 
 import "net"
 
-// receiveBytes bounds what the kernel takes from the other node for a
-// client that reads slowly. A fixed size turns off autotuning, which would go
-// up to megabytes that the home's outbox does not see; the kernel doubles it.
+// receiveBytes limits the data that the kernel buffers on a dedicated relay connection when
+// the client reads slowly. The kernel doubles this value. Setting a fixed size disables
+// autotuning, which could buffer megabytes that the home node's outbox limit does not
+// account for.
 const receiveBytes = 64 << 10
 
-// BoundReceive sets that for a stream whose socket can be reached.
-func BoundReceive(nc net.Conn) {
+// LimitReceiveBuffer sets a fixed 64 KiB receive buffer on the TCP socket underlying nc, if
+// there is one.
+func LimitReceiveBuffer(nc net.Conn) {
 	if tcp := socketOf(nc); tcp != nil {
 		tcp.SetReadBuffer(receiveBytes)
 	}
 }
 
-// socketOf is the TCP socket under a connection, for its options; nil where
-// there is none.
+// socketOf returns the TCP socket underlying nc for setting options, or nil if there is
+// none. Unlike Plain, it also works for TLS connections between nodes.
 func socketOf(nc net.Conn) *net.TCPConn {
 	if c, ok := nc.(interface{ Socket() *net.TCPConn }); ok {
 		return c.Socket()
@@ -23,8 +25,8 @@ func socketOf(nc net.Conn) *net.TCPConn {
 	return Plain(nc)
 }
 
-// Plain is the TCP socket of a connection whose bytes are the client's, or
-// nil: a connection between nodes may be one underneath.
+// Plain returns the TCP socket underlying nc if the socket carries the bytes of nc
+// unchanged. Otherwise it returns nil, for example for a TLS connection.
 func Plain(nc net.Conn) *net.TCPConn {
 	switch c := nc.(type) {
 	case *net.TCPConn:

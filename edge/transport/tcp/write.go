@@ -7,14 +7,15 @@ import (
 	"hawser/actors/outbox"
 )
 
-// Recorder counts writes. Calls are cheap, safe for concurrent use, and never block.
+// Recorder counts writes. Its methods must be cheap, safe for concurrent use, and
+// non-blocking.
 type Recorder interface {
-	// Wrote counts one write: frames, bytes, and whether the socket was full.
+	// Wrote counts one write. blocked is true if the socket did not accept all of the data.
 	Wrote(frames, bytes int, blocked bool)
 }
 
-// BlockingWriter writes where a write may block: TLS, and connections that
-// are no sockets. Small frames are joined, so that a burst is one TLS record.
+// BlockingWriter is an outbox.Writer for connections whose writes can block, such as TLS
+// connections. It coalesces small frames so that a burst is sent as one TLS record.
 type BlockingWriter struct {
 	Conn     net.Conn
 	Recorder Recorder
@@ -22,7 +23,7 @@ type BlockingWriter struct {
 
 var _ outbox.Writer = BlockingWriter{}
 
-// joinBytes is the largest write that is copied together: a TLS record.
+// joinBytes is the maximum size of a coalesced write, which is the size of one TLS record.
 const joinBytes = 16 << 10
 
 var joinPool = sync.Pool{New: func() any { b := make([]byte, 0, joinBytes); return &b }}
@@ -37,7 +38,7 @@ func (w BlockingWriter) WriteBatch(bufs [][]byte) (n int, err error) {
 			b = append(b, bufs[i]...)
 			i++
 		}
-		if len(b) == 0 { // one frame larger than a record
+		if len(b) == 0 { // a single frame that is larger than a TLS record
 			b = bufs[i]
 			i++
 		}

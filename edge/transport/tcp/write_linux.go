@@ -11,7 +11,7 @@ import (
 	"hawser/actors/outbox"
 )
 
-// Writer hands a batch to the kernel with one system call that never blocks.
+// Writer is an outbox.Writer that sends each batch with one non-blocking system call.
 type Writer struct {
 	raw      syscall.RawConn
 	recorder Recorder
@@ -19,7 +19,7 @@ type Writer struct {
 
 var _ outbox.Writer = (*Writer)(nil)
 
-// NewWriter returns nil for what is not a plain TCP socket.
+// NewWriter returns a Writer for nc, or nil if nc is not a plain TCP socket.
 func NewWriter(nc net.Conn, recorder Recorder) *Writer {
 	tcp := Plain(nc)
 	if tcp == nil {
@@ -32,11 +32,11 @@ func NewWriter(nc net.Conn, recorder Recorder) *Writer {
 	return &Writer{raw, recorder}
 }
 
-// writevCall carries one sendmsg through RawConn.Control without allocating:
-// its method value is bound once.
+// writevCall holds the arguments and results of one sendmsg call. Its run field is bound
+// once, so passing it to RawConn.Control does not allocate.
 type writevCall struct {
 	vec   [outbox.MaxBatch]unix.Iovec
-	msg   unix.Msghdr // of vec
+	msg   unix.Msghdr // points to vec
 	wrote int
 	errno syscall.Errno
 	run   func(fd uintptr)
@@ -49,13 +49,14 @@ var writevPool = sync.Pool{New: func() any {
 	return c
 }}
 
-// The runtime is not told of the system calls that write (RawSyscall): none of them
-// blocks. Else it takes the processor from a thread that the kernel has interrupted
-// in one, and looks every 20 µs for such threads, a tenth of the cost of a delivery.
+// writev calls sendmsg with RawSyscall, which bypasses the Go scheduler. With an ordinary
+// system call, the runtime would poll every 20 µs for threads that the kernel has preempted
+// in the call, and take their processors away. That overhead is about a tenth of the cost
+// of a delivery.
 //
-// MSG_DONTWAIT makes that so, whatever mode the descriptor is in: os.File.Fd of a
-// duplicate has it block, and a call that waits would stop the whole process at the
-// next garbage collection.
+// A raw system call must never block, because it would stall the whole process at the next
+// garbage collection. MSG_DONTWAIT guarantees this even if the descriptor is in blocking
+// mode, which os.File.Fd can cause through a duplicate.
 func (c *writevCall) writev(fd uintptr) {
 	for {
 		n, _, errno := syscall.RawSyscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&c.msg)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
@@ -73,17 +74,18 @@ func (c *writevCall) writev(fd uintptr) {
 	}
 }
 
-// WriteBatch implements outbox.Writer. It takes what the socket has room for.
+// WriteBatch implements outbox.Writer. It writes only as much as the socket accepts without
+// blocking.
 func (w *Writer) WriteBatch(bufs [][]byte) (n int, err error) {
 	c := writevPool.Get().(*writevCall)
 	defer writevPool.Put(c)
 	offered := c.load(bufs)
-	// Control, not Write: Write would queue behind a writer goroutine that
-	// waits for this socket and needs the outbox's lock, which we hold.
+	// Use Control instead of Write to avoid a deadlock. Write would wait for the writer
+	// goroutine, which needs the outbox lock that the caller holds.
 	if err := w.raw.Control(c.run); err != nil {
 		return 0, err
 	}
-	n, err = c.done()
+	n, err = c.finish()
 	w.recorder.Wrote(len(bufs), n, n < offered)
 	return n, err
 }
@@ -98,8 +100,8 @@ func (c *writevCall) load(bufs [][]byte) (offered int) {
 	return offered
 }
 
-// done returns what was written, and lets go of the buffers.
-func (c *writevCall) done() (int, error) {
+// finish returns the result of the call and clears the references to the buffers.
+func (c *writevCall) finish() (int, error) {
 	clear(c.vec[:c.msg.Iovlen])
 	if c.errno != 0 {
 		return 0, c.errno
@@ -107,8 +109,8 @@ func (c *writevCall) done() (int, error) {
 	return c.wrote, nil
 }
 
-// Writev gives a socket as much of bufs as it has room for, and never blocks.
-// blocked reports that there is more.
+// Writev writes as much of bufs as the socket accepts without blocking. blocked is true if
+// some data was not written.
 func Writev(fd uintptr, bufs [][]byte) (n int, blocked bool, err error) {
 	if len(bufs) == 1 {
 		return Send(fd, bufs[0])
@@ -117,11 +119,11 @@ func Writev(fd uintptr, bufs [][]byte) (n int, blocked bool, err error) {
 	defer writevPool.Put(c)
 	offered := c.load(bufs)
 	c.writev(fd)
-	n, err = c.done()
+	n, err = c.finish()
 	return n, n < offered, err
 }
 
-// Send is Writev for one buffer, and costs less.
+// Send is a cheaper version of Writev for a single buffer.
 func Send(fd uintptr, b []byte) (n int, blocked bool, err error) {
 	for {
 		wrote, _, errno := syscall.RawSyscall6(unix.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)),
@@ -138,8 +140,8 @@ func Send(fd uintptr, b []byte) (n int, blocked bool, err error) {
 	}
 }
 
-// Drain empties out, waiting in Go's poller while the socket is full. Only the
-// writer goroutine calls it.
+// Drain writes until out is empty, waiting in Go's network poller while the socket is full.
+// Only the connection's writer goroutine may call it.
 func (w *Writer) Drain(out *outbox.Outbox) (err error) {
 	waitErr := w.raw.Write(func(fd uintptr) (done bool) {
 		var blocked bool
@@ -152,7 +154,8 @@ func (w *Writer) Drain(out *outbox.Outbox) (err error) {
 	return err
 }
 
-// heldWriter is Writer for a descriptor that RawConn.Write holds already.
+// heldWriter is an outbox.Writer for use inside a RawConn.Write callback, which already has
+// the descriptor.
 type heldWriter struct {
 	fast *Writer
 	fd   uintptr

@@ -9,7 +9,8 @@ import (
 	"hawser/actors/outbox"
 )
 
-// Writer exists on Linux only; elsewhere a writer goroutine writes.
+// Writer is implemented only on Linux. On other systems, the engine uses a writer
+// goroutine.
 type Writer struct{}
 
 // NewWriter returns nil.
@@ -18,5 +19,5 @@ func NewWriter(net.Conn, Recorder) *Writer { return nil }
 // WriteBatch implements outbox.Writer.
 func (*Writer) WriteBatch([][]byte) (int, error) { return 0, errors.ErrUnsupported }
 
-// Drain is never called.
+// Drain is never called, because NewWriter returns nil.
 func (*Writer) Drain(*outbox.Outbox) error { return errors.ErrUnsupported }

@@ -1,25 +1,27 @@
-// Package h2 serves clients that speak HTTP/2. Each WebSocket is a stream of its own (RFC
-// 8441), so that those of one browser share a TCP connection and a TLS handshake. To an
-// Engine such a stream is a connection like any other, with the same messages, limits, and
-// end.
+// Package h2 serves WebSockets over HTTP/2 (RFC 8441). Each WebSocket uses its own HTTP/2
+// stream, so all WebSockets of a browser share one TCP connection and one TLS handshake.
+// Each stream is presented to the [Engine] as an ordinary net.Conn, with the same limits
+// and closing behavior as any other connection.
 //
-// net/http speaks HTTP/2; see package xconnect for how it is told to. Requests that are for
-// no WebSocket go to the handler for pages.
+// net/http implements HTTP/2, and package xconnect enables its support for extended
+// CONNECT. Requests other than WebSocket handshakes go to a regular http.Handler.
 //
-// # Limits and their overflows
+// # Limits
 //
-//	streams of a connection   MaxStreams       the client waits, or opens another connection
-//	bytes sent by a client    receiveBytes     they wait at the client, whose other streams go on
-//	connection without streams  idleTimeout    it ends
-//	header of a request       Config.MaxHeaderBytes  431; far above it, the connection ends
-//	time to the first request Config.HeaderTimeout   the connection ends
+//	resource                   limit                  when the limit is reached
+//	streams per connection     MaxStreams             the client waits or opens another connection
+//	unread bytes per stream    receiveBytes           flow control pauses that stream
+//	time without streams       idleTimeout            the connection is closed
+//	request header size        Config.MaxHeaderBytes  status 431; far larger headers close the connection
+//	time to the first request  Config.HeaderTimeout   the connection is closed
 //
-// HTTP/2 allows one unfinished header on a connection, and no other frame until it is
-// complete. A client that stalls in a later header therefore holds one header's memory and
+// HTTP/2 allows no other frames on a connection while a header block is incomplete. A
+// client that stalls in a later request therefore uses the memory of one header block and
 // blocks only its own streams.
 //
 // # Goroutines
 //
-// Those of net/http: some for each connection, and one for each request, which lasts as long
-// as the WebSocket and carries what the client sends to the Engine. Server.Close joins them.
+// net/http runs goroutines for each connection and one for each request. The request
+// goroutine lives as long as the WebSocket and copies the client's data to the Engine.
+// [Server.Close] waits for the request goroutines to exit.
 package h2

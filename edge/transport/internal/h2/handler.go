@@ -13,39 +13,42 @@ import (
 	"hawser/edge/transport/message"
 )
 
-// Engine serves the connection behind a stream.
+// Engine serves the WebSockets that arrive on HTTP/2 and HTTP/3 streams.
 type Engine interface {
-	// Route reads a request, and settles what it is for.
+	// Route validates and classifies a request.
 	Route(r *http.Request) (admission.Request, *admission.Refusal)
-	// Serve takes a WebSocket whose handshake is done, and owns nc from then on. It may
-	// wait for the client. remote is what admission counted, and what Serve counts out when
-	// the connection has ended.
+	// Serve takes ownership of a WebSocket that has completed its handshake. It may block
+	// while waiting for the client's first message. The engine must pass remote to
+	// Admission.Leave when the connection ends.
 	Serve(nc net.Conn, r admission.Request, remote, client netip.Addr)
-	// Health is the last that a balancer's WebSocket gets, or why the node is not healthy.
+	// Health returns the frames for a successful WebSocket health check, or a refusal if
+	// the node is unhealthy.
 	Health() ([]byte, *admission.Refusal)
 }
 
-// Link is a connection that carries many requests.
+// Link is an HTTP/2 or HTTP/3 connection together with its admission state.
 type Link struct {
-	Conn    Ends
+	Conn    Endpoints
 	Counted *admission.Link
 
 	firstRequest *time.Timer // closes a connection that sends no request in time; nil for HTTP/3
 }
 
-// Ends are the addresses of a connection, as net.Conn has them.
-type Ends interface {
+// Endpoints provides the local and remote addresses of a connection.
+type Endpoints interface {
 	LocalAddr() net.Addr
 	RemoteAddr() net.Addr
 }
 
-// linkKey is for the Link in the context of a request.
+// linkKey is the context key for a request's Link.
 type linkKey struct{}
 
-// In returns ctx for the requests of the link.
-func (l Link) In(ctx context.Context) context.Context { return context.WithValue(ctx, linkKey{}, &l) }
+// NewContext returns a context that carries l. Handler requires it in every request.
+func (l Link) NewContext(ctx context.Context) context.Context {
+	return context.WithValue(ctx, linkKey{}, &l)
+}
 
-// Handler serves the requests of links, over HTTP/2 and HTTP/3 alike.
+// Handler serves the requests on HTTP/2 and HTTP/3 connections.
 type Handler struct {
 	// Immutable.
 	engine         Engine
@@ -53,29 +56,29 @@ type Handler struct {
 	maxHeaderBytes int
 
 	requests sync.WaitGroup
-	handling atomic.Int64 // of them
+	inFlight atomic.Int64 // number of requests in progress
 }
 
-// NewHandler returns a Handler that gives WebSockets to an engine, and all else to pages.
-// A request whose header would exceed maxHeaderBytes in HTTP/1.1 gets status 431.
+// NewHandler returns a Handler that passes WebSockets to e and all other requests to pages.
+// A request gets status 431 if its headers would exceed maxHeaderBytes in HTTP/1.1.
 func NewHandler(e Engine, pages http.Handler, maxHeaderBytes int) *Handler {
 	return &Handler{engine: e, pages: pages, maxHeaderBytes: maxHeaderBytes}
 }
 
-// Handling is how many requests there are.
-func (h *Handler) Handling() int { return int(h.handling.Load()) }
+// InFlight returns the number of requests in progress.
+func (h *Handler) InFlight() int { return int(h.inFlight.Load()) }
 
-// Wait returns when all requests have ended.
+// Wait blocks until all requests have finished.
 func (h *Handler) Wait() { h.requests.Wait() }
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.requests.Add(1)
 	defer h.requests.Done()
-	h.handling.Add(1)
-	defer h.handling.Add(-1)
-	answer := newResponse(w)
-	defer answer.end()
+	h.inFlight.Add(1)
+	defer h.inFlight.Add(-1)
+	resp := newResponse(w)
+	defer resp.end()
 	l := r.Context().Value(linkKey{}).(*Link)
 	if l.firstRequest != nil {
 		l.firstRequest.Stop()
@@ -84,7 +87,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(admission.WithProxy(r.Context()))
 	}
 	var request admission.Request
-	refusal := l.Counted.Check(answer, r)
+	refusal := l.Counted.Check(resp, r)
 	if refusal == nil && headerBytes(r) > h.maxHeaderBytes {
 		refusal = admission.RefuseHeaderTooBig
 	}
@@ -93,18 +96,18 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case refusal != nil:
-		l.Counted.Refuse(answer, r, refusal)
+		l.Counted.Refuse(resp, r, refusal)
 		clear(r.Header) // the request stays in memory until the client has read the response
 	case request.Fallback:
 		client := l.Counted.Client(r)
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		if refusal = l.Counted.Do(r, client, func() { h.pages.ServeHTTP(answer, r) }); refusal != nil {
-			l.Counted.Refuse(answer, r, refusal)
+		if refusal = l.Counted.Do(r, client, func() { h.pages.ServeHTTP(resp, r) }); refusal != nil {
+			l.Counted.Refuse(resp, r, refusal)
 		}
 	case request.Health:
-		h.answerHealth(answer, l, r)
+		h.serveHealth(resp, l, r)
 	default:
-		h.upgrade(answer, l, request)
+		h.upgrade(resp, l, request)
 	}
 }
 
@@ -119,14 +122,14 @@ func headerBytes(r *http.Request) int {
 	return n
 }
 
-// answerHealth is GET /ws/health over HTTP/1.1.
-func (h *Handler) answerHealth(w *response, l *Link, r *http.Request) {
+// serveHealth responds to a WebSocket handshake for /ws/health.
+func (h *Handler) serveHealth(w *response, l *Link, r *http.Request) {
 	last, refusal := h.engine.Health()
 	if refusal != nil {
 		l.Counted.Refuse(w, r, refusal)
 		return
 	}
-	w.send(last) // an error means that the balancer has gone
+	w.send(last) // fails only if the client has disconnected
 }
 
 // upgrade serves a WebSocket until it has ended.
@@ -139,19 +142,19 @@ func (h *Handler) upgrade(w *response, l *Link, request admission.Request) {
 		return
 	}
 	defer l.Counted.Exit()
-	w.SetReadDeadline(time.Time{}) // those of pages
+	w.SetReadDeadline(time.Time{}) // clear the timeouts meant for ordinary requests
 	w.SetWriteDeadline(time.Time{})
 	header := w.Header()
 	header.Set("Sec-WebSocket-Protocol", request.Protocol.Subprotocol())
 	if request.Deflate {
-		header.Set("Sec-WebSocket-Extensions", message.DeflateTerms)
+		header.Set("Sec-WebSocket-Extensions", message.DeflateExtension)
 	}
-	header["Date"] = nil // not in a 101 either
+	header["Date"] = nil // omit Date, as the HTTP/1.1 handshake does
 	w.WriteHeader(http.StatusOK)
-	w.FlushError() // an error comes back with the first read
+	w.FlushError() // the first read reports any error
 	nc := newStream(l.Conn, w)
 	var serving sync.WaitGroup
 	serving.Go(func() { h.engine.Serve(nc, request, remote, client) })
-	nc.carry(r)
+	nc.copyRequestBody(r)
 	serving.Wait()
 }

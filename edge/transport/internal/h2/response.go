@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// response is an answer that may be used after its handler has returned: what net/http
-// gives panics then, and connections end on other goroutines than they are served on.
+// response is an http.ResponseWriter that is safe to use after its handler has returned.
+// The writer from net/http panics in that case, but the engine may close a connection from
+// another goroutine at any time.
 type response struct {
 	http.ResponseWriter
 	control *http.ResponseController
@@ -15,8 +16,8 @@ type response struct {
 	writing sync.Mutex // held during each write
 	closed  bool       // guarded by writing
 
-	mu   sync.Mutex // held to set deadlines, which never blocks
-	over bool       // guarded by mu
+	mu       sync.Mutex // held while setting a deadline, which never blocks
+	finished bool       // guarded by mu
 }
 
 func newResponse(w http.ResponseWriter) *response {
@@ -33,7 +34,7 @@ func (r *response) Write(b []byte) (int, error) {
 	return r.ResponseWriter.Write(b)
 }
 
-// send writes b at once.
+// send writes b and flushes it.
 func (r *response) send(b []byte) (int, error) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
@@ -47,7 +48,7 @@ func (r *response) send(b []byte) (int, error) {
 	return n, err
 }
 
-// FlushError is for http.ResponseController.
+// FlushError supports http.ResponseController.
 func (r *response) FlushError() error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
@@ -57,13 +58,14 @@ func (r *response) FlushError() error {
 	return r.control.Flush()
 }
 
-// SetReadDeadline is for http.ResponseController.
+// SetReadDeadline supports http.ResponseController.
 func (r *response) SetReadDeadline(t time.Time) error {
 	return r.set(func() error { return r.control.SetReadDeadline(t) })
 }
 
-// SetWriteDeadline is for http.ResponseController. One that is over ends the stream only
-// while a write waits for the client: net/http would do it always.
+// SetWriteDeadline supports http.ResponseController. A deadline in the past resets the
+// stream only if a write is in progress. Otherwise it just prevents further writes, whereas
+// net/http would always reset the stream.
 func (r *response) SetWriteDeadline(t time.Time) error {
 	if !t.IsZero() && t.Before(time.Now()) && r.writing.TryLock() {
 		r.closed = true
@@ -76,14 +78,14 @@ func (r *response) SetWriteDeadline(t time.Time) error {
 func (r *response) set(deadline func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.over {
+	if r.finished {
 		return http.ErrHandlerTimeout
 	}
 	return deadline()
 }
 
-// seal lets no more be written. A write that waits for the client ends the stream; without
-// one, the client gets all that was written.
+// seal prevents further writes. If a write is blocked, the stream is reset. Otherwise the
+// client receives all data written so far.
 func (r *response) seal() {
 	r.SetWriteDeadline(past)
 	r.writing.Lock()
@@ -96,8 +98,8 @@ func (r *response) end() {
 	r.seal()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.over = true
+	r.finished = true
 }
 
-// past is a deadline that is over.
+// past is a deadline that has already expired.
 var past = time.Unix(1, 0)

@@ -16,38 +16,40 @@ import (
 
 func init() { xconnect.Restore() }
 
-// Protocol is the name of HTTP/2 in a TLS handshake (ALPN).
+// Protocol is the ALPN identifier of HTTP/2.
 const Protocol = "h2"
 
 const (
-	// MaxStreams is how many streams a connection may have: more than the 255
-	// WebSockets that Chromium lets a page open.
+	// MaxStreams is the maximum number of concurrent streams per connection. It exceeds
+	// Chromium's limit of 255 WebSockets per page.
 	MaxStreams = 1000
-	// receiveBytes is how much a client may send in one stream before it is read.
+	// receiveBytes is the flow control window of each stream.
 	receiveBytes = 64 << 10
-	// linkBytes is the same for all streams of a connection: the most that net/http takes.
+	// linkBytes is the flow control window of a connection. It is the largest value that
+	// net/http accepts.
 	linkBytes = 4<<20 - 1
-	// idleTimeout is how long a connection may have no streams.
+	// idleTimeout is how long a connection may stay open without any streams.
 	idleTimeout = 10 * time.Second
-	// ReadTimeout and WriteTimeout bound a request that is neither a WebSocket nor an event
-	// stream, in every version of HTTP.
+	// ReadTimeout and WriteTimeout apply to all requests other than WebSockets and event
+	// streams, in every HTTP version.
 	ReadTimeout  = 10 * time.Second
 	WriteTimeout = 30 * time.Second
-	// decodeFactor is how far net/http decodes a header beyond Config.MaxHeaderBytes. One
-	// field above its own limit ends the whole connection, whereas Handler responds with 431.
+	// decodeFactor multiplies Config.MaxHeaderBytes to give the header limit for net/http.
+	// The higher limit lets Handler respond with status 431. If a single field exceeds the
+	// limit of net/http, the whole connection is closed.
 	decodeFactor = 4
 )
 
-// Config has the limits that HTTP/2 shares with HTTP/1.1.
+// Config holds the limits that HTTP/2 shares with HTTP/1.1.
 type Config struct {
-	MaxHeaderBytes int           // of one request
-	HeaderTimeout  time.Duration // from the TLS handshake to the end of the first request's header
+	MaxHeaderBytes int           // maximum size of a request's headers
+	HeaderTimeout  time.Duration // time allowed between the TLS handshake and the first request
 }
 
-// Offered reports whether clients may choose HTTP/2.
+// Offered reports whether c lets clients negotiate HTTP/2.
 func Offered(c *tls.Config) bool { return c != nil && slices.Contains(c.NextProtos, Protocol) }
 
-// Server serves connections that have agreed on HTTP/2.
+// Server serves connections that have negotiated HTTP/2.
 type Server struct {
 	// Immutable after New.
 	config   Config
@@ -55,20 +57,20 @@ type Server struct {
 	handler  *Handler
 	accepted chan *tls.Conn // unbuffered
 	done     chan struct{}  // closed by Close
-	finished chan struct{}  // closed when Serve of server has returned
+	finished chan struct{}  // closed when http.Server.Serve has returned
 	once     sync.Once
 
 	mu    sync.Mutex
-	links map[net.Conn]*link // guarded by mu; those that are up
+	links map[net.Conn]*link // guarded by mu; open connections
 }
 
-// link is a connection.
+// link is an open connection of a Server.
 type link struct {
 	Link
-	gone func() // called once it has ended
+	onClose func() // called after the connection has closed
 }
 
-// New returns a Server that gives WebSockets to an engine, and all else to pages.
+// New returns a Server that passes WebSockets to e and all other requests to pages.
 func New(c Config, e Engine, pages http.Handler, log *slog.Logger) *Server {
 	s := &Server{config: c, handler: NewHandler(e, pages, c.MaxHeaderBytes), accepted: make(chan *tls.Conn), done: make(chan struct{}), finished: make(chan struct{}), links: make(map[net.Conn]*link)}
 	s.server = &http.Server{Handler: s.handler, ReadTimeout: ReadTimeout, WriteTimeout: WriteTimeout, IdleTimeout: idleTimeout,
@@ -76,7 +78,7 @@ func New(c Config, e Engine, pages http.Handler, log *slog.Logger) *Server {
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		HTTP2:          &http.HTTP2Config{MaxConcurrentStreams: MaxStreams, MaxReceiveBufferPerStream: receiveBytes, MaxReceiveBufferPerConnection: linkBytes},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return s.linkOf(c).In(ctx)
+			return s.linkOf(c).NewContext(ctx)
 		},
 		ConnState: s.stateChanged,
 	}
@@ -87,12 +89,12 @@ func New(c Config, e Engine, pages http.Handler, log *slog.Logger) *Server {
 	return s
 }
 
-// Serve takes a connection over, whose TLS handshake is done. gone is called when it has
-// ended.
-func (s *Server) Serve(c *tls.Conn, counted *admission.Link, gone func()) {
+// Serve takes ownership of a connection that has completed its TLS handshake. It does not
+// wait for the connection to end. onClose is called after the connection has closed.
+func (s *Server) Serve(c *tls.Conn, counted *admission.Link, onClose func()) {
 	firstRequest := time.AfterFunc(s.config.HeaderTimeout, func() { c.NetConn().Close() })
 	s.mu.Lock()
-	s.links[c] = &link{Link{c, counted, firstRequest}, gone}
+	s.links[c] = &link{Link{c, counted, firstRequest}, onClose}
 	s.mu.Unlock()
 	select {
 	case s.accepted <- c:
@@ -108,7 +110,7 @@ func (s *Server) linkOf(c net.Conn) *link {
 	return s.links[c]
 }
 
-// stateChanged hears of the end of connections.
+// stateChanged is the http.Server.ConnState hook. It cleans up after closed connections.
 func (s *Server) stateChanged(c net.Conn, state http.ConnState) {
 	if state != http.StateClosed {
 		return
@@ -120,18 +122,19 @@ func (s *Server) stateChanged(c net.Conn, state http.ConnState) {
 	if l != nil {
 		l.firstRequest.Stop()
 		l.Counted.Close()
-		l.gone()
+		l.onClose()
 	}
 }
 
-// Goroutines is how many there are now: two for each connection, and one for each request.
+// Goroutines returns the number of goroutines in use: two per connection and one per
+// request.
 func (s *Server) Goroutines() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return 2*len(s.links) + s.handler.Handling()
+	return 2*len(s.links) + s.handler.InFlight()
 }
 
-// Close cuts all connections, and waits for what serves them.
+// Close closes all connections and waits for their requests to finish.
 func (s *Server) Close() {
 	s.once.Do(func() { close(s.done) })
 	s.server.Close()
@@ -139,7 +142,7 @@ func (s *Server) Close() {
 	s.handler.Wait()
 }
 
-// listener gives the connections to net/http.
+// listener passes the connections from Server.Serve to net/http.
 type listener struct{ *Server }
 
 // Accept implements net.Listener.

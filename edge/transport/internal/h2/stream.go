@@ -10,46 +10,47 @@ import (
 	"time"
 )
 
-// readBytes is the buffer of a WebSocket for what its client sends, as of one with TLS over
-// HTTP/1.1.
+// readBytes is the size of each WebSocket's read buffer. It matches the buffer used for TLS
+// over HTTP/1.1.
 const readBytes = 2 << 10
 
-// stream is a WebSocket in a connection of HTTP/2, as an engine has it. What the client
-// sends comes through a pipe: a deadline for reads from net/http would end the stream.
+// stream adapts an HTTP/2 or HTTP/3 stream to net.Conn. The client's data passes through a
+// pipe, because an expired read deadline in net/http would end the stream permanently.
 type stream struct {
-	net.Conn          // the engine's end of the pipe, for reading
-	sent     net.Conn // its other end
-	link     Ends     // below
-	answer   *response
+	net.Conn           // the engine reads from this end of the pipe
+	input    net.Conn  // copyRequestBody writes to this end
+	link     Endpoints // the underlying connection
+	response *response
 
-	done   chan struct{} // closed when the engine wants no more of the client
-	ending sync.Once
-	over   atomic.Bool // set before done is closed
-	reset  atomic.Bool // the client has cut the stream, or lost the connection
+	done      chan struct{} // closed when the engine has finished with the stream
+	closeOnce sync.Once
+	closed    atomic.Bool // set before done is closed
+	reset     atomic.Bool // the client reset the stream or lost the connection
 }
 
-func newStream(link Ends, w *response) *stream {
-	s := &stream{link: link, answer: w, done: make(chan struct{})}
-	s.Conn, s.sent = net.Pipe()
+func newStream(link Endpoints, w *response) *stream {
+	s := &stream{link: link, response: w, done: make(chan struct{})}
+	s.Conn, s.input = net.Pipe()
 	return s
 }
 
-// carry passes on what the client sends, until the stream is over.
-func (s *stream) carry(r *http.Request) {
+// copyRequestBody copies the client's data into the pipe. It returns once the engine has
+// closed the stream.
+func (s *stream) copyRequestBody(r *http.Request) {
 	buf := make([]byte, readBytes)
 	for {
 		n, err := r.Body.Read(buf)
 		if n > 0 {
-			if _, closed := s.sent.Write(buf[:n]); closed != nil {
+			if _, closed := s.input.Write(buf[:n]); closed != nil {
 				break
 			}
 		}
 		if err != nil {
-			s.reset.Store(err != io.EOF && !s.over.Load())
+			s.reset.Store(err != io.EOF && !s.closed.Load())
 			break
 		}
 	}
-	s.sent.Close()
+	s.input.Close()
 	<-s.done
 }
 
@@ -63,16 +64,16 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (s *stream) Write(b []byte) (int, error) { return s.answer.send(b) }
+func (s *stream) Write(b []byte) (int, error) { return s.response.send(b) }
 
 // SetDeadline implements net.Conn.
 func (s *stream) SetDeadline(t time.Time) error {
-	s.SetWriteDeadline(t) // an error means that the stream is over
+	s.SetWriteDeadline(t) // fails only if the stream has ended
 	return s.Conn.SetReadDeadline(t)
 }
 
 // SetWriteDeadline implements net.Conn.
-func (s *stream) SetWriteDeadline(t time.Time) error { return s.answer.SetWriteDeadline(t) }
+func (s *stream) SetWriteDeadline(t time.Time) error { return s.response.SetWriteDeadline(t) }
 
 // LocalAddr implements net.Conn.
 func (s *stream) LocalAddr() net.Addr { return s.link.LocalAddr() }
@@ -80,7 +81,8 @@ func (s *stream) LocalAddr() net.Addr { return s.link.LocalAddr() }
 // RemoteAddr implements net.Conn.
 func (s *stream) RemoteAddr() net.Addr { return s.link.RemoteAddr() }
 
-// NetConn is the TCP connection, which knows how it has ended; nil: there is none.
+// NetConn returns the underlying TCP connection, so that callers can determine how it
+// ended. It returns nil for HTTP/3.
 func (s *stream) NetConn() net.Conn {
 	if secure, ok := s.link.(interface{ NetConn() net.Conn }); ok {
 		return secure.NetConn()
@@ -88,14 +90,14 @@ func (s *stream) NetConn() net.Conn {
 	return nil
 }
 
-// CloseWrite ends the stream, as net/http cannot end one side of it alone. The engine reads
-// the end of the client's side.
+// CloseWrite ends the stream in both directions, because net/http cannot close only the
+// response. The engine's next read returns io.EOF.
 func (s *stream) CloseWrite() error {
-	s.ending.Do(func() {
-		s.over.Store(true)
-		s.answer.seal()
-		s.sent.Close()
-		s.answer.SetReadDeadline(past) // carry reads no more
+	s.closeOnce.Do(func() {
+		s.closed.Store(true)
+		s.response.seal()
+		s.input.Close()
+		s.response.SetReadDeadline(past) // unblocks copyRequestBody
 		close(s.done)
 	})
 	return nil

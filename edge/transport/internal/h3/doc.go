@@ -1,31 +1,35 @@
-// Package h3 serves clients that speak HTTP/3, over QUIC. They are programs: no browser opens
-// a WebSocket there. Each WebSocket is a stream of its own (RFC 9220), and a lost packet holds
-// up the streams that it has bytes of, and no others.
+// Package h3 serves WebSockets over HTTP/3 (RFC 9220). It is meant for non-browser clients,
+// because browsers do not open WebSockets over HTTP/3. Each WebSocket uses its own QUIC
+// stream, so a lost packet delays only the streams whose data it contained.
 //
-// quic-go speaks QUIC and HTTP/3. Streams are served by a Handler of package h2, with the same
-// limits and the same end as over HTTP/2.
+// quic-go implements QUIC and HTTP/3. Requests are served by an h2.Handler, so limits and
+// closing behavior are the same as for HTTP/2.
 //
-// A connection counts once the client has shown that its address is its own. That takes a
-// round trip, but for a client that has a token of this node from an earlier connection.
+// A connection is counted only after the client has proved that it owns its source address.
+// This takes one round trip, unless the client has a token from an earlier connection to
+// this node.
 //
 // # Early data
 //
-// A client that comes back may send its request before the handshake (0-RTT), which others can
-// send again. It gets its answer, and what it says next is read once the handshake is done: a
-// copy never gets so far. See admission.Request.Early.
+// A returning client may send its request as 0-RTT early data, which an attacker can
+// replay. The server responds immediately, but reads the client's messages only after the
+// TLS handshake completes. A replay can never complete the handshake. See
+// admission.Request.Early.
 //
-// # Limits and their overflows
+// # Limits
 //
-//	connections                   Gate            refused before any cryptography
-//	streams of a connection       h2.MaxStreams   the client waits, or opens another connection
-//	bytes sent by a client        receiveBytes    they wait at the client, whose other streams go on
-//	header of a request           Config.MaxHeaderBytes  431
-//	time for that header          Config.Handshake       the stream is reset
-//	connection without streams    idleTimeout     it ends
-//	connection without packets    Config.Silence  it ends
+//	resource                 limit                  when the limit is reached
+//	connections              Gate                   the connection is refused before any cryptography
+//	streams per connection   h2.MaxStreams          the client waits or opens another connection
+//	unread bytes per stream  receiveBytes           flow control pauses that stream
+//	request header size      Config.MaxHeaderBytes  status 431
+//	time to send headers     Config.HeaderTimeout   the stream is reset
+//	time without streams     idleTimeout            the connection is closed
+//	time without packets     Config.MaxSilence      the connection is closed
 //
 // # Goroutines
 //
-// Those of quic-go, some for each connection and one for each request; and one for each
-// handshake. Server.Close joins them.
+// quic-go runs several goroutines for each connection and one for each request. This
+// package adds one for each TLS handshake in progress. [Server.Close] waits for them to
+// exit.
 package h3

@@ -9,15 +9,15 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// early is the body of a request that came before the end of the handshake. It begins with
-// that: others could have sent what came earlier.
-type early struct {
+// earlyBody wraps the body of a request that arrived as early data. Reads block until the
+// TLS handshake completes, which proves that the request is not a replay.
+type earlyBody struct {
 	io.ReadCloser
 	conn *quic.Conn
 }
 
 // Read implements io.Reader.
-func (e early) Read(b []byte) (int, error) {
+func (e earlyBody) Read(b []byte) (int, error) {
 	select {
 	case <-e.conn.HandshakeComplete():
 		return e.ReadCloser.Read(b)
@@ -26,25 +26,25 @@ func (e early) Read(b []byte) (int, error) {
 	}
 }
 
-// answer leaves out what HTTP/3 does not have, RFC 9114 §4.2.
-type answer struct{ http.ResponseWriter }
+// responseWriter removes the Connection header, which HTTP/3 forbids (RFC 9114 §4.2).
+type responseWriter struct{ http.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
-func (a answer) WriteHeader(status int) {
+func (a responseWriter) WriteHeader(status int) {
 	a.Header().Del("Connection")
 	a.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
-func (a answer) Write(b []byte) (int, error) {
+func (a responseWriter) Write(b []byte) (int, error) {
 	a.Header().Del("Connection")
 	return a.ResponseWriter.Write(b)
 }
 
-// Unwrap is for http.ResponseController.
-func (a answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+// Unwrap supports http.ResponseController.
+func (a responseWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
-// debugOnly lowers what quic-go says of its clients.
+// debugOnly is a slog.Handler that demotes all quic-go log records to debug level.
 type debugOnly struct{ slog.Handler }
 
 // Enabled implements slog.Handler.

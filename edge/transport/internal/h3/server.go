@@ -20,31 +20,32 @@ import (
 )
 
 const (
-	// receiveBytes is how much a client may send in one stream before it is read, and
-	// linkBytes in all streams of a connection.
+	// receiveBytes and linkBytes are the flow control windows of a stream and a connection.
 	receiveBytes, linkBytes = 64 << 10, 4 << 20
-	// idleTimeout is how long a connection may have no streams.
+	// idleTimeout is how long a connection may stay open without any streams.
 	idleTimeout = 10 * time.Second
-	// fieldOverhead is added to the limit of a header, because HTTP/3 counts 32 bytes more
-	// for each field (RFC 9114 §4.2.2). It allows for 128 fields.
+	// fieldOverhead is added to the header size limit, because HTTP/3 counts 32 extra bytes
+	// per field (RFC 9114 §4.2.2). It allows for 128 fields.
 	fieldOverhead = 128 * 32
 )
 
-// Gate counts connections. Its methods may be called from any goroutine, and never block.
+// Gate applies admission control to QUIC connections. Its methods must be safe for
+// concurrent use and must not block.
 type Gate interface {
-	// Enter decides about the first packet of a connection. A nil Link refuses it; else gone
-	// is called when it has ended, also when its handshake has failed.
-	Enter(from netip.Addr) (counted *admission.Link, gone func())
-	// Secured counts a TLS handshake that is done.
+	// Enter is called for the first packet of a connection, and returns a nil Link to
+	// refuse it. Otherwise onClose is called when the connection ends, even if its
+	// handshake fails.
+	Enter(from netip.Addr) (counted *admission.Link, onClose func())
+	// Secured counts a completed TLS handshake.
 	Secured(resumed bool)
 }
 
-// Config tunes a Server.
+// Config holds the settings of a Server.
 type Config struct {
-	TLS            *tls.Config   // its session tickets are shared with TLS over TCP
-	Handshake      time.Duration // bounds silence during the handshake, and the header of each request
-	Silence        time.Duration // bounds silence after the handshake
-	MaxHeaderBytes int           // of one request
+	TLS            *tls.Config   // shares its session tickets with TLS over TCP
+	HeaderTimeout  time.Duration // idle timeout for the handshake, and timeout for request headers
+	MaxSilence     time.Duration // idle timeout after the handshake
+	MaxHeaderBytes int           // maximum size of a request's headers
 }
 
 // Server serves HTTP/3. Create it with New.
@@ -55,31 +56,32 @@ type Server struct {
 	handler *h2.Handler
 	http    *http3.Server
 
-	shaking sync.WaitGroup
-	links   atomic.Int64
+	handshakes sync.WaitGroup
+	links      atomic.Int64
 }
 
-// New returns a Server that listens to nothing yet.
+// New returns a Server. Call Serve to start accepting connections.
 func New(c Config, g Gate, h *h2.Handler, log *slog.Logger) *Server {
 	s := &Server{config: c, gate: g, handler: h}
-	s.http = &http3.Server{Handler: s, IdleTimeout: idleTimeout, ReadHeaderTimeout: c.Handshake, MaxHeaderBytes: c.MaxHeaderBytes + fieldOverhead,
-		Logger: slog.New(debugOnly{log.Handler()}), ConnContext: s.greet}
+	s.http = &http3.Server{Handler: s, IdleTimeout: idleTimeout, ReadHeaderTimeout: c.HeaderTimeout, MaxHeaderBytes: c.MaxHeaderBytes + fieldOverhead,
+		Logger: slog.New(debugOnly{log.Handler()}), ConnContext: s.connContext}
 	return s
 }
 
-// Serve serves clients that send packets to pc, until Close. It returns nil then.
+// Serve serves HTTP/3 on pc until Close is called, and then returns nil.
 func (s *Server) Serve(pc net.PacketConn) error {
 	transport := &quic.Transport{
 		Conn: pc,
 		ConnContext: func(ctx context.Context, c *quic.ClientInfo) (context.Context, error) {
-			return s.enter(ctx, ends{pc.LocalAddr(), c.RemoteAddr})
+			return s.admitConn(ctx, endpoints{pc.LocalAddr(), c.RemoteAddr})
 		},
-		// A packet can have any sender in it. It must not count for that one.
+		// Always verify the source address. Otherwise a spoofed packet would count against
+		// another client's limit.
 		VerifySourceAddress: func(net.Addr) bool { return true },
 	}
 	defer transport.Close()
-	listener, err := transport.ListenEarly(http3.ConfigureTLSConfig(&tls.Config{GetConfigForClient: s.tlsFor}), &quic.Config{
-		Allow0RTT: true, HandshakeIdleTimeout: s.config.Handshake, MaxIdleTimeout: s.config.Silence, MaxIncomingStreams: h2.MaxStreams,
+	listener, err := transport.ListenEarly(http3.ConfigureTLSConfig(&tls.Config{GetConfigForClient: s.tlsConfig}), &quic.Config{
+		Allow0RTT: true, HandshakeIdleTimeout: s.config.HeaderTimeout, MaxIdleTimeout: s.config.MaxSilence, MaxIncomingStreams: h2.MaxStreams,
 		InitialStreamReceiveWindow: receiveBytes, MaxStreamReceiveWindow: receiveBytes, InitialConnectionReceiveWindow: linkBytes, MaxConnectionReceiveWindow: linkBytes,
 	})
 	if err != nil {
@@ -92,13 +94,14 @@ func (s *Server) Serve(pc net.PacketConn) error {
 	return nil
 }
 
-// tlsFor has the ticket keys of this moment, which a copy would not follow.
-func (s *Server) tlsFor(*tls.ClientHelloInfo) (*tls.Config, error) { return s.config.TLS, nil }
+// tlsConfig returns the original TLS configuration. A copy would not see rotated session
+// ticket keys.
+func (s *Server) tlsConfig(*tls.ClientHelloInfo) (*tls.Config, error) { return s.config.TLS, nil }
 
-// enter counts a connection, or refuses it.
-func (s *Server) enter(ctx context.Context, e ends) (context.Context, error) {
+// admitConn applies admission control to a new connection and adds its h2.Link to ctx.
+func (s *Server) admitConn(ctx context.Context, e endpoints) (context.Context, error) {
 	from, _ := netip.ParseAddrPort(e.remote.String())
-	counted, gone := s.gate.Enter(from.Addr().Unmap())
+	counted, onClose := s.gate.Enter(from.Addr().Unmap())
 	if counted == nil {
 		return nil, errors.New("h3: too many connections")
 	}
@@ -106,32 +109,33 @@ func (s *Server) enter(ctx context.Context, e ends) (context.Context, error) {
 	context.AfterFunc(ctx, func() {
 		s.links.Add(-1)
 		counted.Close()
-		gone()
+		onClose()
 	})
-	return h2.Link{Conn: e, Counted: counted}.In(ctx), nil
+	return h2.Link{Conn: e, Counted: counted}.NewContext(ctx), nil
 }
 
-// ends are the addresses of a connection when it began.
-type ends struct{ local, remote net.Addr }
+// endpoints holds the addresses that a connection had when it was opened.
+type endpoints struct{ local, remote net.Addr }
 
-// LocalAddr implements h2.Ends.
-func (e ends) LocalAddr() net.Addr { return e.local }
+// LocalAddr implements h2.Endpoints.
+func (e endpoints) LocalAddr() net.Addr { return e.local }
 
-// RemoteAddr implements h2.Ends.
-func (e ends) RemoteAddr() net.Addr { return e.remote }
+// RemoteAddr implements h2.Endpoints.
+func (e endpoints) RemoteAddr() net.Addr { return e.remote }
 
-// connKey is for the connection in the context of a request.
+// connKey is the context key for a request's *quic.Conn.
 type connKey struct{}
 
-// greet counts the handshake of a connection when it is done.
-func (s *Server) greet(ctx context.Context, c *quic.Conn) context.Context {
-	s.shaking.Go(func() {
+// connContext adds c to ctx, and starts a goroutine that counts the TLS handshake when it
+// completes.
+func (s *Server) connContext(ctx context.Context, c *quic.Conn) context.Context {
+	s.handshakes.Go(func() {
 		select {
 		case <-c.HandshakeComplete():
 		case <-c.Context().Done():
 		}
 		select {
-		case <-c.HandshakeComplete(): // the connection may have ended since
+		case <-c.HandshakeComplete(): // count it even if the connection has since closed
 			s.gate.Secured(c.ConnectionState().TLS.DidResume)
 		default:
 		}
@@ -141,29 +145,29 @@ func (s *Server) greet(ctx context.Context, c *quic.Conn) context.Context {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	control, now := http.NewResponseController(w), time.Now() // errors mean that the stream has ended
+	control, now := http.NewResponseController(w), time.Now() // setting a deadline fails only if the stream has ended
 	control.SetReadDeadline(now.Add(h2.ReadTimeout))
 	control.SetWriteDeadline(now.Add(h2.WriteTimeout))
 	if !r.TLS.HandshakeComplete {
 		r.Header.Set("Early-Data", "1")
-		r.Body = early{r.Body, r.Context().Value(connKey{}).(*quic.Conn)}
+		r.Body = earlyBody{r.Body, r.Context().Value(connKey{}).(*quic.Conn)}
 	}
-	if r.Method == http.MethodConnect { // as net/http has it over HTTP/2
+	if r.Method == http.MethodConnect { // match the form that net/http uses for HTTP/2
 		r.Header[":protocol"], r.Proto = []string{r.Proto}, "HTTP/3.0"
 	}
-	s.handler.ServeHTTP(answer{w}, r)
+	s.handler.ServeHTTP(responseWriter{w}, r)
 }
 
-// linkGoroutines are those of quic-go for a connection: three, and one for each stream that
-// HTTP/3 itself has.
+// linkGoroutines is the number of goroutines that quic-go runs per connection. Three serve
+// the connection, and three serve the internal streams of HTTP/3.
 const linkGoroutines = 6
 
-// Goroutines is how many there are now.
-func (s *Server) Goroutines() int { return linkGoroutines*int(s.links.Load()) + s.handler.Handling() }
+// Goroutines returns the number of goroutines in use.
+func (s *Server) Goroutines() int { return linkGoroutines*int(s.links.Load()) + s.handler.InFlight() }
 
-// Close cuts all connections, and waits for what serves them.
+// Close closes all connections and waits for their requests and handshakes to finish.
 func (s *Server) Close() {
 	s.http.Close()
 	s.handler.Wait()
-	s.shaking.Wait()
+	s.handshakes.Wait()
 }

@@ -128,7 +128,7 @@ func (e *Entry) DialDedicated(r Request) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	tcp.BoundReceive(home)
+	tcp.LimitReceiveBuffer(home)
 	home.SetDeadline(time.Now().Add(e.config.StallTimeout))
 	home.Write(r.Early) // if this fails, the tunnel sees the error too
 	home.SetDeadline(time.Time{})

@@ -49,10 +49,10 @@ type HomeDeps struct {
 	// true, new relayed clients are rejected.
 	Evacuating func() bool
 	// LogPanic logs a panic that was recovered while processing a client's frames.
-	LogPanic func(reason any)
-	Inflows  *message.Inflows
-	Recorder Recorder
-	Logger   *slog.Logger
+	LogPanic   func(reason any)
+	Assemblers *message.Assemblers
+	Recorder   Recorder
+	Logger     *slog.Logger
 }
 
 // Home accepts the clients that other nodes relay to this node.
@@ -161,8 +161,8 @@ func (h *Home) serveConn(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	tcp.BoundReceive(nc)
-	tcp.BoundUnsent(nc)
+	tcp.LimitReceiveBuffer(nc)
+	tcp.LimitUnsent(nc)
 	err := WriteMessage(nc, &clusterv1.RelayAnswer{Accepted: true})
 	nc.SetDeadline(time.Time{})
 	if err == nil {

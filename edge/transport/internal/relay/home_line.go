@@ -16,44 +16,45 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// lineSocket is a client that another node relays here in a line of a trunk:
-// no socket, descriptor or goroutine of its own. The goroutine that reads the
-// trunk does everything but the Transport's methods and the deadline.
+// lineSocket is the home node's end of a client that is relayed over a trunk. It has no
+// socket or goroutine of its own. All of its work happens on the trunk's goroutines, except
+// for the ports.Transport methods and the close timer.
 type lineSocket struct {
-	// Immutable after board.
+	// Immutable after acceptLine.
 	home *Home
 	line *Line
 	conn message.Conn
 
-	mu    sync.Mutex     // held while conn is called
-	in    message.Reader // guarded by mu, but for Deaf
+	mu    sync.Mutex     // held during calls to conn
+	in    message.Reader // guarded by mu, except for its Failed method
 	ended bool           // guarded by mu
 
-	code   atomic.Uint32 // of the client's close frame; 0: none yet
-	ending atomic.Bool   // a close frame is queued
+	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
+	closeQueued atomic.Bool   // set once our close frame is queued
 }
 
 var (
 	_ ports.Transport = (*lineSocket)(nil)
 	_ outbox.Writer   = (*lineSocket)(nil)
 	_ message.Host    = (*lineSocket)(nil)
-	_ LineUser        = (*lineSocket)(nil)
+	_ LineHandler     = (*lineSocket)(nil)
 )
 
-// board takes a client for which a node has opened a line, or answers why not.
+// acceptLine responds to the request that opened a line, and starts the client's connection
+// if the request is accepted.
 func (h *Home) acceptLine(nc net.Conn, l *Line, first []byte) {
 	k := &lineSocket{home: h, line: l}
-	l.Serve(k)
+	l.SetHandler(k)
 	var open clusterv1.RelayOpen
 	if proto.Unmarshal(first, &open) != nil || open.Shared {
-		open.Reset() // which is refused
+		open.Reset() // admitClient rejects an empty request
 	}
 	client, reason := h.admitClient(nc, &open, h.deps.Engine)
 	answer, err := proto.Marshal(&clusterv1.RelayAnswer{Accepted: reason == "", Reason: reason})
 	if err != nil {
-		h.deps.Logger.Error("the answer to a relayed client cannot be encoded", "err", err)
+		h.deps.Logger.Error("cannot encode the relay response", "err", err)
 	}
-	l.Answer(answer)
+	l.Respond(answer)
 	if reason != "" {
 		l.Close()
 		return
@@ -64,43 +65,45 @@ func (h *Home) acceptLine(nc net.Conn, l *Line, first []byte) {
 func (k *lineSocket) open(client Client) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	defer k.survive()
+	defer k.recoverPanic()
 	limits := k.home.config.FrameLimits
 	limits.AllowCompressed = client.Deflate
-	k.in.Start(limits)
+	k.in.Init(limits)
 	k.home.deps.Engine.Attach(k, client, func(c message.Conn) { k.conn = c })
 }
 
-// Data implements trunk.User.
-func (k *lineSocket) Data(b []byte) {
+// HandleData implements LineHandler.
+func (k *lineSocket) HandleData(b []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	defer k.survive()
-	if !k.ended && !k.in.Take(b, k, k.conn) {
+	defer k.recoverPanic()
+	if !k.ended && !k.in.Feed(b, k, k.conn) {
 		k.end()
 	}
-	k.line.Took(len(b))
+	k.line.Consume(len(b))
 }
 
-// Ready implements trunk.User.
-func (k *lineSocket) Ready() {
+// HandleWritable implements LineHandler.
+func (k *lineSocket) HandleWritable() {
 	k.Flush()
-	if k.code.Load() != 0 {
+	if k.closeCode.Load() != 0 {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.endIfDone()
 	}
 }
 
-// Ended implements trunk.User: the client has ended its side, or is gone.
-func (k *lineSocket) Ended() {
+// HandleEnd implements LineHandler. The client has either closed its side of the connection
+// or disconnected.
+func (k *lineSocket) HandleEnd() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.end()
 }
 
-// survive keeps a defect in the read path to its own connection.
-func (k *lineSocket) survive() {
+// recoverPanic recovers from a panic in the read path and closes only the affected
+// connection. It must be deferred.
+func (k *lineSocket) recoverPanic() {
 	if reason := recover(); reason != nil {
 		k.home.deps.LogPanic(reason)
 		if k.conn != nil {
@@ -110,11 +113,11 @@ func (k *lineSocket) survive() {
 	}
 }
 
-// Flush implements actors.Transport. What the line does not take waits for
-// Ready.
+// Flush implements ports.Transport. Data that does not fit in the line's window is sent by
+// the next HandleWritable call.
 func (k *lineSocket) Flush() {
 	if blocked, err := k.conn.Outbox().Drain(k); err == nil && !blocked {
-		k.drained()
+		k.halfCloseIfFailed()
 	}
 }
 
@@ -129,72 +132,76 @@ func (k *lineSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// drained ends our side behind the close frame to a client that broke the
-// protocol. The entry drops what still comes from it.
-func (k *lineSocket) drained() {
-	if k.ending.Load() && k.in.Deaf() && k.conn.Outbox().Queued() == 0 {
-		k.line.End()
+// halfCloseIfFailed closes the sending half of the line after a protocol violation, once
+// our close frame has been sent. The entry node then discards any further data from the
+// client.
+func (k *lineSocket) halfCloseIfFailed() {
+	if k.closeQueued.Load() && k.in.Failed() && k.conn.Outbox().Queued() == 0 {
+		k.line.CloseWrite()
 	}
 }
 
-// Finish implements actors.Transport.
+// Finish implements ports.Transport.
 func (k *lineSocket) Finish() {
-	k.ending.Store(true)
-	k.closeSoon()
+	k.closeQueued.Store(true)
+	k.startCloseTimer()
 	k.Flush()
 }
 
-// closeSoon gives the closing handshake CloseTimeout.
-func (k *lineSocket) closeSoon() { time.AfterFunc(k.home.config.CloseTimeout, k.Ended) }
+// startCloseTimer ends the connection after CloseTimeout if the closing handshake has not
+// finished by then.
+func (k *lineSocket) startCloseTimer() { time.AfterFunc(k.home.config.CloseTimeout, k.HandleEnd) }
 
 // Closing implements message.Host.
-func (k *lineSocket) Closing() bool { return k.ending.Load() }
+func (k *lineSocket) Closing() bool { return k.closeQueued.Load() }
 
 // CountRead implements message.Host.
 func (k *lineSocket) CountRead(bytes int) { k.home.deps.Recorder.Read(bytes) }
 
-// Inflows implements message.Host.
-func (k *lineSocket) Inflows() *message.Inflows { return k.home.deps.Inflows }
+// Assemblers implements message.Host.
+func (k *lineSocket) Assemblers() *message.Assemblers { return k.home.deps.Assemblers }
 
-// Closed implements message.Host: it answers the client's close frame with its own
-// code, RFC 6455 §5.5.1, unless ours is queued already.
+// Closed implements message.Host. Unless a close frame is already queued, it responds with
+// one that echoes the client's code (RFC 6455 §5.5.1).
 func (k *lineSocket) Closed(code cause.Code) {
-	k.code.Store(uint32(code))
-	if !k.ending.Swap(true) {
+	k.closeCode.Store(uint32(code))
+	if !k.closeQueued.Swap(true) {
 		k.conn.Outbox().Seal(false, outbox.NewFrame(frame.AppendClose(nil, code, "")))
-		k.closeSoon()
+		k.startCloseTimer()
 		k.Flush()
 	}
 	k.endIfDone()
 }
 
-// endIfDone ends a connection once both close frames have passed. mu is held.
+// endIfDone ends the connection if our close frame has been sent. The client's close frame
+// must already have arrived, and the caller must hold k.mu.
 func (k *lineSocket) endIfDone() {
 	if k.conn.Outbox().Queued() == 0 {
 		k.end()
 	}
 }
 
-// lost is how the client's socket ended, which the entry knows.
-func (k *lineSocket) lost() cause.End {
-	if why, ok := k.line.Why(); ok {
+// endCause returns how the client's socket ended, as reported by the entry node.
+func (k *lineSocket) endCause() cause.End {
+	if why, ok := k.line.EndReason(); ok {
 		return cause.EndNumber(uint32(why))
 	}
 	return cause.EndRelay
 }
 
-// end ends the connection. mu is held.
+// end closes the line, notifies the connection actor and frees the admission slot. The
+// caller must hold k.mu.
 func (k *lineSocket) end() {
 	if k.ended {
 		return
 	}
 	k.ended = true
-	k.in.Drop()
+	k.in.Release()
 	k.line.Close()
-	switch code := cause.Code(k.code.Load()); {
+	switch code := cause.Code(k.closeCode.Load()); {
 	case k.conn == nil:
 	case code == 0:
-		k.conn.SocketEnded(cause.PeerLost, k.lost(), 0) // the socket is another node's
+		k.conn.SocketEnded(cause.PeerLost, k.endCause(), 0) // the socket cookie is on the entry node
 	default:
 		k.conn.SocketEnded(code, cause.EndUnknown, 0)
 	}

@@ -2,72 +2,75 @@ package relay
 
 import "sync/atomic"
 
-// LineUser is what a line ends in. None of its methods may wait for a client. Data
-// and Ended come from the goroutine of Run, in order; Ready from any.
-type LineUser interface {
-	// Data are bytes of the other side, at most a frame of them, and as whole as
-	// they were sent. They may be changed, and are good until it returns. The
-	// user owes a Took for them.
-	Data(b []byte)
-	// Ready says that there is room again, after Room or Write lacked it.
-	Ready()
-	// Ended says that the other side sends nothing more. It comes once, also when
-	// the connection has ended; the user owes a Close.
-	Ended()
+// LineHandler receives the events of a line. Its methods must not block on a client.
+// HandleData and HandleEnd are called in order from the goroutine that runs Trunk.Run.
+// HandleWritable may be called from any goroutine.
+type LineHandler interface {
+	// HandleData is called with the body of one data frame. The handler may modify b but
+	// must not retain it. It must eventually call Line.Consume for these bytes.
+	HandleData(b []byte)
+	// HandleWritable is called when the line can accept data again after Available or Write
+	// ran out of space.
+	HandleWritable()
+	// HandleEnd is called once, when the peer closes its half of the line or the trunk
+	// closes. The handler must eventually call Line.Close.
+	HandleEnd()
 }
 
-// Line is one client in a trunk. Its methods are for any goroutine and never
-// wait.
+// Line is the byte stream of one client within a trunk. Its methods are safe for concurrent
+// use and never block.
 type Line struct {
-	// Immutable after Open or Serve.
-	trunk *Trunk
-	user  LineUser
-	id    uint32
+	// Immutable after Open or SetHandler.
+	trunk   *Trunk
+	handler LineHandler
+	id      uint32
 
-	room  int  // guarded by trunk.mu; bytes that may be sent
-	lacks bool // guarded by trunk.mu; the user waits for room
-	waits bool // guarded by trunk.mu; in trunk.waiting
-	done  bool // guarded by trunk.mu; this side has ended
-	heard bool // guarded by trunk.mu; the other side has ended, and the user knows
+	window      int  // guarded by trunk.mu; remaining send window in bytes
+	needsCredit bool // guarded by trunk.mu; the handler is waiting for credit
+	waiting     bool // guarded by trunk.mu; the line is in trunk.waiting
+	writeClosed bool // guarded by trunk.mu; this side has finished sending
+	peerEnded   bool // guarded by trunk.mu; the peer has finished sending
 
-	why  []byte        // guarded by trunk.mu; at most one, which goes with the end of this side
-	told atomic.Uint32 // 1 + what came with that of the other one; 0: nothing
+	endReason  []byte        // guarded by trunk.mu; optional byte for this side's end frame
+	peerReason atomic.Uint32 // the peer's end reason plus 1, or 0 if there is none
 
-	owed atomic.Int32 // bytes received, for which no room was given back
-	took atomic.Int32 // of them, what the user took
+	uncredited atomic.Int32 // bytes received but not yet credited back to the peer
+	consumed   atomic.Int32 // the part of uncredited that the handler has consumed
 }
 
-// Serve gives a line that the peer opened its user.
-func (l *Line) Serve(u LineUser) { l.user = u }
+// SetHandler sets the handler of a line that the peer opened.
+func (l *Line) SetHandler(h LineHandler) { l.handler = h }
 
-// Room is how many bytes Write takes now, at most want. When there is none,
-// Ready follows.
-func (l *Line) Room(want int) int {
+// Available returns the number of bytes that Write would accept now, up to want. If the
+// line is open and the result is zero, HandleWritable is called when space becomes
+// available.
+func (l *Line) Available(want int) int {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()
-	return l.space(want)
+	return l.availableLocked(want)
 }
 
-// space is Room with mu held.
-func (l *Line) space(want int) int {
+// availableLocked is like Available, but the caller must hold trunk.mu.
+func (l *Line) availableLocked(want int) int {
 	t := l.trunk
 	switch {
-	case l.done || t.ended:
+	case l.writeClosed || t.ended:
 		return 0
 	case len(t.out) >= maxQueued:
-		if !l.waits {
-			l.waits = true
+		if !l.waiting {
+			l.waiting = true
 			t.waiting = append(t.waiting, l)
 		}
 		return 0
-	case l.room == 0:
-		l.lacks = true
+	case l.window == 0:
+		l.needsCredit = true
 	}
-	return min(want, l.room)
+	return min(want, l.window)
 }
 
-// Write sends what there is room for, and returns how much that was. When it is
-// not all, Ready follows.
+// Write queues as much of bufs as flow control allows and returns the number of bytes
+// queued. After a short write on an open line, HandleWritable is called when space becomes
+// available.
 func (l *Line) Write(bufs ...[]byte) (n int) {
 	t := l.trunk
 	t.mu.Lock()
@@ -76,16 +79,16 @@ func (l *Line) Write(bufs ...[]byte) (n int) {
 	for _, b := range bufs {
 		offered += len(b)
 	}
-	n = l.space(offered)
-	l.room -= n
-	if n < offered && l.room == 0 {
-		l.lacks = true
+	n = l.availableLocked(offered)
+	l.window -= n
+	if n < offered && l.window == 0 {
+		l.needsCredit = true
 	}
 	for left, frame := n, 0; left > 0; bufs = bufs[1:] {
 		for b := bufs[0][:min(len(bufs[0]), left)]; len(b) > 0; {
 			if frame == 0 {
 				frame = min(left, MaxFrame)
-				t.append(kindData, l.id, frame)
+				t.appendHeader(kindData, l.id, frame)
 			}
 			part := min(len(b), frame)
 			t.out = append(t.out, b[:part]...)
@@ -95,75 +98,76 @@ func (l *Line) Write(bufs ...[]byte) (n int) {
 	return n
 }
 
-// Answer sends the first words back, whether there is room or not: a frame of
-// them at most.
-func (l *Line) Answer(b []byte) {
+// Respond sends the response to the request that opened the line. It bypasses the send
+// queue limit. b must not exceed MaxFrame bytes.
+func (l *Line) Respond(b []byte) {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()
 	if l.trunk.ended {
 		return
 	}
-	l.room -= len(b)
-	l.trunk.append(kindData, l.id, len(b))
+	l.window -= len(b)
+	l.trunk.appendHeader(kindData, l.id, len(b))
 	l.trunk.out = append(l.trunk.out, b...)
 }
 
-// Took gives the other side room for bytes that the user is done with.
-func (l *Line) Took(n int) {
-	if l.took.Add(int32(n)) < Window/2 {
+// Consume records that the handler has finished with n bytes. Once half a window has been
+// consumed, it sends a credit frame to the peer.
+func (l *Line) Consume(n int) {
+	if l.consumed.Add(int32(n)) < Window/2 {
 		return
 	}
-	back := l.took.Swap(0)
-	if back == 0 { // another goroutine was faster
+	credit := l.consumed.Swap(0)
+	if credit == 0 { // a concurrent call is already sending the credit
 		return
 	}
-	l.owed.Add(-back)
+	l.uncredited.Add(-credit)
 	t := l.trunk
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.ended && !l.heard {
-		t.append(kindCredit, l.id, int(back))
+	if !t.ended && !l.peerEnded {
+		t.appendHeader(kindCredit, l.id, int(credit))
 	}
 }
 
-// Because gives the end of this side a reason, which Why returns on the other one.
-// It comes before End or Close.
-func (l *Line) Because(why byte) {
+// SetEndReason sets the reason to send in the end frame, which the peer reads with
+// EndReason. Call it before CloseWrite or Close.
+func (l *Line) SetEndReason(reason byte) {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()
-	l.why = []byte{why}
+	l.endReason = []byte{reason}
 }
 
-// Why is the reason that came with the end of the other side. Without one, or when
-// the connection has ended, ok is false.
-func (l *Line) Why() (why byte, ok bool) {
-	told := l.told.Load()
-	return byte(told - 1), told > 0
+// EndReason returns the reason from the peer's end frame. ok is false if the peer gave no
+// reason or the trunk closed first.
+func (l *Line) EndReason() (reason byte, ok bool) {
+	stored := l.peerReason.Load()
+	return byte(stored - 1), stored > 0
 }
 
-// End says that this side sends nothing more. It still hears the other one.
-func (l *Line) End() {
+// CloseWrite closes the sending half of the line. The line can still receive data.
+func (l *Line) CloseWrite() {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()
-	l.finish()
+	l.closeWriteLocked()
 }
 
-// finish is End with mu held.
-func (l *Line) finish() {
-	if !l.done && !l.trunk.ended {
-		l.trunk.append(kindEnd, l.id, len(l.why))
-		l.trunk.out = append(l.trunk.out, l.why...)
+// closeWriteLocked is like CloseWrite, but the caller must hold trunk.mu.
+func (l *Line) closeWriteLocked() {
+	if !l.writeClosed && !l.trunk.ended {
+		l.trunk.appendHeader(kindEnd, l.id, len(l.endReason))
+		l.trunk.out = append(l.trunk.out, l.endReason...)
 	}
-	l.done = true
+	l.writeClosed = true
 }
 
-// Close ends the line on this side. The user hears nothing more, but for what
-// was on its way.
+// Close closes both halves of the line. The handler receives no further events, except for
+// calls that are already in progress.
 func (l *Line) Close() {
 	t := l.trunk
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l.finish()
+	l.closeWriteLocked()
 	delete(t.lines, l.id)
 	t.closeUnused()
 }

@@ -10,33 +10,36 @@ import (
 )
 
 const (
-	// Window is how many bytes of a line may be under way in one direction.
+	// Window is the number of bytes that may be in flight on a line in each direction.
 	Window = 64 << 10
-	// MaxFrame bounds what follows a head, and so the first words of a line.
+	// MaxFrame is the maximum size of a frame body. It also limits the request that opens a
+	// line.
 	MaxFrame = 16 << 10
 
-	headBytes = 8
-	// readBytes holds a frame that began at the end of the last read.
-	readBytes = 2 * (headBytes + MaxFrame)
-	// maxQueued is how much may wait for the connection before lines have to.
+	headerBytes = 8
+	// readBufferBytes leaves space to complete a frame that started at the end of the
+	// previous read.
+	readBufferBytes = 2 * (headerBytes + MaxFrame)
+	// maxQueued is the size of the trunk's send queue at which lines stop accepting writes.
 	maxQueued = 256 << 10
-	// keptBytes is the largest buffer that an idle trunk keeps.
-	keptBytes = 16 << 10
+	// maxIdleBufferBytes is the largest send buffer that an idle trunk retains.
+	maxIdleBufferBytes = 16 << 10
 )
 
-type kind byte
+type frameKind byte
 
 const (
-	kindOpen kind = iota + 1
+	kindOpen frameKind = iota + 1
 	kindData
 	kindCredit
 	kindEnd
 )
 
-// ErrProtocol is for a peer that sends what is no trunk.
-var ErrProtocol = errors.New("trunk: not the protocol")
+// ErrProtocol is returned when the peer violates the trunk protocol.
+var ErrProtocol = errors.New("relay: trunk protocol violation")
 
-// Trunk is one connection between two nodes. All methods are for any goroutine.
+// Trunk multiplexes many relayed clients over one connection between two nodes. Its methods
+// are safe for concurrent use.
 type Trunk struct {
 	// Immutable after NewTrunk.
 	conn   net.Conn
@@ -44,41 +47,45 @@ type Trunk struct {
 	stall  time.Duration
 
 	mu      sync.Mutex
-	queued  sync.Cond        // on mu: there is something for write
+	queued  sync.Cond        // uses mu; wakes writeLoop
 	lines   map[uint32]*Line // guarded by mu
-	last    uint32           // guarded by mu; of the lines opened here
-	out     []byte           // guarded by mu; frames that write has not taken yet
-	waiting []*Line          // guarded by mu; found out too long
-	retired bool             // guarded by mu; ends with its last line
+	lastID  uint32           // guarded by mu; ID of the last line that this side opened
+	out     []byte           // guarded by mu; frames waiting to be written
+	waiting []*Line          // guarded by mu; lines that found the send queue full
+	retired bool             // guarded by mu; the trunk closes after its last line
 	ended   bool             // guarded by mu
 }
 
-// NewTrunk makes a Trunk of a connection; Run serves it. accept gets each line that
-// the peer opens: it calls Serve first, or Close. It is nil on the side that
-// opens them. A peer that takes nothing for as long as stall is given up.
+// NewTrunk returns a Trunk that uses conn. Call Run to start it. The trunk is closed if a
+// write to the peer blocks for longer than stall.
+//
+// The accept function is called for each line that the peer opens, and must first call
+// SetHandler or Close on the line. It is nil on the entry node.
 func NewTrunk(conn net.Conn, stall time.Duration, accept func(l *Line, first []byte)) *Trunk {
 	t := &Trunk{conn: conn, accept: accept, stall: stall, lines: make(map[uint32]*Line)}
 	t.queued.L = &t.mu
 	return t
 }
 
-// Run carries the lines until the connection ends, and ends them with it.
+// Run serves the trunk until its connection closes. Before returning, it calls HandleEnd
+// for every line that is still open.
 func (t *Trunk) Run() error {
 	var writing sync.WaitGroup
-	writing.Go(t.write)
-	err := t.read()
+	writing.Go(t.writeLoop)
+	err := t.readLoop()
 	t.conn.Close()
-	for _, l := range t.end() {
-		l.user.Ended()
+	for _, l := range t.markEnded() {
+		l.handler.HandleEnd()
 	}
 	writing.Wait()
 	return err
 }
 
-// Close ends the connection, and so Run.
+// Close closes the connection, which causes Run to return.
 func (t *Trunk) Close() { t.conn.Close() }
 
-// Retire ends the trunk with its last line. It takes no new ones.
+// Retire stops the trunk from opening new lines. The trunk closes when its last line is
+// closed.
 func (t *Trunk) Retire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,46 +93,48 @@ func (t *Trunk) Retire() {
 	t.closeUnused()
 }
 
-// closeUnused closes a retired trunk without lines. mu is held.
+// closeUnused closes the connection if the trunk is retired and has no lines. The caller
+// must hold t.mu.
 func (t *Trunk) closeUnused() {
 	if t.retired && len(t.lines) == 0 {
 		t.conn.Close()
 	}
 }
 
-// Open begins a line with its first words, MaxFrame bytes at most. It returns
-// nil when the trunk has ended or is retired.
-func (t *Trunk) Open(u LineUser, first []byte) *Line {
+// Open opens a line and sends first as its request, which must not exceed MaxFrame bytes.
+// It returns nil if the trunk is closed, is retired or has run out of line IDs.
+func (t *Trunk) Open(h LineHandler, first []byte) *Line {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.ended || t.retired || t.last == 1<<32-1 {
+	if t.ended || t.retired || t.lastID == 1<<32-1 {
 		return nil
 	}
-	t.last++
-	l := &Line{trunk: t, id: t.last, user: u, room: Window}
+	t.lastID++
+	l := &Line{trunk: t, id: t.lastID, handler: h, window: Window}
 	t.lines[l.id] = l
-	t.append(kindOpen, l.id, len(first))
+	t.appendHeader(kindOpen, l.id, len(first))
 	t.out = append(t.out, first...)
 	return l
 }
 
-// end lets no line go on, and returns those that have not heard of it.
-func (t *Trunk) end() (open []*Line) {
+// markEnded marks the trunk as closed and returns the lines whose handlers still need to be
+// notified.
+func (t *Trunk) markEnded() (open []*Line) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ended = true
 	t.queued.Signal()
 	for _, l := range t.lines {
-		if !l.heard && l.user != nil {
-			l.heard = true
+		if !l.peerEnded && l.handler != nil {
+			l.peerEnded = true
 			open = append(open, l)
 		}
 	}
 	return open
 }
 
-// append queues the head of a frame and wakes write. mu is held.
-func (t *Trunk) append(k kind, line uint32, length int) {
+// appendHeader queues a frame header and wakes writeLoop. The caller must hold t.mu.
+func (t *Trunk) appendHeader(k frameKind, line uint32, length int) {
 	if len(t.out) == 0 {
 		t.queued.Signal()
 	}
@@ -133,37 +142,37 @@ func (t *Trunk) append(k kind, line uint32, length int) {
 	t.out = binary.BigEndian.AppendUint32(t.out, line)
 }
 
-// write sends what is queued, all of it at once: the busier the lines, the
-// fewer writes. It tells the lines that found the queue full.
-func (t *Trunk) write() {
+// writeLoop sends all queued frames in a single write, so batches grow with the load. It
+// notifies the lines that were blocked by a full send queue.
+func (t *Trunk) writeLoop() {
 	var sent []byte
 	for {
-		b, waiting := t.take(sent)
+		b, waiting := t.nextBatch(sent)
 		if b == nil {
 			return
 		}
 		for _, l := range waiting {
-			l.user.Ready()
+			l.handler.HandleWritable()
 		}
 		t.conn.SetWriteDeadline(time.Now().Add(t.stall))
 		if _, err := t.conn.Write(b); err != nil {
-			t.conn.Close() // read sees it
+			t.conn.Close() // makes readLoop return
 			return
 		}
 		sent = b[:0]
 	}
 }
 
-// take waits for frames and gives the buffer of the last ones back; nil is the
-// end.
-func (t *Trunk) take(sent []byte) (b []byte, waiting []*Line) {
+// nextBatch waits for queued frames and returns them, along with the lines to notify. It
+// reuses sent as the next send buffer. It returns nil once the trunk has closed.
+func (t *Trunk) nextBatch(sent []byte) (b []byte, waiting []*Line) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for len(t.out) == 0 && !t.ended {
-		if cap(sent) > keptBytes {
+		if cap(sent) > maxIdleBufferBytes {
 			sent = nil
 		}
-		if cap(t.out) > keptBytes {
+		if cap(t.out) > maxIdleBufferBytes {
 			t.out = nil
 		}
 		t.queued.Wait()
@@ -174,17 +183,17 @@ func (t *Trunk) take(sent []byte) (b []byte, waiting []*Line) {
 	b, waiting = t.out, t.waiting
 	t.out, t.waiting = sent, nil
 	for _, l := range waiting {
-		l.waits = false
+		l.waiting = false
 	}
 	return b, waiting
 }
 
-func (t *Trunk) read() error {
-	buf, have := make([]byte, readBytes), 0
+func (t *Trunk) readLoop() error {
+	buf, have := make([]byte, readBufferBytes), 0
 	for {
 		n, err := t.conn.Read(buf[have:])
 		have += n
-		used, badErr := t.run(buf[:have])
+		used, badErr := t.handleFrames(buf[:have])
 		if badErr != nil {
 			return badErr
 		}
@@ -195,59 +204,60 @@ func (t *Trunk) read() error {
 	}
 }
 
-// run runs the whole frames at the start of b and returns their length.
-func (t *Trunk) run(b []byte) (used int, err error) {
-	for len(b)-used >= headBytes {
+// handleFrames processes the complete frames at the start of b and returns the number of
+// bytes consumed.
+func (t *Trunk) handleFrames(b []byte) (used int, err error) {
+	for len(b)-used >= headerBytes {
 		head := b[used:]
-		k, length, id := kind(head[0]), int(binary.BigEndian.Uint32(head)&0xffffff), binary.BigEndian.Uint32(head[4:])
+		k, length, id := frameKind(head[0]), int(binary.BigEndian.Uint32(head)&0xffffff), binary.BigEndian.Uint32(head[4:])
 		if k == kindCredit {
-			t.credit(id, length)
-			used += headBytes
+			t.handleCredit(id, length)
+			used += headerBytes
 			continue
 		}
 		if length > MaxFrame {
-			return used, fmt.Errorf("%w: a frame of %d bytes: want at most %d", ErrProtocol, length, MaxFrame)
+			return used, fmt.Errorf("%w: frame of %d bytes exceeds the limit of %d", ErrProtocol, length, MaxFrame)
 		}
-		if len(head) < headBytes+length {
+		if len(head) < headerBytes+length {
 			break
 		}
-		if err := t.frame(k, id, head[headBytes:headBytes+length]); err != nil {
+		if err := t.handleFrame(k, id, head[headerBytes:headerBytes+length]); err != nil {
 			return used, err
 		}
-		used += headBytes + length
+		used += headerBytes + length
 	}
 	return used, nil
 }
 
-func (t *Trunk) frame(k kind, id uint32, body []byte) error {
+func (t *Trunk) handleFrame(k frameKind, id uint32, body []byte) error {
 	switch k {
 	case kindOpen:
-		return t.opened(id, body)
+		return t.handleOpen(id, body)
 	case kindData:
-		l := t.line(id)
+		l := t.lookupLine(id)
 		if l == nil {
-			return nil // it has ended here
+			return nil // the line is already closed on this side
 		}
-		if l.owed.Add(int32(len(body))) > Window {
-			return fmt.Errorf("%w: more than a window in line %d", ErrProtocol, id)
+		if l.uncredited.Add(int32(len(body))) > Window {
+			return fmt.Errorf("%w: line %d exceeded its flow control window", ErrProtocol, id)
 		}
-		l.user.Data(body)
+		l.handler.HandleData(body)
 	case kindEnd:
-		if l := t.hear(id); l != nil {
+		if l := t.markPeerEnded(id); l != nil {
 			if len(body) > 0 {
-				l.told.Store(1 + uint32(body[0]))
+				l.peerReason.Store(1 + uint32(body[0]))
 			}
-			l.user.Ended()
+			l.handler.HandleEnd()
 		}
 	default:
-		return fmt.Errorf("%w: a frame of kind %d", ErrProtocol, k)
+		return fmt.Errorf("%w: unknown frame kind %d", ErrProtocol, k)
 	}
 	return nil
 }
 
-// opened takes a line of the peer.
-func (t *Trunk) opened(id uint32, first []byte) error {
-	l := &Line{trunk: t, id: id, room: Window}
+// handleOpen registers a line that the peer has opened and passes it to t.accept.
+func (t *Trunk) handleOpen(id uint32, first []byte) error {
+	l := &Line{trunk: t, id: id, window: Window}
 	t.mu.Lock()
 	known := t.lines[id] != nil
 	if !known {
@@ -255,41 +265,43 @@ func (t *Trunk) opened(id uint32, first []byte) error {
 	}
 	t.mu.Unlock()
 	if known || t.accept == nil {
-		return fmt.Errorf("%w: line %d opened", ErrProtocol, id)
+		return fmt.Errorf("%w: unexpected open frame for line %d", ErrProtocol, id)
 	}
 	t.accept(l, first)
 	return nil
 }
 
-func (t *Trunk) line(id uint32) *Line {
+func (t *Trunk) lookupLine(id uint32) *Line {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lines[id]
 }
 
-// hear notes that the peer has ended a line, the first time.
-func (t *Trunk) hear(id uint32) *Line {
+// markPeerEnded records that the peer has closed its half of a line. It returns nil if the
+// line is unknown or was already marked.
+func (t *Trunk) markPeerEnded(id uint32) *Line {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l := t.lines[id]
-	if l == nil || l.heard {
+	if l == nil || l.peerEnded {
 		return nil
 	}
-	l.heard = true
+	l.peerEnded = true
 	return l
 }
 
-// credit gives room to a line, and tells it when it lacked some.
-func (t *Trunk) credit(id uint32, n int) {
+// handleCredit adds n bytes to a line's send window, and notifies the handler if it was
+// waiting for credit.
+func (t *Trunk) handleCredit(id uint32, n int) {
 	t.mu.Lock()
 	l := t.lines[id]
-	lacked := l != nil && l.lacks
+	wasBlocked := l != nil && l.needsCredit
 	if l != nil {
-		l.room = min(l.room+n, Window)
-		l.lacks = false
+		l.window = min(l.window+n, Window)
+		l.needsCredit = false
 	}
 	t.mu.Unlock()
-	if lacked {
-		l.user.Ready()
+	if wasBlocked {
+		l.handler.HandleWritable()
 	}
 }

@@ -42,14 +42,14 @@ func (e *end) change(f func()) {
 	e.moved.Broadcast()
 }
 
-func (e *end) Data(b []byte) {
+func (e *end) HandleData(b []byte) {
 	e.change(func() { e.got = append(e.got, b...) })
 	if !e.lazy {
-		e.line.Took(len(b))
+		e.line.Consume(len(b))
 	}
 }
-func (e *end) Ready() { e.change(func() { e.ready++ }) }
-func (e *end) Ended() { e.change(func() { e.ended = true }) }
+func (e *end) HandleWritable() { e.change(func() { e.ready++ }) }
+func (e *end) HandleEnd()      { e.change(func() { e.ended = true }) }
 
 // until waits for a condition.
 func (e *end) until(what string, holds func() bool) {
@@ -91,8 +91,8 @@ func newPair(t *testing.T, lazy bool) *pair {
 	p.home = NewTrunk(b, patience, func(l *Line, first []byte) {
 		e := newEnd(t)
 		e.line, e.lazy, e.got = l, lazy, bytes.Clone(first)
-		l.Serve(e)
-		l.Answer([]byte("yes"))
+		l.SetHandler(e)
+		l.Respond([]byte("yes"))
 		p.boarded <- e
 	})
 	p.entry = NewTrunk(a, patience, nil)
@@ -157,7 +157,7 @@ func TestTrunk_Carries(t *testing.T) {
 					t.Errorf("line %d: got other bytes", i)
 				}
 			}
-			near.line.End()
+			near.line.CloseWrite()
 			far.until("ended", func() bool { return far.ended })
 			far.line.Close()
 			near.until("ended", func() bool { return near.ended })
@@ -182,9 +182,9 @@ func TestTrunk_SlowUser(t *testing.T) {
 	other.write([]byte("here"))
 	quick.until("complete", func() bool { return string(quick.got) == "here" })
 	far.until("full", func() bool { return len(far.got) == Window })
-	far.line.Took(Window)
+	far.line.Consume(Window)
 	near.until("told of room", func() bool { return near.ready == 1 })
-	if n := near.line.Room(1 << 20); n != Window {
+	if n := near.line.Available(1 << 20); n != Window {
 		t.Errorf("room for %d bytes, want %d", n, Window)
 	}
 }
@@ -217,7 +217,7 @@ func TestTrunk_Ends(t *testing.T) {
 
 // A peer that sends something else loses the connection, and nothing panics.
 func TestTrunk_Hostile(t *testing.T) {
-	head := func(k kind, length int, line uint32, body string) []byte {
+	head := func(k frameKind, length int, line uint32, body string) []byte {
 		b := binary.BigEndian.AppendUint32(nil, uint32(k)<<24|uint32(length))
 		return append(binary.BigEndian.AppendUint32(b, line), body...)
 	}
@@ -234,7 +234,7 @@ func TestTrunk_Hostile(t *testing.T) {
 			trunk := NewTrunk(a, patience, func(l *Line, _ []byte) {
 				e := newEnd(t)
 				e.line, e.lazy = l, true
-				l.Serve(e)
+				l.SetHandler(e)
 			})
 			go b2.Write(b)
 			if err := trunk.Run(); !errors.Is(err, ErrProtocol) {
@@ -246,14 +246,14 @@ func TestTrunk_Hostile(t *testing.T) {
 		p := newPair(t, false)
 		near, far := p.open(t)
 		p.entry.mu.Lock()
-		for _, k := range []kind{kindData, kindEnd, kindCredit} {
-			p.entry.append(k, 77, 0)
+		for _, k := range []frameKind{kindData, kindEnd, kindCredit} {
+			p.entry.appendHeader(k, 77, 0)
 		}
-		p.entry.append(kindCredit, near.line.id, 0xffffff)
+		p.entry.appendHeader(kindCredit, near.line.id, 0xffffff)
 		p.entry.mu.Unlock()
 		near.write([]byte("on"))
 		far.until("complete", func() bool { return string(far.got) == "on" })
-		if n := far.line.Room(1 << 24); n > Window {
+		if n := far.line.Available(1 << 24); n > Window {
 			t.Errorf("room for %d bytes", n)
 		}
 	})
@@ -268,7 +268,7 @@ func BenchmarkLine(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				l.Write(payload)
-				l.room, t.out = Window, t.out[:0]
+				l.window, t.out = Window, t.out[:0]
 			}
 		})
 	}

@@ -11,26 +11,28 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// tunnel is a client that is relayed on a connection of its own, as nodes
-// before 0.2 take them: two streams whose bytes it carries across, unread. Each
-// direction is a goroutine, which holds no buffer while it waits for plain TCP.
-// splice(2) would keep a pipe, two descriptors and its pages, for each waiting
-// direction: most of these connections are idle.
+// dedicatedTunnel copies bytes between a client and a dedicated connection to its home
+// node, without parsing them. Each direction has one goroutine, which holds no buffer while
+// it waits on plain TCP.
+//
+// It does not use splice(2), because that would tie up a pipe (two descriptors and their
+// pages) for each direction, and most connections are idle.
 type dedicatedTunnel struct {
 	// Immutable.
 	entry        *Entry
 	client, home net.Conn
 
-	ending atomic.Bool // one direction has ended: the other has CloseTimeout
+	ending atomic.Bool // set when one direction has ended and CloseTimeout applies
 }
 
-// cut ends both streams at once. Any goroutine.
+// abort implements tunnel.
 func (t *dedicatedTunnel) abort() {
 	t.client.Close()
 	t.home.Close()
 }
 
-// run carries bytes until both directions have ended.
+// run copies bytes until both directions have ended, and then frees the client's admission
+// slot.
 func (t *dedicatedTunnel) run(remote netip.Addr) {
 	var up sync.WaitGroup
 	up.Go(func() { t.pump(t.home, t.client) })
@@ -42,11 +44,11 @@ func (t *dedicatedTunnel) run(remote netip.Addr) {
 	t.entry.release(remote)
 }
 
-// pump carries one direction until it ends. A client that half-closes, and a
-// home that has sent its close frame, end one; whatever breaks, breaks both,
-// and the client reconnects.
+// pump copies bytes from src to dst. When src reaches EOF, it half-closes dst and gives the
+// opposite direction CloseTimeout to finish. Any error closes both connections, which makes
+// the client reconnect.
 func (t *dedicatedTunnel) pump(dst, src net.Conn) {
-	err := tcp.LendReads(src, func(b []byte) error { return t.write(dst, b) })
+	err := tcp.ReadLoop(src, func(b []byte) error { return t.write(dst, b) })
 	half, ok := dst.(interface{ CloseWrite() error })
 	if err != io.EOF || !ok || half.CloseWrite() != nil {
 		t.abort()
@@ -58,9 +60,9 @@ func (t *dedicatedTunnel) pump(dst, src net.Conn) {
 	src.SetDeadline(limit)
 }
 
-// write waits for dst as long as it takes any bytes. A client that takes none for
-// RelayStall is gone, or does not read, which the home cannot see as long as this
-// waits.
+// write writes b to dst and fails if that takes longer than StallTimeout. The entry node
+// has to enforce this timeout, because the home node cannot see that the client has stopped
+// reading.
 func (t *dedicatedTunnel) write(dst net.Conn, b []byte) error {
 	if !t.ending.Load() {
 		dst.SetWriteDeadline(time.Now().Add(t.entry.config.StallTimeout))

@@ -11,45 +11,45 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// lineTunnel is a relayed client of the goroutine engine, in a line of a trunk.
-// One goroutine reads the client; another writes to it while there is
-// something, as a TLS connection can only be written to by waiting.
+// lineTunnel is the entry node's end of a client that the goroutine engine relays over a
+// trunk. One goroutine reads from the client. A second goroutine runs while there is data
+// for the client, because writes to a TLS connection can block.
 type lineTunnel struct {
-	// Immutable after ask.
+	// Immutable after requestLine.
 	entry  *Entry
 	client net.Conn
 	line   *Line
 
-	answer chan error    // room for one, the home's
-	room   chan struct{} // room for one: the line has some again
+	result   chan error    // capacity 1; receives the result of the relay request
+	writable chan struct{} // capacity 1; signals that the line accepts data again
 
-	writers sync.WaitGroup // at most one
+	writers sync.WaitGroup // at most one writeLoop
 
-	mu       sync.Mutex
-	answered bool   // guarded by mu
-	writing  bool   // guarded by mu; a writer is at work
-	ended    bool   // guarded by mu; the home sends nothing more
-	over     bool   // guarded by mu; no writer may begin
-	owed     []byte // guarded by mu; for the client
+	mu        sync.Mutex
+	hasResult bool   // guarded by mu
+	writing   bool   // guarded by mu; writeLoop is running
+	homeEOF   bool   // guarded by mu; the home node has finished sending
+	stopped   bool   // guarded by mu; writeLoop must not be started again
+	pending   []byte // guarded by mu; data waiting to be written to the client
 
-	whole sync.Once     // closes done
-	done  chan struct{} // closed when the client gets nothing more
+	doneOnce sync.Once     // closes done
+	done     chan struct{} // closed when no more data will be written to the client
 }
 
-var _ LineUser = (*lineTunnel)(nil)
+var _ LineHandler = (*lineTunnel)(nil)
 
 func newLineTunnel(e *Entry, client net.Conn) *lineTunnel {
-	return &lineTunnel{entry: e, client: client, answer: make(chan error, 1), room: make(chan struct{}, 1), done: make(chan struct{})}
+	return &lineTunnel{entry: e, client: client, result: make(chan error, 1), writable: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
-// cut ends the tunnel at once. Any goroutine.
+// abort implements tunnel.
 func (t *lineTunnel) abort() {
 	t.client.Close()
-	t.whole.Do(func() { close(t.done) })
+	t.doneOnce.Do(func() { close(t.done) })
 }
 
-// ask has the home take the client. It returns ErrUnshared when that needs a
-// connection of its own.
+// requestLine opens a line to the home node and waits for the response. It returns
+// ErrNeedsDedicated if the client cannot use a trunk.
 func (t *lineTunnel) requestLine(r Request) error {
 	first, err := r.Encode()
 	if err != nil {
@@ -58,15 +58,15 @@ func (t *lineTunnel) requestLine(r Request) error {
 	ctx, cancel := t.entry.openContext()
 	defer cancel()
 	key := t.entry.nextTrunkKey(r.Open.To, r.Addr)
-	trunk, err := t.open(ctx, key, first)
+	trunk, err := t.openLine(ctx, key, first)
 	if err != nil {
 		return err
 	}
 	select {
-	case err = <-t.answer:
+	case err = <-t.result:
 	case <-ctx.Done():
-		t.reply(ErrTimeout) // unless there was one just now
-		if err = <-t.answer; err == ErrTimeout {
+		t.setResult(ErrTimeout) // has no effect if the response has just arrived
+		if err = <-t.result; err == ErrTimeout {
 			t.entry.RetireTrunk(key, trunk)
 		}
 	}
@@ -76,20 +76,20 @@ func (t *lineTunnel) requestLine(r Request) error {
 	return err
 }
 
-// reply passes on what the home has answered, the first time. After an error
-// the client is not ours any more. It reports false when there was an answer.
-func (t *lineTunnel) reply(err error) bool {
+// setResult delivers the result of the relay request to requestLine. It returns false if a
+// result was already delivered. After an error, the tunnel never writes to the client.
+func (t *lineTunnel) setResult(err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.answered {
+	if t.hasResult {
 		return false
 	}
-	t.answered, t.over = true, err != nil
-	t.answer <- err
+	t.hasResult, t.stopped = true, err != nil
+	t.result <- err
 	return true
 }
 
-func (t *lineTunnel) open(ctx context.Context, key TrunkKey, first []byte) (*Trunk, error) {
+func (t *lineTunnel) openLine(ctx context.Context, key TrunkKey, first []byte) (*Trunk, error) {
 	for {
 		trunk, err := t.entry.awaitTrunk(ctx, key)
 		if err != nil {
@@ -101,19 +101,20 @@ func (t *lineTunnel) open(ctx context.Context, key TrunkKey, first []byte) (*Tru
 		if t.line != nil {
 			return trunk, nil
 		}
-		t.entry.RetireTrunk(key, trunk) // it has just ended, or has no more numbers
+		t.entry.RetireTrunk(key, trunk) // the trunk has just closed or has run out of line IDs
 	}
 }
 
-// run carries bytes until both sides have ended.
+// run forwards the client's data until the connection ends, and then frees the client's
+// admission slot.
 func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	err := t.send(early)
 	if err == nil {
-		err = tcp.LendReads(t.client, t.send)
+		err = tcp.ReadLoop(t.client, t.send)
 	}
-	t.line.Because(byte(tcp.EndOfConn(t.client, err)))
-	if err == io.EOF { // the client has ended its side: its home hears it, and may have sent more
-		t.line.End()
+	t.line.SetEndReason(byte(tcp.ClassifyConnEnd(t.client, err)))
+	if err == io.EOF { // forward the half-close, and wait for the home node's remaining data
+		t.line.CloseWrite()
 		late := time.NewTimer(t.entry.config.CloseTimeout)
 		select {
 		case <-t.done:
@@ -124,7 +125,7 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	t.client.Close()
 	t.line.Close()
 	t.mu.Lock()
-	t.over = true
+	t.stopped = true
 	t.mu.Unlock()
 	t.writers.Wait()
 	t.entry.tunnels.remove(t)
@@ -132,8 +133,8 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	t.entry.release(remote)
 }
 
-// send gives the line all of b, waiting for room. What comes when the home has
-// ended is dropped.
+// send writes all of b to the line, blocking while the window is full. It discards the data
+// if the home node has closed the line.
 func (t *lineTunnel) send(b []byte) error {
 	for len(b) > 0 {
 		n := t.line.Write(b)
@@ -142,7 +143,7 @@ func (t *lineTunnel) send(b []byte) error {
 			break
 		}
 		select {
-		case <-t.room:
+		case <-t.writable:
 		case <-t.done:
 			return nil
 		}
@@ -150,52 +151,55 @@ func (t *lineTunnel) send(b []byte) error {
 	return nil
 }
 
-// Data implements trunk.User.
-func (t *lineTunnel) Data(b []byte) {
-	if t.reply(ParseAnswer(b)) {
-		t.line.Took(len(b))
+// HandleData implements LineHandler. The first frame is the home node's response to the
+// relay request.
+func (t *lineTunnel) HandleData(b []byte) {
+	if t.setResult(ParseAnswer(b)) {
+		t.line.Consume(len(b))
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.owed = append(t.owed, b...)
+	t.pending = append(t.pending, b...)
 	t.startWriter()
 }
 
-// Ready implements trunk.User.
-func (t *lineTunnel) Ready() {
+// HandleWritable implements LineHandler.
+func (t *lineTunnel) HandleWritable() {
 	select {
-	case t.room <- struct{}{}:
+	case t.writable <- struct{}{}:
 	default:
 	}
 }
 
-// Ended implements trunk.User.
-func (t *lineTunnel) Ended() {
-	if t.reply(net.ErrClosed) {
+// HandleEnd implements LineHandler.
+func (t *lineTunnel) HandleEnd() {
+	if t.setResult(net.ErrClosed) {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ended = true
+	t.homeEOF = true
 	t.startWriter()
 }
 
-// startWriter has a goroutine write what is owed. mu is held.
+// startWriter starts writeLoop unless it is already running or the tunnel has stopped. The
+// caller must hold t.mu.
 func (t *lineTunnel) startWriter() {
-	if !t.writing && !t.over {
+	if !t.writing && !t.stopped {
 		t.writing = true
-		t.writers.Go(t.write)
+		t.writers.Go(t.writeLoop)
 	}
 }
 
-// write gives the client what it is owed, and behind the last of it the end of
-// its connection. A client that takes nothing for RelayStall is cut.
-func (t *lineTunnel) write() {
+// writeLoop writes buffered data to the client. If the home node has closed the line, it
+// then half-closes the client's connection. The tunnel is aborted if a write takes longer
+// than StallTimeout.
+func (t *lineTunnel) writeLoop() {
 	for {
-		b, last := t.take()
+		b, last := t.nextBatch()
 		if last {
-			t.finish()
+			t.halfClose()
 		}
 		if len(b) == 0 {
 			return
@@ -205,26 +209,26 @@ func (t *lineTunnel) write() {
 		t.entry.recorder.Relayed(n)
 		if err != nil {
 			t.abort()
-			return // writing stays true: there will be no other
+			return // t.writing stays true, so no other writer starts
 		}
-		t.line.Took(n)
+		t.line.Consume(n)
 	}
 }
 
-// take returns what is owed. Without any, the writer ends; last reports that
-// nothing will follow.
-func (t *lineTunnel) take() (b []byte, last bool) {
+// nextBatch removes and returns the buffered data. If there is none, it marks writeLoop as
+// stopped, and last reports whether the home node has finished sending.
+func (t *lineTunnel) nextBatch() (b []byte, last bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b, t.owed = t.owed, nil
+	b, t.pending = t.pending, nil
 	t.writing = len(b) > 0
-	return b, len(b) == 0 && t.ended
+	return b, len(b) == 0 && t.homeEOF
 }
 
-// finish ends the client's connection behind the last byte, and gives it
-// CloseTimeout to do the same.
-func (t *lineTunnel) finish() {
-	t.whole.Do(func() { close(t.done) })
+// halfClose closes the sending half of the client's connection and gives the client
+// CloseTimeout to close its own half.
+func (t *lineTunnel) halfClose() {
+	t.doneOnce.Do(func() { close(t.done) })
 	half, ok := t.client.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil {
 		t.abort()

@@ -1,34 +1,34 @@
-// Package xconnect has net/http serve extended CONNECT, by which browsers open WebSockets
-// over HTTP/2 (RFC 8441). Go 1.26 has no other way to ask for it: net/http reads GODEBUG
-// when it is initialised, and neither a //go:debug line nor a field of http.HTTP2Config
-// counts (golang.org/issue/53208, 71128).
+// Package xconnect enables extended CONNECT in net/http, which browsers use to open
+// WebSockets over HTTP/2 (RFC 8441).
 //
-// The order of initialisation is that of import paths, once what a package imports is ready
-// (Go specification, "Program initialization"). So this package imports os alone, and its
-// path comes before "net/http". The tests of package edge over HTTP/2 fail when a release of
-// Go changes that.
+// In Go 1.26, the only switch is the GODEBUG environment variable, which net/http reads
+// during initialization. Neither a //go:debug directive nor http.HTTP2Config can enable the
+// feature (golang.org/issue/53208 and 71128).
 //
-// It has no goroutines.
+// This package must therefore be initialized before net/http. Go initializes packages in
+// import path order once their dependencies are ready (Go specification, "Program
+// initialization"). The package imports only os, and its path sorts before "net/http". The
+// HTTP/2 tests in edge/transport fail if a Go release changes this behavior.
 package xconnect
 
 import "os"
 
-// before is what the variable was.
-var before, was = os.LookupEnv("GODEBUG")
+// original and wasSet record the value of GODEBUG at startup.
+var original, wasSet = os.LookupEnv("GODEBUG")
 
 func init() {
 	value := "http2xconnect=1"
-	if before != "" {
-		value = before + "," + value
+	if original != "" {
+		value = original + "," + value
 	}
 	os.Setenv("GODEBUG", value)
 }
 
-// Restore gives the variable back, for what this process starts. It is for the init of a
-// package that imports net/http.
+// Restore resets GODEBUG to its original value, so that child processes do not inherit the
+// change. Call it from the init function of a package that imports net/http.
 func Restore() {
-	if was {
-		os.Setenv("GODEBUG", before)
+	if wasSet {
+		os.Setenv("GODEBUG", original)
 		return
 	}
 	os.Unsetenv("GODEBUG")

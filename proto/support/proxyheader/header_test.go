@@ -1,4 +1,4 @@
-package admission
+package proxyheader
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ func proxyHeader(command, family byte, addresses ...byte) []byte {
 
 var proxyV4 = proxyHeader(0x21, 0x11, 203, 0, 113, 9, 127, 0, 0, 1, 0x10, 0, 0x1f, 0x90)
 
-func TestParseProxy(t *testing.T) {
+func TestParse(t *testing.T) {
 	v6 := proxyHeader(0x21, 0x21, append(append(netip.MustParseAddr("2001:db8::1").AsSlice(), make([]byte, 16)...), 1, 2, 3, 4)...)
 	for _, test := range []struct {
 		name string
@@ -41,7 +41,7 @@ func TestParseProxy(t *testing.T) {
 		{"too long", append(append([]byte(proxySignature), 0x21, 0x11, 0xff, 0xff), make([]byte, 600)...), "", true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			addr, size, err := ParseProxy(append(test.in, "GET"...))
+			addr, size, err := Parse(append(test.in, "GET"...))
 			if (err != nil) != test.bad || err == nil && (size != len(test.in) || addr.String() != test.want) {
 				t.Errorf("got %v, %d, %v", addr, size, err)
 			}
@@ -49,11 +49,11 @@ func TestParseProxy(t *testing.T) {
 				return
 			}
 			stream := bytes.NewReader(append(test.in, "GET"...))
-			if got, refusal := ReadProxy(stream, make([]byte, 1024)); got != addr || refusal != nil || stream.Len() != len("GET") {
-				t.Errorf("ReadProxy: got %v, %v and %d bytes left", got, refusal, stream.Len())
+			if got, err := Read(stream, make([]byte, 1024)); got != addr || err != nil || stream.Len() != len("GET") {
+				t.Errorf("Read: got %v, %v and %d bytes left", got, err, stream.Len())
 			}
 			for cut := range len(test.in) {
-				if _, size, err := ParseProxy(test.in[:cut]); size != 0 || err != nil {
+				if _, size, err := Parse(test.in[:cut]); size != 0 || err != nil {
 					t.Errorf("cut at %d: got %d, %v, want to wait for more", cut, size, err)
 				}
 			}
@@ -61,11 +61,11 @@ func TestParseProxy(t *testing.T) {
 	}
 }
 
-func FuzzParseProxy(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	f.Add(proxyV4)
 	f.Add([]byte(proxySignature))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, size, err := ParseProxy(b); size > len(b) || err != nil && size != 0 {
+		if _, size, err := Parse(b); size > len(b) || err != nil && size != 0 {
 			t.Errorf("size %d of %d bytes, error %v", size, len(b), err)
 		}
 	})

@@ -12,11 +12,11 @@ import (
 	"hawser/edge/transport/internal/h3"
 )
 
-// secure does the TLS handshake. It reports whether the client chose HTTP/2, and the
-// connection has a new owner.
-func (e *goroutineEngine) secure(nc *tls.Conn, in admission.Entry) bool {
+// handshakeTLS performs the TLS handshake. If the client negotiated HTTP/2, it passes the
+// connection to the HTTP/2 server and returns true.
+func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) bool {
 	if nc.Handshake() != nil {
-		return false // reading the request returns the same error
+		return false // the caller gets the same error when it reads the request
 	}
 	state := nc.ConnectionState()
 	e.recorder.Secured(state.DidResume)
@@ -28,27 +28,28 @@ func (e *goroutineEngine) secure(nc *tls.Conn, in admission.Entry) bool {
 	return true
 }
 
-// ServeHTTP3 serves clients that send packets to pc, until Close; it returns nil then. It
-// needs Config.HTTP3.
+// ServeHTTP3 serves HTTP/3 on pc until Close is called, and then returns nil. Config.HTTP3
+// must be set.
 func (s *Server) ServeHTTP3(pc net.PacketConn) error {
 	return s.engine.(*goroutineEngine).http3.Serve(pc)
 }
 
-// streams serves the WebSockets in connections of HTTP/2 and HTTP/3.
-type streams struct{ *goroutineEngine }
+// multiplexEngine adapts the goroutine engine to WebSockets that run on HTTP/2 and HTTP/3
+// streams.
+type multiplexEngine struct{ *goroutineEngine }
 
 var (
-	_ h2.Engine = streams{}
-	_ h3.Gate   = streams{}
+	_ h2.Engine = multiplexEngine{}
+	_ h3.Gate   = multiplexEngine{}
 )
 
 // Enter implements h3.Gate.
-func (e streams) Enter(from netip.Addr) (counted *admission.Link, gone func()) {
+func (e multiplexEngine) Enter(from netip.Addr) (counted *admission.Link, onClose func()) {
 	in, ok := e.enter(from, 0)
 	if !ok {
 		return nil, nil
 	}
-	if in.NodeUnavailable() { // QUIC refuses a connection without any cryptography
+	if in.NodeUnavailable() { // refuse the connection before spending time on cryptography
 		e.admission.Refuse(&in, nil, nil)
 		e.release()
 		return nil, nil
@@ -57,24 +58,24 @@ func (e streams) Enter(from netip.Addr) (counted *admission.Link, gone func()) {
 }
 
 // Secured implements h3.Gate.
-func (e streams) Secured(resumed bool) { e.recorder.Secured(resumed) }
+func (e multiplexEngine) Secured(resumed bool) { e.recorder.Secured(resumed) }
 
 // Route implements h2.Engine.
-func (e streams) Route(r *http.Request) (admission.Request, *admission.Refusal) {
+func (e multiplexEngine) Route(r *http.Request) (admission.Request, *admission.Refusal) {
 	request, refusal := e.admission.RouteStream(r)
 	if refusal == nil && !request.Fallback && !request.Health {
-		e.agree(&request)
-		refusal = e.elsewhere(&request)
+		e.negotiate(&request)
+		refusal = e.redirectHandshake(&request)
 	}
 	return request, refusal
 }
 
 // Serve implements h2.Engine.
-func (e streams) Serve(nc net.Conn, r admission.Request, remote, client netip.Addr) {
+func (e multiplexEngine) Serve(nc net.Conn, r admission.Request, remote, client netip.Addr) {
 	e.conns.Add(1)
 	e.recorder.Handshake(0, r.Early)
-	buf := e.heads.Get().(*[]byte)
-	defer e.heads.Put(buf)
+	buf := e.headBuffers.Get().(*[]byte)
+	defer e.headBuffers.Put(buf)
 	taken := false
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -85,11 +86,11 @@ func (e streams) Serve(nc net.Conn, r admission.Request, remote, client netip.Ad
 			e.leave(remote)
 		}
 	}()
-	taken = e.begin(nc, &pendingConn{Request: r, remote: remote, client: client}, *buf)
+	taken = e.startConn(nc, &pendingConn{Request: r, remote: remote, client: client}, *buf)
 }
 
 // Health implements h2.Engine.
-func (e streams) Health() ([]byte, *admission.Refusal) {
+func (e multiplexEngine) Health() ([]byte, *admission.Refusal) {
 	if refusal := e.healthRefusal(); refusal != nil {
 		return nil, refusal
 	}

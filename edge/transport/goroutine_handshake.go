@@ -14,16 +14,18 @@ import (
 
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
+	"hawser/proto/support/proxyheader"
 )
 
-// accept turns the excess away before it costs a goroutine.
+// accept applies the admission limits to a new socket, and starts a handshake goroutine
+// unless the socket is refused immediately.
 func (e *goroutineEngine) accept(nc net.Conn) {
 	descriptor := admission.DescriptorOf(nc)
 	in, ok := e.enter(peerAddr(nc.RemoteAddr()), descriptor)
 	if !ok {
-		if e.config.TLS == nil { // a TLS client could not read it
+		if e.config.TLS == nil { // a TLS client could not read a plaintext response
 			nc.SetWriteDeadline(time.Now().Add(time.Second))
-			nc.Write(e.admission.RefuseAtOnce(in, descriptor))
+			nc.Write(e.admission.RefuseImmediately(in, descriptor))
 		}
 		nc.Close()
 		return
@@ -31,12 +33,13 @@ func (e *goroutineEngine) accept(nc net.Conn) {
 	e.mu.Lock()
 	e.pending[nc] = struct{}{}
 	e.mu.Unlock()
-	go e.shake(nc, in) // joined by conns
+	go e.handshake(nc, in) // tracked by e.conns
 }
 
-// shake does the handshake. Whatever comes of it, the socket stays counted, or
-// held, until the end.
-func (e *goroutineEngine) shake(raw net.Conn, in admission.Entry) {
+// handshake reads the PROXY header, performs the TLS handshake and handles the HTTP
+// request. Unless it passes the socket to a new owner, it closes the socket and frees its
+// admission slot.
+func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	taken := false
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -56,16 +59,20 @@ func (e *goroutineEngine) shake(raw net.Conn, in admission.Entry) {
 		}
 	}()
 	raw.SetDeadline(time.Now().Add(e.config.HeaderTimeout))
-	buf := e.heads.Get().(*[]byte)
-	defer e.heads.Put(buf)
+	buf := e.headBuffers.Get().(*[]byte)
+	defer e.headBuffers.Put(buf)
 	var refusal *admission.Refusal
 	var client netip.Addr
 	if in.Proxied {
 		header := &io.LimitedReader{R: raw, N: int64(len(*buf))}
-		if client, refusal = admission.ReadProxy(header, *buf); refusal == nil {
-			e.admission.Claim(&in, client)
-		} else if header.N == int64(len(*buf)) && time.Since(in.Accepted) < e.config.HeaderTimeout {
-			return // see closedUnused
+		var err error
+		switch client, err = proxyheader.Read(header, *buf); {
+		case err == nil:
+			e.admission.ApplyProxyHeader(&in, client)
+		case header.N == int64(len(*buf)) && time.Since(in.Accepted) < e.config.HeaderTimeout:
+			return // closed without sending anything; see closedUnused
+		default:
+			refusal = admission.RefuseBadRequest
 		}
 	}
 	nc := raw
@@ -73,7 +80,7 @@ func (e *goroutineEngine) shake(raw net.Conn, in admission.Entry) {
 		secure := tls.Server(raw, e.config.TLS)
 		nc = secure
 		if refusal == nil {
-			if taken = e.secure(secure, in); taken {
+			if taken = e.handshakeTLS(secure, in); taken {
 				return
 			}
 		}
@@ -93,24 +100,24 @@ func (e *goroutineEngine) shake(raw net.Conn, in admission.Entry) {
 		e.refuse(nc, &in, req.HTTP, refusal)
 	case req.Fallback:
 		taken = true
-		e.web.serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), gone: func() { e.leave(in.Remote) }})
+		e.web.serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.leave(in.Remote) }})
 	case req.Health:
-		e.answerHealth(nc, &in, req.HTTP)
+		e.serveHealth(nc, &in, req.HTTP)
 	default:
 		s := &pendingConn{Request: req, remote: in.Remote, client: client, early: bytes.Clone(early)}
-		taken = e.start(nc, s, *buf, &in)
+		taken = e.completeUpgrade(nc, s, *buf, &in)
 	}
 }
 
-// refuse answers a request, or the lack of one.
+// refuse sends a refusal to the client. r is nil if no request was parsed.
 func (e *goroutineEngine) refuse(nc net.Conn, in *admission.Entry, r *http.Request, refusal *admission.Refusal) {
-	e.sayLast(nc, e.admission.Refuse(in, r, refusal))
+	e.sendFinal(nc, e.admission.Refuse(in, r, refusal))
 }
 
-// sayLast writes the last bytes to a client, and waits until it has read them:
-// closing with bytes of its own unread would reset the connection, and take the
-// answer with it.
-func (e *goroutineEngine) sayLast(nc net.Conn, b []byte) {
+// sendFinal writes a final response, half-closes the connection, and discards input until
+// the client closes. Closing a socket with unread input would send a TCP reset, which could
+// destroy the response.
+func (e *goroutineEngine) sendFinal(nc net.Conn, b []byte) {
 	nc.SetDeadline(time.Now().Add(e.config.CloseTimeout))
 	if _, err := nc.Write(b); err != nil {
 		return
@@ -121,43 +128,45 @@ func (e *goroutineEngine) sayLast(nc net.Conn, b []byte) {
 	io.CopyN(io.Discard, nc, message.MaxDiscardBytes)
 }
 
-// start makes a WebSocket of nc. It reports whether nc has a new owner.
-func (e *goroutineEngine) start(nc net.Conn, s *pendingConn, buf []byte, in *admission.Entry) bool {
+// completeUpgrade sends the 101 response and starts serving the WebSocket. It reports
+// whether ownership of nc was transferred.
+func (e *goroutineEngine) completeUpgrade(nc net.Conn, s *pendingConn, buf []byte, in *admission.Entry) bool {
 	if _, err := nc.Write(e.upgrade(&s.Request)); err != nil {
 		return false
 	}
 	nc.SetDeadline(time.Time{})
 	e.recorder.Handshake(time.Since(in.Accepted), s.Early)
-	return e.begin(nc, s, buf)
+	return e.startConn(nc, s, buf)
 }
 
-// begin serves a WebSocket whose handshake is done, here or elsewhere. It reports whether
-// nc has a new owner.
-func (e *goroutineEngine) begin(nc net.Conn, s *pendingConn, buf []byte) bool {
+// startConn serves a WebSocket after its handshake, either locally or through its home
+// node. It reports whether ownership of nc was transferred.
+func (e *goroutineEngine) startConn(nc net.Conn, s *pendingConn, buf []byte) bool {
 	s.HTTP = nil
-	if e.waits(s) {
-		return e.settleHome(nc, s, buf)
+	if e.needsFirstMessage(s) {
+		return e.placeConn(nc, s, buf)
 	}
 	return e.adopt(nc, s) == nil
 }
 
-// answerHealth is GET /ws/health: balancers that can speak WebSocket see what
-// a client would.
-func (e *goroutineEngine) answerHealth(nc net.Conn, in *admission.Entry, r *http.Request) {
-	answer, refusal := e.healthy(r)
+// serveHealth responds to a WebSocket handshake for /ws/health. This lets a load balancer
+// test the same path that clients use.
+func (e *goroutineEngine) serveHealth(nc net.Conn, in *admission.Entry, r *http.Request) {
+	answer, refusal := e.healthResponse(r)
 	if refusal != nil {
 		e.refuse(nc, in, nil, refusal)
 		return
 	}
-	e.sayLast(nc, answer)
+	e.sendFinal(nc, answer)
 }
 
-// closedUnused is the result of readHead for a socket that the peer closed or reset before it sent a
-// byte, as TCP health checks and the port probes of other nodes do. It is not counted or logged.
+// closedUnused is returned by readHead if the peer closed or reset the socket without
+// sending anything. TCP health checks and port probes from other nodes do this, so it is
+// neither counted nor logged.
 var closedUnused = admission.NewRefusal(400, "closed_unused", "the connection was closed before a request arrived", 0)
 
-// readHead reads up to and including the blank line that ends an HTTP request
-// head. Bytes that came with it are early.
+// readHead reads an HTTP request head, up to and including the blank line. It returns any
+// bytes that followed the head in early.
 func readHead(nc net.Conn, buf []byte) (head, early []byte, refusal *admission.Refusal) {
 	for n := 0; ; {
 		if n == len(buf) {

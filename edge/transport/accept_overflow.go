@@ -7,9 +7,10 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// AcceptOverflows returns a counter of the connection attempts that the kernel dropped because the
-// accept queue of the client listener was full. Retransmissions count again. The counter is safe
-// for concurrent use, keeps its value after the listener is closed, and is 0 except on Linux.
+// AcceptOverflows returns a function that counts the connection attempts that the kernel
+// dropped because the client listener's accept queue was full. Each retransmission is
+// counted separately. The function is safe for concurrent use and keeps its value after the
+// listener is closed. It always returns 0 on systems other than Linux.
 func (s *Server) AcceptOverflows() func() uint64 {
 	var mu sync.Mutex
 	var last uint32 // the kernel's counter wraps around
@@ -26,7 +27,8 @@ func (s *Server) AcceptOverflows() func() uint64 {
 	}
 }
 
-// listeningSocket returns nil before Serve, and for a simulated listener.
+// listeningSocket returns the listener's socket. It returns nil before Serve is called, or
+// if the listener is simulated.
 func (e *goroutineEngine) listeningSocket() syscall.Conn {
 	e.mu.Lock()
 	defer e.mu.Unlock()

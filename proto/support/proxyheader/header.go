@@ -1,4 +1,4 @@
-package admission
+package proxyheader
 
 import (
 	"bytes"
@@ -8,9 +8,8 @@ import (
 	"net/netip"
 )
 
-// PROXY protocol version 2, as a balancer in front speaks it: a binary header
-// before the first byte of the client, with the client's address.
-// haproxy.org/download/3.0/doc/proxy-protocol.txt §2.2.
+// Version 2 of the PROXY protocol is a binary header that precedes the client's data and
+// contains the client's address. See haproxy.org/download/3.0/doc/proxy-protocol.txt §2.2.
 const (
 	proxySignature   = "\r\n\r\n\x00\r\nQUIT\n"
 	proxyFixedBytes  = 16
@@ -24,20 +23,22 @@ const (
 	proxySignatureAt = len(proxySignature)
 )
 
-// MaxProxyBytes is the size limit of a header. It is the size that fits the smallest MTU.
-const MaxProxyBytes = 536
+// MaxBytes is the maximum size of a PROXY header. It equals the default TCP segment
+// size.
+const MaxBytes = 536
 
-var errProxy = errors.New("edge: no valid PROXY protocol header")
+// ErrInvalid is returned if the input does not start with a valid header.
+var ErrInvalid = errors.New("proxyheader: missing or invalid PROXY protocol header")
 
-// ParseProxy reads the header of version 1 or 2 at the start of b. size is its length, 0 while
-// more bytes are needed. client is invalid if the header names none, as in the
-// health checks of balancers.
-func ParseProxy(b []byte) (client netip.Addr, size int, err error) {
-	if n := min(len(b), len(proxyV1Prefix)); string(b[:n]) == proxyV1Prefix[:n] {
-		return parseProxyV1(b)
+// Parse parses the version 1 or version 2 PROXY header at the start of b. size is the
+// length of the header, or 0 if more bytes are needed. client is invalid if the header has
+// no address, as in a load balancer's health check.
+func Parse(b []byte) (client netip.Addr, size int, err error) {
+	if n := min(len(b), len(v1Prefix)); string(b[:n]) == v1Prefix[:n] {
+		return parseV1(b)
 	}
 	if n := min(len(b), proxySignatureAt); !bytes.Equal(b[:n], []byte(proxySignature)[:n]) {
-		return netip.Addr{}, 0, errProxy
+		return netip.Addr{}, 0, ErrInvalid
 	}
 	if len(b) < proxyFixedBytes {
 		return netip.Addr{}, 0, nil
@@ -45,8 +46,8 @@ func ParseProxy(b []byte) (client netip.Addr, size int, err error) {
 	command, family := b[12], b[13]
 	size = proxyFixedBytes + int(binary.BigEndian.Uint16(b[14:]))
 	switch {
-	case size > MaxProxyBytes, command != proxyLocal && command != proxyProxied:
-		return netip.Addr{}, 0, errProxy
+	case size > MaxBytes, command != proxyLocal && command != proxyProxied:
+		return netip.Addr{}, 0, ErrInvalid
 	case len(b) < size:
 		return netip.Addr{}, 0, nil
 	case command == proxyLocal, family == proxyUnspecified:
@@ -56,22 +57,23 @@ func ParseProxy(b []byte) (client netip.Addr, size int, err error) {
 	case family == proxyTCP6 && size >= proxyFixedBytes+proxyTCP6Bytes:
 		return netip.AddrFrom16([16]byte(b[16:32])).Unmap(), size, nil
 	}
-	return netip.Addr{}, 0, errProxy
+	return netip.Addr{}, 0, ErrInvalid
 }
 
-// ReadProxy reads the PROXY header of a balancer, and not a byte more.
-func ReadProxy(r io.Reader, buf []byte) (client netip.Addr, refusal *Refusal) {
-	buf = buf[:min(len(buf), MaxProxyBytes)]
+// Read reads a PROXY header from r, using buf as scratch space. It never reads past
+// the end of the header.
+func Read(r io.Reader, buf []byte) (client netip.Addr, err error) {
+	buf = buf[:min(len(buf), MaxBytes)]
 	for n, want := 0, proxySignatureAt; ; {
 		k, err := r.Read(buf[n:min(want, len(buf))])
 		n += k
-		client, size, bad := ParseProxy(buf[:n])
+		client, size, bad := Parse(buf[:n])
 		switch {
 		case bad != nil || err != nil && size == 0:
-			return netip.Addr{}, RefuseBadRequest
+			return netip.Addr{}, ErrInvalid
 		case size > 0:
 			return client, nil
-		case n > 0 && buf[0] == proxyV1Prefix[0]: // its length is unknown until the line ends
+		case n > 0 && buf[0] == v1Prefix[0]: // a version 1 header has no length field
 			want = n + 1
 		case n < proxyFixedBytes && n > 0:
 			want = proxyFixedBytes

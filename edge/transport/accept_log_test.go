@@ -13,7 +13,7 @@ func TestAcceptFailedLine(t *testing.T) {
 	var text bytes.Buffer
 	e := &core{log: slog.New(slog.NewTextHandler(&text, nil))}
 	for range 100 {
-		e.acceptFailed(errors.New("too many open files"))
+		e.logAcceptError(errors.New("too many open files"))
 	}
 	if n := strings.Count(text.String(), "\n"); n == 0 || n > 2 {
 		t.Errorf("got %d lines, want one", n)

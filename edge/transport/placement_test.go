@@ -122,7 +122,7 @@ func TestPeek_Compressed(t *testing.T) {
 				t.Fatalf("agreed on %q, %v", agreed, err)
 			}
 			t.Cleanup(func() { conn.Close() })
-			b := message.Deflated(frame.Text, []byte(text))
+			b := message.CompressedFrame(frame.Text, []byte(text))
 			head, _ := frame.Next(b)
 			c := &testClient{t: t, conn: conn, br: bufio.NewReaderSize(conn, 64<<10), deflate: true}
 			sent := masked(frame.Text, string(b[head.Offset:]))
@@ -264,7 +264,7 @@ func TestPlaceRequest(t *testing.T) {
 				if test.node == "" {
 					return
 				}
-				var got placed
+				var got placeResponse
 				if err := json.NewDecoder(resp.Body).Decode(&got); err != nil || got.Node != test.node ||
 					got.URL != "ws://"+test.node+".example.org" || got.Version != 7 {
 					t.Errorf("got %+v, %v: want %s", got, err, test.node)

@@ -1,0 +1,200 @@
+package message
+
+import (
+	"bufio"
+	"io"
+	"iter"
+	"net"
+	"net/http"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/lxzan/gws"
+
+	"hawser/proto/cause"
+)
+
+// assembler reassembles and decompresses one message at a time, using a gws.Conn that has
+// no socket. gws keeps no state between messages, so a few assemblers can serve all
+// connections.
+//
+// gws expects to run a blocking read loop on its own goroutine. The assembler runs that
+// loop as a coroutine (iter.Pull), which yields to the caller when it has read all bytes of
+// the message.
+type assembler struct {
+	net   capture
+	next  func() (struct{}, bool)
+	stop  func()
+	yield func(struct{}) bool
+	input []byte
+	sink  func(text bool, payload []byte)
+	ended bool  // the gws read loop has exited
+	err   error // the error that ended the read loop
+}
+
+// assemblerBufferBytes is the size of the gws read buffer. It can be small, because the
+// message is already in memory.
+const assemblerBufferBytes = 4096
+
+func newAssembler(u *gws.Upgrader, header http.Header) (*assembler, error) {
+	f := new(assembler)
+	conn := assemblerConn{&f.net, f}
+	ws, err := u.UpgradeFromConn(conn, bufio.NewReaderSize(conn, assemblerBufferBytes),
+		&http.Request{Method: http.MethodGet, Header: header})
+	if err != nil {
+		return nil, err
+	}
+	f.next, f.stop = iter.Pull(func(yield func(struct{}) bool) {
+		f.yield = yield
+		ws.ReadLoop()
+		f.ended = true
+	})
+	f.next() // run the coroutine until its first Read
+	return f, nil
+}
+
+// run assembles the raw frames of one message and passes the result to sink. It returns a
+// close code if the message is invalid, and 0 otherwise.
+func (f *assembler) run(message []byte, sink func(text bool, payload []byte)) cause.Code {
+	f.input, f.sink = message, sink
+	f.next()
+	f.input, f.sink = nil, nil
+	if f.ended {
+		return inflateCause(f.err)
+	}
+	return 0
+}
+
+// capture is a net.Conn that absorbs the 101 response that gws writes when an assembler is
+// created.
+type capture struct {
+	net.Conn
+	written []byte
+}
+
+// Write implements net.Conn.
+func (c *capture) Write(p []byte) (int, error) {
+	c.written = append(c.written, p...)
+	return len(p), nil
+}
+
+// SetDeadline implements net.Conn.
+func (c *capture) SetDeadline(time.Time) error { return nil }
+
+// SetReadDeadline implements net.Conn.
+func (c *capture) SetReadDeadline(time.Time) error { return nil }
+
+// SetWriteDeadline implements net.Conn.
+func (c *capture) SetWriteDeadline(time.Time) error { return nil }
+
+// Close implements net.Conn.
+func (c *capture) Close() error { return nil }
+
+// assemblerConn is the net.Conn that gws reads from. The gws callbacks also use it to find
+// their assembler.
+type assemblerConn struct {
+	*capture
+	assembler *assembler
+}
+
+// Read implements net.Conn.
+func (c assemblerConn) Read(p []byte) (int, error) {
+	for len(c.assembler.input) == 0 {
+		if !c.assembler.yield(struct{}{}) {
+			return 0, io.EOF // the coroutine was stopped
+		}
+	}
+	n := copy(p, c.assembler.input)
+	c.assembler.input = c.assembler.input[n:]
+	return n, nil
+}
+
+// assemblerEvents passes the messages from gws to the assembler's sink.
+type assemblerEvents struct{ gws.BuiltinEventHandler }
+
+// OnMessage implements gws.Event.
+func (assemblerEvents) OnMessage(ws *gws.Conn, m *gws.Message) {
+	defer m.Close()
+	ws.NetConn().(assemblerConn).assembler.sink(m.Opcode == gws.OpcodeText, m.Bytes())
+}
+
+// OnClose implements gws.Event.
+func (assemblerEvents) OnClose(ws *gws.Conn, err error) {
+	ws.NetConn().(assemblerConn).assembler.err = err
+}
+
+// assemblerHeader returns the handshake headers that gws requires before it starts reading.
+// They always offer compression. The guard rejects compressed frames on connections that
+// did not negotiate it.
+func assemblerHeader() http.Header {
+	return http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
+		"Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="}, "Sec-Websocket-Extensions": {DeflateExtension}}
+}
+
+// Assemblers is a pool of assemblers that the connections of an engine share. A connection
+// borrows an assembler for one message at a time. The pool is safe for concurrent use.
+type Assemblers struct {
+	upgrader *gws.Upgrader
+
+	mu   sync.Mutex
+	free []*assembler // guarded by mu; at most maxFreeAssemblers
+}
+
+// maxFreeAssemblers limits the number of idle assemblers in the pool. Additional assemblers
+// are stopped when they are returned.
+const maxFreeAssemblers = 64
+
+// NewAssemblers returns an empty pool. maxMessageBytes limits a message both before and
+// after decompression. If compression is false, compressed messages are rejected.
+func NewAssemblers(maxMessageBytes int, compression bool) *Assemblers {
+	return &Assemblers{upgrader: gws.NewUpgrader(assemblerEvents{}, &gws.ServerOption{ReadMaxPayloadSize: maxMessageBytes,
+		ParallelGolimit: 1, NewSession: func() gws.SessionStorage { return nil }, PermessageDeflate: deflateOption(compression, runtime.GOMAXPROCS(0))})}
+}
+
+// Assemble reassembles and decompresses the raw frames of one message, and passes the
+// result to sink. It returns a close code on failure, and 0 otherwise.
+func (p *Assemblers) Assemble(message []byte, sink func(text bool, payload []byte)) cause.Code {
+	f, err := p.get()
+	if err != nil {
+		return cause.Internal
+	}
+	if bad := f.run(message, sink); bad != 0 {
+		f.stop() // a gws.Conn cannot be reused after an error
+		return bad
+	}
+	p.put(f)
+	return 0
+}
+
+func (p *Assemblers) get() (*assembler, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.free); n > 0 {
+		f := p.free[n-1]
+		p.free = p.free[:n-1]
+		return f, nil
+	}
+	return newAssembler(p.upgrader, assemblerHeader())
+}
+
+func (p *Assemblers) put(f *assembler) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.free) == maxFreeAssemblers {
+		f.stop()
+		return
+	}
+	p.free = append(p.free, f)
+}
+
+// Close stops all idle assemblers. Call it after all connections have ended, when no
+// assembler is in use.
+func (p *Assemblers) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range p.free {
+		f.stop()
+	}
+	p.free = nil
+}

@@ -1,0 +1,124 @@
+package transport
+
+import (
+	"net/netip"
+	"time"
+
+	"hawser/actors"
+	"hawser/actors/ports"
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/message"
+)
+
+// Values for Config.Placement.
+const (
+	PlaceRelay    = "relay"
+	PlaceRedirect = "redirect"
+	PlaceAccept   = "accept"
+)
+
+// Placer looks up the home node of a session. Its methods must be safe for concurrent use
+// and must not perform I/O.
+type Placer interface {
+	// Alone reports whether this is the only node that can host sessions.
+	Alone() bool
+	// Place returns the home node of the session in a resume token. If the token is empty
+	// or invalid, it returns the home node for a new session.
+	Place(tenant, resumeToken string) Placement
+	// PlaceSession returns the home node of the session with the given ID.
+	PlaceSession(tenant, session string) Placement
+}
+
+// Placement describes the home node of a session.
+type Placement struct {
+	Here     bool   // true if this node is the home node; Node and URL are still set
+	Node     string // node ID
+	PeerAddr string // address for relay connections; empty if there is none
+	URL      string // ws or wss URL for clients, without a path; empty if there is none
+	Version  uint64 // version of the placement ring that was used
+	Fresh    bool   // true if the session does not exist yet
+}
+
+// Decision is the outcome of placing a connection. It is used as a metric label.
+type Decision string
+
+// Placement outcomes. The client is served locally unless it is relayed or redirected.
+const (
+	DecideHere        Decision = "here"
+	DecideRelay       Decision = "relay"
+	DecideRedirect    Decision = "redirect"
+	DecideUnreachable Decision = "unreachable" // the home node did not respond
+	DecideRefused     Decision = "refused"     // the home node rejected the relay request
+	DecideUnusual     Decision = "unusual"     // the first message was late or was not a simple connect
+)
+
+// Decisions lists all values of Decision.
+var Decisions = []Decision{DecideHere, DecideRelay, DecideRedirect, DecideUnreachable, DecideRefused, DecideUnusual}
+
+// pendingConn describes a connection that has completed its handshake but is not yet
+// attached to an actor.
+type pendingConn struct {
+	admission.Request
+	remote      netip.Addr       // the address that admission counted
+	client      netip.Addr       // client address reported by a proxy or an entry node, if any
+	handshakeAt time.Time        // when the handshake completed; zero if no time was spent waiting
+	early       []byte           // bytes already read from the client
+	first       *message.Decoded // the first message in early, if it was already decoded
+	entryNode   string           // ID of the relaying node; empty for a direct client
+}
+
+// placementEnabled reports whether connections may have to be relayed or redirected to
+// another node.
+func (e *core) placementEnabled() bool {
+	return e.placer != nil && e.config.Placement != PlaceAccept && !e.placer.Alone()
+}
+
+// needsFirstMessage reports whether to wait for the client's first message before attaching
+// the connection. Placement needs that message. A request in TLS early data also waits,
+// because it may be a replay. A replay cannot complete the TLS handshake, so it never sends
+// a message and has no effect.
+func (e *core) needsFirstMessage(s *pendingConn) bool { return s.Early || e.placementEnabled() }
+
+// keepsURL reports whether a client must keep using its current URL. This applies to
+// clients behind a proxy when node URLs are derived from listen addresses, because those
+// URLs would bypass the proxy.
+func (e *core) keepsURL(viaProxy bool) bool { return viaProxy && !e.config.PublicURLs }
+
+// place decides where to serve a connection, based on the resume token in its first
+// message. It records every decision except DecideRelay, which is recorded once the home
+// node has accepted.
+func (e *core) place(s *pendingConn, resumeToken string) (Placement, Decision) {
+	if !e.placementEnabled() {
+		return Placement{Here: true}, DecideHere
+	}
+	p := e.placer.Place(s.Tenant, resumeToken)
+	how := DecideHere
+	switch {
+	case p.Here:
+	case e.config.Placement == PlaceRedirect && p.URL != "" && !e.keepsURL(s.ViaProxy):
+		how = DecideRedirect
+	case e.config.Placement == PlaceRelay && p.PeerAddr != "" && e.relays.Enabled():
+		return p, DecideRelay
+	}
+	e.recorder.Placed(how)
+	return p, how
+}
+
+// wire returns the connection's wire format.
+func (s *pendingConn) wire() ports.Wire {
+	return ports.Wire{Protocol: s.Protocol, Deflate: s.Deflate}
+}
+
+// attach starts the actor for a pending connection. It calls bind with the new Conn before
+// anything can use t.
+func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
+	params := actors.AttachParams{Transport: t, Wire: s.wire(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path}}
+	if !s.handshakeAt.IsZero() {
+		params.Age = time.Since(s.handshakeAt)
+	}
+	if s.entryNode == "" {
+		e.sessions.Attach(params, bind)
+		return
+	}
+	e.sessions.Attach(params, func(c message.Conn) { bind(e.guests.Add(c, s.entryNode)) })
+}

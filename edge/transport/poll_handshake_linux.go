@@ -1,0 +1,209 @@
+package transport
+
+import (
+	"bytes"
+	"cmp"
+	"net/http"
+	"net/netip"
+	"syscall"
+	"time"
+
+	"hawser/edge/transport/admission"
+	"hawser/edge/transport/message"
+	"hawser/edge/transport/tcp"
+	"hawser/proto/support/proxyheader"
+)
+
+// handleHead buffers the HTTP request head and handles the request once the head is
+// complete.
+func (s *pollSocket) handleHead(b []byte) {
+	head, from := b, 0 // the head usually arrives in one read and is parsed in place
+	if s.state.entry.Proxied || len(s.state.head) > 0 {
+		from = max(len(s.state.head)-3, 0)
+		head = append(s.state.head, b...)
+		s.state.head = head
+	}
+	if s.state.entry.Proxied {
+		if s.stripProxyHeader(head) {
+			request := s.state.head
+			s.state.head = nil // restart the search for the blank line
+			s.handleHead(request)
+		}
+		return
+	}
+	limit := s.loop.engine.config.MaxHeaderBytes
+	i := bytes.Index(head[from:], []byte("\r\n\r\n"))
+	if i < 0 && len(head) < limit {
+		if len(s.state.head) == 0 {
+			s.state.head = bytes.Clone(head)
+		}
+		return
+	}
+	end := from + i + 4
+	if i < 0 || end > limit {
+		s.refuse(nil, admission.RefuseHeaderTooBig)
+		return
+	}
+	req, refusal := s.loop.engine.route(head[:end], s.state.entry)
+	s.held = !s.state.entry.Counted // routing may have changed the admission decision
+	if remote := s.state.entry.Remote; remote != s.countedAddr() {
+		s.setCountedAddr(remote)
+	}
+	st := s.state.pending
+	if st == nil {
+		st = new(pendingConn)
+	}
+	st.client = cmp.Or(req.Client, st.client)
+	switch {
+	case refusal != nil:
+		s.refuse(req.HTTP, refusal)
+	case req.Fallback:
+		s.handOffToHTTP(head, st.client)
+	case req.Health:
+		s.serveHealth(req.HTTP)
+	default:
+		st.Request, st.remote, st.early = req, s.countedAddr(), head[end:]
+		s.upgrade(st)
+	}
+}
+
+// setCountedAddr stores the address that admission counted. The address is valid only if a
+// per-IP limit is set, so connections use no memory for it otherwise.
+func (s *pollSocket) setCountedAddr(addr netip.Addr) {
+	if addr.IsValid() {
+		s.remote = &addr
+	}
+}
+
+func (s *pollSocket) countedAddr() netip.Addr {
+	if s.remote == nil {
+		return netip.Addr{}
+	}
+	return *s.remote
+}
+
+// stripProxyHeader parses and removes the PROXY protocol header. It returns false if the
+// header is incomplete or invalid. An invalid header also refuses the socket.
+func (s *pollSocket) stripProxyHeader(head []byte) bool {
+	client, size, err := proxyheader.Parse(head)
+	switch {
+	case err != nil:
+		s.refuse(nil, admission.RefuseBadRequest)
+		return false
+	case size == 0:
+		return false
+	}
+	s.loop.engine.admission.ApplyProxyHeader(s.state.entry, client)
+	s.setCountedAddr(s.state.entry.Remote)
+	s.state.pending = &pendingConn{client: client}
+	s.state.head = head[size:]
+	return true
+}
+
+// writeDirect writes b to a socket that has no outbox yet, and reports whether all of b was
+// written. The send buffer is empty at this stage, so a short response always fits.
+func (s *pollSocket) writeDirect(b []byte) bool {
+	n, _, err := tcp.Send(uintptr(s.fd), b)
+	return err == nil && n == len(b)
+}
+
+// refuse sends a refusal and waits for the client to close the connection. Closing a socket
+// with unread input would send a TCP reset, which could destroy the response. r is nil if
+// no request was parsed.
+func (s *pollSocket) refuse(r *http.Request, refusal *admission.Refusal) {
+	e := s.loop.engine
+	s.sendFinal(e.admission.Refuse(s.state.entry, r, refusal))
+}
+
+func (s *pollSocket) sendFinal(b []byte) {
+	s.writeDirect(b)
+	syscall.Shutdown(int(s.fd), syscall.SHUT_WR)
+	s.stage = stageDiscarding
+	s.state = nil
+	s.loop.setCloseDeadline(s)
+}
+
+// upgrade sends the 101 response, and then either opens the connection or waits for its
+// first message.
+func (s *pollSocket) upgrade(st *pendingConn) {
+	e, accepted := s.loop.engine, s.state.entry.Accepted
+	if !s.writeDirect(e.upgrade(&st.Request)) {
+		s.end()
+		return
+	}
+	st.HTTP = nil
+	s.state = nil
+	e.recorder.Handshake(time.Since(accepted), st.Early)
+	if e.needsFirstMessage(st) {
+		s.startPeek(st)
+		return
+	}
+	s.open(st)
+}
+
+func (s *pollSocket) serveHealth(r *http.Request) {
+	answer, refusal := s.loop.engine.healthResponse(r)
+	if refusal != nil {
+		s.refuse(nil, refusal)
+		return
+	}
+	s.sendFinal(answer)
+}
+
+// handOffToHTTP removes the socket from the loop and passes it to the HTTP server.
+func (s *pollSocket) handOffToHTTP(head []byte, client netip.Addr) {
+	e, remote := s.loop.engine, s.countedAddr()
+	nc, err := s.detach()
+	if err != nil {
+		return
+	}
+	web := &webConn{Conn: nc, client: client, early: bytes.Clone(head), onClose: func() { e.leave(remote) }}
+	go e.web.serve(web) // tracked by e.conns; web.close unblocks it
+}
+
+// startPeek starts waiting for the client's first message, which determines where the
+// connection is served.
+func (s *pollSocket) startPeek(st *pendingConn) {
+	s.stage = stagePeeking
+	st.handshakeAt = time.Now()
+	early := st.early
+	st.early = nil
+	s.state = &pollState{pending: st, peek: message.NewPeek(s.loop.engine.config.frameLimits(st.Deflate))}
+	s.loop.setPeekDeadline(s)
+	if len(early) > 0 {
+		s.handlePeek(early)
+	}
+}
+
+// handlePeek processes bytes of the first message. Once the message can be classified, it
+// opens, relays or redirects the connection.
+func (s *pollSocket) handlePeek(b []byte) {
+	e, state := s.loop.engine, s.state
+	token, first := state.peek.Feed(b, state.pending.Protocol, e.assemblers)
+	switch first {
+	case message.FirstOther:
+		s.openLocally(DecideUnusual)
+	case message.FirstConnect:
+		switch to, how := e.place(state.pending, token); how {
+		case DecideRelay:
+			s.startRelay(to)
+		case DecideRedirect:
+			s.sendFinal(redirectFrames(state.pending, to))
+		default:
+			s.open(s.finishPeek())
+		}
+	}
+}
+
+// openLocally records a placement decision and opens the connection on this node.
+func (s *pollSocket) openLocally(how Decision) {
+	s.loop.engine.recorder.Placed(how)
+	s.open(s.finishPeek())
+}
+
+// finishPeek stores the peeked bytes in the pending connection and returns it.
+func (s *pollSocket) finishPeek() *pendingConn {
+	st := s.state.pending
+	st.early, st.first = s.state.peek.Seen, s.state.peek.Decoded
+	return st
+}
