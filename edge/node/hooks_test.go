@@ -14,7 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"hawser/actors"
+	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	"hawser/edge/backend/hooks"
 	"hawser/edge/client"
@@ -213,5 +216,31 @@ func TestApprovedPublicationNeedsADestination(t *testing.T) {
 	}
 	if err := c.Publish(t.Context(), "room", []byte("hello")); err == nil || !strings.Contains(err.Error(), "no application is subscribed") {
 		t.Errorf("to NATS without a subscriber: got %v", err)
+	}
+}
+
+// TestRPCDestinations checks that a route takes precedence over the rpc hook, and that a
+// method with neither is sent to NATS.
+func TestRPCDestinations(t *testing.T) {
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"data":"hook"}`) }))
+	defer backend.Close()
+	n := startDev(t, func(cfg *config.Config) {
+		cfg.Hooks.URL, cfg.Hooks.RPC = backend.URL, []string{"cart.*"}
+		cfg.Routes = []config.Route{{RPC: "cart.order", NATS: "shop.order"}}
+	})
+	nc := natstest.Connect(t, n.Addrs().NATS)
+	for subject, response := range map[string]string{"shop.order": `"route"`, "hw.rpc.demo.clock.now": `"nats"`} {
+		if _, err := nc.Subscribe(subject, func(m *nats.Msg) { _ = m.Respond([]byte(response)) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := nc.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	c := connectAnonymously(t, n)
+	for method, want := range map[string]string{"cart.order": `"route"`, "cart.add": `"hook"`, "clock.now": `"nats"`} {
+		if got, err := c.RPC(t.Context(), method, []byte("{}")); err != nil || string(got) != want {
+			t.Errorf("%s: got %s, %v, want %s", method, got, err, want)
+		}
 	}
 }
