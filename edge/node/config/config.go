@@ -104,9 +104,10 @@ type Node struct {
 	// connections. A longer timeout spreads out the reconnects. Keep it below the
 	// supervisor's kill timeout.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
-	// DrainRate is the number of connections that a draining node closes per second. 0
-	// means 200, which lets a node with few clients stop quickly. The node raises the rate
-	// if necessary to finish within drain_timeout.
+	// DrainRate is the number of connections per second that a node moves or closes during
+	// shutdown. With 0, it moves 2% of its sessions per second, but at least 50. If it cannot
+	// move them to another node, it closes 200 connections per second. The node raises the
+	// rate if necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
 	// Supervised declares that a supervisor restarts the process whenever it exits. Default
 	// false. Set it if you use a container restart policy, because hawser cluster restart

@@ -178,13 +178,20 @@ func writeDescription(b *strings.Builder, long string) {
 		case strings.HasPrefix(paragraph, " ") || strings.Contains(paragraph, "\n "):
 			fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
 		default:
-			fmt.Fprintf(b, "\n%s\n", manualPage.ReplaceAllString(escapeText(paragraph), "[$0](../../$1)"))
+			fmt.Fprintf(b, "\n%s\n", linkPages(escapeText(paragraph)))
 		}
 	}
 }
 
-// manualPage matches the path of a page under deploy, which the reference turns into a link.
-var manualPage = regexp.MustCompile(`deploy/([\w/-]+\.md)`)
+var pagePath = regexp.MustCompile(`deploy/[\w/-]+\.md`)
+
+// linkPages turns the repository paths of Markdown pages into links.
+func linkPages(text string) string {
+	return pagePath.ReplaceAllStringFunc(text, func(page string) string {
+		link, _ := filepath.Rel("deploy/manual/reference", page) // both paths are relative
+		return "[" + page + "](" + filepath.ToSlash(link) + ")"
+	})
+}
 
 func visibleFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {

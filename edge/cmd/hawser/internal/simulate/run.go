@@ -33,7 +33,7 @@ func (pl *player) addFlags(cmd *cobra.Command) {
 	pl.cmd = cmd
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes) (default: the scenario's first tier)")
+	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes); defaults to the scenario's first tier")
 	f.IntVarP(&pl.jobs, "jobs", "j", 2, "number of parallel runs, each in a process with one CPU")
 	f.BoolVar(&pl.det, "det", false, "make S1 runs deterministic; requires the Go toolchain to build a special binary")
 	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "abort a run that produces no result within this much real time")
