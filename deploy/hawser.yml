@@ -42,9 +42,10 @@ node:
   # timeout spreads out the reconnects. Keep it below the supervisor's kill timeout.
   # Accepts 0s to 1h. (live)
   drain_timeout: 30s
-  # The number of connections that a draining node closes per second. 0 means 200, which
-  # lets a node with few clients stop quickly. The node raises the rate if necessary to
-  # finish within drain_timeout. Accepts 0 to 1000000. (live)
+  # The number of connections per second that a node moves or closes during shutdown.
+  # With 0, it moves 2% of its sessions per second, but at least 50. If it cannot move
+  # them to another node, it closes 200 connections per second. The node raises the rate
+  # if necessary to finish within drain_timeout. Accepts 0 to 1000000. (live)
   drain_rate: 0
   # Declares that a supervisor restarts the process whenever it exits. Default false.
   # Set it if you use a container restart policy, because hawser cluster restart depends

@@ -20,8 +20,8 @@ func TestTokenApp(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"--tenant is required":  {"shop"},
-		`--scope "write"`: {"shop", "--tenant", "demo", "--scope", "write"},
-		"want a name":     {"a:b", "--tenant", "demo"},
+		`--scope "write"`:       {"shop", "--tenant", "demo", "--scope", "write"},
+		"the name must consist": {"a:b", "--tenant", "demo"},
 	} {
 		if r := run(append([]string{"token", "app"}, args...)...); r.Code != command.ExitUsage || !strings.Contains(r.Stderr, want) {
 			t.Errorf("%q: got %d, %s, want %q", args, r.Code, r.Stderr, want)

@@ -43,7 +43,7 @@ func TestTokenRoundTrip(t *testing.T) {
 				t.Errorf("other tenant: %+v", other)
 			}
 			form := run("token", "check", token)
-			if form.Code != command.ExitOK || !strings.Contains(form.Stdout, "no key was given") {
+			if form.Code != command.ExitOK || !strings.Contains(form.Stdout, "no key was provided") {
 				t.Errorf("without a key: %+v", form)
 			}
 		})
