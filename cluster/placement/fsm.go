@@ -69,7 +69,8 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 func decodeCommand(entry *raft.Log) *clusterv1.Command {
 	command := &clusterv1.Command{}
 	if err := proto.Unmarshal(entry.Data, command); err != nil {
-		panic(fmt.Sprintf("placement: cannot decode the command at index %d, term %d: %v; this node's Raft log differs from the other voters' logs; ", entry.Index, entry.Term, err))
+		panic(fmt.Sprintf("placement: cannot decode the command at index %d, term %d: %v; this node's Raft log differs from the other voters' logs; "+
+			"move its raft directory away and let the node join again", entry.Index, entry.Term, err))
 	}
 	return command
 }

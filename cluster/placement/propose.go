@@ -115,7 +115,8 @@ func (g *Group) prepareCommand(command *clusterv1.Command) (*clusterv1.Command, 
 func (g *Group) precheck(command *clusterv1.Command) *clusterv1.Result {
 	agreed := max(g.View().State.GetCommandSet(), 1)
 	if wants := command.GetCommandSet(); wants > agreed {
-		return g.rejection(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command requires command set %d, but the cluster uses %d; upgrade ", wants, agreed))
+		return g.rejection(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command requires command set %d, but the cluster uses %d; "+
+			"upgrade every voter, then raise the command set", wants, agreed))
 	}
 	if !ring.Known(command) {
 		return g.rejection(clusterv1.Code_CODE_INVALID, "the command is empty or is not supported by the leader's version")
