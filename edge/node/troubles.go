@@ -30,7 +30,8 @@ func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 // that serve clients in the transport server and backends in the embedded NATS server.
 func (n *Node) newGoroutineBudget(cfg config.Config) *host.GoroutineBudget {
 	return host.NewGoroutineBudget(filepath.Join(cfg.Node.DataDir, "recordings"), n.conditions,
-		host.GoroutineOwner{Needs: n.edge.Goroutines, Code: []string{"hawser/edge/transport.", "hawser/edge/transport/internal/h2.", "net/http."}},
+		host.GoroutineOwner{Needs: n.edge.Goroutines, Code: []string{"hawser/edge/transport.", "hawser/edge/transport/internal/h2.",
+			"hawser/edge/transport/internal/relay.", "net/http."}},
 		host.GoroutineOwner{Needs: n.fabric.ServerGoroutines, Code: []string{"github.com/nats-io/nats-server/"}})
 }
 

@@ -38,7 +38,7 @@ type socket struct {
 	writing     atomic.Bool   // writeLoop is running
 	closeQueued atomic.Bool   // our close frame is queued
 	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
-	endCause    atomic.Uint32 // the cause.End plus 1, or 0 if it has not been recorded
+	endCause    atomic.Uint32 // how TCP ended (a cause.End) plus 1; 0 until recorded
 
 	next, prev *socket // guarded by goroutineEngine.mu
 }

@@ -29,14 +29,14 @@ type relayAttempt struct {
 }
 
 // relayUpdate reports the progress of a relayAttempt. At most one field is set. If none is
-// set, the home node has accepted the client's line.
+// set, the home node has accepted the client's relay line.
 type relayUpdate struct {
 	trunk *relay.Trunk // a trunk to the home node is ready
 	nc    net.Conn     // the home node accepted the client on this dedicated connection
 	err   error
 }
 
-// pollTunnel connects a relayed client's socket to a line on a trunk. The socket stays in
+// pollTunnel connects a relayed client's socket to a line on a relay trunk. The socket stays in
 // its epoll loop, so the tunnel needs no goroutine.
 type pollTunnel struct {
 	// Immutable after requestLine.
@@ -44,7 +44,7 @@ type pollTunnel struct {
 	line   *relay.Line
 
 	// Owned by the loop.
-	unsent    []byte // client data that the line has not accepted yet
+	unsent    []byte // client data that the relay line has not accepted yet
 	clientEOF bool   // the client has closed its side
 	finSent   bool   // the home node's half-close was forwarded to the client
 	discarded int    // bytes received from the client since finSent was set
@@ -107,7 +107,7 @@ func (e *pollEngine) dialHome(h *relayAttempt, st *pendingConn, shared bool) *re
 	return &relayUpdate{nc: nc, err: err}
 }
 
-// requestLine sends the relay request on a new line of t.
+// requestLine sends the relay request on trunk t, which opens a relay.Line for the client.
 func (s *pollSocket) requestLine(t *relay.Trunk) {
 	e, h, st := s.loop.engine, s.state.attempt, s.state.pending
 	first, err := e.relayRequest(st, h.to).Encode()
@@ -198,7 +198,7 @@ func (s *pollSocket) fallBackToLocal(err error) {
 	s.open(st)
 }
 
-// abandonRelayAttempt stops a relay attempt and frees its line or any undelivered
+// abandonRelayAttempt stops a relay attempt and frees its relay line or any undelivered
 // connection.
 func (s *pollSocket) abandonRelayAttempt() {
 	l, state := s.loop, s.state
@@ -237,7 +237,7 @@ func (s *pollSocket) startDedicatedTunnel(home net.Conn) {
 	e.relays.StartDedicated(nc, home, remote)
 }
 
-// startTunnel starts forwarding data after the home node has accepted the line.
+// startTunnel starts forwarding data after the home node has accepted the relay line.
 func (s *pollSocket) startTunnel() {
 	l, p := s.loop, s.state.tunnel
 	s.stage = stageRelayed
@@ -258,7 +258,7 @@ func (s *pollSocket) scheduleRead() {
 }
 
 // forwardToHome forwards at most one buffer from the client to its home node, and reports
-// whether more data may be available. It does not read while the line's window is full, so
+// whether more data may be available. It does not read while the relay line's window is full, so
 // TCP applies backpressure to the client.
 func (s *pollSocket) forwardToHome() (more bool) {
 	p, b := s.state.tunnel, s.loop.buf[:tunnelBufferBytes]
@@ -290,7 +290,7 @@ func (s *pollSocket) forwardToHome() (more bool) {
 		return false
 	case !p.finSent:
 		s.writeToLine(b[:n])
-	default: // the client is still sending after the home node closed the line
+	default: // the client is still sending after the home node closed the relay line
 		if p.discarded += n; p.discarded > message.MaxDiscardBytes {
 			s.end()
 			return false
@@ -299,7 +299,7 @@ func (s *pollSocket) forwardToHome() (more bool) {
 	return n == len(b) || s.hangup
 }
 
-// writeToLine writes b to the line. Any bytes that do not fit are kept in the tunnel's
+// writeToLine writes b to the relay line. Any bytes that do not fit are kept in the tunnel's
 // unsent buffer.
 func (s *pollSocket) writeToLine(b []byte) {
 	p := s.state.tunnel
@@ -317,7 +317,7 @@ func (s *pollSocket) writeToLine(b []byte) {
 }
 
 // flushToClient writes buffered data to a relayed client. Once the home node has closed the
-// line and all data is written, it half-closes the socket.
+// relay line and all data is written, it half-closes the socket.
 func (s *pollSocket) flushToClient() {
 	p := s.state.tunnel
 	if !p.flush() || p.finSent {
@@ -415,7 +415,7 @@ func (p *pollTunnel) HandleEnd() {
 	p.HandleWritable()
 }
 
-// close closes the line. Once it returns, the tunnel never writes to the client's
+// close closes the relay line. Once it returns, the tunnel never writes to the client's
 // descriptor again.
 func (p *pollTunnel) close() {
 	p.mu.Lock()

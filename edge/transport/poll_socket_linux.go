@@ -65,7 +65,7 @@ type pollState struct {
 	pending *pendingConn     // the result of the handshake, until the connection opens
 	peek    *message.Peek    // set in stagePeeking
 	attempt *relayAttempt    // set in stageRelayPending
-	tunnel  *pollTunnel      // set once a line to the home node has been opened
+	tunnel  *pollTunnel      // set once a relay line to the home node has been opened
 }
 
 var (

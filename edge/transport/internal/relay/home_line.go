@@ -40,7 +40,7 @@ var (
 	_ LineHandler     = (*lineSocket)(nil)
 )
 
-// acceptLine responds to the request that opened a line, and starts the client's connection
+// acceptLine responds to the request that opened a relay line, and starts the client's connection
 // if the request is accepted.
 func (h *Home) acceptLine(nc net.Conn, l *Line, first []byte) {
 	k := &lineSocket{home: h, line: l}
@@ -113,7 +113,7 @@ func (k *lineSocket) recoverPanic() {
 	}
 }
 
-// Flush implements ports.Transport. Data that does not fit in the line's window is sent by
+// Flush implements ports.Transport. Data that does not fit in the relay line's window is sent by
 // the next HandleWritable call.
 func (k *lineSocket) Flush() {
 	if blocked, err := k.conn.Outbox().Drain(k); err == nil && !blocked {
@@ -132,7 +132,7 @@ func (k *lineSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// halfCloseIfFailed closes the sending half of the line after a protocol violation, once
+// halfCloseIfFailed closes the sending half of the relay line after a protocol violation, once
 // our close frame has been sent. The entry node then discards any further data from the
 // client.
 func (k *lineSocket) halfCloseIfFailed() {
@@ -189,7 +189,7 @@ func (k *lineSocket) endCause() cause.End {
 	return cause.EndRelay
 }
 
-// end closes the line, notifies the connection actor and frees the admission slot. The
+// end closes the relay line, notifies the connection actor and frees the admission slot. The
 // caller must hold k.mu.
 func (k *lineSocket) end() {
 	if k.ended {

@@ -21,7 +21,7 @@ type lineTunnel struct {
 	line   *Line
 
 	result   chan error    // capacity 1; receives the result of the relay request
-	writable chan struct{} // capacity 1; signals that the line accepts data again
+	writable chan struct{} // capacity 1; signals that the relay line accepts data again
 
 	writers sync.WaitGroup // at most one writeLoop
 
@@ -48,7 +48,7 @@ func (t *lineTunnel) abort() {
 	t.doneOnce.Do(func() { close(t.done) })
 }
 
-// requestLine opens a line to the home node and waits for the response. It returns
+// requestLine opens a relay line to the home node and waits for the response. It returns
 // ErrNeedsDedicated if the client cannot use a trunk.
 func (t *lineTunnel) requestLine(r Request) error {
 	first, err := r.Encode()
@@ -133,8 +133,8 @@ func (t *lineTunnel) run(early []byte, remote netip.Addr) {
 	t.entry.release(remote)
 }
 
-// send writes all of b to the line, blocking while the window is full. It discards the data
-// if the home node has closed the line.
+// send writes all of b to the relay line, blocking while the window is full. It discards the data
+// if the home node has closed the relay line.
 func (t *lineTunnel) send(b []byte) error {
 	for len(b) > 0 {
 		n := t.line.Write(b)
@@ -192,7 +192,7 @@ func (t *lineTunnel) startWriter() {
 	}
 }
 
-// writeLoop writes buffered data to the client. If the home node has closed the line, it
+// writeLoop writes buffered data to the client. If the home node has closed the relay line, it
 // then half-closes the client's connection. The tunnel is aborted if a write takes longer
 // than StallTimeout.
 func (t *lineTunnel) writeLoop() {
