@@ -189,7 +189,7 @@ func TestWrongTokenDoesNotCount(t *testing.T) {
 		Join: []string{"--cluster.join=http://" + c.Nodes[0].Process.Admin, "--cluster.join_token=hwj_j0_wrong"}}
 	c.Launch(stranger, stranger.Host+":0", stranger.Host+":0", stranger.Host+":0")
 	stranger.AwaitServing()
-	testkit.Eventually(t, "it is refused", func() bool { return stranger.Log.Find("not yet in the cluster, trying on") != nil })
+	testkit.Eventually(t, "it is refused", func() bool { return stranger.Log.Find("not in the cluster yet; retrying") != nil })
 	status, body, err := harness.Get("http://" + stranger.Process.Admin + "/readyz")
 	if err != nil || status != http.StatusServiceUnavailable {
 		t.Errorf("/readyz: got %d %s, %v", status, body, err)

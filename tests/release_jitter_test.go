@@ -53,14 +53,14 @@ func TestReleaseJitter(t *testing.T) {
 
 	terms := func() (n int) {
 		for _, one := range c.Nodes {
-			n += strings.Count(one.Log.String(), "this node leads the voters")
+			n += strings.Count(one.Log.String(), "this node is now the Raft leader")
 		}
 		return n
 	}
 	led := terms()
 	late.Store(true)
 	began := time.Now()
-	const what = "release next makes round trips of clients jitter on n3: "
+	const what = "release next causes jitter in client round trips on n3: "
 	testkit.Eventually(t, "hawser doctor names the release", func() bool { return strings.Contains(doctor(), what) })
 	t.Logf("named after %v", time.Since(began).Round(time.Second))
 	admin := "--admin=http://" + c.Leader().Process.Admin

@@ -16,7 +16,7 @@ const leaveTimeout = 3 * time.Second
 
 // CloseTimeout limits how long each component of a node may take to close after Leave. The
 // node's sockets may stay open for that long, so the leader waits the same time before it
-// seals the node's journal chapter.
+// seals the node's journal segment.
 const CloseTimeout = 5 * time.Second
 
 // StartDrain asks the cluster to drain this node at the given rate, in sessions per second.

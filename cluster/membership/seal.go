@@ -16,7 +16,7 @@ import (
 // Intervals and timeouts of SealJournal.
 const (
 	sealPollInterval = time.Second
-	// sealEvery is how often the leader checks for unsealed chapters if the ring has not
+	// sealEvery is how often the leader checks for unsealed segments if the ring has not
 	// changed.
 	sealEvery = 30 * time.Second
 	// sealUnknown is how long an incarnation that is not in the ring may take to register
@@ -25,7 +25,7 @@ const (
 	sealTimeout = time.Minute
 )
 
-// SealJournal seals the session journal chapters of lost nodes, which records their open
+// SealJournal seals the session journal segments of lost nodes, which records their open
 // connections as closed. It acts only while this node is the leader, and returns when ctx
 // is done.
 func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
@@ -55,18 +55,18 @@ func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 	}
 }
 
-// sealer seals the journal chapters of lost nodes.
+// sealer seals the journal segments of lost nodes.
 type sealer struct {
 	journal interface {
 		Unsealed(ctx context.Context) ([]journal.Chapter, error)
 		Seal(ctx context.Context, c journal.Chapter) (int, error)
 	}
 	view        func() *ring.View
-	lostSince   map[journal.Chapter]time.Time // when each chapter's node was first found to be lost
+	lostSince   map[journal.Chapter]time.Time // when each segment's node was first found to be lost
 	lastChecked time.Time                     // time of the last check that left no work; zero forces a check
 }
 
-// sealDue seals the chapters that are due. If the previous call left no work, it does
+// sealDue seals the segments that are due. If the previous call left no work, it does
 // nothing until sealEvery has elapsed.
 func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 	if now.Sub(s.lastChecked) < sealEvery {
@@ -74,11 +74,11 @@ func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
-	chapters, err := s.journal.Unsealed(ctx)
+	segments, err := s.journal.Unsealed(ctx)
 	if err != nil {
 		return err
 	}
-	due, waiting := s.dueChapters(chapters, now)
+	due, waiting := s.dueSegments(segments, now)
 	var all []error
 	for _, c := range due {
 		if _, err := s.journal.Seal(ctx, c); err != nil {
@@ -91,12 +91,12 @@ func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 	return errors.Join(all...)
 }
 
-// dueChapters returns the chapters that can be sealed now, with recent incarnations first.
-// It also returns the number of chapters whose grace period has not ended.
-func (s *sealer) dueChapters(chapters []journal.Chapter, now time.Time) (due []journal.Chapter, waiting int) {
+// dueSegments returns the segments that can be sealed now, with recent incarnations first.
+// It also returns the number of segments whose grace period has not ended.
+func (s *sealer) dueSegments(segments []journal.Chapter, now time.Time) (due []journal.Chapter, waiting int) {
 	view, first := s.view(), make(map[journal.Chapter]time.Time)
 	var old []journal.Chapter
-	for _, c := range chapters {
+	for _, c := range segments {
 		node := view.Node(c.Node)
 		wait, lost := IsLost(node, c.Incarnation)
 		if !lost {
@@ -120,7 +120,7 @@ func (s *sealer) dueChapters(chapters []journal.Chapter, now time.Time) (due []j
 }
 
 // IsLost reports whether an incarnation is lost, and how long to wait before sealing its
-// journal chapter. node is the node's record in the ring, or nil.
+// journal segment. node is the node's record in the ring, or nil.
 func IsLost(node *clusterv1.Node, incarnation uint64) (wait time.Duration, lost bool) {
 	switch {
 	case node == nil, node.GetIncarnation() < incarnation:
