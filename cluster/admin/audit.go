@@ -16,41 +16,41 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// auditLog records which actor changed what: lines of the log, and of a file if there
-// is one. A change has two: begin, before it is tried, and end, with its outcome;
-// without the first nothing is changed. A request that is not admitted has one,
-// refused.
+// auditLog records which actor made which change. It writes to the node's log and, if one
+// is configured, to the audit file. Each change produces a "begin" line before it is
+// attempted and an "end" line with its outcome. If the first line cannot be written, the
+// change is not made. A request that is denied access produces a single "refused" line.
 type auditLog struct {
 	// Immutable after openAudit.
-	path  string
-	limit int64 // bytes of the file; see rotate
-	log   *slog.Logger
-	again *conditions.Log // of log: for lines that may come without end
-	now   func() time.Time
+	path       string
+	limit      int64 // file size in bytes that triggers rotation
+	log        *slog.Logger
+	limitedLog *conditions.Log // wraps log to rate-limit repeated messages
+	now        func() time.Time
 
-	mu         sync.Mutex // guards the rest; held for one write to the file
+	mu         sync.Mutex // guards the fields below; held during one write to the file
 	file       *os.File
-	second     window // refused lines
-	hour       window // refused lines
-	suppressed int    // refused lines that were not written since the last one
+	second     window // rejections logged in the current second
+	hour       window // rejections logged in the current hour
+	suppressed int    // rejections skipped since the last logged rejection
 }
 
-// maxRefusals is how many refused requests are written in one second, and
-// maxHourRefusals in one hour: they cost their sender nothing, and must neither fill
-// the disk nor push the changes out of the files that are kept. The rest is
-// counted in the next line.
+// These constants limit how many rejected requests are written to the audit log per second
+// and per hour. Such requests are cheap to send, and they must not fill the disk or rotate
+// real changes out of the retained files. The number of skipped rejections is reported in
+// the next "refused" line.
 const (
 	maxRefusals     = 20
 	maxHourRefusals = 1000
 )
 
-// window counts lines in one second or hour.
+// window counts the lines written during one second or one hour.
 type window struct {
 	number int64
 	lines  int
 }
 
-// at is the window with this number, which begins empty.
+// at returns w if it has the given number, and otherwise a new empty window.
 func (w window) at(number int64) window {
 	if w.number == number {
 		return w
@@ -58,8 +58,8 @@ func (w window) at(number int64) window {
 	return window{number: number}
 }
 
-// auditLine is one line. Its fields keep their names, as programs of operators
-// read them.
+// auditLine is one line of the audit file. The JSON field names must not change, because
+// operators' tools parse them.
 type auditLine struct {
 	Time           time.Time `json:"time"`
 	Event          string    `json:"event"` // begin, end or refused
@@ -68,45 +68,46 @@ type auditLine struct {
 	Actor          string    `json:"actor"`
 	Role           string    `json:"role"`
 	Remote         string    `json:"remote"`
-	Via            string    `json:"via,omitempty"`    // node that forwarded it
-	Client         string    `json:"client,omitempty"` // that node's caller, as it names it
+	Via            string    `json:"via,omitempty"`    // node that forwarded the request
+	Client         string    `json:"client,omitempty"` // client address reported by the forwarding node
 	Action         string    `json:"action"`
 	Method         string    `json:"method"`
 	Path           string    `json:"path"`
 	Query          string    `json:"query,omitempty"`
 	IdempotencyKey string    `json:"idempotency_key,omitempty"`
 	IfMatch        string    `json:"if_match,omitempty"`
-	Input          any       `json:"input,omitempty"`        // what was asked for, without secrets
-	ForwardedTo    string    `json:"forwarded_to,omitempty"` // the node whose audit log has the rest
+	Input          any       `json:"input,omitempty"`        // request body with secrets removed
+	ForwardedTo    string    `json:"forwarded_to,omitempty"` // node that executed and audited the request
 	Outcome        string    `json:"outcome,omitempty"`
 	ModifyIndex    uint64    `json:"modify_index,omitempty"`
-	Reason         string    `json:"reason,omitempty"` // of a failure
+	Reason         string    `json:"reason,omitempty"` // set if the request failed
 	Message        string    `json:"message,omitempty"`
 	Suppressed     int       `json:"suppressed,omitempty"`
 }
 
-// openAudit opens the file for appending; path "" has none.
+// openAudit opens the audit file for appending. If path is empty, only the node's log is
+// used.
 func openAudit(path string, limit int64, deps Deps) (*auditLog, error) {
-	again, _ := conditions.Of(deps.Conditions, deps.Logger) // its events need no end
-	a := &auditLog{path: path, limit: limit, log: deps.Logger, again: again, now: deps.Now}
+	again, _ := conditions.Of(deps.Conditions, deps.Logger) // only one-off events are logged, so nothing needs to be stopped
+	a := &auditLog{path: path, limit: limit, log: deps.Logger, limitedLog: again, now: deps.Now}
 	if path == "" {
 		return a, nil
 	}
 	if err := a.reopen(); err != nil {
-		return nil, fmt.Errorf("admin: audit file: %w", err)
+		return nil, fmt.Errorf("admin: cannot open audit file: %w", err)
 	}
 	return a, nil
 }
 
-// reopen follows a file that log rotation has moved away. The caller holds mu, or is
-// alone with a.
+// reopen opens the audit file, or opens it again if log rotation has moved it. The caller
+// must hold mu or have exclusive access to a.
 func (a *auditLog) reopen() error {
 	if a.file != nil {
 		ours, err := a.file.Stat()
 		if now, there := os.Stat(a.path); err == nil && there == nil && os.SameFile(ours, now) {
 			return nil
 		}
-		_ = a.file.Close() // replaced; what was written is written
+		_ = a.file.Close() // the file was rotated, and writes are unbuffered
 		a.file = nil
 	}
 	file, err := os.OpenFile(a.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
@@ -128,14 +129,15 @@ func (a *auditLog) close() error {
 	return err
 }
 
-// begin writes that a change will be tried.
+// begin records that a change is about to be attempted.
 func (a *auditLog) begin(c *call) error { return a.write(a.line(c, "begin")) }
 
-// end writes what became of it. The log has it when the file has not.
+// end records the outcome of a change. The outcome reaches the node's log even if the audit
+// file cannot be written.
 func (a *auditLog) end(c *call, fail *api.Error) {
 	line := a.line(c, "end")
 	line.ForwardedTo, line.Outcome = c.sentTo, "done"
-	if fail == nil || c.actor.Role > access.None { // a token for joins is none for pages of text
+	if fail == nil || c.actor.Role > access.None { // a join token must not let its holder fill the log with rejected input
 		line.Input = redact(c.detail)
 	}
 	if c.result != nil {
@@ -152,14 +154,14 @@ func (a *auditLog) end(c *call, fail *api.Error) {
 			"modify_index", line.ModifyIndex, "forwarded_to", line.ForwardedTo)
 	}
 	if err := a.write(line); err != nil {
-		a.again.Error("audit file cannot be written", conditions.Detail("request", line.Request), "err", err)
+		a.limitedLog.Error("cannot write audit file", conditions.Detail("request", line.Request), "err", err)
 	}
 }
 
-// refused writes that a request was not admitted.
+// refused records that a request was denied access.
 func (a *auditLog) refused(c *call, fail *api.Error) {
 	if fail.Code != 401 && fail.Code != 403 {
-		return // a mistake, not an intrusion
+		return // other errors are not relevant to security
 	}
 	write, suppressed := a.admitRefusal()
 	if !write {
@@ -169,19 +171,20 @@ func (a *auditLog) refused(c *call, fail *api.Error) {
 	line.Reason, line.Message, line.Suppressed = string(fail.Reason), fail.Message, suppressed
 	a.warnRefused(line)
 	if err := a.write(line); err != nil {
-		a.again.Error("audit file cannot be written", conditions.Detail("request", line.Request), "err", err)
+		a.limitedLog.Error("cannot write audit file", conditions.Detail("request", line.Request), "err", err)
 	}
 }
 
-// warnRefused logs refused callers, each once: a node with a bad join token asks
-// for as long as it runs.
+// warnRefused logs a rejected request and suppresses repeats from the same host. A node
+// with an invalid join token retries for as long as it runs.
 func (a *auditLog) warnRefused(line auditLine) {
 	host, _, _ := net.SplitHostPort(line.Remote)
-	a.again.Event(slog.LevelWarn, "admin: "+host+" "+line.Action+" "+line.Reason, "admin request refused", conditions.Detail("request", line.Request),
+	a.limitedLog.Event(slog.LevelWarn, "admin: "+host+" "+line.Action+" "+line.Reason, "admin request refused", conditions.Detail("request", line.Request),
 		"actor", line.Actor, "remote", line.Remote, "action", line.Action, "reason", line.Reason, conditions.Detail("suppressed", strconv.Itoa(line.Suppressed)))
 }
 
-// admitRefusal spends one of this second's refused lines.
+// admitRefusal reports whether the rate limits allow another "refused" line. If they do, it
+// also returns the number of lines skipped since the previous one.
 func (a *auditLog) admitRefusal() (write bool, suppressed int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -208,11 +211,11 @@ func (a *auditLog) line(c *call, event string) auditLine {
 	}
 }
 
-// secretParameter matches query parameters that look like a secret. hawser reads
-// none of them; a token belongs into the header Authorization.
+// secretParameter matches query parameters whose names suggest a secret. hawser has no such
+// parameters, but a caller may put a token in the URL by mistake.
 var secretParameter = regexp.MustCompile(`(?i)([^&=]*(?:token|secret|pass|key|auth)[^&=]*)=[^&]*`)
 
-// hideSecrets is a query without what may be a secret.
+// hideSecrets masks the query values that may be secrets.
 func hideSecrets(query string) string { return secretParameter.ReplaceAllString(query, "$1=xxxxx") }
 
 func firstOf(a, b string) string {
@@ -222,8 +225,8 @@ func firstOf(a, b string) string {
 	return b
 }
 
-// write appends a line to the file in one call, so that lines of two
-// processes do not mix (write(2) with O_APPEND).
+// write appends a line to the audit file. It uses a single write call with O_APPEND, so
+// lines from two processes cannot interleave.
 func (a *auditLog) write(line auditLine) error {
 	if a.path == "" {
 		return nil
@@ -244,7 +247,7 @@ func (a *auditLog) write(line auditLine) error {
 	return err
 }
 
-// redact takes secrets out of what was asked for.
+// redact removes secrets from a request body.
 func redact(input any) any {
 	if join, ok := input.(*api.Join); ok {
 		copied := *join

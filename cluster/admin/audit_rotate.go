@@ -7,27 +7,26 @@ import (
 	"os"
 )
 
-// keptAuditFiles is how many full files stay beside the one that is written: the
-// newest is <path>.1.
+// keptAuditFiles is the number of rotated audit files to keep. The newest is <path>.1.
 const keptAuditFiles = 4
 
-// rotate begins a new file when this one is full, so that the log cannot fill the
-// disk. Where files cannot be renamed, the old one grows: changes must not stop
-// for that. mu is held.
+// rotate starts a new audit file when the current file reaches the size limit. If the files
+// cannot be renamed, the current file keeps growing, because a failed rotation must not
+// block changes. The caller must hold mu.
 func (a *auditLog) rotate() error {
 	info, err := a.file.Stat()
 	if err != nil || !info.Mode().IsRegular() || info.Size() < a.limit {
 		return err
 	}
-	_ = a.file.Close() // what was written is written; Windows renames no open file
+	_ = a.file.Close() // Windows cannot rename an open file
 	a.file = nil
 	if err := a.shift(); err != nil {
-		a.log.Error("audit file cannot be renamed and grows: let hawser write to its directory, or rotate it with another program", "err", err)
+		a.log.Error("cannot rotate audit file, so it keeps growing; give hawser write access to its directory or rotate the file externally", "err", err)
 	}
 	return a.reopen()
 }
 
-// shift renames each file to the next number. The last one is overwritten.
+// shift renames each audit file to the next higher number, overwriting the oldest file.
 func (a *auditLog) shift() error {
 	name := func(n int) string { return fmt.Sprintf("%s.%d", a.path, n) }
 	for n := keptAuditFiles; n > 1; n-- {

@@ -20,22 +20,22 @@ import (
 	"hawser/cluster/ring"
 )
 
-// call is one request on its way. Only its handler's goroutine uses it.
+// call holds the state of one request. Only the handler's goroutine uses it.
 type call struct {
 	s  *Server
 	op *operation
 	w  http.ResponseWriter
-	r  *http.Request // its context is bounded by Config.Timeout unless op is long
+	r  *http.Request // its context expires after Config.Timeout unless op.long is set
 
-	id     string // names the request in logs
-	actor  access.Actor
-	detail any    // what was asked for, for the audit log; no secrets
-	sentTo string // node that it was forwarded to
-	wrote  bool   // the answer has begun; no error can be sent any more
-	begun  bool   // the first line of the audit log is written: the caller may do this
-	result *api.Outcome
+	id         string // request ID, for logs
+	actor      access.Actor
+	detail     any    // request input for the audit log
+	sentTo     string // node that the request was forwarded to
+	wrote      bool   // the response has started, so an error can no longer be sent
+	auditBegun bool   // the caller is authorized and the "begin" audit line is written
+	result     *api.Outcome
 
-	// Of reads and commands, set before serve.
+	// For reads and commands, these fields are set before op.serve is called.
 	view   *ring.View
 	source api.Source
 }
@@ -49,18 +49,18 @@ func (s *Server) newCall(o *operation, w http.ResponseWriter, r *http.Request) *
 	return c
 }
 
-// handle runs one operation, after the checks of the caller and the request.
+// handle checks the caller and the request, and then executes the operation.
 func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 	c := s.newCall(o, w, r)
 	defer c.recover()
-	stop := c.bound()
+	stop := c.setDeadlines()
 	defer stop()
 	if err := c.admit(); err != nil {
 		s.audit.refused(c, err)
 		c.fail(err)
 		return
 	}
-	if o.writes() && c.isUnknown() {
+	if o.writes() && c.awaitsJoinAuth() {
 		leave, err := c.enterJoin()
 		if err != nil {
 			c.fail(c.errorOf(err))
@@ -68,8 +68,8 @@ func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 		}
 		defer leave()
 	}
-	if o.writes() && !c.isUnknown() {
-		if err := c.begin(); err != nil {
+	if o.writes() && !c.awaitsJoinAuth() {
+		if err := c.beginAudit(); err != nil {
 			c.fail(err)
 			return
 		}
@@ -77,16 +77,18 @@ func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 	c.finish(c.run())
 }
 
-// isUnknown reports whether the caller of an operation without a role is not
-// known yet: the operation checks the token, and calls begin when it is good.
-func (c *call) isUnknown() bool { return c.op.role == access.None && c.actor.Role < access.Operator }
+// awaitsJoinAuth reports whether the operation must authenticate the caller itself. Such an
+// operation verifies the join token and then calls beginAudit.
+func (c *call) awaitsJoinAuth() bool {
+	return c.op.role == access.None && c.actor.Role < access.Operator
+}
 
-// maxJoinBytes is the largest body of an operation that needs no role: a join
-// has some 500 bytes.
+// maxJoinBytes limits the body of an operation that requires no role. A typical join
+// request has about 500 bytes.
 const maxJoinBytes = 64 << 10
 
-// enterJoin reads the whole body before it counts the request in: one whose
-// body never ends must not take the place of others.
+// enterJoin reserves one of the slots for concurrent joins. It reads the whole body first,
+// so that a stalled upload cannot occupy a slot.
 func (c *call) enterJoin() (leave func(), err error) {
 	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, maxJoinBytes))
 	if err != nil {
@@ -96,26 +98,26 @@ func (c *call) enterJoin() (leave func(), err error) {
 	return c.s.joins.enter()
 }
 
-// begin writes the first line of the audit log, once. Without it nothing may be
-// changed.
-func (c *call) begin() *api.Error {
-	if c.begun {
+// beginAudit writes the "begin" audit line unless it has already been written. No change
+// may be made until it succeeds.
+func (c *call) beginAudit() *api.Error {
+	if c.auditBegun {
 		return nil
 	}
 	if err := c.s.audit.begin(c); err != nil {
-		return api.Errorf(api.ReasonAuditFailed, "%s cannot write its audit file, so nothing was changed: %v; free space on its disk, or set admin.audit_file to a file on another disk and restart the node", c.s.cfg.NodeID, err)
+		return api.Errorf(api.ReasonAuditFailed, "%s cannot write its audit file, so nothing was changed: %v; free up disk space, or point admin.audit_file at another disk and restart the node", c.s.cfg.NodeID, err)
 	}
-	c.begun = true
+	c.auditBegun = true
 	return nil
 }
 
-// bound limits how long the request may take, reading its body included.
-func (c *call) bound() (stop func()) {
+// setDeadlines limits the duration of the request, including the time to read its body.
+func (c *call) setDeadlines() (stop func()) {
 	control := http.NewResponseController(c.w)
 	if c.op.long {
-		_ = control.SetReadDeadline(time.Time{}) // not of recorders in tests
+		_ = control.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
 		_ = control.SetWriteDeadline(time.Time{})
-		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) } // that of a quiet stream has passed
+		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) } // an idle stream's last deadline has expired
 	}
 	end := time.Now().Add(c.s.cfg.Timeout + c.wait())
 	_ = control.SetReadDeadline(end)
@@ -125,11 +127,12 @@ func (c *call) bound() (stop func()) {
 	return cancel
 }
 
-// writeGrace is the time that a timed-out request has left for its answer, and a long one
-// for the end of it.
+// writeGrace is the extra time for writing the response to a timed-out request, or for
+// finishing a long-running response.
 const writeGrace = 5 * time.Second
 
-// admit decides whether the caller may do this at all.
+// admit authenticates and authorizes the caller, and validates the query and the media
+// type.
 func (c *call) admit() *api.Error {
 	callers := c.s.callers.Load()
 	if err := c.s.checkOrigin(c.r, callers.Open); err != nil {
@@ -142,9 +145,9 @@ func (c *call) admit() *api.Error {
 	}
 	if actor.Role < c.op.role {
 		if actor.Role == access.None {
-			return api.Errorf(api.ReasonUnauthorized, "%s needs the role %s: send Authorization: Bearer <token>", c.op.id, c.op.role)
+			return api.Errorf(api.ReasonUnauthorized, "%s requires the %s role; send Authorization: Bearer <token>", c.op.id, c.op.role)
 		}
-		return api.Errorf(api.ReasonForbidden, "%s has the role %s: %s needs %s", actor.Name, actor.Role, c.op.id, c.op.role)
+		return api.Errorf(api.ReasonForbidden, "%s has the %s role, but %s requires the %s role", actor.Name, actor.Role, c.op.id, c.op.role)
 	}
 	if err := c.op.checkQuery(c.r); err != nil {
 		return err
@@ -152,27 +155,27 @@ func (c *call) admit() *api.Error {
 	return c.checkMedia()
 }
 
-// checkMedia wants the body to be what the operation takes. A form of another
-// site can send neither media type (Fetch §2.2.2).
+// checkMedia verifies that the body has the media type that the operation accepts. This
+// also blocks cross-site HTML forms, which cannot send either accepted type (Fetch §2.2.2).
 func (c *call) checkMedia() *api.Error {
 	if c.r.Method == http.MethodGet || c.r.ContentLength == 0 {
 		return nil
 	}
 	want := "application/json"
-	if c.op.takes != "" {
-		want = c.op.takes
+	if c.op.inputMedia != "" {
+		want = c.op.inputMedia
 	}
 	got, _, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	if err != nil || got != want {
-		return api.Errorf(api.ReasonMediaType, "Content-Type is %q: want %s", access.Clip(c.r.Header.Get("Content-Type")), want)
+		return api.Errorf(api.ReasonMediaType, "Content-Type is %q, but must be %s", access.Clip(c.r.Header.Get("Content-Type")), want)
 	}
 	return nil
 }
 
-// run does it here or elsewhere.
+// run executes the operation locally or forwards it to the leader.
 func (c *call) run() (any, error) {
 	limit := c.s.cfg.MaxBodyBytes
-	if c.op.takes != "" {
+	if c.op.inputMedia != "" {
 		limit = c.s.cfg.MaxRestoreBytes
 	}
 	if c.op.role == access.None {
@@ -188,7 +191,7 @@ func (c *call) run() (any, error) {
 	return c.op.serve(c.s, c)
 }
 
-// finish answers, and closes the audit record.
+// finish completes the audit record and sends the response.
 func (c *call) finish(value any, err error) {
 	var fail *api.Error
 	if err != nil {
@@ -196,7 +199,7 @@ func (c *call) finish(value any, err error) {
 	}
 	switch {
 	case !c.op.writes():
-	case c.begun || fail == nil: // a leader has judged what this node passed on
+	case c.auditBegun || fail == nil: // a forwarded join was authorized by the leader
 		c.s.audit.end(c, fail)
 	default:
 		c.s.audit.refused(c, fail)
@@ -206,11 +209,11 @@ func (c *call) finish(value any, err error) {
 	case fail != nil:
 		c.fail(fail)
 	case value != nil:
-		c.answer(value)
+		c.respond(value)
 	}
 }
 
-// errorOf makes an answer of any error.
+// errorOf converts any error to an API error.
 func (c *call) errorOf(err error) *api.Error {
 	var known *api.Error
 	var tooLarge *http.MaxBytesError
@@ -219,7 +222,7 @@ func (c *call) errorOf(err error) *api.Error {
 		copied := *known
 		return &copied
 	case errors.As(err, &tooLarge):
-		return api.Errorf(api.ReasonTooLarge, "the body is above %d bytes", tooLarge.Limit)
+		return api.Errorf(api.ReasonTooLarge, "request body exceeds the limit of %d bytes", tooLarge.Limit)
 	}
 	if known := c.groupError(err); known != nil {
 		return known
@@ -228,10 +231,10 @@ func (c *call) errorOf(err error) *api.Error {
 	return api.Errorf(api.ReasonInternal, "%v", err)
 }
 
-// answer writes 200 and value.
-func (c *call) answer(value any) { c.write(http.StatusOK, value) }
+// respond sends value with status 200.
+func (c *call) respond(value any) { c.write(http.StatusOK, value) }
 
-// fail writes e.
+// fail sends e as an error response.
 func (c *call) fail(e *api.Error) {
 	e.RequestID = c.id
 	h := c.w.Header()
@@ -247,7 +250,7 @@ func (c *call) fail(e *api.Error) {
 func (c *call) write(status int, value any) {
 	body, err := json.Marshal(value)
 	if err != nil {
-		panic(fmt.Sprintf("admin: %s: answer %T: %v", c.op.id, value, err)) // a type of ours that has no JSON
+		panic(fmt.Sprintf("admin: %s: cannot encode response of type %T: %v", c.op.id, value, err)) // all response types must be encodable
 	}
 	h := c.w.Header()
 	h.Set("Content-Type", "application/json")
@@ -256,11 +259,11 @@ func (c *call) write(status int, value any) {
 	}
 	c.wrote = true
 	c.w.WriteHeader(status)
-	_, _ = c.w.Write(append(body, '\n')) // the caller may be gone
+	_, _ = c.w.Write(append(body, '\n')) // the caller may have disconnected
 }
 
-// recover answers 500 for a panic, as it is a bug of one operation and the
-// node has better things to do than to end.
+// recover turns a panic into a 500 response, so that a bug in one operation does not crash
+// the node.
 func (c *call) recover() {
 	what := recover()
 	if what == nil {
@@ -271,13 +274,14 @@ func (c *call) recover() {
 	}
 	c.s.log.Error("admin request panicked", "request", c.id, "action", c.op.id, "err", what, "stack", string(debug.Stack()))
 	if c.wrote {
-		panic(http.ErrAbortHandler) // cut the connection: the answer is not whole
+		panic(http.ErrAbortHandler) // abort the connection because the response is incomplete
 	}
-	c.finish(nil, api.Errorf(api.ReasonInternal, "a bug: see the log of %s for request %s", c.s.cfg.NodeID, c.id))
+	c.finish(nil, api.Errorf(api.ReasonInternal, "internal error; search the log of %s for request %s", c.s.cfg.NodeID, c.id))
 }
 
-// decode reads the JSON body into into; an empty body leaves it as it is.
-// Unknown fields are refused: a misspelt one must not be a default.
+// decode parses the JSON request body into the given value. An empty body leaves the value
+// unchanged. Unknown fields are rejected, so that a misspelled field does not silently fall
+// back to its default.
 func (c *call) decode(into any) error {
 	d := json.NewDecoder(c.r.Body)
 	d.DisallowUnknownFields()
@@ -286,7 +290,7 @@ func (c *call) decode(into any) error {
 		err = nil
 	} else if err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("there is more after the first value")
+			err = errors.New("unexpected data after the JSON value")
 		}
 	}
 	var tooLarge *http.MaxBytesError
@@ -300,23 +304,24 @@ func (c *call) decode(into any) error {
 	return nil
 }
 
-// param is a query parameter, "" without.
+// param returns the value of a query parameter, or "" if it is absent.
 func (c *call) param(name string) string { return c.r.URL.Query().Get(name) }
 
-// number is a query parameter that checkQuery accepted, 0 without.
+// number returns an integer query parameter that checkQuery has validated, or 0 if it is
+// absent.
 func (c *call) number(name string) uint64 {
 	n, _ := strconv.ParseUint(c.param(name), 10, 64)
 	return n
 }
 
-// dryRun reports whether nothing may be changed.
+// dryRun reports whether the caller requested a dry run.
 func (c *call) dryRun() bool {
 	yes, _ := strconv.ParseBool(c.param("dry_run"))
 	return yes
 }
 
-// ifMatch is the modify_index of If-Match: 17, "17" or W/"17"; * and absence
-// are 0, any.
+// ifMatch returns the modify_index in the If-Match header, which may have the form 17, "17"
+// or W/"17". It returns 0, meaning no condition, if the header is absent or "*".
 func (c *call) ifMatch() (uint64, error) {
 	header := strings.TrimSpace(c.r.Header.Get("If-Match"))
 	if header == "" || header == "*" {
@@ -324,16 +329,16 @@ func (c *call) ifMatch() (uint64, error) {
 	}
 	index, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(header, "W/"), `"`), 10, 64)
 	if err != nil || index == 0 {
-		return 0, api.Errorf(api.ReasonBadRequest, "If-Match is %q: want a modify_index", access.Clip(header))
+		return 0, api.Errorf(api.ReasonBadRequest, "If-Match is %q, but must be a modify_index", access.Clip(header))
 	}
 	return index, nil
 }
 
-// draw makes an id of n random bytes, in hexadecimal digits.
-func (s *Server) draw(n int) string {
+// randomID returns n random bytes in hexadecimal.
+func (s *Server) randomID(n int) string {
 	raw := make([]byte, n)
 	if _, err := io.ReadFull(s.deps.Random, raw); err != nil {
-		panic(fmt.Sprintf("admin: random: %v", err)) // crypto/rand never fails
+		panic(fmt.Sprintf("admin: cannot read random bytes: %v", err)) // crypto/rand never fails
 	}
 	return hex.EncodeToString(raw)
 }

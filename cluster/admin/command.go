@@ -12,13 +12,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// headerCluster may name the cluster that a command is meant for: another one
-// refuses it.
+// headerCluster optionally carries the ID of the cluster that a command is intended for.
+// Any other cluster rejects the command.
 const headerCluster = "Hawser-Cluster"
 
-// command proposes cmd to the log, or returns its effect when this is a dry run.
-// If-Match, when there is one, takes the place of cmd's own modify_index. Errors are
-// what the API answers.
+// command proposes cmd to the Raft log. In a dry run, it returns the effect that cmd would
+// have instead. An If-Match header overrides the modify_index condition in cmd.
 func (c *call) command(cmd *clusterv1.Command) (*api.Outcome, error) {
 	cmd.CommandSet = max(cmd.CommandSet, 1)
 	cmd.Actor = c.actor.Name
@@ -31,7 +30,7 @@ func (c *call) command(cmd *clusterv1.Command) (*api.Outcome, error) {
 		cmd.IfModifyIndex = index
 	}
 	if c.dryRun() {
-		return c.try(cmd)
+		return c.dryRunCommand(cmd)
 	}
 	if cmd.IdempotencyKey, err = c.idempotencyKey(c.actor.Name); err != nil {
 		return nil, err
@@ -43,17 +42,17 @@ func (c *call) command(cmd *clusterv1.Command) (*api.Outcome, error) {
 	return c.outcome(cmd, result)
 }
 
-// propose has the group decide.
+// propose submits cmd to the Raft group. It fails if this node is not the leader.
 func (c *call) propose(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Result, error) {
-	v := c.s.leading()
+	v := c.s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
 	return v.Group.Propose(ctx, cmd)
 }
 
-// try applies cmd to the leader's state and throws the result away.
-func (c *call) try(cmd *clusterv1.Command) (*api.Outcome, error) {
+// dryRunCommand applies cmd to a copy of the leader's state and returns the effect.
+func (c *call) dryRunCommand(cmd *clusterv1.Command) (*api.Outcome, error) {
 	state, result, err := c.apply(c.view.State, cmd)
 	if err != nil {
 		return nil, err
@@ -68,7 +67,7 @@ func (c *call) try(cmd *clusterv1.Command) (*api.Outcome, error) {
 	return outcome, nil
 }
 
-// apply is ring.Apply as it would be if cmd came now.
+// apply calls ring.Apply as if cmd were the next entry in the Raft log.
 func (c *call) apply(s *clusterv1.State, cmd *clusterv1.Command) (after *clusterv1.State, result *clusterv1.Result, err error) {
 	defer func() {
 		var halt *ring.HaltError
@@ -88,7 +87,7 @@ func (c *call) apply(s *clusterv1.State, cmd *clusterv1.Command) (after *cluster
 	return after, result, nil
 }
 
-// outcomeReasons maps the codes of the log to those of the API.
+// outcomeReasons maps the result codes of Raft commands to API error reasons.
 var outcomeReasons = map[clusterv1.Code]api.Reason{
 	clusterv1.Code_CODE_INVALID:     api.ReasonInvalid,
 	clusterv1.Code_CODE_NOT_FOUND:   api.ReasonNotFound,
@@ -97,7 +96,7 @@ var outcomeReasons = map[clusterv1.Code]api.Reason{
 	clusterv1.Code_CODE_UNSUPPORTED: api.ReasonUnsupported,
 }
 
-// outcome makes an answer of the log's result.
+// outcome converts the result of a Raft command to an API response or error.
 func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcome, error) {
 	word := "ok"
 	switch r.GetCode() {
@@ -109,7 +108,7 @@ func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcom
 		if !known {
 			reason = api.ReasonUnsupported
 		}
-		if reason == api.ReasonConflict && c.stale(cmd) {
+		if reason == api.ReasonConflict && c.ifMatchFailed(cmd) {
 			reason = api.ReasonPreconditionFailed
 		}
 		return nil, api.Errorf(reason, "%s", r.GetMessage())
@@ -118,9 +117,10 @@ func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcom
 	return c.result, nil
 }
 
-// stale reports whether If-Match is what a command failed by: it was not the
-// index any more when the request came, or is not by now.
-func (c *call) stale(cmd *clusterv1.Command) bool {
+// ifMatchFailed reports whether a conflict was caused by the command's modify_index
+// condition. That is the case if the index differed when the request arrived, or if it
+// differs now.
+func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 	if cmd.GetIfModifyIndex() == 0 {
 		return false
 	}
@@ -134,17 +134,17 @@ func (c *call) stale(cmd *clusterv1.Command) bool {
 	return differs(c.view) || differs(c.s.deps.Feed.View())
 }
 
-// idempotencyKey is SHA-256 over the header's key and all that makes the
-// request what it is. So a key that is used again for another request cannot
-// get the first one's answer, and two callers cannot get each other's.
-// Without the header it is nil: the group draws one for its own retries.
+// idempotencyKey returns a SHA-256 hash of the Idempotency-Key header, the actor and the
+// request. A key that is reused for a different request, or by a different caller,
+// therefore never returns the earlier response. Without the header the result is nil, and
+// the Raft group generates a key for its own retries.
 func (c *call) idempotencyKey(actor string) ([]byte, error) {
 	key := c.r.Header.Get("Idempotency-Key")
 	if key == "" {
 		return nil, nil
 	}
 	if len(key) > maxIdempotencyKey {
-		return nil, api.Errorf(api.ReasonBadRequest, "Idempotency-Key has %d bytes: want at most %d", len(key), maxIdempotencyKey)
+		return nil, api.Errorf(api.ReasonBadRequest, "Idempotency-Key is %d bytes long, but the maximum is %d", len(key), maxIdempotencyKey)
 	}
 	input, err := json.Marshal(c.detail)
 	if err != nil {
@@ -152,16 +152,16 @@ func (c *call) idempotencyKey(actor string) ([]byte, error) {
 	}
 	h := sha256.New()
 	for _, part := range []string{key, actor, c.r.Method, c.r.URL.Path, c.r.URL.RawQuery, string(input)} {
-		_, _ = io.WriteString(h, part) // a hash takes everything
+		_, _ = io.WriteString(h, part) // writes to a hash never fail
 		_, _ = h.Write([]byte{0})
 	}
 	return h.Sum(nil), nil
 }
 
-// maxIdempotencyKey is for a UUID with a prefix, and some.
+// maxIdempotencyKey leaves ample room for a UUID with a prefix.
 const maxIdempotencyKey = 255 // bytes
 
-// effectOf compares two rings.
+// effectOf returns the difference between two rings.
 func effectOf(before, after *ring.View) api.Effect {
 	e := api.Effect{Moves: []api.Move{}, Shares: []api.Share{}}
 	for _, m := range ring.Diff(before.Ring, after.Ring) {

@@ -11,71 +11,76 @@ import (
 	"hawser/cluster/admin/access"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
-	DefaultMaxBodyBytes    = 4 << 20   // a rebalance with 20000 transfers is 2 MB
-	DefaultMaxRestoreBytes = 256 << 20 // 200 bytes a node: enough for any cluster
-	DefaultMaxAuditBytes   = 64 << 20  // 100,000 changes
+	DefaultMaxBodyBytes    = 4 << 20   // a rebalance with 20,000 transfers takes 2 MB
+	DefaultMaxRestoreBytes = 256 << 20 // ample, at 200 bytes per node
+	DefaultMaxAuditBytes   = 64 << 20  // about 100,000 changes
 	DefaultTimeout         = 15 * time.Second
-	DefaultMaxWait         = time.Minute // below the idle timeouts of most proxies
+	DefaultMaxWait         = time.Minute // at or below the idle timeout of most proxies
 	DefaultMaxStreams      = 64
 	DefaultMaxWaits        = 2048
 	DefaultHistory         = 1024
 )
 
-// Config tunes one admin endpoint. Start from DefaultConfig.
+// Config configures an admin server. Start with DefaultConfig.
 type Config struct {
-	// NodeID is this node's.
+	// NodeID is the ID of this node.
 	NodeID string
-	// Listen is the address that the endpoint is served on. Only Validate reads
-	// it: without tokens and certificates it must be on loopback.
+	// Listen is the address that the API is served on. It is used only by Validate, which
+	// requires a loopback address unless tokens or certificates are configured.
 	Listen string
-	// Tokens are the static bearer tokens. Default none.
+	// Tokens lists the static bearer tokens. It is empty by default.
 	Tokens []access.Token
-	// TokensFile has more of them, a line each: name, role, SHA-256. Reload reads
-	// it again. Default none.
+	// TokensFile is the path of an optional file with more tokens. Each line has a name, a
+	// role and a SHA-256 hash. Reload rereads the file.
 	TokensFile string
-	// Certificates give roles to client certificates; the first match decides.
-	// Default none.
+	// Certificates assigns roles to client certificates. The first matching entry applies.
+	// It is empty by default.
 	Certificates []access.Certificate
-	// PeerCluster is the cluster in the URI SAN hawser://<cluster>/<node> of the
-	// nodes' own certificates. A node with one may read. One that is in the ring may
-	// forward on behalf of others, with no higher role than the highest of Tokens
-	// and Certificates. Default empty: no certificate is a node's.
+	// PeerCluster is the cluster name in the URI SAN of node certificates,
+	// hawser://<cluster>/<node>. A node with such a certificate has the viewer role. If the
+	// node is in the ring, it may also forward requests for other callers, up to the
+	// highest role in Tokens and Certificates. If PeerCluster is empty, no certificate is
+	// treated as a node certificate.
 	PeerCluster string
-	// Origins are the web pages of other hosts that may use the endpoint, such as
-	// https://ops.example.org. Default none: only its own console.
+	// Origins lists other web origins that may call the API, such as
+	// https://ops.example.org. By default, only the built-in console may call it from a
+	// browser.
 	Origins []string
-	// Runbook is the Markdown text that the console's findings link to. Default empty: the
-	// console says that the section is not available.
+	// Runbook is the Markdown text that the console's findings link to. If it is empty, the
+	// console reports that the section is unavailable.
 	Runbook string
-	// AuditFile is the append-only file of all changes and their actors, one JSON
-	// object a line. Default empty: only the log has them. When it cannot be written,
-	// changes are refused.
+	// AuditFile is the path of an append-only file that records every change and its actor,
+	// with one JSON object per line. Changes are rejected while the file cannot be written.
+	// If AuditFile is empty, changes are recorded only in the node's log.
 	AuditFile string
-	// MaxAuditBytes is how long AuditFile grows before it is renamed to
-	// <AuditFile>.1; four of these are kept. Default 64 MiB.
+	// MaxAuditBytes is the size at which AuditFile is rotated to <AuditFile>.1. Four
+	// rotated files are kept. The default is 64 MiB.
 	MaxAuditBytes int64
-	// MaxBodyBytes is the largest request but for a restore. Default 4 MiB.
+	// MaxBodyBytes limits the body of every request except a restore. The default is 4 MiB.
 	MaxBodyBytes int64
-	// MaxRestoreBytes is the largest snapshot that is taken. Default 256 MiB.
+	// MaxRestoreBytes limits the size of an uploaded snapshot. The default is 256 MiB.
 	MaxRestoreBytes int64
-	// Timeout is how long a request may take, streams, long polls and snapshots
-	// apart. Default 15s: an election and a retry fit in.
+	// Timeout limits the duration of a request. It does not apply to event streams, the
+	// wait of a long poll, or snapshot transfers. The default of 15s allows for an election
+	// and a retry.
 	Timeout time.Duration
-	// MaxWait is the longest long poll. Default 1m. Longer costs fewer
-	// requests; proxies in front cut it.
+	// MaxWait limits the duration of a long poll. The default is 1m. A higher value saves
+	// requests, but proxies may close the connection.
 	MaxWait time.Duration
-	// MaxStreams is how many event streams may be open. Default 64.
+	// MaxStreams limits the number of open event streams. The default is 64.
 	MaxStreams int
-	// MaxWaits is how many long polls may wait. Default 2048: every node of a
-	// large cluster may ask one.
+	// MaxWaits limits the number of concurrent long polls. The default of 2048 allows every
+	// node of a large cluster to poll the same node.
 	MaxWaits int
-	// History is how many events are kept for streams that come back. Default 1024.
+	// History is the number of events retained for clients that reconnect. The default is
+	// 1024.
 	History int
 }
 
-// DefaultConfig is a Config with every default. NodeID and Listen are to set.
+// DefaultConfig returns a Config with default values. The caller must set NodeID and
+// Listen.
 func DefaultConfig() Config {
 	return Config{
 		MaxBodyBytes:    DefaultMaxBodyBytes,
@@ -89,10 +94,11 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error for the first invalid field. The error includes the value and
+// the accepted range.
 func (c Config) Validate() error {
 	if c.NodeID == "" {
-		return errors.New("admin: NodeID is empty: want the node's id")
+		return errors.New("admin: NodeID must not be empty")
 	}
 	if err := c.validateAccess(); err != nil {
 		return err
@@ -100,14 +106,14 @@ func (c Config) Validate() error {
 	return c.validateLimits()
 }
 
-// callers is the part of c that says what each caller may do.
+// callers returns the authentication settings of c.
 func (c Config) callers() access.Config {
 	return access.Config{Tokens: c.Tokens, TokensFile: c.TokensFile, Certificates: c.Certificates, PeerCluster: c.PeerCluster}
 }
 
 func (c Config) validateAccess() error {
 	if c.callers().Open() && !isLoopback(c.Listen) {
-		return fmt.Errorf("admin: Listen %q is not on loopback and needs no token: configure tokens or client certificates, or listen on 127.0.0.1", c.Listen)
+		return fmt.Errorf("admin: Listen %q is not a loopback address and has no authentication; configure tokens or client certificates, or listen on 127.0.0.1", c.Listen)
 	}
 	if err := c.callers().Validate(); err != nil {
 		return err
@@ -115,7 +121,7 @@ func (c Config) validateAccess() error {
 	for _, o := range c.Origins {
 		u, err := url.Parse(o)
 		if err != nil || u.Scheme == "" || u.Host == "" || u.Path != "" {
-			return fmt.Errorf("admin: Origins %q: want scheme://host[:port]", o)
+			return fmt.Errorf("admin: Origins entry %q must have the form scheme://host[:port]", o)
 		}
 	}
 	return nil
@@ -134,7 +140,7 @@ func (c Config) validateLimits() error {
 		{"History", int64(c.History), 16, 1_000_000},
 	} {
 		if f.value < f.low || f.value > f.high {
-			return fmt.Errorf("admin: %s %d: want %d to %d", f.name, f.value, f.low, f.high)
+			return fmt.Errorf("admin: %s is %d, but must be between %d and %d", f.name, f.value, f.low, f.high)
 		}
 	}
 	for _, f := range []struct {
@@ -145,13 +151,13 @@ func (c Config) validateLimits() error {
 		{"MaxWait", c.MaxWait, time.Second, 10 * time.Minute},
 	} {
 		if f.value < f.low || f.value > f.high {
-			return fmt.Errorf("admin: %s %v: want %v to %v", f.name, f.value, f.low, f.high)
+			return fmt.Errorf("admin: %s is %v, but must be between %v and %v", f.name, f.value, f.low, f.high)
 		}
 	}
 	return nil
 }
 
-// isLoopback reports whether addr, a host:port, only takes local callers.
+// isLoopback reports whether the host in addr is localhost or a loopback IP address.
 func isLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {

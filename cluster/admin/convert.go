@@ -15,13 +15,14 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// percent makes a share of 2^64 a percentage with four digits, which is what
-// a ring of a million points can tell apart.
+// percent converts a share of 2^64 to a percentage with four decimal places, which matches
+// the resolution of a ring with a million points.
 func percent(share uint64) float64 {
 	return math.Round(float64(share)/(1<<64)*1e6) / 1e4
 }
 
-// ratio is part of whole as a percentage with two digits; of nothing, all is done.
+// ratio returns part as a percentage of whole, with two decimal places. It returns 100 if
+// whole is zero.
 func ratio(part, whole uint64) float64 {
 	if whole == 0 {
 		return 100
@@ -31,25 +32,26 @@ func ratio(part, whole uint64) float64 {
 
 func hex16(v uint64) string { return fmt.Sprintf("%016x", v) }
 
-// moment is a time of the state; the zero time for 0.
-func moment(ms int64) time.Time {
+// timeFromMillis converts a Unix time in milliseconds to UTC. It maps 0 to the zero time.
+func timeFromMillis(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}
 	}
 	return time.UnixMilli(ms).UTC()
 }
 
-// word is the lower-case name of an enum without its prefix.
-func word(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }
+// enumName returns the name of an enum value in lower case and without its prefix.
+func enumName(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }
 
-// see sets what a read is made of.
-func (c *call) see(v *ring.View, info placement.ReadInfo, consistency placement.Consistency) {
+// setView sets the ring view that the request is served from, and records its freshness.
+func (c *call) setView(v *ring.View, info placement.ReadInfo, consistency placement.Consistency) {
 	c.view = v
 	c.source = api.Source{Node: c.s.cfg.NodeID, Consistency: consistency.String(),
 		ModifyIndex: v.State.GetModifyIndex(), AgeMS: info.Age.Milliseconds()}
 }
 
-// statuses is the last heartbeat of each node, by id; empty where none are heard.
+// statuses returns the failure detector's status of each node, keyed by node ID. The result
+// is empty if this node receives no heartbeats.
 func (s *Server) statuses() map[string]health.Status {
 	if s.deps.Fleet == nil {
 		return nil
@@ -61,37 +63,38 @@ func (s *Server) statuses() map[string]health.Status {
 	return all
 }
 
-// load is what the bounded load is judged by: the sessions of heartbeats.
+// load returns the session counts from the latest heartbeats, for bounded-load placement.
 func (s *Server) load() ring.Load {
 	statuses := s.statuses()
 	return func(node string) (sessions, most int) { return int(statuses[node].Heartbeat.GetSessions()), 0 }
 }
 
-// node makes the API's node of a record.
+// node converts a node record to its API representation.
 func (s *Server) node(v *ring.View, n *clusterv1.Node, leader string) api.Node {
 	return api.Node{
 		ID: n.GetId(), Incarnation: n.GetIncarnation(),
-		State: ring.StateName(n.GetState()), StateSince: moment(n.GetStateSinceMs()), Reason: n.GetReason(),
+		State: ring.StateName(n.GetState()), StateSince: timeFromMillis(n.GetStateSinceMs()), Reason: n.GetReason(),
 		Weight: n.GetWeight(), HealthPermille: n.GetHealthPermille(), HealthReason: recordedHealthReason(n), SharePercent: percent(v.Ring.Share(n.GetId())), MaxSessions: n.GetMaxSessions(),
 		PublicURL: n.GetPublicUrl(), PeerAddr: n.GetPeerAddr(), AdminURL: n.GetAdminUrl(),
 		Zone: n.GetZone(), Program: n.GetProgram(), CommandSet: n.GetCommandSet(), VoterEligible: n.GetVoterEligible(),
-		Leader: n.GetId() == leader, Joined: moment(n.GetJoinedMs()), ModifyIndex: n.GetModifyIndex(), Drain: drainOf(n.GetDrain()),
+		Leader: n.GetId() == leader, Joined: timeFromMillis(n.GetJoinedMs()), ModifyIndex: n.GetModifyIndex(), Drain: drainOf(n.GetDrain()),
 	}
 }
 
-// recordedHealthReason explains a reduced weight from the ring alone, for a node that
-// cannot ask a failure detector. A change of state overwrites the recorded cause.
+// recordedHealthReason explains a reduced weight using only the node record, for use when
+// no failure detector is available. A state change overwrites the recorded reason.
 func recordedHealthReason(n *clusterv1.Node) string {
 	switch {
 	case n.GetHealthPermille() >= ring.HealthyPermille:
 		return ""
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE:
-		return "its weight was reduced before it became " + ring.StateName(n.GetState())
+		return "its weight was reduced before its state changed to " + ring.StateName(n.GetState())
 	}
-	return "the last change of its record was: " + cmp.Or(n.GetReason(), "not explained")
+	return "reason for the last change to the node: " + cmp.Or(n.GetReason(), "none recorded")
 }
 
-// nodeWithStatus makes the API's node of a record and of the failure detector's status.
+// nodeWithStatus converts a node record to its API representation and adds the failure
+// detector's status.
 func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, st health.Status) api.Node {
 	node := s.node(v, n, leader)
 	node.Status = s.status(st)
@@ -101,7 +104,8 @@ func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, 
 	return node
 }
 
-// status makes the API's status of a heartbeat, or nil.
+// status converts a failure detector status to its API representation. It returns nil if no
+// heartbeat has been received.
 func (s *Server) status(st health.Status) *api.NodeStatus {
 	h := st.Heartbeat
 	if h == nil {
@@ -130,7 +134,7 @@ func drainOf(d *clusterv1.Drain) *api.Drain {
 	}
 	drain := &api.Drain{ID: d.GetId(), Rate: d.GetRate(), Leave: d.GetLeave()}
 	if d.GetDeadlineMs() != 0 {
-		at := moment(d.GetDeadlineMs())
+		at := timeFromMillis(d.GetDeadlineMs())
 		drain.Deadline = &at
 	}
 	return drain
@@ -140,8 +144,8 @@ func rebalanceOf(r *clusterv1.Rebalance) *api.Rebalance {
 	if r == nil {
 		return nil
 	}
-	out := &api.Rebalance{ID: r.GetId(), State: word(r.GetState().String(), "REBALANCE_STATE_"), Rate: r.GetRate(),
-		Started: moment(r.GetStartedMs()), Reason: r.GetReason(), Transfers: transfersOf(r.GetTransfers())}
+	out := &api.Rebalance{ID: r.GetId(), State: enumName(r.GetState().String(), "REBALANCE_STATE_"), Rate: r.GetRate(),
+		Started: timeFromMillis(r.GetStartedMs()), Reason: r.GetReason(), Transfers: transfersOf(r.GetTransfers())}
 	for _, t := range r.GetTransfers() {
 		out.Sessions += uint64(t.GetSessions())
 		out.Moved += uint64(t.GetMoved())
@@ -161,7 +165,7 @@ func transfersOf(transfers []*clusterv1.Transfer) []api.Transfer {
 	return out
 }
 
-// seconds is how long n sessions take at a rate, rounded up.
+// seconds returns the time needed to move n sessions at the given rate, rounded up.
 func seconds(n uint64, rate uint32) uint64 {
 	if rate == 0 {
 		return 0
@@ -196,7 +200,7 @@ func pinsOf(pins []*clusterv1.Pin) []api.Pin {
 	return out
 }
 
-// ticketKeysOf leaves out the keys themselves.
+// ticketKeysOf describes the TLS session ticket keys without including the key material.
 func ticketKeysOf(state *clusterv1.State, behind []string, source api.Source) api.TicketKeys {
 	out := api.TicketKeys{Generation: state.GetTicketKeys().GetGeneration(), Keys: []api.TicketKey{}, Behind: behind, Source: source}
 	for i, k := range state.GetTicketKeys().GetKeys() {
@@ -207,7 +211,7 @@ func ticketKeysOf(state *clusterv1.State, behind []string, source api.Source) ap
 		case k.GetSealingMs() == 0:
 			use = api.TicketNext
 		}
-		out.Keys = append(out.Keys, api.TicketKey{ID: k.GetId(), Use: use, Made: moment(k.GetMadeMs())})
+		out.Keys = append(out.Keys, api.TicketKey{ID: k.GetId(), Use: use, Made: timeFromMillis(k.GetMadeMs())})
 	}
 	return out
 }

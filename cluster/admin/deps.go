@@ -15,169 +15,189 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Feed is the last ring that this node knows. Calls answer from memory.
+// Feed provides this node's latest copy of the ring. Its methods read from memory.
 type Feed interface {
-	// View is never nil; before the first ring it is empty.
+	// View returns the current ring view. The view is empty, but not nil, until the first
+	// ring arrives.
 	View() *ring.View
-	// Changed is closed by the next change. Take it before View.
+	// Changed returns a channel that is closed at the next change. Call it before View to
+	// avoid missing a change.
 	Changed() <-chan struct{}
 }
 
-// Group is the consensus group, on its members.
+// Group is the Raft group as seen by one of its members.
 type Group interface {
-	// Propose has the group agree on a command. A refusal by the rules is a
-	// Result; errors are those of placement.Group.
+	// Propose commits a command to the Raft log. If the ring's rules reject the command,
+	// the Result reports that and the error is nil. Errors are the same as for
+	// placement.Group.
 	Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error)
-	// Read is the state with the given freshness; errors as of Propose.
+	// Read returns the state at the given consistency level. It returns the same errors as
+	// Propose.
 	Read(ctx context.Context, c placement.Consistency) (*ring.View, placement.ReadInfo, error)
-	// Leader is the leader that this member follows.
+	// Leader returns the ID of the current leader, if this member has one.
 	Leader() (id string, ok bool)
 }
 
-// Members changes the members of the Raft group. Only the leader can. prevIndex is that
-// of the configuration the change is meant for; 0 is any.
+// Members manages the membership of the Raft group. Changes succeed only on the leader. If
+// prevIndex is not 0, a change is applied only if it matches the index of the current Raft
+// configuration.
 type Members interface {
-	// Servers is the configuration with its index.
+	// Servers returns the members and the index of the Raft configuration.
 	Servers() (servers []placement.Server, index uint64, err error)
-	// AddVoter adds a voter, or makes a member one.
+	// AddVoter adds a voter or promotes an existing member.
 	AddVoter(ctx context.Context, id, addr string, prevIndex uint64) error
-	// AddNonvoter adds a member that follows.
+	// AddNonvoter adds a member that replicates the log but does not vote.
 	AddNonvoter(ctx context.Context, id, addr string, prevIndex uint64) error
-	// Demote makes a voter a member that follows.
+	// Demote turns a voter into a non-voter.
 	Demote(ctx context.Context, id string, prevIndex uint64) error
-	// Remove takes a member out.
+	// Remove removes a member from the group.
 	Remove(ctx context.Context, id string, prevIndex uint64) error
 }
 
-// Inner returns the state of this node's Raft.
+// Inner exposes the status of this node's Raft instance and transfers leadership.
 type Inner interface {
-	// Stats are figures for people.
+	// Stats returns human-readable Raft statistics.
 	Stats() map[string]string
-	// Autopilot is what the leader thinks of the members; empty elsewhere.
+	// Autopilot returns the leader's assessment of each member's health. The result is
+	// empty on other nodes.
 	Autopilot() placement.Autopilot
-	// TransferLeadership gives leadership to a voter; "" picks one.
+	// TransferLeadership transfers leadership to the given voter. If to is empty, a voter
+	// is chosen automatically.
 	TransferLeadership(ctx context.Context, to string) error
-	// HandOver makes another node the leader, giving it a vote if necessary, and returns
-	// its id. A dry run only chooses the node. See placement.Group.HandOver.
+	// HandOver makes another node the leader and returns its ID. It promotes that node to
+	// voter if necessary. A dry run only chooses the node. See placement.Group.HandOver.
 	HandOver(ctx context.Context, dry bool) (leader string, err error)
 }
 
-// Snapshots of the state.
+// Snapshots creates and restores snapshots of the cluster state.
 type Snapshots interface {
-	// Snapshot makes one on this node's disk.
+	// Snapshot writes a snapshot to this node's disk.
 	Snapshot(ctx context.Context) error
-	// OpenSnapshot makes one and reads it.
+	// OpenSnapshot creates a snapshot and returns a reader for it.
 	OpenSnapshot(ctx context.Context) (io.ReadCloser, error)
 	// Restore replaces the state of the whole cluster.
 	Restore(ctx context.Context, r io.Reader) error
 }
 
-// Voter is what members of the consensus group have. All fields are set.
+// Voter holds the interfaces that are available on a member of the Raft group. All fields
+// must be set.
 type Voter struct {
 	Group     Group     // commands and reads
-	Members   Members   // its members
-	Inner     Inner     // figures, and leadership
-	Snapshots Snapshots // the state as a file
+	Members   Members   // group membership
+	Inner     Inner     // statistics and leadership
+	Snapshots Snapshots // backup and restore
 }
 
-// Sessions are those of all nodes, and the journal of their connections. The
-// errors are *api.Error, or become internal ones.
+// Sessions provides access to the sessions on all nodes and to the session journal. Any
+// error other than an *api.Error is reported to the caller as an internal error.
 type Sessions interface {
-	// List is a page of what the nodes have.
+	// List returns one page of connected sessions.
 	List(ctx context.Context, q api.SessionQuery) (*api.Sessions, error)
-	// Get is one that has a connection.
+	// Get returns a connected session.
 	Get(ctx context.Context, tenant, session string) (*api.Session, error)
-	// Kick ends one for good.
+	// Kick ends a session and prevents it from being resumed.
 	Kick(ctx context.Context, tenant, session string) (*api.Kicked, error)
-	// Autopsy and Audit read the whole journal.
+	// Autopsy returns the connection history of a session, and Audit checks the journal for
+	// consistency. Both scan the whole journal.
 	Autopsy(ctx context.Context, tenant, session string) (*api.Autopsy, error)
 	Audit(ctx context.Context) (*api.Audit, error)
-	// Losses reads what was lost of late.
+	// Losses groups the connections that were lost during the given period.
 	Losses(ctx context.Context, since time.Duration) (*api.Losses, error)
 }
 
-// Overview has what all nodes carry, and how they are linked. The errors are *api.Error, or
-// become internal ones.
+// Overview provides cluster-wide traffic statistics and the cluster topology. Any error
+// other than an *api.Error is reported to the caller as an internal error.
 type Overview interface {
-	// Traffic has the steps of a length, 5 s or 5 min, that began after a Unix time.
+	// Traffic returns the samples that started after the given Unix time. The step is 5
+	// seconds or 5 minutes.
 	Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error)
-	// Busiest has the channels with the most publications, of one tenant or with "" of all.
+	// Busiest returns the channels with the highest publication rates. An empty tenant
+	// selects all tenants.
 	Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error)
-	// Topology is how the parts are linked now.
+	// Topology returns the current components of the cluster and the links between them.
 	Topology(ctx context.Context) (*api.Topology, error)
 }
 
-// Servers are the NATS servers inside the nodes, and the copies of streams.
+// Servers manages the embedded NATS servers and the replicas of JetStream streams.
 type Servers interface {
-	// State is what this node knows of them. It sends no request.
+	// State returns this node's cached view of the servers and streams. It sends no
+	// request.
 	State() *api.NATS
-	// Counts reports whether the server of a node counts, by the node's id or the
-	// server's in NATS.
+	// Counts reports whether a node's NATS server still counts toward the JetStream quorum.
+	// The argument is a node ID or a NATS server ID.
 	Counts(node string) bool
-	// Free has the server of a node that is about to be removed give its streams away,
-	// until ctx ends; a dry run only returns whether it may go. Abandon gives up what
-	// no other server has. The errors are *api.Error.
+	// Free moves the stream replicas off the NATS server of a node that is about to be
+	// removed. It gives up when ctx ends. A dry run only checks whether the server can be
+	// removed. If abandon is true, data that no other server holds is discarded. Errors are
+	// of type *api.Error.
 	Free(ctx context.Context, node string, abandon, dry bool) error
-	// Expel takes the server of a node that was removed out, until ctx ends.
-	// pending is why it is not out by then: this node goes on trying.
+	// Expel removes the NATS server of a removed node from JetStream. If ctx ends first,
+	// Expel returns the reason for the delay, and this node keeps trying in the background.
 	Expel(ctx context.Context, node string, abandon bool) (pending string)
 }
 
-// Tickets makes the keys of TLS session tickets that the nodes share.
+// Tickets manages the TLS session ticket keys that all nodes share.
 type Tickets interface {
-	// Rotated has another key seal tickets soon, and Revoked has no ticket be good that
-	// was given out. Neither changes anything by itself.
+	// Rotated returns a command that schedules a new key for issuing tickets. Revoked
+	// returns a command that invalidates all issued tickets. Neither method changes any
+	// state.
 	Rotated(s *clusterv1.State) (*clusterv1.Command, error)
 	Revoked(s *clusterv1.State) *clusterv1.Command
-	// Behind are the nodes that do not go by the keys of s yet.
+	// Behind returns the nodes that are not yet using the keys in s.
 	Behind(s *clusterv1.State) []string
 }
 
-// Deps are what a Server works with. Feed and Logger are required.
+// Deps holds the dependencies of a Server. Only Feed is required.
 type Deps struct {
-	// Feed is the ring of this node.
+	// Feed provides this node's copy of the ring.
 	Feed Feed
-	// Voter is this node's part of the consensus group, or nil while it has none;
-	// a node may become a member at any time. nil: it never does.
+	// Voter returns this node's access to the Raft group, or nil while the node is not a
+	// member. A node can become a member at any time. If the field is nil, the node is
+	// never a member.
 	Voter func() *Voter
-	// Leader returns the leader as a node outside the group knows it, for forwarding.
-	// nil: there is never one.
+	// Leader returns the leader to forward to while this node is outside the Raft group. If
+	// the field is nil, no leader is known.
 	Leader func() (id string, ok bool)
-	// Fleet is what the voters know of each node: control.Control.Fleet. It answers
-	// from memory; nil results where no heartbeats are heard. nil: nowhere.
+	// Fleet returns the failure detector's status of each node, from memory. It returns nil
+	// on a node that receives no heartbeats. The field may be nil.
 	Fleet func() []health.Status
-	// Home returns the node where a session lives, "" when it is unknown. nil: it
-	// always is.
+	// Home returns the node that currently holds a session, or "" if that is unknown. The
+	// field may be nil.
 	Home func(ctx context.Context, tenant, session string) string
-	// Sessions are those of all nodes. nil: the endpoint knows of none.
+	// Sessions serves the session operations. If it is nil, they are unsupported.
 	Sessions Sessions
-	// Channels are those of all nodes. nil: the endpoint knows of none.
+	// Channels describes channels. If it is nil, that operation is unsupported.
 	Channels Channels
-	// Messages are the publications of channels. nil: the endpoint knows of none.
+	// Messages reads and sends publications. If it is nil, those operations are
+	// unsupported.
 	Messages Messages
-	// Tracer says what happens to clients and publications. nil: the endpoint cannot.
+	// Tracer traces clients and publications. If it is nil, tracing is unsupported.
 	Tracer Tracer
-	// Overview has what the nodes carry. nil: the endpoint does not know.
+	// Overview provides traffic statistics and the topology. If it is nil, those operations
+	// are unsupported.
 	Overview Overview
-	// Webhooks are the receivers of events. nil: the endpoint knows of none.
+	// Webhooks serves the webhook operations. If it is nil, they are unsupported.
 	Webhooks Webhooks
-	// Tickets are nil where each node has keys of TLS session tickets of its own.
+	// Tickets manages the shared TLS session ticket keys. It is nil if each node uses its
+	// own keys.
 	Tickets Tickets
-	// Servers are the NATS servers inside the nodes. nil: the endpoint knows of none.
+	// Servers manages the embedded NATS servers. If it is nil, responses contain no NATS
+	// status.
 	Servers Servers
-	// Restart has this node drain and end, for its supervisor to start it again; a dry
-	// run only returns whether it may. The errors are *api.Error. nil: it never may.
+	// Restart drains and stops this node so that its supervisor restarts it. A dry run only
+	// checks whether a restart is possible. Errors are of type *api.Error. If the field is
+	// nil, restarts are unsupported.
 	Restart func(dry bool) error
-	// Forward reaches the admin endpoints of other nodes, with this node's
-	// certificate where there is one. nil: http.DefaultTransport.
+	// Forward sends requests to the admin API of other nodes. It presents this node's
+	// certificate, if there is one. The default is http.DefaultTransport.
 	Forward http.RoundTripper
-	// Logger takes the audit log and what goes wrong.
+	// Logger receives audit records and errors. By default they are discarded.
 	Logger *slog.Logger
-	// Conditions bounds what the log gets of requests that are refused again and
-	// again. Default: one on Logger.
+	// Conditions rate-limits the log messages about repeatedly rejected requests. The
+	// default writes to Logger.
 	Conditions *conditions.Log
-	// Now stamps events and deadlines. nil: time.Now.
+	// Now returns the current time, for events and deadlines. The default is time.Now.
 	Now func() time.Time
-	// Random makes ids and secrets. nil: crypto/rand.
+	// Random is the source of IDs and secrets. The default is crypto/rand.
 	Random io.Reader
 }

@@ -1,65 +1,76 @@
-// Package admin is the HTTP endpoint for operators and joining nodes: the cluster,
-// its ring, nodes, drains, rebalances, the Raft group, sessions, join tokens and
-// events, with a console for browsers. openapi.json describes it, is served at
-// /v1/openapi.json, and is checked against every answer of the tests.
+// Package admin implements the admin API, the HTTP endpoint that operators and joining
+// nodes use. It covers the cluster, the placement ring, nodes, drains, rebalances, the Raft
+// group, sessions, channels, join tokens and events. It also serves the web console.
 //
-// # Vocabulary
+// The API is described by openapi.json, which is served at /v1/openapi.json. The tests
+// validate every response against that document.
 //
-//   - Operation: one row of the table from which the router, the checks and the
-//     document are made.
-//   - Place: where an operation runs: on this node, on the leader, or, for reads,
-//     wherever the answer is fresh enough.
-//   - Command: a change that goes through the Raft log. dry_run tries it, If-Match
-//     makes it conditional, and Idempotency-Key lets it be repeated.
-//   - Forward: the one hop of a request to the leader.
-//   - Actor: the caller, by bearer token or certificate, with a Role (package access).
-//   - Audit log: which actor changed what, one line before the change and one after.
-//   - Event: something that happened, for the streams of /v1/events.
+// # Terms
 //
-// # The way of a request
+//   - An operation is one row of the route table. The router, the request checks and the
+//     OpenAPI document are all derived from that table.
+//   - The place of an operation is the node that executes it: the receiving node or the
+//     leader. For reads, it depends on the requested consistency.
+//   - A command is a change that goes through the Raft log. Commands support dry_run,
+//     If-Match and Idempotency-Key.
+//   - The actor is the caller, identified by a bearer token or a client certificate. Each
+//     actor has a role (see package access).
+//   - The audit log records who changed what. It has one line before each change and one
+//     line after it.
 //
-// The endpoint checks origin and host, the actor and its role, the query and the media
-// type. A change then gets its first line in the audit log. The operation runs here or
-// on the leader, and then come the answer and the second line. A join needs no role: it gets
-// its first line once its token or certificate is good.
+// # Request handling
 //
-// A forwarded request carries the caller's own bearer token, so the leader checks it
-// itself. A client certificate cannot be forwarded. For those the leader believes the
-// forwarding node, while that node is in the ring, and up to the highest role in its
-// own configuration.
+// The server checks the origin and host, the actor's role, the query and the media type, in
+// that order. For a change, it then writes the first audit line. It executes the operation
+// locally or forwards it to the leader, and finally writes the second audit line and the
+// response. A join requires no role, so its first audit line is written only after its join
+// token or certificate has been verified.
 //
-// # Goroutines
+// A forwarded request carries the caller's bearer token, which the leader verifies again. A
+// client certificate cannot be forwarded. In that case the leader trusts the identity that
+// the forwarding node reports, provided that the node is in the ring. The role is capped at
+// the highest role in the leader's own configuration.
 //
-//   - watchLoop makes events of changes in the ring. Open starts it, Close joins it.
-//   - Each live stream, of a trace or a watched channel, has one for what it shows. Its
-//     handler joins it.
+// # Concurrency
 //
-// All else runs on the goroutines of the http.Server. Close also ends streams and long
-// polls.
+//   - The watchLoop goroutine turns ring changes into events. Open starts it, and Close
+//     waits for it.
+//   - Each live trace or channel watch has one goroutine that produces its events. The
+//     request handler waits for that goroutine.
 //
-// One mutex guards the events, and one the audit file. The table of actors is
-// immutable, and Reload replaces it as a whole.
+// Everything else runs on the goroutines of the http.Server. Close also ends event streams
+// and long polls.
 //
-// # Limits and their overflows
+// One mutex guards the event buffer, and another guards the audit file. The access table is
+// immutable; Reload replaces it atomically.
 //
-//	body               Config.MaxBodyBytes    413 too_large; a restore MaxRestoreBytes, a join 64 KiB
-//	time of a request  Config.Timeout         503 unavailable; of a change 504 unknown_outcome
-//	events kept        Config.History         the oldest go; a stream that has not read them gets reset
-//	event streams      Config.MaxStreams      429 too_many_streams
-//	long polls         Config.MaxWaits        429 too_many_streams; each Config.MaxWait long at most
-//	events of /v1/trace and of a watched channel that wait  512  further ones are left out, and their number told
-//	a write to a stream  10 s                 a caller that reads nothing for so long is cut off
-//	joins              64 at once             429 too_many_requests; operators' do not count
-//	simulations        1 at once              429 too_many_requests
-//	reads of the whole journal  4 at once     429 too_many_requests
-//	refused requests   20 lines a second, 1000 an hour  the audit log counts the rest in suppressed
-//	audit file         Config.MaxAuditBytes   renamed to audit.jsonl.1; four old ones stay
+// # Limits
 //
-// # What it refuses to do
+//	resource            limit                      when exceeded
+//	request body        Config.MaxBodyBytes        413 too_large
+//	restore body        Config.MaxRestoreBytes     413 too_large
+//	join body           64 KiB                     413 too_large
+//	request duration    Config.Timeout             503 unavailable; 504 unknown_outcome for a change
+//	buffered events     Config.History             the oldest are dropped; lagging streams get a reset event
+//	event streams       Config.MaxStreams          429 too_many_streams
+//	long polls          Config.MaxWaits            429 too_many_streams
+//	long poll duration  Config.MaxWait             the wait is shortened
+//	queued live events  512 per trace or watch     further events are dropped and their count is reported
+//	write to a stream   10 s                       the caller is disconnected
+//	concurrent joins    64 (operators are exempt)  429 too_many_requests
+//	simulations         1 at a time                429 too_many_requests
+//	full journal scans  4 at a time                429 too_many_requests
+//	audited rejections  20/second, 1000/hour       the rest are counted in the "suppressed" field
+//	audit file          Config.MaxAuditBytes       the file is rotated; four old files are kept
 //
-//   - Decide: the rules are cluster/ring's, and a dry run is those rules on a copy.
-//   - Forward twice, or keep state of its own: any node takes any request.
-//   - Make a change that it could not write into the audit log first.
-//   - Show a secret a second time.
-//   - Serve callers without a token beyond loopback, or pages of another site.
+// # Invariants
+//
+//   - All placement rules are in cluster/ring. A dry run applies the same rules to a copy
+//     of the state.
+//   - A request is forwarded at most once. The server keeps no cluster state of its own, so
+//     any node can accept any request.
+//   - No change is made unless it was first written to the audit log.
+//   - A secret is returned only once.
+//   - Without credentials in its configuration, the server listens only on loopback. It
+//     rejects cross-site browser requests.
 package admin

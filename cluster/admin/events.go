@@ -15,89 +15,92 @@ import (
 	"hawser/cluster/ring"
 )
 
-// events are the last things that happened. Streams read them by number, at their own
-// pace; there is no queue for a stream. One that falls behind by more than is kept gets
-// a reset event and goes on with the oldest.
+// events is a buffer of the most recent cluster events. Each event stream reads from it by
+// event number at its own pace, so there are no per-stream queues. A stream that falls
+// behind the buffer receives a reset event and continues with the oldest retained event.
 type events struct {
 	// Immutable after newEvents.
-	boot string // names this start of the node: numbers of another one mean nothing
-	keep int
-	now  func() time.Time
+	boot     string // identifies this process; event numbers are not valid across restarts
+	capacity int
+	now      func() time.Time
 
-	mu    sync.Mutex // guards the rest; never held across a wait
-	kept  []api.Event
-	next  uint64        // number of the event to come; kept ends before it
-	added chan struct{} // closed by the next add, and replaced
+	mu     sync.Mutex // guards the fields below; never held while waiting
+	buffer []api.Event
+	next   uint64        // number of the next event to be added
+	added  chan struct{} // closed and replaced by the next call to add
 }
 
 func newEvents(keep int, deps Deps) *events {
-	return &events{boot: strconv.FormatInt(deps.Now().UnixNano(), 36), keep: keep, now: deps.Now, next: 1, added: make(chan struct{})}
+	return &events{boot: strconv.FormatInt(deps.Now().UnixNano(), 36), capacity: keep, now: deps.Now, next: 1, added: make(chan struct{})}
 }
 
-// id is the Last-Event-ID of event n.
+// id returns the SSE event ID for event number n.
 func (e *events) id(n uint64) string { return e.boot + "-" + strconv.FormatUint(n, 10) }
 
-// add appends an event. It never blocks; the oldest goes.
+// add appends an event and drops the oldest event if the buffer is full. It never blocks.
 func (e *events) add(kind string, data any) {
 	body, err := json.Marshal(data)
 	if err != nil {
-		panic(fmt.Sprintf("admin: event %s: %T: %v", kind, data, err)) // a type of ours that has no JSON
+		panic(fmt.Sprintf("admin: cannot encode %s event of type %T: %v", kind, data, err)) // all event types must be encodable
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.kept = append(e.kept, api.Event{ID: e.id(e.next), Kind: kind, Time: e.now().UTC(), Data: body})
-	if len(e.kept) > e.keep {
-		e.kept = append(e.kept[:0:0], e.kept[len(e.kept)-e.keep:]...)
+	e.buffer = append(e.buffer, api.Event{ID: e.id(e.next), Kind: kind, Time: e.now().UTC(), Data: body})
+	if len(e.buffer) > e.capacity {
+		e.buffer = append(e.buffer[:0:0], e.buffer[len(e.buffer)-e.capacity:]...)
 	}
 	e.next++
 	close(e.added)
 	e.added = make(chan struct{})
 }
 
-// since returns the events from number n, or from the oldest when those are gone (lost
-// is then true), and a channel that closes when there are more.
+// since returns the events starting at number n, and a channel that is closed when another
+// event is added. If event n has been dropped, the list starts at the oldest retained event
+// and lost is true.
 func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, added <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	oldest := e.next - uint64(len(e.kept))
+	oldest := e.next - uint64(len(e.buffer))
 	if n < oldest {
 		n, lost = oldest, true
 	}
-	return e.kept[n-oldest : len(e.kept) : len(e.kept)], e.next, lost, e.added
+	return e.buffer[n-oldest : len(e.buffer) : len(e.buffer)], e.next, lost, e.added
 }
 
-// position returns the number after a Last-Event-ID. When that is not of this start,
-// known is false, and it is the number of the oldest of so many recent events.
+// position returns the number of the event that follows the given Last-Event-ID. If this
+// process did not issue that ID, known is false and n selects up to the given number of
+// recent events.
 func (e *events) position(last string, recent uint64) (n uint64, known bool) {
 	boot, number, _ := strings.Cut(last, "-")
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	n, err := strconv.ParseUint(number, 10, 64)
 	if err != nil || boot != e.boot || n >= e.next {
-		return e.next - min(recent, uint64(len(e.kept))), false
+		return e.next - min(recent, uint64(len(e.buffer))), false
 	}
 	return n + 1, true
 }
 
-// LeaderChanged makes an event of a change of leadership; "" is no leader. It never
+// LeaderChanged emits a leader event. An empty ID means that there is no leader. It never
 // blocks.
 func (s *Server) LeaderChanged(leader string) {
 	s.events.add(api.EventLeader, api.LeaderEvent{Leader: leader})
 }
 
-// HealthChanged makes an event of what the failure detector sees: suspect, refuted,
-// down and the like. It never blocks.
+// HealthChanged emits a health event for an observation of the failure detector, such as
+// "suspect", "refuted" or "down". It never blocks.
 func (s *Server) HealthChanged(node, what, reason string) {
 	s.events.add(api.EventHealth, api.HealthEvent{Node: node, What: what, Reason: reason})
 }
 
-// watchLoop makes events of what changes in the ring after before, until Close.
+// watchLoop emits events for every ring change since the given view. It runs until Close is
+// called.
 func (s *Server) watchLoop(ctx context.Context, before *ring.View) {
-	defer close(s.watched)
+	defer close(s.watchDone)
 	for {
 		changed := s.deps.Feed.Changed()
 		if after := s.deps.Feed.View(); after != before {
-			s.tell(before, after)
+			s.emitChanges(before, after)
 			before = after
 		}
 		select {
@@ -108,11 +111,11 @@ func (s *Server) watchLoop(ctx context.Context, before *ring.View) {
 	}
 }
 
-// tell makes the events between two views: those of nodes before those of the ring that
-// they make.
-func (s *Server) tell(before, after *ring.View) {
+// emitChanges emits events for the differences between two views. Node events come before
+// the ring event that they cause.
+func (s *Server) emitChanges(before, after *ring.View) {
 	for _, id := range ring.NodeIDs(before, after) {
-		s.tellNode(id, before, after)
+		s.emitNodeChange(id, before, after)
 	}
 	was, is := before.State, after.State
 	if was.GetVersion() != is.GetVersion() {
@@ -127,7 +130,7 @@ func (s *Server) tell(before, after *ring.View) {
 	}
 }
 
-func (s *Server) tellNode(id string, before, after *ring.View) {
+func (s *Server) emitNodeChange(id string, before, after *ring.View) {
 	was, is := before.Node(id), after.Node(id)
 	switch {
 	case is == nil:

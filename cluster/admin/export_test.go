@@ -53,10 +53,10 @@ func (s *Server) FillJoins(t *testing.T) (leave func()) { return s.joins.fill(t)
 
 func (g *gate) fill(t *testing.T) (leave func()) {
 	t.Helper()
-	for range g.most {
+	for range g.limit {
 		if _, err := g.enter(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return func() { g.open.Add(-g.most) }
+	return func() { g.open.Add(-g.limit) }
 }

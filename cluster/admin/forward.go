@@ -20,32 +20,33 @@ import (
 
 // Headers of a forwarded request.
 const (
-	headerForwarded = "Hawser-Forwarded" // 1: this is the second hop, and the last
+	headerForwarded = "Hawser-Forwarded" // "1" marks a request that must not be forwarded again
 	headerRequest   = "Hawser-Request-Id"
-	headerVia       = "Hawser-Via"    // node that forwarded, for the audit log
-	headerClient    = "Hawser-Client" // address of its caller, for the audit log
+	headerVia       = "Hawser-Via"    // ID of the forwarding node, for the audit log
+	headerClient    = "Hawser-Client" // address of the original caller, for the audit log
 )
 
-// forwardPart is the part of Config.Timeout that another node has for an answer. By
-// then, 5s, it is known of one that vanished, and another leads.
-const forwardPart = 3
+// Another node has Config.Timeout/forwardTimeoutDivisor to respond to a forwarded request.
+// By default that is 5s, which is long enough to detect a failed leader and elect a new
+// one.
+const forwardTimeoutDivisor = 3
 
-var errSilent = errors.New("no answer in time")
+var errForwardTimeout = errors.New("forwarded request timed out")
 
-// onLeader serves the call if this node leads, else has the leader do it.
+// onLeader serves the request if this node is the leader, and forwards it otherwise.
 func (c *call) onLeader() (any, error) {
-	if v := c.s.leading(); v != nil {
+	if v := c.s.voterIfLeader(); v != nil {
 		view, _, err := v.Group.Read(c.r.Context(), placement.Leader)
 		if err != nil {
 			return nil, err
 		}
-		c.see(view, placement.ReadInfo{}, placement.Leader)
+		c.setView(view, placement.ReadInfo{}, placement.Leader)
 		return c.op.serve(c.s, c)
 	}
 	return nil, c.forward()
 }
 
-// read serves the call from a state that is as fresh as asked for.
+// read serves a read request at the requested consistency level.
 func (c *call) read() (any, error) {
 	if c.wait() > 0 {
 		return c.readHere()
@@ -65,7 +66,7 @@ func (c *call) read() (any, error) {
 	return value, err
 }
 
-// leaderless reports whether e means that no leader could be asked.
+// leaderless reports whether e means that no leader could be reached.
 func leaderless(e *api.Error) bool {
 	switch e.Reason {
 	case api.ReasonNoLeader, api.ReasonLeaderChanged, api.ReasonForwardFailed, api.ReasonNotLeader:
@@ -75,7 +76,7 @@ func leaderless(e *api.Error) bool {
 }
 
 func (c *call) readLeader(consistency placement.Consistency) (any, error) {
-	v := c.s.leading()
+	v := c.s.voterIfLeader()
 	if v == nil {
 		return nil, c.forward()
 	}
@@ -83,7 +84,7 @@ func (c *call) readLeader(consistency placement.Consistency) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.see(view, info, consistency)
+	c.setView(view, info, consistency)
 	return c.op.serve(c.s, c)
 }
 
@@ -94,25 +95,25 @@ func (c *call) readHere() (any, error) {
 			info = known
 		}
 	}
-	c.see(c.s.deps.Feed.View(), info, placement.Stale)
+	c.setView(c.s.deps.Feed.View(), info, placement.Stale)
 	return c.op.serve(c.s, c)
 }
 
-// forward has the leader answer: one hop, as two nodes that each think the
-// other leads would else send a request round for ever.
+// forward sends the request to the leader. A request is forwarded only once, because it
+// could otherwise loop between two nodes that each consider the other to be the leader.
 func (c *call) forward() error {
 	leader := c.s.leader()
 	target := c.s.deps.Feed.View().Node(leader).GetAdminUrl()
 	if c.r.Header.Get(headerForwarded) != "" {
-		e := api.Errorf(api.ReasonNotLeader, "%s does not lead any more: ask again", c.s.cfg.NodeID)
+		e := api.Errorf(api.ReasonNotLeader, "%s is no longer the leader; retry the request", c.s.cfg.NodeID)
 		e.Leader, e.LeaderURL = leader, target
 		return e
 	}
 	if leader == "" || leader == c.s.cfg.NodeID {
-		return api.Errorf(api.ReasonNoLeader, "%s knows no leader: more than half of the voters must be up", c.s.cfg.NodeID)
+		return api.Errorf(api.ReasonNoLeader, "%s has no leader; a majority of the voters must be up", c.s.cfg.NodeID)
 	}
 	if target == "" {
-		return api.Errorf(api.ReasonForwardFailed, "the record of the leader %s has no admin_url: configure it there, or ask that node itself", leader)
+		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin_url; set cluster.admin_url on that node, or send the request to it directly", leader)
 	}
 	c.sentTo = leader
 	return c.relay(leader, target)
@@ -121,13 +122,13 @@ func (c *call) forward() error {
 func (c *call) relay(leader, target string) error {
 	request, err := c.forwardRequest(target)
 	if err != nil {
-		return api.Errorf(api.ReasonForwardFailed, "admin_url of %s: %v", leader, err)
+		return api.Errorf(api.ReasonForwardFailed, "invalid admin_url for %s: %v", leader, err)
 	}
 	ctx, cancel := context.WithCancelCause(request.Context())
 	defer cancel(nil)
-	silence := time.AfterFunc(c.s.cfg.Timeout/forwardPart, func() {
+	silence := time.AfterFunc(c.s.cfg.Timeout/forwardTimeoutDivisor, func() {
 		if !c.op.long {
-			cancel(errSilent)
+			cancel(errForwardTimeout)
 		}
 	})
 	stopWatching := c.watchLeader(ctx, leader, cancel)
@@ -136,28 +137,30 @@ func (c *call) relay(leader, target string) error {
 	stopWatching()
 	if errors.Is(context.Cause(ctx), errNotLeader) {
 		if err == nil {
-			_ = answer.Body.Close() // the cancellation has cut it
+			_ = answer.Body.Close() // the cancellation has already aborted the body
 		}
 		return errNotLeader
 	}
-	if err != nil && context.Cause(ctx) == errSilent {
-		return api.Errorf(api.ReasonForwardFailed, "%s does not answer, and may have done it or not: ask again in some seconds", leader)
+	if err != nil && context.Cause(ctx) == errForwardTimeout {
+		return api.Errorf(api.ReasonForwardFailed, "%s did not respond, so the request may or may not have been executed; retry in a few seconds", leader)
 	}
 	if err != nil {
 		return c.forwardError(leader, err)
 	}
 	defer answer.Body.Close()
 	if c.op.place == reading && c.param("consistency") == "" && answer.StatusCode == http.StatusMisdirectedRequest {
-		return api.Errorf(api.ReasonNotLeader, "%s does not lead any more", leader)
+		return api.Errorf(api.ReasonNotLeader, "%s is no longer the leader", leader)
 	}
-	return c.copy(answer)
+	return c.copyResponse(answer)
 }
 
-// leaderCheck is how often a forwarded read checks whether its target still leads.
+// leaderCheck is the interval at which a forwarded read checks that its target is still the
+// leader.
 const leaderCheck = 100 * time.Millisecond
 
-// watchLeader cancels a forwarded read as soon as this node no longer follows the leader, which
-// may hang. Changes are not cancelled, because some of them move the leadership themselves.
+// watchLeader cancels a forwarded read as soon as the leader changes, because the old
+// leader may be hung. It does not cancel writes, because some of them transfer leadership
+// themselves.
 func (c *call) watchLeader(ctx context.Context, leader string, cancel context.CancelCauseFunc) (stop func()) {
 	if c.op.place != reading {
 		return func() {}
@@ -177,21 +180,22 @@ func (c *call) watchLeader(ctx context.Context, leader string, cancel context.Ca
 	}
 }
 
-// forwardError returns the API's error for one of RoundTrip.
+// forwardError converts an error from RoundTrip to an API error.
 func (c *call) forwardError(leader string, err error) error {
 	var tooLarge *http.MaxBytesError
 	if errors.As(err, &tooLarge) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return err
 	}
 	if c.op.place == here {
-		return api.Errorf(api.ReasonForwardFailed, "%s cannot be reached: %v", leader, err)
+		return api.Errorf(api.ReasonForwardFailed, "cannot reach %s: %v", leader, err)
 	}
-	return api.Errorf(api.ReasonForwardFailed, "the leader %s cannot be reached: %v", leader, err)
+	return api.Errorf(api.ReasonForwardFailed, "cannot reach the leader %s: %v", leader, err)
 }
 
-// forwardRequest is the same request again. The caller's own bearer token
-// goes along, so that the leader checks it itself; only for client certificates,
-// which cannot be shown twice, the node vouches with its own.
+// forwardRequest builds a copy of the request for another node. The copy includes the
+// caller's bearer token, which the target verifies itself. A client certificate cannot be
+// forwarded, so in that case this node reports the caller's identity in headers and
+// authenticates with its own certificate.
 func (c *call) forwardRequest(target string) (*http.Request, error) {
 	u, err := url.Parse(target)
 	if err != nil {
@@ -225,13 +229,14 @@ func (c *call) signForward(h http.Header) {
 	}
 }
 
-// copied are the headers of the leader's answer that the caller gets.
-var copied = []string{"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length"}
+// copiedHeaders lists the headers of the leader's response that are passed on to the
+// caller.
+var copiedHeaders = []string{"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length"}
 
-// copy hands the leader's answer on. Its error is what the leader refused, for
-// the audit log: the caller has it by then.
-func (c *call) copy(answer *http.Response) error {
-	for _, name := range copied {
+// copyResponse passes the leader's response on to the caller. If that response is an error,
+// copyResponse also returns it, for use in the audit log only.
+func (c *call) copyResponse(answer *http.Response) error {
+	for _, name := range copiedHeaders {
 		if value := answer.Header.Get(name); value != "" {
 			c.w.Header().Set(name, value)
 		}
@@ -244,14 +249,14 @@ func (c *call) copy(answer *http.Response) error {
 		body = io.TeeReader(body, said)
 	}
 	if _, err := io.Copy(c.w, body); err != nil {
-		panic(http.ErrAbortHandler) // half an answer must not look whole
+		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 	if !refused {
 		return nil
 	}
 	var f api.Failure
 	if err := json.Unmarshal(said.Bytes(), &f); err != nil || f.Error.Reason == "" {
-		return api.Errorf(api.ReasonForwardFailed, "%s is no answer of hawser: see what is between this node and the leader", answer.Status)
+		return api.Errorf(api.ReasonForwardFailed, "response %s did not come from hawser; check for a proxy between this node and the leader", answer.Status)
 	}
 	return &f.Error
 }

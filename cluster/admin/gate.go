@@ -6,26 +6,26 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// The most requests of a kind that one node does at once. See gate.
+// Limits on the number of concurrent requests of each kind on one node. See gate.
 const (
-	maxJoins        = 64 // requests of callers without a role; each has at most maxJoinBytes
+	maxJoins        = 64 // applies to callers below the operator role
 	maxSimulations  = 1
-	maxJournalReads = 4 // each reads the whole journal
+	maxJournalReads = 4 // each of these requests scans the whole journal
 )
 
-// gate bounds how many requests are under way that cost much, or that any caller may
-// send. The overflow is 429 too_many_requests.
+// gate limits the concurrency of requests that are expensive or unauthenticated. Requests
+// over the limit fail with 429 too_many_requests.
 type gate struct {
-	what string
-	most int64
-	open atomic.Int64
+	kind  string
+	limit int64
+	open  atomic.Int64
 }
 
-// enter counts a request in; leave counts it out.
+// enter reserves a slot for a request. The caller must call leave to release it.
 func (g *gate) enter() (leave func(), err error) {
-	if g.open.Add(1) > g.most {
+	if g.open.Add(1) > g.limit {
 		g.open.Add(-1)
-		return nil, api.Errorf(api.ReasonTooManyRequests, "this node does at most %d %s at once: ask again, or ask another node", g.most, g.what)
+		return nil, api.Errorf(api.ReasonTooManyRequests, "this node allows at most %d concurrent %s; retry later or use another node", g.limit, g.kind)
 	}
 	return func() { g.open.Add(-1) }, nil
 }

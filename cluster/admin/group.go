@@ -8,7 +8,7 @@ import (
 	"hawser/cluster/placement"
 )
 
-// VoterOf is the part of a node in its consensus group. nil has none.
+// VoterOf returns the Voter for a Raft group. It returns nil if g is nil.
 func VoterOf(g *placement.Group) *Voter {
 	if g == nil {
 		return nil
@@ -18,21 +18,21 @@ func VoterOf(g *placement.Group) *Voter {
 
 var _ Feed = (*placement.Follower)(nil)
 
-// groupError makes an answer of the errors of Voter's parts and of contexts,
-// or nil.
+// groupError converts a Raft group error or a context error to an API error. It returns nil
+// for any other error.
 func (c *call) groupError(err error) *api.Error {
 	var notLeader *placement.NotLeaderError
 	switch {
 	case errors.As(err, &notLeader):
-		e := api.Errorf(api.ReasonLeaderChanged, "leadership moved during the request: ask again")
+		e := api.Errorf(api.ReasonLeaderChanged, "the leader changed during the request; retry the request")
 		e.Leader, e.LeaderURL = notLeader.Leader, c.s.deps.Feed.View().Node(notLeader.Leader).GetAdminUrl()
 		return e
 	case errors.Is(err, placement.ErrNoLeader):
-		return api.Errorf(api.ReasonNoLeader, "there is no leader: more than half of the voters must be up")
+		return api.Errorf(api.ReasonNoLeader, "the cluster has no leader; a majority of the voters must be up")
 	case errors.Is(err, placement.ErrUnknownOutcome):
-		return api.Errorf(api.ReasonUnknownOutcome, "the leader was lost during the command, which may or may not have happened: repeat it with the same Idempotency-Key")
+		return api.Errorf(api.ReasonUnknownOutcome, "the leader was lost, so the command may or may not have been applied; retry with the same Idempotency-Key")
 	case errors.Is(err, placement.ErrConflict):
-		return api.Errorf(api.ReasonPreconditionFailed, "the group has changed: run hawser raft servers again and decide anew")
+		return api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration has changed; check hawser raft servers before you retry")
 	case errors.Is(err, placement.ErrBusy), errors.Is(err, placement.ErrClosed):
 		return api.Errorf(api.ReasonUnavailable, "%v", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -41,11 +41,11 @@ func (c *call) groupError(err error) *api.Error {
 	return nil
 }
 
-// timeoutError returns the error of a request that took too long, which depends on what
-// it may have done.
+// timeoutError returns the error for a request that timed out. For a change, the error
+// states that the outcome is unknown.
 func (c *call) timeoutError() *api.Error {
 	if c.op.writes() {
-		return api.Errorf(api.ReasonUnknownOutcome, "no answer within %v; the command may or may not have happened: repeat it with the same Idempotency-Key", c.s.cfg.Timeout)
+		return api.Errorf(api.ReasonUnknownOutcome, "request timed out after %v, so the command may or may not have been applied; retry with the same Idempotency-Key", c.s.cfg.Timeout)
 	}
-	return api.Errorf(api.ReasonUnavailable, "no answer within %v: ask again, or with consistency=stale", c.s.cfg.Timeout)
+	return api.Errorf(api.ReasonUnavailable, "request timed out after %v; retry, or use consistency=stale", c.s.cfg.Timeout)
 }

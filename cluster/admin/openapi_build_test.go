@@ -42,7 +42,7 @@ func buildDocument(t *testing.T) []byte {
 	document := object{
 		"openapi": "3.1.0",
 		"info": object{"title": "hawser admin", "version": "1",
-			"description": "Manages a hawser cluster. Any node takes any request: changes, and reads that must be fresh, go to the leader in one hop. Changes take an Idempotency-Key, which makes a repeat harmless, and If-Match with a modify_index, which makes them conditional. Errors have one shape and a reason from the table x-reasons."},
+			"description": "The API for managing a hawser cluster. Any node accepts any request and forwards it to the leader if necessary. Commands accept an Idempotency-Key header for safe retries, and an If-Match header with a modify_index for conditional changes. All errors have the same format and a reason from the x-reasons table."},
 		"servers":    []any{object{"url": "/"}},
 		"security":   []any{object{"bearer": []any{}}, object{"certificate": []any{}}},
 		"paths":      b.paths(),
@@ -74,8 +74,8 @@ func (b *builder) components() object {
 	return object{
 		"schemas": b.schemas,
 		"securitySchemes": object{
-			"bearer":      object{"type": "http", "scheme": "bearer", "description": "A token of the configuration, with the role viewer, operator or admin."},
-			"certificate": object{"type": "mutualTLS", "description": "A client certificate that the configuration gives a role."},
+			"bearer":      object{"type": "http", "scheme": "bearer", "description": "A token listed in admin.tokens, with the viewer, operator or admin role."},
+			"certificate": object{"type": "mutualTLS", "description": "A client certificate that matches an entry in admin.certificates."},
 		},
 	}
 }
@@ -102,10 +102,16 @@ func (b *builder) operation(o *operation) object {
 	if o.input != nil {
 		out["requestBody"] = object{"content": object{"application/json": object{"schema": b.schema(reflect.TypeOf(o.input))}}}
 	}
-	if o.takes != "" {
-		out["requestBody"] = object{"required": true, "content": object{o.takes: object{"schema": object{"type": "string", "format": "binary"}}}}
+	if o.inputMedia != "" {
+		out["requestBody"] = object{"required": true, "content": object{o.inputMedia: object{"schema": object{"type": "string", "format": "binary"}}}}
 	}
 	return out
+}
+
+var pathParameterText = map[string]string{
+	"id":      "The ID of the node, session or join token, or the name of the webhook.",
+	"tenant":  "The tenant name.",
+	"channel": "The channel name.",
 }
 
 var pathParameter = regexp.MustCompile(`\{(\w+)\}`)
@@ -113,7 +119,7 @@ var pathParameter = regexp.MustCompile(`\{(\w+)\}`)
 func (b *builder) parameters(o *operation) []any {
 	var all []any
 	for _, m := range pathParameter.FindAllStringSubmatch(o.path, -1) {
-		all = append(all, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}, "description": "Id."})
+		all = append(all, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}, "description": pathParameterText[m[1]]})
 	}
 	for _, p := range o.parameters() {
 		schema := object{"type": p.kind}
@@ -129,12 +135,12 @@ func (b *builder) parameters(o *operation) []any {
 		all = append(all, object{"name": p.name, "in": "query", "required": p.required, "schema": schema, "description": p.text})
 	}
 	if o.command {
-		all = append(all, header("Idempotency-Key", "At most 255 bytes. A repeat of the same request with the same key gets the first answer; the last 1024 are remembered."),
-			header("If-Match", "The modify_index that the node of the path, or else the state, must still have."),
-			header(headerCluster, "The cluster_id that the change is meant for; another cluster refuses it."))
+		all = append(all, header("Idempotency-Key", "A unique key of at most 255 bytes. Repeating a request with the same key returns the original result. The cluster stores the last 1024 results."),
+			header("If-Match", "Apply the change only if this modify_index is still current. For a change to a node, use the index of that node. Otherwise, use the index of the cluster state."),
+			header(headerCluster, "The ID of the intended cluster. Any other cluster rejects the change."))
 	}
 	if o.id == "getEvents" {
-		all = append(all, header("Last-Event-ID", "The id of the last event that was seen."))
+		all = append(all, header("Last-Event-ID", "The ID of the last event that the client received."))
 	}
 	return all
 }
@@ -151,11 +157,11 @@ func (b *builder) responses(o *operation) object {
 	switch o.media {
 	case "":
 	case "text/event-stream":
-		content[o.media] = object{"schema": object{"type": "string", "description": "Events whose data is an Event."}}
+		content[o.media] = object{"schema": object{"type": "string", "description": "Server-sent events, each with a JSON object as its data."}}
 	default:
 		content[o.media] = object{"schema": object{"type": "string", "format": "binary"}}
 	}
-	responses := object{"200": object{"description": "Done.", "content": content}}
+	responses := object{"200": object{"description": "The request succeeded.", "content": content}}
 	for _, status := range statusesOf(o) {
 		responses[strconv.Itoa(status)] = b.failure(status)
 	}
@@ -302,9 +308,14 @@ func (b *builder) readTypes(d *ast.GenDecl) {
 			continue
 		}
 		b.docs[t.Name.Name] = oneLine(d.Doc.Text() + t.Doc.Text())
+		previous := ""
 		for _, f := range structure.Fields.List {
 			for _, name := range f.Names {
 				text := oneLine(f.Doc.Text() + f.Comment.Text())
+				if text == "" && strings.Contains(previous, name.Name) { // one comment describes several fields
+					text = previous
+				}
+				previous = text
 				if text == "" {
 					text = name.Name + "."
 				}

@@ -7,46 +7,46 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// place is where an operation runs.
+// place specifies which node executes an operation.
 type place uint8
 
 const (
-	here     place = iota // on the node that is asked
-	reading               // by the parameter consistency: here, or on the leader
+	here     place = iota // on the node that receives the request
+	reading               // locally or on the leader, depending on the consistency parameter
 	onLeader              // on the leader
 )
 
-// operation is one row of the table: all that the router, the checks and the
-// OpenAPI document know of it.
+// operation is one row of the route table. It holds everything that the router, the request
+// checks and the OpenAPI document need.
 type operation struct {
-	id      string // operationId, and the action in the audit log
-	method  string
-	path    string      // with {id} for path parameters
-	role    access.Role // least role
-	place   place
-	tag     string // section of the document
-	summary string
-	query   []parameter
-	input   any    // zero value of the JSON body; nil: none
-	output  any    // zero value of the 200 JSON; nil: see media
-	media   string // media type of an answer that is no JSON
-	takes   string // media type of a body that is no JSON
-	command bool   // goes through the log: dry_run, If-Match, Idempotency-Key
-	dry     bool   // has dry_run without being a command
-	long    bool   // not bound by Config.Timeout
-	audited bool   // changes something without the leader
-	serve   func(s *Server, c *call) (any, error)
+	id         string // OpenAPI operationId, also the action in the audit log
+	method     string
+	path       string      // may contain path parameters such as {id}
+	role       access.Role // minimum required role
+	place      place
+	tag        string // section of the OpenAPI document
+	summary    string
+	query      []parameter
+	input      any    // zero value of the JSON request body, or nil
+	output     any    // zero value of the JSON response body, or nil if only media applies
+	media      string // media type of a non-JSON response
+	inputMedia string // media type of a non-JSON request body
+	command    bool   // goes through the Raft log; supports dry_run, If-Match and Idempotency-Key
+	dry        bool   // supports dry_run although it is not a command
+	long       bool   // exempt from Config.Timeout
+	audited    bool   // makes a change without involving the leader
+	serve      func(s *Server, c *call) (any, error)
 }
 
-// writes reports whether the operation changes something, and is audited.
+// writes reports whether the operation makes a change and must therefore be audited.
 func (o *operation) writes() bool {
 	return o.method != http.MethodGet && (o.place == onLeader || o.audited)
 }
 
-// parameter is one query parameter.
+// parameter describes a query parameter.
 type parameter struct {
 	name     string
-	kind     string // string, integer or boolean; see duration
+	kind     string // string, integer, boolean or duration
 	required bool
 	text     string
 	enum     []string
@@ -54,13 +54,13 @@ type parameter struct {
 
 var (
 	paramConsistency = parameter{name: "consistency", kind: "string", enum: []string{"stale", "leader", "linearizable"},
-		text: "How fresh the answer must be. Absent: the leader's when there is one, else what this node knows. stale: what this node knows; works without a quorum. leader: the leader's, or 503. linearizable: has seen every change that was answered before, or 503."}
-	paramDryRun  = parameter{name: "dry_run", kind: "boolean", text: "1 checks the command against the current state and answers what it would do. Nothing is changed."}
-	paramTenant  = parameter{name: "tenant", kind: "string", required: true, text: "Tenant of the session."}
-	paramSession = parameter{name: "session", kind: "string", required: true, text: "Id of the session."}
+		text: "The required freshness of the response. By default, the leader responds if there is one; otherwise this node responds from its own state. With stale, this node always responds, even without a quorum. With leader, the leader responds. With linearizable, the response reflects every previously acknowledged change. The last two fail with 503 if there is no leader."}
+	paramDryRun  = parameter{name: "dry_run", kind: "boolean", text: "If 1, validate the request against the current state and return its effect without changing anything."}
+	paramTenant  = parameter{name: "tenant", kind: "string", required: true, text: "The tenant that the session belongs to."}
+	paramSession = parameter{name: "session", kind: "string", required: true, text: "The session ID."}
 )
 
-// parameters are all query parameters that o takes.
+// parameters returns all query parameters that o accepts.
 func (o *operation) parameters() []parameter {
 	all := o.query
 	if o.place == reading {
@@ -72,7 +72,7 @@ func (o *operation) parameters() []parameter {
 	return all
 }
 
-// operations is the table, in the order of the document.
+// operations returns the route table in documentation order.
 func operations() []operation {
 	var all []operation
 	for _, part := range [][]operation{clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, webhookOperations, rebalanceOperations, raftOperations, tokenOperations, otherOperations} {
@@ -81,14 +81,17 @@ func operations() []operation {
 	return all
 }
 
-// checkQuery refuses parameters that o does not have: a misspelt dry_run must
-// not become a change.
+// checkQuery validates the query parameters. It rejects unknown parameters, so that a
+// misspelled dry_run cannot cause a real change.
+//
+// The command line matches the prefix "unknown parameter " to detect an older node, so do
+// not change it.
 func (o *operation) checkQuery(r *http.Request) *api.Error {
 	known := o.parameters()
 	values := r.URL.Query()
 	for name := range values {
 		if !hasParameter(known, name) {
-			return api.Errorf(api.ReasonBadRequest, "unknown parameter %q: want %s", access.Clip(name), parameterNames(known))
+			return api.Errorf(api.ReasonBadRequest, "unknown parameter %q; accepted parameters: %s", access.Clip(name), parameterNames(known))
 		}
 	}
 	for _, p := range known {

@@ -12,65 +12,68 @@ import (
 	"hawser/proto/names"
 )
 
-// Channels knows channels on all nodes. The errors are *api.Error, or become
-// internal ones.
+// Channels describes channels across all nodes. Any error other than an *api.Error is
+// reported to the caller as an internal error.
 type Channels interface {
-	// Channel describes one, also without a subscriber.
+	// Channel describes a channel, even if it has no subscribers.
 	Channel(ctx context.Context, tenant, channel string) (*api.Channel, error)
 }
 
-// Messages are the publications of channels. The errors are as of Channels.
+// Messages reads and sends the publications of channels. Errors are handled as for
+// Channels.
 type Messages interface {
-	// Newest has those that a channel with history keeps, at most limit.
+	// Newest returns up to limit of the most recent publications in a channel's history.
 	Newest(ctx context.Context, tenant, channel string, limit int) (*api.Messages, error)
-	// Publish has data sent to the subscribers. With history, a key that is not empty keeps
-	// a repeated call from storing it twice.
+	// Publish sends data to the subscribers of a channel. If the channel has history, a
+	// non-empty key prevents a retry from storing a duplicate.
 	Publish(ctx context.Context, tenant, channel, key string, data json.RawMessage) (*api.Published, error)
-	// Watch shows what is published, until ctx ends. show does not block.
+	// Watch calls show for each new publication until ctx ends. The show function must not
+	// block.
 	Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error
 }
 
-// Tracer says what happens to clients and publications. The errors are as of Channels.
+// Tracer traces clients and publications. Errors are handled as for Channels.
 type Tracer interface {
-	// Follow shows what happens to a user, a session or a channel on all nodes, until ctx
-	// ends. show does not block.
+	// Follow calls show for each event that concerns the given user, session or channel on
+	// any node, until ctx ends. The show function must not block.
 	Follow(ctx context.Context, q api.TraceQuery, show func(api.TraceEvent)) error
-	// Message is what became of a publication, by its number or, with seq 0, by its id.
+	// Message returns the delivery status of a publication. The publication is identified
+	// by seq, or by id if seq is 0.
 	Message(ctx context.Context, tenant, channel string, seq uint64, id string) (*api.MessageTrace, error)
 }
 
 var channelOperations = []operation{
 	{id: "listChannels", method: http.MethodGet, path: "/v1/channels", role: access.Viewer, place: here, tag: "channels",
-		summary: "The busiest channels that have subscribers. Every node is asked.",
+		summary: "List the busiest channels that have subscribers. Queries every node.",
 		query: []parameter{
-			{name: "tenant", kind: "string", text: "Only those of this tenant."},
-			{name: "limit", kind: "integer", text: "The most of them; default 50, at most 200."}},
+			{name: "tenant", kind: "string", text: "Return only the channels of this tenant."},
+			{name: "limit", kind: "integer", text: "The maximum number of channels to return. The default is 50 and the maximum is 200."}},
 		output: api.Channels{}, serve: (*Server).listChannels},
 	{id: "getChannel", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}", role: access.Viewer, place: here, tag: "channels",
-		summary: "Why clients get a channel, or do not: its rule, where to publish, subscribers per node, what is kept. Every node is asked.",
+		summary: "Get a channel's rule, NATS subject, subscribers per node and history status. Queries every node.",
 		output:  api.Channel{}, serve: (*Server).getChannel},
 	{id: "getMessages", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels",
-		summary: "The newest publications that a channel with history keeps. Only operators may read them.",
-		query:   []parameter{{name: "limit", kind: "integer", text: "The most of them; default 20, at most 100."}},
+		summary: "Get the most recent publications in a channel's history.",
+		query:   []parameter{{name: "limit", kind: "integer", text: "The maximum number of publications to return. The default is 20 and the maximum is 100."}},
 		output:  api.Messages{}, serve: (*Server).getMessages},
 	{id: "publish", method: http.MethodPost, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels", audited: true,
-		summary: "Publish to the subscribers of a channel, as an application does.",
+		summary: "Publish a message to a channel, as a backend would.",
 		input:   api.PublishMessage{}, output: api.Published{}, serve: (*Server).publish},
 	{id: "watchMessages", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/watch", role: access.Operator, place: here, tag: "channels", long: true,
-		summary: "What is published to a channel from now on, as server-sent events whose data is a Message. At most 50 a second are shown. Only operators may read them.",
+		summary: "Stream a channel's new publications as server-sent events, each containing a Message. At most 50 publications per second are sent.",
 		media:   "text/event-stream", serve: (*Server).watchMessages},
 	{id: "traceMessage", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/trace", role: access.Viewer, place: here, tag: "channels",
-		summary: "What became of one publication to a channel with history: when its stream accepted it, and how many connections of each node it was queued to.",
+		summary: "Trace a publication in a channel's history. Returns when it was stored and how many connections it was queued for on each node.",
 		query: []parameter{
-			{name: "seq", kind: "integer", text: "Its number in the channel."},
-			{name: "message_id", kind: "string", text: "Instead of seq: its Nats-Msg-Id, or the key that it was published with. Reads all that the channel keeps."}},
+			{name: "seq", kind: "integer", text: "The sequence number of the publication in its channel."},
+			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or the key that it was published with. Use this instead of seq. The lookup scans the channel's entire history."}},
 		output: api.MessageTrace{}, serve: (*Server).traceMessage},
 	{id: "trace", method: http.MethodGet, path: "/v1/trace", role: access.Viewer, place: here, tag: "channels", long: true,
-		summary: "What happens from now on to a user, a session or a channel on all nodes, as server-sent events whose data is a TraceEvent. It has no payloads.",
+		summary: "Stream the activity of a user, session or channel on all nodes as server-sent events, each containing a TraceEvent. Payloads are not included.",
 		query: []parameter{paramTenant,
-			{name: "user", kind: "string", text: "The user; or else session or channel."},
-			{name: "session", kind: "string", text: "Id of the session."},
-			{name: "channel", kind: "string", text: "The channel."}},
+			{name: "user", kind: "string", text: "The user to trace. Specify exactly one of user, session and channel."},
+			{name: "session", kind: "string", text: "The ID of the session to trace."},
+			{name: "channel", kind: "string", text: "The channel to trace."}},
 		media: "text/event-stream", serve: (*Server).trace},
 }
 
@@ -97,9 +100,9 @@ func (s *Server) getChannel(c *call) (any, error) {
 	return s.deps.Channels.Channel(c.r.Context(), tenant, channel)
 }
 
-var errNoChannels = api.Errorf(api.ReasonUnsupported, "this endpoint knows of no channels")
+var errNoChannels = api.Errorf(api.ReasonUnsupported, "channel operations are not available on this node")
 
-// channel is the one that the path names.
+// channel returns the validated tenant and channel from the request path.
 func (c *call) channel() (tenant, channel string, err error) {
 	tenant, channel = c.r.PathValue("tenant"), c.r.PathValue("channel")
 	if err := names.CheckTenant(tenant); err != nil {
@@ -111,7 +114,8 @@ func (c *call) channel() (tenant, channel string, err error) {
 	return tenant, channel, nil
 }
 
-// messages is what operations on the publications of a channel need.
+// messages returns the Messages dependency, together with the tenant and channel from the
+// request path.
 func (c *call) messages() (all Messages, tenant, channel string, err error) {
 	if c.s.deps.Messages == nil {
 		return nil, "", "", errNoChannels
@@ -142,13 +146,13 @@ func (s *Server) publish(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.detail = map[string]int{"bytes": len(message.Data)} // the audit log has no payloads
+	c.detail = map[string]int{"bytes": len(message.Data)} // keep payloads out of the audit log
 	all, tenant, channel, err := c.messages()
 	if err != nil {
 		return nil, err
 	}
 	if len(message.Data) == 0 {
-		return nil, api.Errorf(api.ReasonInvalid, "data is missing: want any JSON")
+		return nil, api.Errorf(api.ReasonInvalid, "data is required and may be any JSON value")
 	}
 	return all.Publish(c.r.Context(), tenant, channel, hex.EncodeToString(key), message.Data)
 }
@@ -171,7 +175,7 @@ func (s *Server) traceMessage(c *call) (any, error) {
 	}
 	seq, id := c.number("seq"), c.param("message_id")
 	if (seq == 0) == (id == "") {
-		return nil, api.Errorf(api.ReasonBadRequest, "want either seq, from 1, or message_id")
+		return nil, api.Errorf(api.ReasonBadRequest, "specify either seq (1 or greater) or message_id")
 	}
 	return s.deps.Tracer.Message(c.r.Context(), tenant, channel, seq, id)
 }
@@ -199,5 +203,5 @@ func checkTrace(q api.TraceQuery) error {
 	case q.Session != "" && q.User+q.Channel == "" && names.IsToken(q.Session):
 		return nil
 	}
-	return errors.New("want one of user, session and channel")
+	return errors.New("specify exactly one of user, session and channel")
 }

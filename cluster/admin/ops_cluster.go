@@ -15,39 +15,39 @@ import (
 
 var clusterOperations = []operation{
 	{id: "getCluster", method: http.MethodGet, path: "/v1/cluster", role: access.Viewer, place: reading, tag: "cluster",
-		summary: "The cluster in a few lines.", output: api.Cluster{}, serve: (*Server).getCluster},
+		summary: "Get a summary of the cluster.", output: api.Cluster{}, serve: (*Server).getCluster},
 	{id: "getCheckup", method: http.MethodGet, path: "/v1/checkup", role: access.Viewer, place: reading, tag: "cluster",
-		summary: "What is wrong with the cluster, as hawser doctor says it.", output: api.Checkup{}, serve: (*Server).getCheckup},
+		summary: "List the problems in the cluster, as reported by hawser doctor.", output: api.Checkup{}, serve: (*Server).getCheckup},
 	{id: "getTraffic", method: http.MethodGet, path: "/v1/traffic", role: access.Viewer, place: here, tag: "cluster",
-		summary: "What all nodes carried, step by step: connections, messages, bytes, closes by cause, latency. Nodes keep it in memory.",
+		summary: "Get cluster-wide time series of connections, messages, bytes, close causes and latency. Nodes keep this data in memory.",
 		query: []parameter{
-			{name: "step", kind: "string", enum: []string{"5s", "5m"}, text: "How long a step is. 5s: the last quarter of an hour; 5m: the last day. Absent: 5s."},
-			{name: "after", kind: "integer", text: "Only steps that began after this time, in Unix seconds. Absent: all."}},
+			{name: "step", kind: "string", enum: []string{"5s", "5m"}, text: "The sample interval. With 5s (the default), samples cover the last 15 minutes. With 5m, they cover the last 24 hours."},
+			{name: "after", kind: "integer", text: "Return only samples that started after this Unix time, in seconds. By default, all samples are returned."}},
 		output: api.Traffic{}, serve: (*Server).getTraffic},
 	{id: "getTopology", method: http.MethodGet, path: "/v1/topology", role: access.Viewer, place: here, tag: "cluster",
-		summary: "What the cluster is made of, and how clients, balancers, nodes, NATS and applications are linked. Every node is asked.",
+		summary: "Get the links between clients, load balancers, nodes, NATS and backends. Queries every node.",
 		output:  api.Topology{}, serve: (*Server).getTopology},
 	{id: "freeze", method: http.MethodPost, path: "/v1/freeze", role: access.Operator, place: onLeader, tag: "cluster",
-		summary: "Stop what changes the ring by itself: evictions and health. Operators still can.",
+		summary: "Freeze the ring. This suspends automatic evictions and health adjustments, but operators can still make changes.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).freeze},
 	{id: "unfreeze", method: http.MethodPost, path: "/v1/unfreeze", role: access.Operator, place: onLeader, tag: "cluster",
-		summary: "Allow it again.", input: api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).unfreeze},
+		summary: "Unfreeze the ring, so that automatic evictions and health adjustments resume.", input: api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).unfreeze},
 	{id: "setRingConfig", method: http.MethodPut, path: "/v1/config/ring", role: access.Admin, place: onLeader, tag: "cluster",
-		summary: "Replace how the ring's points are made. Another points_per_weight_100 moves keys between all nodes: try dry_run=1 first.",
+		summary: "Replace the ring configuration. Changing points_per_weight_100 moves keys between all nodes, so preview the effect with dry_run=1.",
 		input:   api.RingConfig{}, output: api.Outcome{}, command: true, serve: (*Server).setRingConfig},
 	{id: "setHealthPolicy", method: http.MethodPut, path: "/v1/config/health", role: access.Admin, place: onLeader, tag: "cluster",
-		summary: "Replace what the leader does with what it sees of the nodes. A value of 0 is its default.",
+		summary: "Replace the failure detection and health policy. A value of 0 selects the default.",
 		input:   api.HealthPolicy{}, output: api.Outcome{}, command: true, serve: (*Server).setHealthPolicy},
 	{id: "setCommandSet", method: http.MethodPut, path: "/v1/cluster/command-set", role: access.Admin, place: onLeader, tag: "cluster",
-		summary: "Raise what commands are allowed, once every node was upgraded. There is no way back.",
+		summary: "Enable a newer Raft command set after all nodes have been upgraded. This cannot be undone.",
 		input:   api.CommandSet{}, output: api.Outcome{}, command: true, serve: (*Server).setCommandSet},
 	{id: "getTicketKeys", method: http.MethodGet, path: "/v1/tls/tickets", role: access.Viewer, place: reading, tag: "cluster",
-		summary: "The keys of TLS session tickets that the nodes share, without their secrets.", output: api.TicketKeys{}, serve: (*Server).getTicketKeys},
+		summary: "List the shared TLS session ticket keys. The key material is not included.", output: api.TicketKeys{}, serve: (*Server).getTicketKeys},
 	{id: "rotateTicketKeys", method: http.MethodPost, path: "/v1/tls/tickets/rotate", role: access.Operator, place: onLeader, tag: "cluster",
-		summary: "Have a new key seal TLS session tickets as soon as the nodes know it. Clients go on resuming.",
+		summary: "Rotate the TLS session ticket key. The new key is used once all nodes have it, and existing tickets remain valid.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).rotateTicketKeys},
 	{id: "revokeTicketKeys", method: http.MethodPost, path: "/v1/tls/tickets/revoke", role: access.Operator, place: onLeader, tag: "cluster",
-		summary: "Replace all keys of TLS session tickets, as after a leak. Each client does one full handshake when it comes back.",
+		summary: "Replace all TLS session ticket keys, for example after a leak. Each client performs a full handshake on its next connection.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).revokeTicketKeys},
 }
 
@@ -64,16 +64,17 @@ func (s *Server) getCluster(c *call) (any, error) {
 	if s.deps.Servers != nil {
 		out.NATS = s.deps.Servers.State()
 	}
-	out.Survives = s.survives(out.NATS)
-	if v := s.leading(); v != nil {
+	out.Survives = s.failureTolerance(out.NATS)
+	if v := s.voterIfLeader(); v != nil {
 		out.Zones = zones.Assess(c.view, v.Inner.Autopilot().Members, out.NATS)
 	}
 	return out, nil
 }
 
-// survives is how many nodes may fail; only the leader knows its voters.
-func (s *Server) survives(nats *api.NATS) *int {
-	v := s.leading()
+// failureTolerance returns the number of node failures that the cluster can survive. It
+// returns nil unless this node is the leader, because only the leader tracks voter health.
+func (s *Server) failureTolerance(nats *api.NATS) *int {
+	v := s.voterIfLeader()
 	if v == nil {
 		return nil
 	}
@@ -84,8 +85,9 @@ func (s *Server) survives(nats *api.NATS) *int {
 	return &least
 }
 
-// spareNodes returns how many nodes may fail until only one takes sessions. A node that is
-// outside the ring may still vote and hold replicas, but it cannot take over any client.
+// spareNodes returns the number of nodes that can fail while at least one node still
+// accepts sessions. A node outside the ring may still vote and hold replicas, but it cannot
+// take over clients.
 func spareNodes(v *ring.View) int {
 	serving := 0
 	for _, n := range v.State.GetNodes() {
@@ -107,7 +109,7 @@ func (s *Server) getCheckup(c *call) (any, error) {
 	}
 	voters, err := s.getServers(c)
 	if err != nil {
-		voters = api.RaftServers{} // a node outside of the group, without a leader
+		voters = api.RaftServers{} // this node is outside the Raft group and has no leader
 	}
 	c1, n1, v1 := cluster.(api.Cluster), nodes.(api.Nodes), voters.(api.RaftServers)
 	state := checkup.State{Cluster: &c1, Nodes: &n1, Voters: &v1}
@@ -133,7 +135,7 @@ func (s *Server) getTopology(c *call) (any, error) {
 	return s.deps.Overview.Topology(c.r.Context())
 }
 
-var errNoOverview = api.Errorf(api.ReasonUnsupported, "this endpoint does not know what the nodes carry")
+var errNoOverview = api.Errorf(api.ReasonUnsupported, "traffic and topology data are not available on this node")
 
 func (s *Server) freeze(c *call) (any, error)   { return c.setFrozen(true) }
 func (s *Server) unfreeze(c *call) (any, error) { return c.setFrozen(false) }
@@ -172,13 +174,13 @@ func (s *Server) setCommandSet(c *call) (any, error) {
 		return nil, err
 	}
 	if set.CommandSet > ring.CommandSet {
-		// Voters that do not understand it would halt: see ring.HaltError.
-		return nil, api.Errorf(api.ReasonUnsupported, "this program understands command set %d: upgrade every node before raising to %d", ring.CommandSet, set.CommandSet)
+		// A voter that does not support the command set would halt. See ring.HaltError.
+		return nil, api.Errorf(api.ReasonUnsupported, "this node supports command set %d; upgrade every node before raising it to %d", ring.CommandSet, set.CommandSet)
 	}
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set.CommandSet}}})
 }
 
-var errNoTickets = api.Errorf(api.ReasonUnsupported, "each node has keys of TLS session tickets of its own: see edge.tls_tickets")
+var errNoTickets = api.Errorf(api.ReasonUnsupported, "TLS session ticket keys are not shared between nodes; see edge.tls_tickets")
 
 func (s *Server) getTicketKeys(c *call) (any, error) {
 	if s.deps.Tickets == nil {

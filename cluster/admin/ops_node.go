@@ -14,28 +14,28 @@ import (
 
 var nodeOperations = []operation{
 	{id: "listNodes", method: http.MethodGet, path: "/v1/nodes", role: access.Viewer, place: reading, tag: "nodes",
-		summary: "All members with what their heartbeats say.", output: api.Nodes{}, serve: (*Server).listNodes},
+		summary: "List all nodes with their latest heartbeat status.", output: api.Nodes{}, serve: (*Server).listNodes},
 	{id: "getNode", method: http.MethodGet, path: "/v1/nodes/{id}", role: access.Viewer, place: reading, tag: "nodes",
-		summary: "One member. Its ETag is for If-Match of the changes below.", output: api.Node{}, serve: (*Server).getNode},
+		summary: "Get a node. Use the returned ETag in If-Match to make a change to the node conditional.", output: api.Node{}, serve: (*Server).getNode},
 	{id: "setWeight", method: http.MethodPut, path: "/v1/nodes/{id}/weight", role: access.Operator, place: onLeader, tag: "nodes",
-		summary: "Change a node's weight. New sessions follow it; those that live move only by a drain or a rebalance.",
+		summary: "Set a node's weight. The weight affects new sessions; existing sessions move only during a drain or a rebalance.",
 		input:   api.SetWeight{}, output: api.Outcome{}, command: true, serve: (*Server).setNodeWeight},
 	{id: "startDrain", method: http.MethodPost, path: "/v1/nodes/{id}/drain", role: access.Operator, place: onLeader, tag: "nodes",
-		summary: "Take a node out of the ring and have it move its sessions. While it drains: change what is given, and keep the rest.",
+		summary: "Take a node out of the ring and move its sessions to other nodes. If the node is already draining, update only the given fields.",
 		input:   api.StartDrain{}, output: api.Outcome{}, command: true, serve: (*Server).startDrain},
 	{id: "getDrain", method: http.MethodGet, path: "/v1/nodes/{id}/drain", role: access.Viewer, place: reading, tag: "nodes",
-		summary: "How far a drain is, and when it will be done.", output: api.DrainProgress{}, serve: (*Server).getDrain},
+		summary: "Get the progress and the estimated remaining time of a drain.", output: api.DrainProgress{}, serve: (*Server).getDrain},
 	{id: "cancelDrain", method: http.MethodPost, path: "/v1/nodes/{id}/undrain", role: access.Operator, place: onLeader, tag: "nodes",
-		summary: "Put a draining node back into the ring. What was moved stays moved.",
+		summary: "Cancel a drain and return the node to the ring. Sessions that have already moved do not move back.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).cancelDrain},
 	{id: "setDown", method: http.MethodPost, path: "/v1/nodes/{id}/down", role: access.Operator, place: onLeader, tag: "nodes",
-		summary: "Evict a node that is lost, before the failure detector does. It comes back by itself when it lives.",
+		summary: "Evict a failed node without waiting for the failure detector. If the node is still running, it rejoins automatically.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).setDown},
 	{id: "restartNode", method: http.MethodPost, path: "/v1/nodes/{id}/restart", role: access.Operator, place: here, tag: "nodes", audited: true, dry: true,
-		summary: "Have a node drain and end, for its supervisor to start it again. One that runs without a supervisor refuses.",
+		summary: "Drain and stop a node so that its supervisor restarts it. Fails if the node has no supervisor.",
 		input:   api.RestartNode{}, output: api.Outcome{}, serve: (*Server).restartNode},
 	{id: "removeNode", method: http.MethodPost, path: "/v1/nodes/{id}/remove", role: access.Admin, place: onLeader, tag: "nodes",
-		summary: "Forget a member and its pins, and take it out of the Raft group and its NATS server out of JetStream. An active one only by force. It is not let in again without a new join token.",
+		summary: "Remove a node and its pins from the ring, the Raft group and JetStream. Removing an active node requires force. The node needs a new join token to rejoin.",
 		input:   api.RemoveNode{}, output: api.Outcome{}, command: true, serve: (*Server).removeNode},
 }
 
@@ -53,17 +53,17 @@ func (s *Server) getNode(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.source.ModifyIndex = n.GetModifyIndex() // the ETag is the record's
+	c.source.ModifyIndex = n.GetModifyIndex() // use the node record's index as the ETag
 	return s.nodeWithStatus(c.view, n, s.leader(), s.statuses()[n.GetId()]), nil
 }
 
-// node is the record that the path names.
+// node returns the record of the node named in the request path.
 func (c *call) node() (*clusterv1.Node, error) {
 	id := c.r.PathValue("id")
 	if n := c.view.Node(id); n != nil {
 		return n, nil
 	}
-	return nil, api.Errorf(api.ReasonNotFound, "there is no node %q: see hawser node ls", access.Clip(id))
+	return nil, api.Errorf(api.ReasonNotFound, "node %q not found; see hawser node ls", access.Clip(id))
 }
 
 func (s *Server) setNodeWeight(c *call) (any, error) {
@@ -72,7 +72,7 @@ func (s *Server) setNodeWeight(c *call) (any, error) {
 		return nil, err
 	}
 	if input.Weight == nil {
-		return nil, api.Errorf(api.ReasonInvalid, "weight is missing: want 0 to %d", ring.MaxWeight)
+		return nil, api.Errorf(api.ReasonInvalid, "weight is required and must be between 0 and %d", ring.MaxWeight)
 	}
 	return c.command(setWeight(c.r.PathValue("id"), *input.Weight))
 }
@@ -88,10 +88,10 @@ func (s *Server) startDrain(c *call) (any, error) {
 	}
 	id := c.r.PathValue("id")
 	cmd := &clusterv1.Command{}
-	drain := &clusterv1.Drain{Id: "d" + s.draw(6)}
+	drain := &clusterv1.Drain{Id: "d" + s.randomID(6)}
 	if n := c.view.Node(id); n.GetDrain() != nil {
-		// The command has the whole drain: one that was changed since must not be
-		// set back.
+		// The command replaces the whole drain, so make it conditional to avoid overwriting
+		// a concurrent update.
 		drain, cmd.IfModifyIndex = proto.CloneOf(n.GetDrain()), n.GetModifyIndex()
 	}
 	s.fillDrain(drain, input)
@@ -99,7 +99,7 @@ func (s *Server) startDrain(c *call) (any, error) {
 	return c.command(cmd)
 }
 
-// fillDrain writes what is given into a drain.
+// fillDrain copies the fields that are set in input to drain.
 func (s *Server) fillDrain(drain *clusterv1.Drain, input api.StartDrain) {
 	if input.Rate != nil {
 		drain.Rate = *input.Rate
@@ -144,14 +144,14 @@ func (s *Server) getDrain(c *call) (any, error) {
 	c.source.ModifyIndex = n.GetModifyIndex()
 	p := api.DrainProgress{Node: n.GetId(), State: ring.StateName(n.GetState()), Drain: drainOf(n.GetDrain()), Source: c.source}
 	if st, known := s.statuses()[n.GetId()]; known && st.Heartbeat != nil && st.Heartbeat.GetIncarnation() == n.GetIncarnation() {
-		s.measure(&p, n, st.Heartbeat)
+		s.fillDrainProgress(&p, n, st.Heartbeat)
 	}
 	return p, nil
 }
 
-// measure fills in the figures of the node's heartbeat. Before the node has counted
-// what there is to move, that is all its sessions.
-func (s *Server) measure(p *api.DrainProgress, n *clusterv1.Node, h *clusterv1.Heartbeat) {
+// fillDrainProgress computes the progress of a drain from the node's heartbeat. Until the
+// node reports its pending moves, all of its sessions count as pending.
+func (s *Server) fillDrainProgress(p *api.DrainProgress, n *clusterv1.Node, h *clusterv1.Heartbeat) {
 	p.Known, p.Pending, p.Done = true, uint64(h.GetMovesPending()), h.GetMovesDone()
 	if own := uint64(h.GetConnections()); p.Drain != nil && p.Pending > own {
 		p.Relayed = p.Pending - own

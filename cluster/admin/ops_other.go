@@ -10,22 +10,23 @@ import (
 
 var otherOperations = []operation{
 	{id: "getEvents", method: http.MethodGet, path: "/v1/events", role: access.Viewer, place: here, tag: "events", long: true,
-		summary: "What happens, as server-sent events: ring versions, nodes, freezes, rebalances, leadership, suspicion. Last-Event-ID goes on where a stream broke; an event named reset says that something may be missing.",
-		query:   []parameter{{name: "recent", kind: "integer", text: "How many of the last events to begin with, as far as the node still has them; not with a Last-Event-ID that it knows. Absent: 0."}},
+		summary: "Stream cluster events as server-sent events: ring versions, node changes, freezes, rebalances, leader changes and health changes. Send Last-Event-ID to resume. A reset event means that events may have been missed.",
+		query:   []parameter{{name: "recent", kind: "integer", text: "The number of past events to send first, if the node still has them. Ignored if the node recognizes Last-Event-ID. The default is 0."}},
 		media:   "text/event-stream", serve: (*Server).getEvents},
 	{id: "getOpenAPI", method: http.MethodGet, path: "/v1/openapi.json", role: access.None, place: here, tag: "document",
-		summary: "This document.", output: json.RawMessage{}, serve: (*Server).getOpenAPI},
+		summary: "Get the OpenAPI description of this API.", output: json.RawMessage{}, serve: (*Server).getOpenAPI},
 }
 
-// openapiDocument is written by TestOpenAPI -rewrite from the table of
-// operations and the types of package api.
+// openapiDocument is generated from the route table and the types in package api. Run
+// TestOpenAPI with -rewrite to update it.
 //
 //go:embed openapi.json
 var openapiDocument []byte
 
 func (s *Server) getOpenAPI(*call) (any, error) { return json.RawMessage(s.document), nil }
 
-// getEvents streams until the caller goes, reads too slowly, or Close.
+// getEvents streams events until the caller disconnects or reads too slowly, or until the
+// server is closed.
 func (s *Server) getEvents(c *call) (any, error) {
 	leave, err := s.enterStream()
 	if err != nil {

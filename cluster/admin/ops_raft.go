@@ -19,34 +19,35 @@ const mediaSnapshot = "application/octet-stream"
 
 var raftOperations = []operation{
 	{id: "getRaftServers", method: http.MethodGet, path: "/v1/raft/servers", role: access.Viewer, place: reading, tag: "raft",
-		summary: "The members of the consensus group.", output: api.RaftServers{}, serve: (*Server).getServers},
+		summary: "List the members of the Raft group.", output: api.RaftServers{}, serve: (*Server).getServers},
 	{id: "getRaftStats", method: http.MethodGet, path: "/v1/raft/stats", role: access.Viewer, place: here, tag: "raft",
-		summary: "Figures of the Raft of the node that is asked.", output: api.RaftStats{}, serve: (*Server).getStats},
+		summary: "Get the Raft statistics of the node that receives the request.", output: api.RaftStats{}, serve: (*Server).getStats},
 	{id: "getRaftAutopilot", method: http.MethodGet, path: "/v1/raft/autopilot", role: access.Viewer, place: reading, tag: "raft",
-		summary: "What the leader thinks of the members.", output: api.RaftAutopilot{}, serve: (*Server).getAutopilot},
+		summary: "Get the leader's assessment of the health of each Raft member.", output: api.RaftAutopilot{}, serve: (*Server).getAutopilot},
 	{id: "removeRaftServer", method: http.MethodPost, path: "/v1/raft/remove", role: access.Admin, place: onLeader, tag: "raft",
-		summary: "Take a member out of the group. The leader cannot remove itself: transfer leadership first.",
+		summary: "Remove a member from the Raft group. To remove the leader, transfer leadership first.",
 		input:   api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).removeServer},
 	{id: "promoteRaftServer", method: http.MethodPost, path: "/v1/raft/promote", role: access.Admin, place: onLeader, tag: "raft",
-		summary: "Make a node a voter.", input: api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).promoteServer},
+		summary: "Promote a node to voter.", input: api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).promoteServer},
 	{id: "demoteRaftServer", method: http.MethodPost, path: "/v1/raft/demote", role: access.Admin, place: onLeader, tag: "raft",
-		summary: "Make a voter a member that only follows.", input: api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).demoteServer},
+		summary: "Demote a voter to non-voter.", input: api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).demoteServer},
 	{id: "transferLeadership", method: http.MethodPost, path: "/v1/raft/transfer-leadership", role: access.Operator, place: onLeader, tag: "raft",
-		summary: "Give leadership to another voter.", input: api.RaftTransfer{}, output: api.RaftDone{}, dry: true, serve: (*Server).transferLeadership},
+		summary: "Transfer leadership to another voter.", input: api.RaftTransfer{}, output: api.RaftDone{}, dry: true, serve: (*Server).transferLeadership},
 	{id: "makeSnapshot", method: http.MethodPost, path: "/v1/raft/snapshot", role: access.Operator, place: onLeader, tag: "raft",
-		summary: "Write a snapshot on the leader's disk and shorten its log.", input: api.Note{}, output: api.RaftDone{}, serve: (*Server).makeSnapshot},
+		summary: "Write a snapshot to the leader's disk and compact its Raft log.", input: api.Note{}, output: api.RaftDone{}, serve: (*Server).makeSnapshot},
 	{id: "getSnapshot", method: http.MethodGet, path: "/v1/raft/snapshot", role: access.Admin, place: onLeader, tag: "raft", long: true,
-		summary: "Download a snapshot, for a backup.", media: mediaSnapshot, serve: (*Server).getSnapshot},
+		summary: "Download a snapshot as a backup.", media: mediaSnapshot, serve: (*Server).getSnapshot},
 	{id: "restoreSnapshot", method: http.MethodPut, path: "/v1/raft/snapshot", role: access.Admin, place: onLeader, tag: "raft", long: true,
-		summary: "Restore the weights, pins, settings and join tokens of a snapshot. The members of the cluster stay as they are.", takes: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
+		summary: "Restore weights, pins, settings and join tokens from a snapshot. Cluster membership does not change.", inputMedia: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
 }
 
-// voter is this node's part of the group.
+// voter returns this node's access to the Raft group, or an error if the node is not a
+// member.
 func (s *Server) voter() (*Voter, error) {
 	if v := s.deps.Voter(); v != nil {
 		return v, nil
 	}
-	return nil, api.Errorf(api.ReasonUnsupported, "%s is not a member of the Raft group: ask one of the voters", s.cfg.NodeID)
+	return nil, api.Errorf(api.ReasonUnsupported, "%s is not a member of the Raft group; send the request to a voter", s.cfg.NodeID)
 }
 
 func (s *Server) getServers(c *call) (any, error) {
@@ -85,7 +86,7 @@ func (s *Server) getStats(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.see(s.deps.Feed.View(), placement.ReadInfo{}, placement.Stale)
+	c.setView(s.deps.Feed.View(), placement.ReadInfo{}, placement.Stale)
 	return api.RaftStats{Stats: v.Inner.Stats(), Source: c.source}, nil
 }
 
@@ -103,7 +104,7 @@ func (s *Server) getAutopilot(c *call) (any, error) {
 	return out, nil
 }
 
-// change is one change of the group.
+// change is a function that applies one membership change to the Raft group.
 type change func(ctx context.Context, m Members, member api.RaftMember) error
 
 func (s *Server) removeServer(c *call) (any, error) {
@@ -124,14 +125,15 @@ func (s *Server) promoteServer(c *call) (any, error) {
 	})
 }
 
-// changeMember checks what can be checked before, so that a dry run finds it too. Raft
-// itself refuses a change of another configuration than index.
+// changeMember validates a membership change and then applies it. Validating first lets a
+// dry run report the same errors. Raft checks the configuration index again when it applies
+// the change.
 func (c *call) changeMember(voter bool, do change) (any, error) {
 	var member api.RaftMember
 	if err := c.decode(&member); err != nil {
 		return nil, err
 	}
-	v := c.s.leading()
+	v := c.s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
@@ -140,7 +142,7 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 		return nil, err
 	}
 	if member.Index != 0 && member.Index != index {
-		return nil, api.Errorf(api.ReasonPreconditionFailed, "the group is at index %d, not %d: run hawser raft servers again and decide anew", index, member.Index)
+		return nil, api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration is at index %d, not %d; check hawser raft servers before you retry", index, member.Index)
 	}
 	unchanged, err := c.checkMember(members, member.ID, voter)
 	if err != nil {
@@ -151,27 +153,28 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 			return nil, err
 		}
 	}
-	return doneWord(unchanged, c.dryRun()), nil
+	return raftDone(unchanged, c.dryRun()), nil
 }
 
-func doneWord(unchanged, dry bool) api.RaftDone {
+func raftDone(unchanged, dry bool) api.RaftDone {
 	if unchanged {
 		return api.RaftDone{Outcome: "unchanged", DryRun: dry}
 	}
 	return api.RaftDone{Outcome: "ok", DryRun: dry}
 }
 
-// checkMember returns whether there is nothing to do, or why it cannot be done.
+// checkMember returns an error if a membership change is not allowed. It also reports
+// whether the change would have no effect.
 func (c *call) checkMember(members []placement.Server, id string, voter bool) (unchanged bool, err error) {
 	i := slices.IndexFunc(members, func(m placement.Server) bool { return m.ID == id })
 	if i < 0 && !voter {
-		return false, api.Errorf(api.ReasonNotFound, "%q is not a member of the group: see hawser raft servers", access.Clip(id))
+		return false, api.Errorf(api.ReasonNotFound, "%q is not a member of the Raft group; see hawser raft servers", access.Clip(id))
 	}
 	if i < 0 && c.view.Node(id) == nil {
-		return false, api.Errorf(api.ReasonNotFound, "there is no node %q: it has to join first", access.Clip(id))
+		return false, api.Errorf(api.ReasonNotFound, "node %q not found; it must join the cluster first", access.Clip(id))
 	}
 	if !voter && id == c.s.cfg.NodeID {
-		return false, api.Errorf(api.ReasonConflict, "%s is the leader: run hawser raft transfer first, or use hawser node remove, which transfers leadership itself", id)
+		return false, api.Errorf(api.ReasonConflict, "%s is the leader; run hawser raft transfer first, or use hawser node remove, which transfers leadership automatically", id)
 	}
 	demoted := c.op.id == "demoteRaftServer" && !members[max(i, 0)].Voter
 	promoted := voter && i >= 0 && members[i].Voter
@@ -186,7 +189,7 @@ func (s *Server) transferLeadership(c *call) (any, error) {
 	if err := c.decode(&input); err != nil {
 		return nil, err
 	}
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
@@ -198,15 +201,15 @@ func (s *Server) transferLeadership(c *call) (any, error) {
 		return nil, err
 	}
 	if input.To == s.cfg.NodeID {
-		return doneWord(true, c.dryRun()), nil
+		return raftDone(true, c.dryRun()), nil
 	}
 	if c.dryRun() {
-		return doneWord(false, true), nil
+		return raftDone(false, true), nil
 	}
 	if err := v.Inner.TransferLeadership(c.r.Context(), input.To); err != nil {
 		return nil, err
 	}
-	return doneWord(false, false), nil
+	return raftDone(false, false), nil
 }
 
 func checkTransfer(members []placement.Server, self, to string) error {
@@ -218,10 +221,10 @@ func checkTransfer(members []placement.Server, self, to string) error {
 		}
 	}
 	if to != "" {
-		return api.Errorf(api.ReasonNotFound, "%q is not a voter: see hawser raft servers", access.Clip(to))
+		return api.Errorf(api.ReasonNotFound, "%q is not a voter; see hawser raft servers", access.Clip(to))
 	}
 	if !other {
-		return api.Errorf(api.ReasonConflict, "%s is the only voter: no other node can lead", self)
+		return api.Errorf(api.ReasonConflict, "%s is the only voter, so no other node can become the leader", self)
 	}
 	return nil
 }
@@ -230,18 +233,18 @@ func (s *Server) makeSnapshot(c *call) (any, error) {
 	if err := c.decode(&api.Note{}); err != nil {
 		return nil, err
 	}
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
 	if err := v.Snapshots.Snapshot(c.r.Context()); err != nil {
 		return nil, err
 	}
-	return doneWord(false, false), nil
+	return raftDone(false, false), nil
 }
 
 func (s *Server) getSnapshot(c *call) (any, error) {
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
@@ -254,12 +257,12 @@ func (s *Server) getSnapshot(c *call) (any, error) {
 	c.w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=\"hawser-%s-%d.snapshot\"", c.view.State.GetClusterId(), c.view.State.GetModifyIndex()))
 	c.wrote = true
 	if _, err := io.Copy(c.w, snapshot); err != nil {
-		panic(http.ErrAbortHandler) // half a backup must not look whole
+		panic(http.ErrAbortHandler) // a truncated backup must not look complete
 	}
 	return nil, nil
 }
 
-// peers are the voters, as a joining node needs them.
+// peers returns the addresses of the voters, for a joining node.
 func (c *call) peers(members []placement.Server) []api.Peer {
 	peers := []api.Peer{}
 	for _, m := range members {
@@ -270,7 +273,7 @@ func (c *call) peers(members []placement.Server) []api.Peer {
 	return peers
 }
 
-// recordOf makes the record that a joining node asks for.
+// recordOf converts a join request to a node record.
 func recordOf(n api.JoinNode, voter bool) *clusterv1.Node {
 	weight := uint32(100)
 	if n.Weight != nil {

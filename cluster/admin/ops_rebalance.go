@@ -11,25 +11,25 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// defaultRebalanceRate is 200 sessions per second of the whole cluster: at the
-// 2 ms of a resume that is less than half a core of all nodes together.
+// defaultRebalanceRate is the default number of sessions moved per second, across the
+// cluster. At about 2 ms of CPU time per resume, this uses less than half a core in total.
 const defaultRebalanceRate = 200
 
 var rebalanceOperations = []operation{
 	{id: "getRebalance", method: http.MethodGet, path: "/v1/rebalance", role: access.Viewer, place: reading, tag: "rebalance",
-		summary: "The rebalance under way, or the last one.", output: api.RebalanceStatus{}, serve: (*Server).getRebalance},
+		summary: "Get the current or most recent rebalance.", output: api.RebalanceStatus{}, serve: (*Server).getRebalance},
 	{id: "planRebalance", method: http.MethodPost, path: "/v1/rebalance/plan", role: access.Viewer, place: reading, tag: "rebalance",
-		summary: "The fewest moves that bring every node to within 5 percent of its weighted share. Nothing is moved.",
+		summary: "Compute the fewest moves that bring every node within 5 percent of its weighted share. No sessions are moved.",
 		input:   api.StartRebalance{}, output: api.RebalancePlan{}, serve: (*Server).planRebalance},
 	{id: "startRebalance", method: http.MethodPost, path: "/v1/rebalance", role: access.Operator, place: onLeader, tag: "rebalance",
-		summary: "Move sessions: those of a plan, or of one that is made now. Clients with an SDK do not notice.",
+		summary: "Start a rebalance, using the given plan or a newly computed plan. Clients that use an SDK move without interruption.",
 		input:   api.StartRebalance{}, output: api.Outcome{}, command: true, serve: (*Server).startRebalance},
 	{id: "pauseRebalance", method: http.MethodPost, path: "/v1/rebalance/pause", role: access.Operator, place: onLeader, tag: "rebalance",
-		summary: "Stop moving for now.", input: api.RebalanceRef{}, output: api.Outcome{}, command: true, serve: (*Server).pauseRebalance},
+		summary: "Pause a rebalance.", input: api.RebalanceRef{}, output: api.Outcome{}, command: true, serve: (*Server).pauseRebalance},
 	{id: "resumeRebalance", method: http.MethodPost, path: "/v1/rebalance/resume", role: access.Operator, place: onLeader, tag: "rebalance",
-		summary: "Go on moving.", input: api.RebalanceRef{}, output: api.Outcome{}, command: true, serve: (*Server).resumeRebalance},
+		summary: "Resume a paused rebalance.", input: api.RebalanceRef{}, output: api.Outcome{}, command: true, serve: (*Server).resumeRebalance},
 	{id: "cancelRebalance", method: http.MethodPost, path: "/v1/rebalance/cancel", role: access.Operator, place: onLeader, tag: "rebalance",
-		summary: "End it. What was moved stays moved.", input: api.RebalanceRef{}, output: api.Outcome{}, command: true, serve: (*Server).cancelRebalance},
+		summary: "Cancel a rebalance. Sessions that have already moved do not move back.", input: api.RebalanceRef{}, output: api.Outcome{}, command: true, serve: (*Server).cancelRebalance},
 }
 
 func (s *Server) getRebalance(c *call) (any, error) {
@@ -43,9 +43,10 @@ func (s *Server) getRebalance(c *call) (any, error) {
 	return api.RebalanceStatus{Rebalance: r, Source: c.source}, nil
 }
 
-// shortfall returns the reasons for which nodes ended a rebalance early, or "".
+// shortfall returns the reasons that nodes reported for ending a rebalance early, or "" if
+// there are none.
 func (s *Server) shortfall(v *ring.View, id string) string {
-	const most = 3 // nodes; the others usually have the same reason
+	const most = 3 // the remaining nodes usually report the same reason
 	var reasons []string
 	statuses := s.statuses()
 	for _, n := range v.State.GetNodes() {
@@ -56,12 +57,12 @@ func (s *Server) shortfall(v *ring.View, id string) string {
 	return strings.Join(reasons, "; ")
 }
 
-// sessions returns how many each node has, or an error when no leader has reported
-// them.
+// sessions returns the number of sessions on each node. It returns an error if no
+// heartbeats have been received.
 func (s *Server) sessions() (map[string]int, error) {
 	statuses := s.statuses()
 	if len(statuses) == 0 {
-		return nil, api.Errorf(api.ReasonUnavailable, "no heartbeat has come yet, so it is unknown how many sessions each node has: ask again")
+		return nil, api.Errorf(api.ReasonUnavailable, "session counts are unknown because no heartbeats have arrived yet; retry shortly")
 	}
 	sessions := make(map[string]int, len(statuses))
 	for id, st := range statuses {
@@ -92,7 +93,7 @@ func (s *Server) planRebalance(c *call) (any, error) {
 	return plan, nil
 }
 
-// planNodes returns what each node has, should have and will have.
+// planNodes returns the current, target and resulting session count of each active node.
 func planNodes(v *ring.View, sessions map[string]int, transfers []*clusterv1.Transfer) []api.PlanNode {
 	nodes := []api.PlanNode{}
 	total, weights := 0, uint64(0)
@@ -110,13 +111,13 @@ func planNodes(v *ring.View, sessions map[string]int, transfers []*clusterv1.Tra
 		if weights > 0 {
 			node.Share = (uint64(total)*weightOf(n) + weights/2) / weights
 		}
-		node.After = after(node, transfers)
+		node.After = sessionsAfter(node, transfers)
 		nodes = append(nodes, node)
 	}
 	return nodes
 }
 
-func after(node api.PlanNode, transfers []*clusterv1.Transfer) uint64 {
+func sessionsAfter(node api.PlanNode, transfers []*clusterv1.Transfer) uint64 {
 	sessions := int64(node.Before)
 	for _, t := range transfers {
 		switch node.Node {
@@ -129,7 +130,8 @@ func after(node api.PlanNode, transfers []*clusterv1.Transfer) uint64 {
 	return uint64(max(0, sessions))
 }
 
-// weightOf is the weight that counts: 0 when the node takes nothing.
+// weightOf returns the health-adjusted weight of a node, or 0 if the node accepts no new
+// sessions.
 func weightOf(n *clusterv1.Node) uint64 {
 	if !ring.Placeable(n) {
 		return 0
@@ -163,7 +165,7 @@ func (s *Server) startRebalance(c *call) (any, error) {
 			return c.result, nil
 		}
 	}
-	start := &clusterv1.Rebalance{Id: "r" + s.draw(6), Rate: cmp.Or(input.Rate, defaultRebalanceRate), Reason: input.Reason, Transfers: transfers}
+	start := &clusterv1.Rebalance{Id: "r" + s.randomID(6), Rate: cmp.Or(input.Rate, defaultRebalanceRate), Reason: input.Reason, Transfers: transfers}
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_StartRebalance{StartRebalance: &clusterv1.StartRebalance{Rebalance: start}}})
 }
 
@@ -186,7 +188,7 @@ func (c *call) setRebalance(to clusterv1.RebalanceState) (any, error) {
 	}
 	id := cmp.Or(ref.ID, c.view.State.GetRebalance().GetId())
 	if id == "" {
-		return nil, api.Errorf(api.ReasonNotFound, "there is no rebalance: hawser rebalance apply starts one")
+		return nil, api.Errorf(api.ReasonNotFound, "no rebalance has been started; start one with hawser rebalance apply")
 	}
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetRebalance{SetRebalance: &clusterv1.SetRebalance{Id: id, State: to}}})
 }

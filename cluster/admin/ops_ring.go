@@ -16,43 +16,43 @@ import (
 	"hawser/proto/names"
 )
 
-// mediaProtobuf is the media type of a RingUpdate for nodes.
+// mediaProtobuf is the media type that nodes request in order to receive a RingUpdate.
 const mediaProtobuf = "application/x-protobuf"
 
 var ringOperations = []operation{
 	{id: "getRing", method: http.MethodGet, path: "/v1/ring", role: access.Viewer, place: reading, tag: "ring",
-		summary: "The whole state, for operators and for nodes without NATS. With Accept: " + mediaProtobuf + " it is a hawser.cluster.v1.RingUpdate.",
+		summary: "Get the full ring state. Nodes also use this route when NATS is unavailable. With Accept: " + mediaProtobuf + ", the response is a hawser.cluster.v1.RingUpdate.",
 		query: []parameter{
-			{name: "from", kind: "integer", text: "The modify_index that the caller has: state is absent when there is nothing newer. Absent: 0."},
-			{name: "wait", kind: "duration", text: "How long to wait for something newer than from, such as 30s. Absent: not at all. With it the answer is this node's own, as with consistency=stale."},
+			{name: "from", kind: "integer", text: "The modify_index that the caller already has. The response omits state unless the ring is newer. The default is 0."},
+			{name: "wait", kind: "duration", text: "How long to wait for a state newer than from, such as 30s. By default, the request does not wait. A waiting request is served from this node's own state, as with consistency=stale."},
 		},
 		output: api.Ring{}, media: mediaProtobuf, serve: (*Server).getRing},
 	{id: "lookup", method: http.MethodGet, path: "/v1/ring/lookup", role: access.Viewer, place: reading, tag: "ring",
-		summary: "Which nodes own a session's key, in ring order.",
+		summary: "List the nodes that own a session's key, in ring order.",
 		query: []parameter{paramTenant, paramSession,
-			{name: "n", kind: "integer", text: "How many owners. Absent: 3; at most 100."}},
+			{name: "n", kind: "integer", text: "The number of owners to return. The default is 3 and the maximum is 100."}},
 		output: api.Lookup{}, serve: (*Server).lookup},
 	{id: "simulate", method: http.MethodPost, path: "/v1/ring/simulate", role: access.Viewer, place: reading, tag: "ring",
-		summary: "What changes would move, without making them.", input: api.Simulate{}, output: api.Simulation{}, serve: (*Server).simulate},
+		summary: "Compute how many keys a list of changes would move, without applying the changes.", input: api.Simulate{}, output: api.Simulation{}, serve: (*Server).simulate},
 	{id: "setPin", method: http.MethodPut, path: "/v1/pins", role: access.Operator, place: onLeader, tag: "ring",
-		summary: "Place one session's key by hand, before the ring is asked.",
+		summary: "Pin a session to a node. A pin overrides the ring.",
 		input:   api.Pin{}, output: api.Outcome{}, command: true, serve: (*Server).setPin},
 	{id: "deletePin", method: http.MethodDelete, path: "/v1/pins", role: access.Operator, place: onLeader, tag: "ring",
-		summary: "Take a pin away.", query: []parameter{paramTenant, paramSession}, output: api.Outcome{}, command: true, serve: (*Server).deletePin},
+		summary: "Delete a pin.", query: []parameter{paramTenant, paramSession}, output: api.Outcome{}, command: true, serve: (*Server).deletePin},
 	{id: "explain", method: http.MethodGet, path: "/v1/explain", role: access.Viewer, place: reading, tag: "ring",
-		summary: "Why a session is where it is: ring version, point, weight, health, and what else was possible.",
+		summary: "Explain a session's placement: the ring version, ring point, weight, health and alternative nodes.",
 		query:   []parameter{paramTenant, paramSession}, output: ring.Explanation{}, serve: (*Server).explain},
 }
 
-// getRing answers at once, or waits on this node's own feed: with a leader or
-// without, as it is what nodes fall back on.
+// getRing returns the ring, optionally after waiting for a change. A waiting request uses
+// this node's own copy and works without a leader, because nodes rely on it as a fallback.
 func (s *Server) getRing(c *call) (any, error) {
 	from := c.number("from")
 	if wait := c.wait(); wait > 0 {
 		if err := s.waitFor(c, from, wait); err != nil {
 			return nil, err
 		}
-		c.see(s.deps.Feed.View(), placement.ReadInfo{}, placement.Stale)
+		c.setView(s.deps.Feed.View(), placement.ReadInfo{}, placement.Stale)
 	}
 	if strings.Contains(c.r.Header.Get("Accept"), mediaProtobuf) {
 		return nil, c.sendUpdate(from)
@@ -60,17 +60,18 @@ func (s *Server) getRing(c *call) (any, error) {
 	return s.ringOf(c, from), nil
 }
 
-// wait is the parameter, at most Config.MaxWait.
+// wait returns the wait parameter, capped at Config.MaxWait.
 func (c *call) wait() time.Duration {
-	d, _ := parseWait(c.param("wait")) // checkQuery did
+	d, _ := parseWait(c.param("wait")) // validated by checkQuery
 	return min(d, c.s.cfg.MaxWait)
 }
 
-// waitFor returns when the feed has more than from, or the time is over.
+// waitFor blocks until the ring's modify index exceeds from, or until the wait time has
+// passed.
 func (s *Server) waitFor(c *call, from uint64, wait time.Duration) error {
 	if s.waits.Add(1) > int64(s.cfg.MaxWaits) {
 		s.waits.Add(-1)
-		return api.Errorf(api.ReasonTooManyStreams, "%d long polls wait at this node, which is the most: ask another one", s.cfg.MaxWaits)
+		return api.Errorf(api.ReasonTooManyStreams, "this node has reached its limit of %d long polls; use another node", s.cfg.MaxWaits)
 	}
 	defer s.waits.Add(-1)
 	ctx, cancel := context.WithTimeout(c.r.Context(), wait)
@@ -83,14 +84,14 @@ func (s *Server) waitFor(c *call, from uint64, wait time.Duration) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil // nothing newer is an answer
+			return nil // a timeout is a normal result of a long poll
 		case <-s.lifetime.Done():
 			return api.Errorf(api.ReasonUnavailable, "%v", errClosing)
 		}
 	}
 }
 
-// sendUpdate answers as nodes read it.
+// sendUpdate sends the ring in the protobuf format that nodes use.
 func (c *call) sendUpdate(from uint64) error {
 	state := c.view.State
 	update := &clusterv1.RingUpdate{ClusterId: state.GetClusterId(), Term: state.GetTerm(), ModifyIndex: state.GetModifyIndex(), From: c.s.cfg.NodeID}
@@ -103,7 +104,7 @@ func (c *call) sendUpdate(from uint64) error {
 	}
 	c.w.Header().Set("Content-Type", mediaProtobuf)
 	c.wrote = true
-	_, _ = c.w.Write(body) // the caller may be gone
+	_, _ = c.w.Write(body) // the caller may have disconnected
 	return nil
 }
 
@@ -131,7 +132,7 @@ func (s *Server) lookup(c *call) (any, error) {
 		n = int(min(c.number("n"), 100))
 	}
 	if n == 0 {
-		return nil, api.Errorf(api.ReasonBadRequest, "parameter n is 0: want 1 to 100")
+		return nil, api.Errorf(api.ReasonBadRequest, "parameter n is 0, but must be between 1 and 100")
 	}
 	tenant, session, err := c.key()
 	if err != nil {
@@ -142,14 +143,14 @@ func (s *Server) lookup(c *call) (any, error) {
 		Pinned: c.view.Pin(text), Owners: append([]string{}, c.view.Ring.Owners(hash, n)...), Source: c.source}, nil
 }
 
-// key reads tenant and session.
+// key returns the validated tenant and session query parameters.
 func (c *call) key() (tenant, session string, err error) {
 	tenant, session = c.param("tenant"), c.param("session")
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", "", api.Errorf(api.ReasonInvalid, "%v", err)
 	}
 	if !names.IsToken(session) {
-		return "", "", api.Errorf(api.ReasonInvalid, "session %q: want letters, digits, _ and -", access.Clip(session))
+		return "", "", api.Errorf(api.ReasonInvalid, "invalid session ID %q: must contain only letters, digits, _ and -", access.Clip(session))
 	}
 	return tenant, session, nil
 }
@@ -160,7 +161,7 @@ func (s *Server) setPin(c *call) (any, error) {
 		return nil, err
 	}
 	if pin.Node == "" {
-		return nil, api.Errorf(api.ReasonInvalid, "node is missing: to take a pin away, DELETE it")
+		return nil, api.Errorf(api.ReasonInvalid, "node is required; use DELETE to remove a pin")
 	}
 	return c.command(setPin(pin))
 }

@@ -13,41 +13,40 @@ import (
 
 var sessionOperations = []operation{
 	{id: "listSessions", method: http.MethodGet, path: "/v1/sessions", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Sessions that have a connection, page by page. Every node is asked.",
+		summary: "List connected sessions, one page at a time. Queries every node.",
 		query: []parameter{
-			{name: "tenant", kind: "string", text: "Only those of this tenant."},
-			{name: "user", kind: "string", text: "Only those of this user."},
-			{name: "node", kind: "string", text: "Only those on this node; no other is asked."},
-			{name: "after", kind: "string", text: "next of the page before."},
-			{name: "limit", kind: "integer", text: "The most of one page; default 100, at most 1000."}},
+			{name: "tenant", kind: "string", text: "Return only the sessions of this tenant."},
+			{name: "user", kind: "string", text: "Return only the sessions of this user."},
+			{name: "node", kind: "string", text: "Return only the sessions on this node. Other nodes are not queried."},
+			{name: "after", kind: "string", text: "The pagination cursor. Use the value of next from the previous page."},
+			{name: "limit", kind: "integer", text: "The page size. The default is 100 and the maximum is 1000."}},
 		output: api.Sessions{}, serve: (*Server).listSessions},
 	{id: "getSession", method: http.MethodGet, path: "/v1/sessions/{tenant}/{id}", role: access.Viewer, place: here, tag: "sessions",
-		summary: "One session that has a connection. Of others, the autopsy tells.", output: api.Session{}, serve: (*Server).getSession},
+		summary: "Get a connected session. For a disconnected session, use the autopsy route.", output: api.Session{}, serve: (*Server).getSession},
 	{id: "kickSession", method: http.MethodPost, path: "/v1/sessions/{tenant}/{id}/kick", role: access.Operator, place: here, tag: "sessions", audited: true,
-		summary: "End a session: its connection is closed with the cause kicked, and no node resumes it for the resume window.",
+		summary: "End a session. Its connection is closed with the cause kicked, and all nodes refuse to resume it for the duration of the resume window.",
 		input:   api.Note{}, output: api.Kicked{}, serve: (*Server).kickSession},
 	{id: "getAutopsy", method: http.MethodGet, path: "/v1/sessions/{tenant}/{id}/autopsy", role: access.Viewer, place: here, tag: "sessions",
-		summary: "What became of each connection of a session, from the journal. It reads the whole journal: seconds, where that is large.",
+		summary: "Get the connection history of a session. This scans the whole session journal, which can take several seconds.",
 		output:  api.Autopsy{}, serve: (*Server).getAutopsy},
 	{id: "auditJournal", method: http.MethodGet, path: "/v1/journal/audit", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Whether the accounts of all connections add up. It reads the whole journal: seconds, where that is large.",
+		summary: "Check that the session journal accounts for every connection. This scans the whole journal, which can take several seconds.",
 		output:  api.Audit{}, serve: (*Server).auditJournal},
 	{id: "getLosses", method: http.MethodGet, path: "/v1/journal/losses", role: access.Viewer, place: here, tag: "sessions",
-		summary: "What the connections that were lost of late have in common: a network, a node, the time after which they broke.",
-		query:   []parameter{{name: "since", kind: "duration", text: "How far back to look. Default 1h."}},
+		summary: "Group recently lost connections by common factors, such as the network, the node or the time until the failure.",
+		query:   []parameter{{name: "since", kind: "duration", text: "How far back to look. The default is 1h."}},
 		output:  api.Losses{}, serve: (*Server).getLosses},
 }
 
-// registry is where sessions are found, or an error where it has none.
+// registry returns the Sessions dependency, or an error if there is none.
 func (s *Server) registry() (Sessions, error) {
 	if s.deps.Sessions == nil {
-		return nil, api.Errorf(api.ReasonUnsupported, "this endpoint knows of no sessions")
+		return nil, api.Errorf(api.ReasonUnsupported, "session operations are not available on this node")
 	}
 	return s.deps.Sessions, nil
 }
 
-// maxPage is the most sessions of one page, and defaultPage those of one without a
-// limit.
+// The maximum and default page sizes for listing sessions.
 const (
 	maxPage     = 1000
 	defaultPage = 100
@@ -59,7 +58,7 @@ func (s *Server) listSessions(c *call) (any, error) {
 		return nil, err
 	}
 	q := c.r.URL.Query()
-	limit, _ := strconv.Atoi(q.Get("limit")) // checkQuery has parsed it
+	limit, _ := strconv.Atoi(q.Get("limit")) // validated by checkQuery
 	if limit == 0 {
 		limit = defaultPage
 	}
@@ -67,31 +66,33 @@ func (s *Server) listSessions(c *call) (any, error) {
 		After: q.Get("after"), Limit: min(limit, maxPage)})
 }
 
-// session is the one that the path names.
+// session returns the validated tenant and session ID from the request path.
 func (c *call) session() (tenant, id string, err error) {
 	tenant, id = c.r.PathValue("tenant"), c.r.PathValue("id")
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", "", api.Errorf(api.ReasonBadRequest, "%v", err)
 	}
 	if !names.IsToken(id) || len(id) > maxSessionID {
-		return "", "", api.Errorf(api.ReasonBadRequest, "%q is no id of a session: want letters, digits, _ and -", access.Clip(id))
+		return "", "", api.Errorf(api.ReasonBadRequest, "invalid session ID %q: must contain only letters, digits, _ and -", access.Clip(id))
 	}
 	return tenant, id, nil
 }
 
-// maxSessionID is the longest id in bytes; those of nodes have 22.
+// maxSessionID is the maximum length of a session ID in bytes. Nodes generate IDs of 22
+// bytes.
 const maxSessionID = 128
 
 func (s *Server) getSession(c *call) (any, error) {
-	sessions, tenant, id, err := c.about()
+	sessions, tenant, id, err := c.sessionTarget()
 	if err != nil {
 		return nil, err
 	}
 	return sessions.Get(c.r.Context(), tenant, id)
 }
 
-// about is what operations on one session need.
-func (c *call) about() (sessions Sessions, tenant, id string, err error) {
+// sessionTarget returns the Sessions dependency, together with the tenant and session ID
+// from the request path.
+func (c *call) sessionTarget() (sessions Sessions, tenant, id string, err error) {
 	if sessions, err = c.s.registry(); err != nil {
 		return nil, "", "", err
 	}
@@ -104,7 +105,7 @@ func (s *Server) kickSession(c *call) (any, error) {
 	if err := c.decode(&note); err != nil {
 		return nil, err
 	}
-	sessions, tenant, id, err := c.about()
+	sessions, tenant, id, err := c.sessionTarget()
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +113,7 @@ func (s *Server) kickSession(c *call) (any, error) {
 }
 
 func (s *Server) getAutopsy(c *call) (any, error) {
-	sessions, tenant, id, err := c.about()
+	sessions, tenant, id, err := c.sessionTarget()
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +125,7 @@ func (s *Server) getAutopsy(c *call) (any, error) {
 	return sessions.Autopsy(c.r.Context(), tenant, id)
 }
 
-// defaultSince is how far back getLosses looks.
+// defaultSince is the default period that getLosses examines.
 const defaultSince = time.Hour
 
 func (s *Server) getLosses(c *call) (any, error) {
@@ -134,10 +135,10 @@ func (s *Server) getLosses(c *call) (any, error) {
 	}
 	since := defaultSince
 	if text := c.r.URL.Query().Get("since"); text != "" {
-		since, _ = parseWait(text) // checkQuery has parsed it
+		since, _ = parseWait(text) // validated by checkQuery
 	}
 	if since <= 0 {
-		return nil, api.Errorf(api.ReasonBadRequest, "parameter since is %v: want more than 0", since)
+		return nil, api.Errorf(api.ReasonBadRequest, "parameter since is %v, but must be greater than 0", since)
 	}
 	leave, err := s.journalReads.enter()
 	if err != nil {

@@ -10,15 +10,16 @@ import (
 )
 
 const (
-	// maxChanges is how many changes one simulation has: each builds a ring.
+	// maxChanges limits the number of changes in one simulation, because each change builds
+	// a ring.
 	maxChanges = 100
-	// maxSimulatedPoints bounds the points of those rings together: as many as the
-	// largest ring has, which takes a second or two.
+	// maxSimulatedPoints limits the total number of ring points in one simulation. It
+	// equals the size of the largest allowed ring, which takes a second or two to build.
 	maxSimulatedPoints = ring.MaxPointsLimit
 )
 
-// simulate is for viewers, so its work is bounded: one at a time, and the rings
-// that it builds.
+// simulate computes the effect of a list of changes. Any viewer can call it, so both its
+// concurrency and the size of its rings are limited.
 func (s *Server) simulate(c *call) (any, error) {
 	var input api.Simulate
 	if err := c.decode(&input); err != nil {
@@ -49,20 +50,21 @@ func (s *Server) simulate(c *call) (any, error) {
 	return api.Simulation{Version: c.view.State.GetVersion(), Effect: effectOf(c.view, view), Points: view.Ring.Len(), Source: c.source}, nil
 }
 
-// checkSimulation refuses more work than a simulation may be.
+// checkSimulation rejects a simulation that would be too expensive.
 func checkSimulation(s *clusterv1.State, changes []api.Change) error {
 	if len(changes) == 0 || len(changes) > maxChanges {
-		return api.Errorf(api.ReasonInvalid, "%d changes: want 1 to %d", len(changes), maxChanges)
+		return api.Errorf(api.ReasonInvalid, "the simulation has %d changes, but must have between 1 and %d", len(changes), maxChanges)
 	}
-	points := mostPoints(s, changes)
+	points := maxPointsAfter(s, changes)
 	if total := points * len(changes); total > maxSimulatedPoints {
-		return api.Errorf(api.ReasonInvalid, "%d changes of a ring of up to %d points are %d points: want at most %d together; simulate fewer changes at a time, or smaller weights", len(changes), points, total, maxSimulatedPoints)
+		return api.Errorf(api.ReasonInvalid, "%d changes to a ring of up to %d points require %d points in total, but the limit is %d; simulate fewer changes at a time or use smaller weights", len(changes), points, total, maxSimulatedPoints)
 	}
 	return nil
 }
 
-// mostPoints is a bound of the ring's points after any of the changes.
-func mostPoints(s *clusterv1.State, changes []api.Change) int {
+// maxPointsAfter returns an upper bound on the number of ring points after any of the
+// changes.
+func maxPointsAfter(s *clusterv1.State, changes []api.Change) int {
 	per100 := s.GetConfig().GetPointsPerWeight_100()
 	if per100 == 0 {
 		per100 = ring.DefaultPointsPerWeight100
@@ -88,8 +90,8 @@ func mostPoints(s *clusterv1.State, changes []api.Change) int {
 	return total
 }
 
-// simulateOne is the state after change. Only the last one's ring is looked at, so
-// the views of the others have none.
+// simulateOne returns the state after one change. It uses a view without a ring, because
+// only the final ring is needed.
 func (c *call) simulateOne(s *clusterv1.State, change api.Change) (*clusterv1.State, error) {
 	v := &ring.View{State: s}
 	cmd, err := commandOf(v, change)
@@ -104,14 +106,14 @@ func (c *call) simulateOne(s *clusterv1.State, change api.Change) (*clusterv1.St
 	if _, err := c.outcome(cmd, result); err != nil {
 		return nil, err
 	}
-	if change.Op == "add" && change.Weight != nil && v.Node(change.Node) != nil { // a node that starts again keeps its weight
+	if change.Op == "add" && change.Weight != nil && v.Node(change.Node) != nil { // a node that re-registers keeps its old weight
 		return c.simulateOne(after, api.Change{Op: "weight", Node: change.Node, Weight: change.Weight})
 	}
 	return after, nil
 }
 
-// commandOf makes the command that a change stands for, so that a simulation
-// knows every rule that the log knows.
+// commandOf converts a simulated change to a Raft command, so that simulations follow the
+// same rules as real changes.
 func commandOf(v *ring.View, change api.Change) (*clusterv1.Command, error) {
 	switch change.Op {
 	case "add":
@@ -122,18 +124,18 @@ func commandOf(v *ring.View, change api.Change) (*clusterv1.Command, error) {
 		return &clusterv1.Command{Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: change.Node, Drain: &clusterv1.Drain{Id: "simulated"}}}}, nil
 	case "weight":
 		if change.Weight == nil {
-			return nil, api.Errorf(api.ReasonInvalid, "weight is missing")
+			return nil, api.Errorf(api.ReasonInvalid, "weight is required")
 		}
 		return setWeight(change.Node, *change.Weight), nil
 	case "health":
 		return simulatedHealth(v, change)
 	case "config":
 		if change.Config == nil {
-			return nil, api.Errorf(api.ReasonInvalid, "config is missing")
+			return nil, api.Errorf(api.ReasonInvalid, "config is required")
 		}
 		return setRingConfig(*change.Config), nil
 	}
-	return nil, api.Errorf(api.ReasonInvalid, "op %q: want add, remove, weight, health, drain or config", access.Clip(change.Op))
+	return nil, api.Errorf(api.ReasonInvalid, "op is %q, but must be add, remove, weight, health, drain or config", access.Clip(change.Op))
 }
 
 func simulatedNode(v *ring.View, change api.Change) *clusterv1.Node {
@@ -147,11 +149,11 @@ func simulatedNode(v *ring.View, change api.Change) *clusterv1.Node {
 
 func simulatedHealth(v *ring.View, change api.Change) (*clusterv1.Command, error) {
 	if change.HealthPermille == nil {
-		return nil, api.Errorf(api.ReasonInvalid, "health_permille is missing")
+		return nil, api.Errorf(api.ReasonInvalid, "health_permille is required")
 	}
 	n := v.Node(change.Node)
 	if n == nil {
-		return nil, api.Errorf(api.ReasonNotFound, "there is no node %q", access.Clip(change.Node))
+		return nil, api.Errorf(api.ReasonNotFound, "node %q not found", access.Clip(change.Node))
 	}
 	health := &clusterv1.NodeHealth{Id: change.Node, Incarnation: n.GetIncarnation(), HealthPermille: *change.HealthPermille}
 	return &clusterv1.Command{Body: &clusterv1.Command_SetHealth{SetHealth: &clusterv1.SetHealth{Nodes: []*clusterv1.NodeHealth{health}}}}, nil

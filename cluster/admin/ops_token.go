@@ -16,7 +16,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Times of join tokens.
+// The default and maximum lifetimes of a join token.
 const (
 	defaultTokenTTL = time.Hour
 	maxTokenTTL     = 30 * 24 * time.Hour
@@ -24,21 +24,21 @@ const (
 
 var tokenOperations = []operation{
 	{id: "join", method: http.MethodPost, path: "/v1/raft/join", role: access.None, place: onLeader, tag: "join",
-		summary: "Let a node into the cluster: with a join token, or as an operator. A repeat with the same incarnation is harmless.",
+		summary: "Add a node to the cluster. Requires a join token, the node's own certificate or the operator role. Repeating the request with the same incarnation is safe.",
 		input:   api.Join{}, output: api.Joined{}, command: true, serve: (*Server).join},
 	{id: "listTokens", method: http.MethodGet, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
-		summary: "The join tokens, without their secrets.", output: api.Tokens{}, serve: (*Server).listTokens},
+		summary: "List the join tokens. Secrets are not included.", output: api.Tokens{}, serve: (*Server).listTokens},
 	{id: "createToken", method: http.MethodPost, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
-		summary: "Make a join token. Its secret is shown this once.", input: api.CreateToken{}, output: api.CreatedToken{}, command: true, serve: (*Server).createToken},
+		summary: "Create a join token. Its secret is returned only once.", input: api.CreateToken{}, output: api.CreatedToken{}, command: true, serve: (*Server).createToken},
 	{id: "deleteToken", method: http.MethodDelete, path: "/v1/tokens/{id}", role: access.Admin, place: onLeader, tag: "join",
-		summary: "Take a join token away.", output: api.Outcome{}, command: true, serve: (*Server).deleteToken},
+		summary: "Delete a join token.", output: api.Outcome{}, command: true, serve: (*Server).deleteToken},
 }
 
-// A join token is hwj_<id>_<secret>; the cluster keeps its id and the SHA-256
-// of the whole.
+// A join token has the form hwj_<id>_<secret>. The cluster stores only the ID and the
+// SHA-256 hash of the whole token.
 const joinPrefix = "hwj_"
 
-// tokenID is the id in a join token; "" when it is none.
+// tokenID returns the ID part of a join token, or "" if the token is malformed.
 func tokenID(token string) string {
 	rest, ours := strings.CutPrefix(token, joinPrefix)
 	id, secret, _ := strings.Cut(rest, "_")
@@ -58,7 +58,7 @@ func (s *Server) createToken(c *call) (any, error) {
 		ttl = defaultTokenTTL
 	}
 	if ttl > maxTokenTTL {
-		return nil, api.Errorf(api.ReasonInvalid, "ttl_seconds %d: want at most %d", input.TTLSeconds, int(maxTokenTTL/time.Second))
+		return nil, api.Errorf(api.ReasonInvalid, "ttl_seconds is %d, but must be at most %d", input.TTLSeconds, int(maxTokenTTL/time.Second))
 	}
 	uses := uint32(1)
 	if input.Uses != nil {
@@ -76,13 +76,14 @@ func (s *Server) createToken(c *call) (any, error) {
 	return api.CreatedToken{Token: tokenOf(token), Secret: secret, ModifyIndex: outcome.ModifyIndex, DryRun: outcome.DryRun}, nil
 }
 
-// checkCreated refuses to show a secret that is good for nothing: a repeat of a
-// request gets the first one's answer from the log, and that one's token.
+// checkCreated verifies that the new token was stored, so that an unusable secret is never
+// returned. When a request is retried, the Raft log returns the first result and keeps the
+// first token.
 func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 	if c.dryRun() {
 		return nil
 	}
-	v := c.s.leading()
+	v := c.s.voterIfLeader()
 	if v == nil {
 		return errNotLeader
 	}
@@ -95,23 +96,23 @@ func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 			return nil
 		}
 	}
-	return api.Errorf(api.ReasonConflict, "this request was answered before, and a secret is shown once: delete the token, and make another with another Idempotency-Key")
+	return api.Errorf(api.ReasonConflict, "this request already created a token, and its secret cannot be shown again; delete that token and create a new one with a different Idempotency-Key")
 }
 
-// newJoinToken draws a secret of 256 bits.
+// newJoinToken generates a join token with a 256-bit secret.
 func (s *Server) newJoinToken() (secret string, token *clusterv1.JoinToken) {
 	var raw [32]byte
 	if _, err := io.ReadFull(s.deps.Random, raw[:]); err != nil {
-		panic("admin: random: " + err.Error()) // crypto/rand never fails
+		panic("admin: cannot read random bytes: " + err.Error()) // crypto/rand never fails
 	}
-	id := "j" + s.draw(4)
+	id := "j" + s.randomID(4)
 	secret = joinPrefix + id + "_" + base64.RawURLEncoding.EncodeToString(raw[:])
 	sum := sha256.Sum256([]byte(secret))
 	return secret, &clusterv1.JoinToken{Id: id, Hash: sum[:]}
 }
 
 func tokenOf(t *clusterv1.JoinToken) api.Token {
-	return api.Token{ID: t.GetId(), Expires: moment(t.GetExpiresMs()), UsesLeft: t.GetUsesLeft(), Voter: t.GetVoter()}
+	return api.Token{ID: t.GetId(), Expires: timeFromMillis(t.GetExpiresMs()), UsesLeft: t.GetUsesLeft(), Voter: t.GetVoter()}
 }
 
 func (s *Server) listTokens(c *call) (any, error) {
@@ -129,9 +130,9 @@ func (s *Server) deleteToken(c *call) (any, error) {
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
 }
 
-// join registers a node, and has it follow the log when it is to vote; the
-// autopilot makes it a voter when it has caught up. Both steps may be
-// repeated.
+// join registers a node. If the node asks to be a voter, join also adds it to the Raft
+// group as a non-voter, and the autopilot promotes it once it has caught up. Both steps are
+// idempotent.
 func (s *Server) join(c *call) (any, error) {
 	var input api.Join
 	if err := c.decode(&input); err != nil {
@@ -146,7 +147,7 @@ func (s *Server) join(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
@@ -162,47 +163,49 @@ func (s *Server) join(c *call) (any, error) {
 		Leader: s.leader(), Member: member, Voters: c.peers(members), DryRun: outcome.DryRun}, nil
 }
 
-// admitJoin is the token of the request, nil for an operator and for a node
-// that shows its own certificate. Uses and expiry of the token are checked by
-// the log once more, as they may change until then.
+// admitJoin authorizes a join and returns the join token that was used. The token is nil
+// for an operator and for a node that presents its own certificate. The Raft state machine
+// checks the token's expiry and remaining uses again, because they can change before the
+// command is applied.
 func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 	if ours := c.s.cfg.PeerCluster; input.Cluster != "" && ours != "" && input.Cluster != ours {
-		return nil, api.Errorf(api.ReasonRefused, "node %s is of cluster %q, this is %q: nodes would turn it away; mend cluster.name or cluster.join", access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
+		return nil, api.Errorf(api.ReasonRefused, "node %s is configured for cluster %q, but this is cluster %q; correct cluster.name or cluster.join", access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
 	}
 	if input.Token == "" {
 		if c.actor.Role >= access.Operator || c.actor.Node != "" && c.actor.Node == input.Node.ID {
 			if err := c.beginJoin(); err != nil || c.actor.Via == "" || c.actor.Role >= access.Operator {
 				return nil, err
 			}
-			return nil, checkTakeover(c.view.Node(input.Node.ID), input.Node) // the record comes from another node
+			return nil, checkTakeover(c.view.Node(input.Node.ID), input.Node) // the request was forwarded by another node
 		}
-		return nil, api.Errorf(api.ReasonUnauthorized, "a join needs a join token in the body, the node's own certificate, or the role operator: make a token with hawser token join")
+		return nil, api.Errorf(api.ReasonUnauthorized, "joining requires a join token, the node's own certificate or the operator role; create a token with hawser token join")
 	}
 	token := c.joinToken(input.Token)
 	if token == nil {
-		return nil, api.Errorf(api.ReasonUnauthorized, "no such join token: it was used up, has expired or was deleted; make a new one with hawser token join")
+		return nil, api.Errorf(api.ReasonUnauthorized, "invalid join token: it was used up, has expired or was deleted; create a new one with hawser token join")
 	}
 	c.actor = access.Actor{Name: "join:" + token.GetId(), Role: access.None, Via: c.actor.Via}
 	if err := c.beginJoin(); err != nil {
 		return nil, err
 	}
 	if input.Voter && !token.GetVoter() {
-		return nil, api.Errorf(api.ReasonRefused, "join token %s does not let nodes vote: make one with voter, or join without", token.GetId())
+		return nil, api.Errorf(api.ReasonRefused, "join token %s does not allow voters; create a token that allows voting, or join as a non-voter", token.GetId())
 	}
 	return token, checkTakeover(c.view.Node(input.Node.ID), input.Node)
 }
 
-// beginJoin is begin with an error that may be nil.
+// beginJoin calls beginAudit and converts its *api.Error to an error without creating a
+// non-nil interface from a nil pointer.
 func (c *call) beginJoin() error {
-	if err := c.begin(); err != nil {
+	if err := c.beginAudit(); err != nil {
 		return err
 	}
 	return nil
 }
 
-// checkTakeover refuses a join that would replace the record of a living member, by a
-// join token or by the certificate of another node. Forwarded requests, with the bearer
-// tokens of their callers, would go to the new address.
+// checkTakeover rejects a join that would change the addresses of a live member. It applies
+// to joins that use a join token or that another node forwarded. Such a join could
+// otherwise redirect forwarded requests, including their bearer tokens, to a new address.
 func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	switch old.GetState() {
 	case clusterv1.NodeState_NODE_STATE_UNSPECIFIED, clusterv1.NodeState_NODE_STATE_DOWN, clusterv1.NodeState_NODE_STATE_LEFT:
@@ -211,12 +214,12 @@ func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	if old.GetPeerAddr() == asked.PeerAddr && old.GetAdminUrl() == asked.AdminURL {
 		return nil
 	}
-	return api.Errorf(api.ReasonConflict, "node %s is a member, at %s: only its own certificate, shown to the leader, or an operator can move it; join as an operator, or remove it first", old.GetId(), old.GetPeerAddr())
+	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present its own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
 }
 
-// joinToken returns the token with this secret, or nil; an expired one is none. A node
-// that did not get its first answer may have used it up itself: for that very request
-// it counts.
+// joinToken returns the unexpired token with the given secret, or nil. A token that has
+// been used up is still accepted for a retry of the request that used it, in case the first
+// response was lost.
 func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 	id, sum := tokenID(secret), sha256.Sum256([]byte(secret))
 	now := c.s.deps.Now().UnixMilli()
@@ -225,15 +228,15 @@ func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 			return t
 		}
 	}
-	if id != "" && c.repeats("join:"+id) {
+	if id != "" && c.isRetry("join:"+id) {
 		return &clusterv1.JoinToken{Id: id, Voter: true}
 	}
 	return nil
 }
 
-// repeats reports whether this very request was answered before. The key is made of the
-// token too, so the caller has it.
-func (c *call) repeats(actor string) bool {
+// isRetry reports whether an identical request has already been applied. The idempotency
+// key is derived from the join token too, so a match proves that the caller has the token.
+func (c *call) isRetry(actor string) bool {
 	key, err := c.idempotencyKey(actor)
 	if err != nil || key == nil {
 		return false
@@ -246,7 +249,8 @@ func (c *call) repeats(actor string) bool {
 	return false
 }
 
-// addMember has a node that wants to vote follow the log.
+// addMember adds the joining node to the Raft group as a non-voter if it asks to be a
+// voter. It reports whether the node is now a member of the group.
 func (c *call) addMember(v *Voter, input *api.Join) (bool, error) {
 	members, index, err := v.Members.Servers()
 	if err != nil {

@@ -9,24 +9,24 @@ import (
 	"hawser/proto/names"
 )
 
-// Webhooks are the receivers of events. The errors are *api.Error, or become internal
-// ones.
+// Webhooks provides the delivery status of webhooks. Any error other than an *api.Error is
+// reported to the caller as an internal error.
 type Webhooks interface {
-	// Webhooks says how they are.
+	// Webhooks returns the status of every configured webhook.
 	Webhooks(ctx context.Context) (*api.Webhooks, error)
-	// Replay has the events sent again that were given up.
+	// Replay resends the events whose delivery was abandoned.
 	Replay(ctx context.Context, name string) (*api.Replayed, error)
 }
 
 var webhookOperations = []operation{
 	{id: "listWebhooks", method: http.MethodGet, path: "/v1/webhooks", role: access.Viewer, place: here, tag: "webhooks",
-		summary: "Receivers of events: what waits for them, and since when one takes nothing.", output: api.Webhooks{}, serve: (*Server).listWebhooks},
+		summary: "List the webhooks with their backlog and delivery status.", output: api.Webhooks{}, serve: (*Server).listWebhooks},
 	{id: "replayWebhook", method: http.MethodPost, path: "/v1/webhooks/{id}/replay", role: access.Operator, place: here, tag: "webhooks", audited: true,
-		summary: "Send a receiver the events again that were given up, as far as the journal has them.",
+		summary: "Resend the webhook events whose delivery was abandoned, if they are still in the session journal.",
 		input:   api.Note{}, output: api.Replayed{}, serve: (*Server).replayWebhook},
 }
 
-var errNoWebhooks = api.Errorf(api.ReasonUnsupported, "this endpoint knows of no webhooks: they need the journal")
+var errNoWebhooks = api.Errorf(api.ReasonUnsupported, "webhooks are not available on this node because they require the session journal")
 
 func (s *Server) listWebhooks(c *call) (any, error) {
 	if s.deps.Webhooks == nil {
@@ -45,7 +45,7 @@ func (s *Server) replayWebhook(c *call) (any, error) {
 	}
 	name := c.r.PathValue("id")
 	if !names.IsToken(name) {
-		return nil, api.Errorf(api.ReasonBadRequest, "%q is no name of a webhook: want letters, digits, _ and -", access.Clip(name))
+		return nil, api.Errorf(api.ReasonBadRequest, "invalid webhook name %q: must contain only letters, digits, _ and -", access.Clip(name))
 	}
 	return s.deps.Webhooks.Replay(c.r.Context(), name)
 }

@@ -9,33 +9,34 @@ import (
 	"hawser/proto/origin"
 )
 
-// checkOrigin refuses what a page of another site sends with the visitor's
-// browser. Bearer tokens are not sent by browsers unasked, but client
-// certificates are, and on loopback nothing at all is asked for.
+// checkOrigin rejects cross-site browser requests. Browsers do not attach bearer tokens
+// automatically, but they do attach client certificates, and a loopback listener may
+// require no credentials at all.
 //
-// Browsers send Origin with every request that is not GET or HEAD (Fetch
-// §3.1), and Sec-Fetch-Site with every request to a trustworthy URL.
+// Browsers send Origin with every request other than GET and HEAD (Fetch §3.1). They send
+// Sec-Fetch-Site with every request to a trustworthy URL.
 func (s *Server) checkOrigin(r *http.Request, open bool) *api.Error {
 	if open && !origin.LocalHost(r.Host) {
-		// A name that an attacker's DNS points at 127.0.0.1 makes a page same
-		// origin; its Host header gives it away.
-		return api.Errorf(api.ReasonBadOrigin, "host %q is not a loopback one: use 127.0.0.1 or localhost, or configure tokens", access.Clip(r.Host))
+		// Guard against DNS rebinding. A page whose host name resolves to 127.0.0.1 counts
+		// as same-origin, but the Host header still shows that name.
+		return api.Errorf(api.ReasonBadOrigin, "host %q is not a loopback address; use 127.0.0.1 or localhost, or configure admin tokens", access.Clip(r.Host))
 	}
 	page := r.Header.Get("Origin")
 	if page != "" && !s.originAllowed(page, r.Host) {
-		return api.Errorf(api.ReasonBadOrigin, "origin %q may not use this endpoint: list it in the configuration", access.Clip(page))
+		return api.Errorf(api.ReasonBadOrigin, "origin %q is not allowed to use the admin API; open the console at the node's own admin address", access.Clip(page))
 	}
 	if site := r.Header.Get("Sec-Fetch-Site"); page == "" && site == "cross-site" && r.Header.Get("Sec-Fetch-Mode") != "navigate" {
-		return api.Errorf(api.ReasonBadOrigin, "a page of another site may not read this endpoint")
+		return api.Errorf(api.ReasonBadOrigin, "cross-site requests to the admin API are not allowed")
 	}
 	return nil
 }
 
-// originAllowed takes pages that are listed, and those of the same host.
+// originAllowed reports whether a page's origin has the same host as the request or is
+// listed in Config.Origins.
 func (s *Server) originAllowed(page, host string) bool {
 	o, ok := origin.Parse(page)
 	return ok && (o.SameHost(host) || slices.ContainsFunc(s.cfg.Origins, func(listed string) bool {
-		rule, _ := origin.ParseRule(listed) // Validate has parsed it
+		rule, _ := origin.ParseRule(listed) // checked by Config.Validate
 		return rule.Allows(o)
 	}))
 }

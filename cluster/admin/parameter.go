@@ -10,19 +10,19 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// check wants at most one good value.
+// check verifies that the parameter has at most one value and that the value is valid.
 func (p parameter) check(values []string) *api.Error {
 	if len(values) == 0 {
 		if p.required {
-			return api.Errorf(api.ReasonBadRequest, "parameter %s is missing: %s", p.name, p.text)
+			return api.Errorf(api.ReasonBadRequest, "parameter %s is required: %s", p.name, p.text)
 		}
 		return nil
 	}
 	if len(values) > 1 {
-		return api.Errorf(api.ReasonBadRequest, "parameter %s is there %d times: want it once", p.name, len(values))
+		return api.Errorf(api.ReasonBadRequest, "parameter %s appears %d times, but may appear only once", p.name, len(values))
 	}
 	if values[0] == "" && p.required || !p.accepts(values[0]) {
-		return api.Errorf(api.ReasonBadRequest, "parameter %s is %q: want %s", p.name, access.Clip(values[0]), p.wants())
+		return api.Errorf(api.ReasonBadRequest, "parameter %s is %q, but must be %s", p.name, access.Clip(values[0]), p.expected())
 	}
 	return nil
 }
@@ -42,22 +42,22 @@ func (p parameter) accepts(value string) bool {
 	return err == nil
 }
 
-// wants is what accepts takes, for people.
-func (p parameter) wants() string {
+// expected describes the accepted values, for error messages.
+func (p parameter) expected() string {
 	switch {
 	case len(p.enum) > 0:
-		return strings.Join(p.enum, ", ")
+		return "one of " + strings.Join(p.enum, ", ")
 	case p.kind == "integer":
-		return "a whole number from 0"
+		return "a non-negative integer"
 	case p.kind == "boolean":
 		return "1 or 0"
 	case p.kind == "duration":
-		return "a duration such as 30s, or whole seconds"
+		return "a duration such as 30s, or a whole number of seconds"
 	}
-	return "a value"
+	return "a non-empty value"
 }
 
-// parseWait reads 30s, or 30.
+// parseWait parses a duration such as "30s" or a number of seconds such as "30".
 func parseWait(value string) (time.Duration, error) {
 	if seconds, err := strconv.ParseUint(value, 10, 16); err == nil {
 		return time.Duration(seconds) * time.Second, nil

@@ -19,16 +19,16 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A node counts in three places: the ring, the Raft group, and the NATS servers
-// inside the nodes. removeNode takes it out of all, in an order in which nothing
-// is lost when it stops half way: first its server gives its streams away, then
-// the ring forgets it, and then it loses its votes.
+// A node can be a member of three groups: the ring, the Raft group and the embedded
+// JetStream cluster. removeNode removes it in an order that loses no data if the removal is
+// interrupted. First the stream replicas move off its NATS server. Then the node is removed
+// from the ring, and finally it loses its Raft and JetStream votes.
 
-// freeing and expelling are how much of a request's time its NATS server may
-// take before and after.
+// These timeouts limit how long a removal request waits for the stream replicas to move,
+// and for the NATS server to be removed afterward.
 const (
-	freeing   = 8 * time.Second
-	expelling = 4 * time.Second
+	evacuateTimeout    = 8 * time.Second
+	natsRemovalTimeout = 4 * time.Second
 )
 
 func (s *Server) removeNode(c *call) (any, error) {
@@ -39,49 +39,48 @@ func (s *Server) removeNode(c *call) (any, error) {
 	id := c.r.PathValue("id")
 	n := c.view.Node(id)
 	if n != nil && len(c.view.State.GetNodes()) == 1 {
-		return nil, api.Errorf(api.ReasonConflict, "%s is the only node of the cluster, so no node would be left to keep the ring and the streams: "+
-			"to move to another machine, add that machine first; to shut the cluster down, stop the process", id)
+		return nil, api.Errorf(api.ReasonConflict, "%s is the only node in the cluster, so removing it would lose the ring and the streams; ", id)
 	}
-	if n == nil && s.stillCounts(id) {
-		return s.expelLate(c, id, input.Abandon), nil
+	if n == nil && s.hasNATSServer(id) {
+		return s.finishNATSRemoval(c, id, input.Abandon), nil
 	}
 	cmd := &clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: id, Force: input.Force || s.isDrained(n)}}}
-	if err := s.mayRemove(c, cmd, id); err != nil {
+	if err := s.checkRemoval(c, cmd, id); err != nil {
 		return nil, err
 	}
 	if id == s.cfg.NodeID {
-		input.Force = cmd.GetRemoveNode().GetForce() // a new voter has no heartbeat yet that shows the drain as complete
+		input.Force = cmd.GetRemoveNode().GetForce() // a new voter may not yet have a heartbeat that shows the drain as complete
 		if relayed, err := s.removeLeader(c, input); relayed || err != nil {
 			return nil, err
 		}
 	}
-	if err := s.free(c, id, input.Abandon, c.dryRun()); err != nil {
+	if err := s.evacuateNATS(c, id, input.Abandon, c.dryRun()); err != nil {
 		return nil, err
 	}
 	outcome, err := c.command(cmd)
 	if err != nil || outcome.DryRun {
 		return outcome, err
 	}
-	said := []string{"the node needs a new join token to join again"}
+	said := []string{"the node needs a new join token to rejoin"}
 	if err := s.removeVoter(c, id); err != nil {
-		said = append(said, fmt.Sprintf("it is still in the Raft group, and autopilot takes it out: %v", err))
+		said = append(said, fmt.Sprintf("it is still in the Raft group, and the autopilot will remove it: %v", err))
 	}
-	if pending := s.expel(c.r.Context(), id, input.Abandon); pending != "" {
-		said = append(said, "its NATS server still counts, and the leading node takes it out as soon as it can: "+pending)
+	if pending := s.removeNATSServer(c.r.Context(), id, input.Abandon); pending != "" {
+		said = append(said, "its NATS server is still a member of JetStream, and the leader will remove it as soon as possible: "+pending)
 	}
 	outcome.Message = strings.Join(said, "; ")
 	return outcome, nil
 }
 
-// removeLeader makes another node the leader and relays the request to it, because a leader
-// cannot finish its own removal. A dry run only checks that there is such a node.
+// removeLeader transfers leadership to another node and forwards the request there, because
+// a leader cannot complete its own removal. A dry run only checks that a successor exists.
 func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err error) {
-	id, v := s.cfg.NodeID, s.leading()
+	id, v := s.cfg.NodeID, s.voterIfLeader()
 	if v == nil {
 		return false, errNotLeader
 	}
-	if !c.dryRun() { // a request that is refused must not move leadership
-		if err := s.free(c, id, input.Abandon, true); err != nil {
+	if !c.dryRun() { // a request that will be rejected must not transfer leadership
+		if err := s.evacuateNATS(c, id, input.Abandon, true); err != nil {
 			return false, err
 		}
 	}
@@ -102,33 +101,34 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 	return true, c.relay(leader, c.view.Node(leader).GetAdminUrl())
 }
 
-// explainNoSuccessor tells an operator how to get a node that can replace the leader.
+// explainNoSuccessor explains why no node can replace the leader, and how to fix that.
 func explainNoSuccessor(view *ring.View, leader string) string {
 	if slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }) {
-		return "the other nodes that may vote are stopped, leaving or unreachable; start one of them, and see hawser raft servers"
+		return "all other eligible voters are stopped, leaving or unreachable; start one of them and check hawser raft servers"
 	}
-	return "no other node may vote; restart one with cluster.voter set to true, or add a node with a token of hawser token join that allows voting"
+	return "no other node is eligible to vote; restart one with cluster.voter set to true, or add a node using a join token that allows voting (hawser token join)"
 }
 
-// isDrained reports whether a node has given up all its sessions: then it takes
-// no force.
+// isDrained reports whether a draining node has no sessions left. Such a node can be
+// removed without force.
 func (s *Server) isDrained(n *clusterv1.Node) bool {
 	h := s.statuses()[n.GetId()].Heartbeat
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && h.GetIncarnation() == n.GetIncarnation() && h != nil &&
 		h.GetSessions() == 0 && h.GetMovesPending() == 0
 }
 
-// mayRemove asks the ring's rules and the Raft group before anything is done.
-func (s *Server) mayRemove(c *call, cmd *clusterv1.Command, id string) error {
+// checkRemoval verifies that the ring's rules and the Raft quorum allow the removal. It
+// changes nothing.
+func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error {
 	_, result, err := c.apply(c.view.State, proto.CloneOf(cmd))
 	if err == nil {
 		_, err = c.outcome(cmd, result)
 	}
-	c.result = nil // it has not happened yet
+	c.result = nil // the result was only simulated
 	if err != nil {
 		return err
 	}
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return errNotLeader
 	}
@@ -136,12 +136,12 @@ func (s *Server) mayRemove(c *call, cmd *clusterv1.Command, id string) error {
 	if err != nil {
 		return err
 	}
-	return voteMissed(members, v.Inner.Autopilot(), id)
+	return checkQuorumWithout(members, v.Inner.Autopilot(), id)
 }
 
-// voteMissed refuses to take the vote of a node without which the others have
-// no majority.
-func voteMissed(members []placement.Server, pilot placement.Autopilot, id string) error {
+// checkQuorumWithout returns an error if the remaining voters would have no healthy
+// majority without the given node.
+func checkQuorumWithout(members []placement.Server, pilot placement.Autopilot, id string) error {
 	healthy := map[string]bool{}
 	for _, m := range pilot.Members {
 		healthy[m.ID] = m.Healthy
@@ -159,19 +159,19 @@ func voteMissed(members []placement.Server, pilot placement.Autopilot, id string
 			}
 		}
 	}
-	if votes && others == 0 { // removeLeader gives another node a vote first
+	if votes && others == 0 { // removeLeader promotes another node first
 		return nil
 	}
-	if !votes || len(healthy) == 0 || up >= others/2+1 { // without a report yet, Raft itself refuses what it cannot commit
+	if !votes || len(healthy) == 0 || up >= others/2+1 { // without health data, rely on Raft to reject a change that it cannot commit
 		return nil
 	}
-	return api.Errorf(api.ReasonConflict, "the vote of %s is needed: only %d of the %d other voters are well, which is no majority: start them, or remove those that are gone for good first", id, up, others)
+	return api.Errorf(api.ReasonConflict, "removing %s would lose the quorum because only %d of the %d other voters are healthy; first start the failed voters, or remove any that are permanently gone", id, up, others)
 }
 
-// removeVoter takes a removed node out of the Raft group, so that no commit
-// waits for its vote.
+// removeVoter removes a node from the Raft group, so that it no longer counts toward the
+// quorum.
 func (s *Server) removeVoter(c *call, id string) error {
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return errNotLeader
 	}
@@ -182,40 +182,41 @@ func (s *Server) removeVoter(c *call, id string) error {
 	return v.Members.Remove(c.r.Context(), id, index)
 }
 
-// free has the NATS server of a node give its streams away.
-func (s *Server) free(c *call, id string, abandon, dry bool) error {
+// evacuateNATS moves the stream replicas off a node's NATS server.
+func (s *Server) evacuateNATS(c *call, id string, abandon, dry bool) error {
 	if s.deps.Servers == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), freeing)
+	ctx, cancel := context.WithTimeout(c.r.Context(), evacuateTimeout)
 	defer cancel()
 	return s.deps.Servers.Free(ctx, id, abandon, dry)
 }
 
-// expel takes the NATS server of a removed node out, or returns why it still counts.
-func (s *Server) expel(ctx context.Context, id string, abandon bool) (pending string) {
+// removeNATSServer removes the NATS server of a removed node from JetStream. If the removal
+// is still pending, it returns the reason.
+func (s *Server) removeNATSServer(ctx context.Context, id string, abandon bool) (pending string) {
 	if s.deps.Servers == nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, expelling)
+	ctx, cancel := context.WithTimeout(ctx, natsRemovalTimeout)
 	defer cancel()
 	return s.deps.Servers.Expel(ctx, id, abandon)
 }
 
-// stillCounts reports whether the NATS server of a node that the ring has
-// forgotten is still there.
-func (s *Server) stillCounts(id string) bool {
+// hasNATSServer reports whether a node's NATS server is still a member of JetStream.
+func (s *Server) hasNATSServer(id string) bool {
 	return s.deps.Servers != nil && s.deps.Servers.Counts(id)
 }
 
-// expelLate goes on with a removal of which only the NATS server is left.
-func (s *Server) expelLate(c *call, id string, abandon bool) *api.Outcome {
+// finishNATSRemoval continues the removal of a node that has left the ring but whose NATS
+// server is still a member of JetStream.
+func (s *Server) finishNATSRemoval(c *call, id string, abandon bool) *api.Outcome {
 	outcome := &api.Outcome{Outcome: "ok", ModifyIndex: c.view.State.GetModifyIndex(), Version: c.view.State.GetVersion(), DryRun: c.dryRun()}
 	if outcome.DryRun {
 		return outcome
 	}
-	if pending := s.expel(c.r.Context(), id, abandon); pending != "" {
-		outcome.Message = "its NATS server still counts: " + pending
+	if pending := s.removeNATSServer(c.r.Context(), id, abandon); pending != "" {
+		outcome.Message = "its NATS server is still a member of JetStream: " + pending
 	}
 	c.result = outcome
 	return outcome

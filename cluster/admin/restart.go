@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// restartNode ends the process of the node that the path names: this one, or
-// another, which is asked over its admin endpoint.
+// restartNode restarts the node named in the request path. If that is another node, the
+// request is forwarded to its admin API.
 func (s *Server) restartNode(c *call) (any, error) {
 	body, err := io.ReadAll(c.r.Body)
 	if err != nil {
@@ -26,14 +26,14 @@ func (s *Server) restartNode(c *call) (any, error) {
 	}
 	if n.GetId() != s.cfg.NodeID {
 		if c.r.Header.Get(headerForwarded) != "" || n.GetAdminUrl() == "" {
-			return nil, api.Errorf(api.ReasonForwardFailed, "the record of %s has no admin_url that leads to it: ask that node itself", n.GetId())
+			return nil, api.Errorf(api.ReasonForwardFailed, "%s has no working admin_url; send the request to that node directly", n.GetId())
 		}
 		c.r.Body, c.r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		c.sentTo = n.GetId()
 		return nil, c.relay(n.GetId(), n.GetAdminUrl())
 	}
 	if input.Incarnation != 0 && input.Incarnation != n.GetIncarnation() {
-		return nil, api.Errorf(api.ReasonConflict, "%s has been started again since: it runs as incarnation %d", n.GetId(), n.GetIncarnation())
+		return nil, api.Errorf(api.ReasonConflict, "%s has already restarted and is now running as incarnation %d", n.GetId(), n.GetIncarnation())
 	}
 	if s.deps.Restart == nil {
 		return nil, api.Errorf(api.ReasonUnsupported, "%s cannot restart itself", n.GetId())

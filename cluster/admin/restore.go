@@ -13,9 +13,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// restoreSnapshot applies the settings of a backup to the present members; see ring.Restore.
+// restoreSnapshot applies the settings in a backup to the current members. See
+// ring.Restore.
 func (s *Server) restoreSnapshot(c *call) (any, error) {
-	v := s.leading()
+	v := s.voterIfLeader()
 	if v == nil {
 		return nil, errNotLeader
 	}
@@ -23,7 +24,7 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, _, err := v.Group.Read(c.r.Context(), placement.Linearizable) // the upload may have taken long
+	now, _, err := v.Group.Read(c.r.Context(), placement.Linearizable) // the state may have changed during the upload
 	if err != nil {
 		return nil, err
 	}
@@ -38,15 +39,15 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	if err := v.Snapshots.Restore(c.r.Context(), &snapshot); err != nil {
 		return nil, err
 	}
-	done := doneWord(false, false)
+	done := raftDone(false, false)
 	if len(absent) > 0 {
-		done.Message = "these nodes of the backup are not members, so their weights and pins were skipped: " + strings.Join(absent, ", ")
+		done.Message = "skipped the weights and pins of these nodes because they are not cluster members: " + strings.Join(absent, ", ")
 	}
 	return done, nil
 }
 
-// readBackup reads and checks a backup, so that a damaged backup is distinguished from a
-// cluster that cannot take it.
+// readBackup parses and validates a backup. This is a separate step so that a corrupt
+// backup produces a different error than a backup that conflicts with the cluster.
 func readBackup(body io.Reader) (*clusterv1.State, error) {
 	state, err := ring.ReadSnapshot(body)
 	var tooLarge *http.MaxBytesError
@@ -54,9 +55,9 @@ func readBackup(body io.Reader) (*clusterv1.State, error) {
 	case errors.As(err, &tooLarge):
 		return nil, err
 	case err != nil:
-		return nil, api.Errorf(api.ReasonInvalid, "the backup cannot be read: %v", err)
+		return nil, api.Errorf(api.ReasonInvalid, "cannot read the backup: %v", err)
 	case state.GetClusterId() == "":
-		return nil, api.Errorf(api.ReasonInvalid, "the backup is empty: it was saved before its cluster was founded")
+		return nil, api.Errorf(api.ReasonInvalid, "the backup is empty because it was saved before its cluster was bootstrapped")
 	}
 	return state, nil
 }

@@ -17,32 +17,33 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Server is the admin endpoint of one node: an http.Handler for /v1/ and
-// /console/. It is safe for concurrent use.
+// Server serves the admin API of one node. It is an http.Handler for /v1/ and /console/,
+// and it is safe for concurrent use.
 type Server struct {
 	// Immutable after Open.
-	cfg      Config
-	deps     Deps
-	log      *slog.Logger
-	mux      *http.ServeMux
-	document []byte // openapi.json
-	events   *events
-	audit    *auditLog
-	lifetime context.Context // ended by Close, with errClosing
-	cancel   context.CancelCauseFunc
-	watched  chan struct{} // closed by watchLoop, last of all
+	cfg       Config
+	deps      Deps
+	log       *slog.Logger
+	mux       *http.ServeMux
+	document  []byte // openapi.json
+	events    *events
+	audit     *auditLog
+	lifetime  context.Context // canceled by Close with errClosing
+	cancel    context.CancelCauseFunc
+	watchDone chan struct{} // closed when watchLoop exits
 
 	callers atomic.Pointer[access.Table] // replaced by Reload
 	streams atomic.Int64                 // open event streams, at most Config.MaxStreams
-	waits   atomic.Int64                 // long polls that wait, at most Config.MaxWaits
+	waits   atomic.Int64                 // active long polls, at most Config.MaxWaits
 
 	joins, simulations, journalReads gate
 }
 
-var errClosing = errors.New("the endpoint is stopping")
+var errClosing = errors.New("the admin API is shutting down")
 
-// Open checks cfg, opens the audit file and begins to watch the ring. Serve
-// the result on Config.Listen. ctx bounds the opening only.
+// Open validates cfg, opens the audit file and starts watching the ring. The caller is
+// responsible for serving the returned handler on Config.Listen. The context is not
+// retained.
 func Open(_ context.Context, cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -57,10 +58,10 @@ func Open(_ context.Context, cfg Config, deps Deps) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, deps: deps, log: deps.Logger, mux: http.NewServeMux(), document: openapiDocument,
-		audit: audit, watched: make(chan struct{}),
-		joins:        gate{what: "joins", most: maxJoins},
-		simulations:  gate{what: "simulations", most: maxSimulations},
-		journalReads: gate{what: "reads of the whole journal", most: maxJournalReads}}
+		audit: audit, watchDone: make(chan struct{}),
+		joins:        gate{kind: "joins", limit: maxJoins},
+		simulations:  gate{kind: "simulations", limit: maxSimulations},
+		journalReads: gate{kind: "full journal scans", limit: maxJournalReads}}
 	s.events = newEvents(cfg.History, deps)
 	s.callers.Store(callers)
 	s.lifetime, s.cancel = context.WithCancelCause(context.Background())
@@ -91,8 +92,8 @@ func (d Deps) withDefaults() Deps {
 	return d
 }
 
-// Reload takes the tokens, the token file and the certificates of cfg. The
-// rest of it is not looked at. On an error the old ones stay.
+// Reload applies the Tokens, TokensFile, Certificates and PeerCluster fields of cfg and
+// ignores all others. If it fails, the previous credentials remain in effect.
 func (s *Server) Reload(cfg Config) error {
 	next := s.cfg
 	next.Tokens, next.TokensFile, next.Certificates, next.PeerCluster = cfg.Tokens, cfg.TokensFile, cfg.Certificates, cfg.PeerCluster
@@ -107,18 +108,18 @@ func (s *Server) Reload(cfg Config) error {
 	return nil
 }
 
-// Close ends streams and long polls, and waits for the watcher. Requests that
-// are under way go on: the http.Server's Shutdown waits for them.
+// Close ends all event streams and long polls, waits for the ring watcher, and closes the
+// audit file. Other active requests continue; use http.Server.Shutdown to wait for them.
 func (s *Server) Close() error {
 	s.cancel(errClosing)
-	<-s.watched
+	<-s.watchDone
 	return s.audit.close()
 }
 
-// ServeHTTP answers requests for /v1/ and /console/.
+// ServeHTTP handles requests for /v1/ and /console/.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
 
-// routes fills the mux from the table.
+// routes registers the operations and the console with the mux.
 func (s *Server) routes() {
 	for _, o := range operations() {
 		s.mux.HandleFunc(o.method+" "+o.path, func(w http.ResponseWriter, r *http.Request) { s.handle(&o, w, r) })
@@ -131,18 +132,21 @@ func (s *Server) routes() {
 	})
 }
 
-// noRoute answers 405 for a wrong method, and 404 for a wrong path.
+// noRoute responds with 405 for an unsupported method and 404 for an unknown path.
+//
+// The command line matches the prefix "no such path " to detect an older node, so do not
+// change it.
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 	c := s.newCall(&operation{id: "none"}, w, r)
 	if allowed := s.methodsOf(r); len(allowed) > 0 {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		c.fail(api.Errorf(api.ReasonMethodNotAllowed, "%s is not a method of %s: want %s", access.Clip(r.Method), access.Clip(r.URL.Path), strings.Join(allowed, " or ")))
+		c.fail(api.Errorf(api.ReasonMethodNotAllowed, "method %s is not allowed for %s; use %s", access.Clip(r.Method), access.Clip(r.URL.Path), strings.Join(allowed, " or ")))
 		return
 	}
-	c.fail(api.Errorf(api.ReasonNotFound, "no such path %s: see /v1/openapi.json", access.Clip(r.URL.Path)))
+	c.fail(api.Errorf(api.ReasonNotFound, "no such path %s; see /v1/openapi.json", access.Clip(r.URL.Path)))
 }
 
-// methodsOf asks the mux about each method, as it knows the patterns.
+// methodsOf returns the methods that have a route for the request's path.
 func (s *Server) methodsOf(r *http.Request) []string {
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
@@ -155,7 +159,7 @@ func (s *Server) methodsOf(r *http.Request) []string {
 	return allowed
 }
 
-// leader returns the leader, as far as this node knows.
+// leader returns the ID of the leader according to this node, or "" if there is none.
 func (s *Server) leader() string {
 	if v := s.deps.Voter(); v != nil {
 		id, _ := v.Group.Leader()
@@ -165,8 +169,9 @@ func (s *Server) leader() string {
 	return id
 }
 
-// leading is this node's part of the group while it leads, else nil.
-func (s *Server) leading() *Voter {
+// voterIfLeader returns this node's access to the Raft group if the node is the leader, and
+// nil otherwise.
+func (s *Server) voterIfLeader() *Voter {
 	v := s.deps.Voter()
 	if v == nil || s.leader() != s.cfg.NodeID {
 		return nil
@@ -174,24 +179,24 @@ func (s *Server) leading() *Voter {
 	return v
 }
 
-// isMember reports whether a node is in the ring, and has not left.
+// isMember reports whether a node is in the ring and has not left the cluster.
 func (s *Server) isMember(node string) bool {
 	n := s.deps.Feed.View().Node(node)
 	return n != nil && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT
 }
 
-// errNotLeader is a node that led when the request came, and does not now.
-var errNotLeader = api.Errorf(api.ReasonLeaderChanged, "leadership moved during the request: ask again")
+// errNotLeader is returned when the leader changes while a request is being handled.
+var errNotLeader = api.Errorf(api.ReasonLeaderChanged, "the leader changed during the request; retry the request")
 
-// retryAfter is what temporary errors advise, in seconds: an election takes
-// one.
+// retryAfter is the Retry-After value for temporary errors, in seconds. An election takes
+// about one second.
 const retryAfter = "1"
 
-// requestID takes a forwarding node's id of the request, so that both audit
-// logs have the same, or draws one.
+// requestID returns the ID for a request. A forwarded request keeps its original ID, so
+// that the audit logs of both nodes can be correlated. Any other request gets a random ID.
 func (s *Server) requestID(r *http.Request) string {
 	if id := r.Header.Get(headerRequest); r.Header.Get(headerForwarded) != "" && id != "" {
 		return cmp.Or(access.Clip(id), "-")
 	}
-	return s.draw(8)
+	return s.randomID(8)
 }

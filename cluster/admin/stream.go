@@ -12,17 +12,18 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// Times of an event stream.
+// Timing of event streams.
 const (
-	// streamBeat is how often a quiet stream sends a comment, so that proxies, many of
-	// which cut at 60 s, and the caller know that it lives.
-	streamBeat = 15 * time.Second
-	// streamStall is how long a write may take: a caller that reads nothing for
-	// so long is cut off.
-	streamStall = 10 * time.Second
+	// keepAliveInterval is how often a stream sends an SSE comment to show that it is still
+	// open. Many proxies close connections that are idle for 60s.
+	keepAliveInterval = 15 * time.Second
+	// streamWriteTimeout limits each write. A caller that reads nothing for this long is
+	// disconnected.
+	streamWriteTimeout = 10 * time.Second
 )
 
-// stream is one caller of /v1/events. Its handler's goroutine owns it.
+// stream is the state of one server-sent event stream. Only the handler's goroutine uses
+// it.
 type stream struct {
 	events  *events
 	w       io.Writer
@@ -30,8 +31,9 @@ type stream struct {
 	next    uint64 // number of the event to send next
 }
 
-// resume goes on after last, the Last-Event-ID of the caller's last stream. Without one
-// it begins with so many recent events, or with what comes now, and with a reset.
+// resume positions the stream after the given Last-Event-ID. If the ID is empty or unknown,
+// the stream starts with a reset event, followed by up to the given number of recent
+// events.
 func (st *stream) resume(last string, recent uint64) {
 	n, known := st.events.position(last, recent)
 	st.next = n
@@ -40,20 +42,20 @@ func (st *stream) resume(last string, recent uint64) {
 	}
 }
 
-// reset sends an event that asks the caller to read the state.
+// reset sends a reset event, which signals that the caller should reload the cluster state.
 func (st *stream) reset() {
 	_ = st.send(api.Event{ID: st.events.id(st.next - 1), Kind: api.EventReset, Time: st.events.now().UTC(), Data: json.RawMessage("{}")})
 }
 
-// run sends events until the caller goes, reads too slowly, or one of the
-// contexts ends.
+// run sends events until the caller disconnects or reads too slowly, or until either
+// context ends.
 func (st *stream) run(ctx, lifetime context.Context) {
-	beat := time.NewTicker(streamBeat)
+	beat := time.NewTicker(keepAliveInterval)
 	defer beat.Stop()
 	for {
 		added, err := st.flush()
 		if err != nil {
-			return // gone, or too slow
+			return // the caller disconnected or is too slow
 		}
 		select {
 		case <-added:
@@ -69,7 +71,7 @@ func (st *stream) run(ctx, lifetime context.Context) {
 	}
 }
 
-// flush sends all that there is.
+// flush sends all pending events.
 func (st *stream) flush() (added <-chan struct{}, err error) {
 	for {
 		list, next, lost, added := st.events.since(st.next)
@@ -97,47 +99,49 @@ func (st *stream) send(event api.Event) error {
 	return st.write(fmt.Sprintf("id: %s\nevent: %s\ndata: %s\n\n", event.ID, event.Kind, body))
 }
 
-// write sends text at once; "" only flushes.
+// write sends text and flushes the response. An empty text only flushes.
 func (st *stream) write(text string) error {
-	_ = st.control.SetWriteDeadline(time.Now().Add(streamStall)) // not of recorders in tests
+	_ = st.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout)) // test recorders do not support deadlines
 	if _, err := io.WriteString(st.w, text); err != nil {
 		return err
 	}
 	return st.control.Flush()
 }
 
-// maxLive is how many events of a live stream may wait for its caller. Further ones are
-// left out, and an omitted says how many.
+// maxLive is the number of events that a trace or channel watch can queue for its caller.
+// Further events are dropped, and an "omitted" event reports their count.
 const maxLive = 512
 
-// omitted stands for events that a caller was too slow for. Its fields are those of the types
-// that live streams have.
+// omitted replaces the events that were dropped because the caller read too slowly. Its
+// fields are compatible with api.TraceEvent and api.Message.
 type omitted struct {
 	What    string `json:"what"`
 	Omitted uint64 `json:"omitted"`
 	Detail  string `json:"detail"`
 }
 
-// enterStream counts a stream in; leave counts it out.
+// enterStream reserves one of the Config.MaxStreams slots. The caller must call leave to
+// release it.
 func (s *Server) enterStream() (leave func(), err error) {
 	if s.streams.Add(1) > int64(s.cfg.MaxStreams) {
 		s.streams.Add(-1)
-		return nil, api.Errorf(api.ReasonTooManyStreams, "%d event streams are open at this node, which is the most: close one, or ask another node", s.cfg.MaxStreams)
+		return nil, api.Errorf(api.ReasonTooManyStreams, "this node has reached its limit of %d event streams; close a stream or use another node", s.cfg.MaxStreams)
 	}
 	return func() { s.streams.Add(-1) }, nil
 }
 
-// beginStream writes the head of the answer.
+// beginStream writes the response headers of an event stream.
 func (c *call) beginStream() {
 	c.w.Header().Set("Content-Type", "text/event-stream")
 	c.w.Header().Set("Cache-Control", "no-store, no-transform") // a compressing proxy would buffer the events
-	c.w.Header().Set("X-Accel-Buffering", "no")                 // nginx would hold events back
+	c.w.Header().Set("X-Accel-Buffering", "no")                 // disables buffering in nginx
 	c.wrote = true
 	c.w.WriteHeader(http.StatusOK)
 }
 
-// serveLive streams what run shows until the caller goes, reads too slowly, or Close. An error
-// of run before the first event is the answer.
+// serveLive streams the events that run produces. It returns when the caller disconnects or
+// reads too slowly, or when the server is closed. If run fails before the stream has
+// started, its error becomes the response.
 func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error) error {
 	leave, err := c.s.enterStream()
 	if err != nil {
@@ -147,7 +151,7 @@ func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error
 	ctx, cancel := context.WithCancel(c.r.Context())
 	waiting, ended := make(chan E, maxLive), make(chan error, 1)
 	var lost atomic.Uint64
-	go func() { // joined below
+	go func() { // the deferred function below waits for this goroutine
 		ended <- run(ctx, func(e E) {
 			select {
 			case waiting <- e:
@@ -163,9 +167,9 @@ func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error
 		}
 	}()
 	st := stream{w: c.w, control: http.NewResponseController(c.w)}
-	begin := time.NewTimer(liveBegin)
+	begin := time.NewTimer(liveStartDelay)
 	defer begin.Stop()
-	beat := time.NewTicker(streamBeat)
+	beat := time.NewTicker(keepAliveInterval)
 	defer beat.Stop()
 	for {
 		text := ": alive\n\n"
@@ -183,7 +187,7 @@ func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error
 			}
 			text = fmt.Sprintf("data: %s\n\n", body)
 			if n := lost.Swap(0); n > 0 {
-				body, _ = json.Marshal(omitted{"omitted", n, fmt.Sprintf("%d events, as they were read too slowly", n)}) // never fails
+				body, _ = json.Marshal(omitted{"omitted", n, fmt.Sprintf("%d events were dropped because the stream was read too slowly", n)}) // never fails
 				text += fmt.Sprintf("data: %s\n\n", body)
 			}
 		case <-begin.C:
@@ -202,5 +206,6 @@ func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error
 	}
 }
 
-// liveBegin is how long a stream without an event waits for an error before it begins.
-const liveBegin = 200 * time.Millisecond
+// liveStartDelay is how long serveLive delays the response headers when there is no event
+// yet, so that an early error can still be sent with its HTTP status.
+const liveStartDelay = 200 * time.Millisecond

@@ -13,25 +13,25 @@ import (
 	"hawser/proto/page"
 )
 
-// policy allows what the page needs and nothing else: own files, and
-// WebSockets. Those may go to any host: a session moves to other nodes, also to
-// one that joins while the page is open.
+// policy is the Content-Security-Policy. It allows only the page's own files and WebSocket
+// connections. Those connections may go to any host, because a session can move to any
+// node, including a node that joins while the page is open.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' ws: wss:; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 //go:embed assets
 var assets embed.FS
 
-// Handler serves the page at / and its files beside it, and at /subjects where
-// applications publish, which the page shows. Any other path is 404, any
-// method but GET and HEAD 405. It is safe for concurrent use, and so must
-// subjects be.
+// Handler returns a handler that serves the demo page at / along with its assets. At
+// /subjects, it serves the publishing addresses that the page displays. Other paths return
+// 404, and methods other than GET and HEAD return 405. The subjects function must be safe
+// for concurrent use.
 func Handler(subjects func(tenant, channel string) Subjects) http.Handler {
 	files := load()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f, ok := files[r.URL.Path]
 		if r.URL.Path == "/subjects" {
-			f, ok = answer(r.URL.Query(), subjects), true
+			f, ok = subjectsFile(r.URL.Query(), subjects), true
 		}
 		if !ok {
 			http.NotFound(w, r)
@@ -50,17 +50,17 @@ func load() map[string]page.File {
 
 func serve(w http.ResponseWriter, r *http.Request, f page.File) {
 	if r.URL.Path == sdkPath {
-		w.Header().Set("Access-Control-Allow-Origin", "*") // public, and most pages are not the node's own
+		w.Header().Set("Access-Control-Allow-Origin", "*") // the SDK is public and usually loaded cross-origin
 	}
 	f.Serve(w, r, policy)
 }
 
-// sdkPath is where every node has the JavaScript client.
+// sdkPath is the path at which every node serves the JavaScript SDK.
 const sdkPath = "/hawser.js"
 
-// SDK serves the JavaScript client at /hawser.js for pages, and at /hawser.tgz
-// and /hawser-VERSION.tgz for npm install. It leaves the rest to next: for
-// nodes without the page.
+// SDK returns a handler for nodes that do not serve the demo page. It serves the JavaScript
+// SDK at /hawser.js for browsers, and at /hawser.tgz and /hawser-VERSION.tgz for npm
+// install. It passes all other requests to next.
 func SDK(next http.Handler) http.Handler {
 	files := loadSDK()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -73,31 +73,32 @@ func SDK(next http.Handler) http.Handler {
 	})
 }
 
-// loadSDK returns the files that every node has.
+// loadSDK returns the SDK files, which every node serves.
 func loadSDK() map[string]page.File {
 	npm := page.NewFile("hawser.tgz", js.Package())
 	return map[string]page.File{sdkPath: page.NewFile(sdkPath, js.Module), "/hawser.tgz": npm, "/hawser-" + js.Version() + ".tgz": npm}
 }
 
-// Subjects are where an application reaches the page.
+// Subjects holds the addresses that a backend uses to send messages to the demo page.
 type Subjects struct {
-	// Channel is where it publishes to a channel.
+	// Channel is the NATS subject for publishing to the channel.
 	Channel string `json:"channel"`
-	// Session is that of direct messages, without the session's id at its end.
+	// Session is the NATS subject prefix for direct messages. The page appends the session
+	// ID.
 	Session string `json:"session"`
-	// Server is the URL of NATS where commands have to name it: empty where it is
-	// the usual one, and where a visitor has no business with it.
+	// Server is the NATS URL to include in the example commands. It is empty if NATS uses
+	// the default URL or if visitors must not see it.
 	Server string `json:"server,omitempty"`
-	// API is the base URL of the HTTP API. It is empty if the node has none, or if visitors
-	// must not learn it.
+	// API is the base URL of the HTTP API. It is empty if the API is disabled or if
+	// visitors must not see it.
 	API string `json:"api,omitempty"`
 	// Key is the well-known key of hawser dev if the API accepts it, and otherwise empty.
 	Key string `json:"key,omitempty"`
 }
 
-// answer is the file with the answer to one question for subjects; names that cannot be
-// get an empty answer.
-func answer(query url.Values, subjects func(tenant, channel string) Subjects) page.File {
+// subjectsFile builds the response to a /subjects request. An invalid tenant or channel
+// name results in empty subjects.
+func subjectsFile(query url.Values, subjects func(tenant, channel string) Subjects) page.File {
 	tenant, channel := query.Get("tenant"), query.Get("channel")
 	var s Subjects
 	if names.CheckTenant(tenant) == nil && names.CheckChannel(channel) == nil {
@@ -105,7 +106,7 @@ func answer(query url.Values, subjects func(tenant, channel string) Subjects) pa
 	}
 	body, err := json.Marshal(s)
 	if err != nil {
-		panic(fmt.Sprintf("demo: subjects do not encode: %v", err)) // strings always do
+		panic(fmt.Sprintf("demo: cannot encode subjects: %v", err)) // encoding strings cannot fail
 	}
 	return page.NewFile("subjects.json", body)
 }

@@ -1,11 +1,8 @@
-// Package demo is the page that a newcomer sees first: a chat over hawser
-// with the connection's life laid open, made of the JavaScript SDK and a few
-// files without a build step. It also serves that SDK where there is no page.
+// Package demo serves the demo page, a small chat application that also displays the state
+// of its connection. The page uses the JavaScript SDK and needs no build step. The package
+// can also serve the SDK alone, for nodes on which the demo is disabled.
 //
-// Goroutines: none; Handler is immutable and may serve any number of requests
-// at once.
-//
-// It refuses to hold state, to know what the node does, and to load anything
-// from another host: the Content-Security-Policy allows that for WebSockets
-// only.
+// The handlers are stateless, start no goroutines and are safe for concurrent use. The
+// Content-Security-Policy prevents the page from contacting other hosts, except over
+// WebSocket.
 package demo

@@ -145,14 +145,14 @@ func TestConsoleLongNames(t *testing.T) {
 }
 
 // TestConsoleCauseColours checks that the causes in the chart can be told apart, and that
-// rejections after the handshake count as turned away.
+// rejections after the handshake count as rejected connections.
 func TestConsoleCauseColours(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startAwkwardFleet(t)
 	for _, scheme := range []string{"light", "dark"} {
 		tab := b.open(command{Do: "open", Tab: scheme, URL: f.URL + "/console/", Scheme: scheme})
 		tab.Wait(id("keys-closes"), "others")
-		tab.Wait(id("keys-trouble"), "10turned away")
+		tab.Wait(id("keys-trouble"), "10rejected connections")
 		var colours [][3]float64
 		tab.evaluate(`[...document.querySelectorAll('[data-testid="keys-closes"] span')].map((e) => getComputedStyle(e, "::before").backgroundColor.match(/\d+/g).map(Number))`, &colours)
 		if len(colours) != 5 {

@@ -33,8 +33,8 @@ func TestConsoleReportsApplications(t *testing.T) {
 	tab.Wait(id("part-application/hooks")+`[data-state="failed"]`, "503")
 	tab.Wait(id("curves")+":not([hidden])", "")
 	for _, curve := range []struct{ chart, tone, name string }{ // a curve has its colour only if it has been above 0
-		{"publications", "main", "through the API"}, {"api", "main", "calls"}, {"api", "bad", "failed"}, {"hooks", "main", "calls"}, {"hooks", "bad", "failed"},
-		{"trouble", "warn", "turned away"}, {"closes", "bad", "auth unavailable"},
+		{"publications", "main", "from the API"}, {"api", "main", "calls"}, {"api", "bad", "failed"}, {"hooks", "main", "calls"}, {"hooks", "bad", "failed"},
+		{"trouble", "warn", "rejected connections"}, {"closes", "bad", "auth unavailable"},
 	} {
 		tab.Wait(id("keys-"+curve.chart)+` li[data-tone="`+curve.tone+`"]`, curve.name)
 	}

@@ -116,13 +116,13 @@ func TestConsoleOverview(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startFleet(t, nil)
 	tab := b.Open("console", f.URL+"/console/")
-	tab.Wait(id("verdict-text"), "All is well")
+	tab.Wait(id("verdict-text"), "The cluster is healthy")
 	tab.Wait(id("verdict-figures"), "3 of 3 nodes active, 3,000 sessions. The cluster can survive the loss of 1 node.")
 	tab.Wait(id("part-node/n2"), "1,000")
 	tab.Wait(id("part-nats"), "NATS")
 	tab.Wait(id("keys-connections"), "3,0")
 	tab.Wait(id("keys-closes"), "peer lost")
-	tab.Wait(id("lost"), "412 clients of 203.0.113.0/24")
+	tab.Wait(id("lost"), "412 clients in 203.0.113.0/24")
 	if links := tab.Count("#links path"); links != 9 {
 		t.Errorf("got %d links on the map, want 9", links)
 	}
@@ -130,7 +130,7 @@ func TestConsoleOverview(t *testing.T) {
 		t.Errorf("got %d lines of curves, want one at least for each figure", lines)
 	}
 	f.SetTroubles("n2", &clusterv1.Trouble{What: "its disk is full", Runbook: "disk-full"})
-	tab.Wait(id("verdict-text"), "1 thing needs a look")
+	tab.Wait(id("verdict-text"), "1 problem needs attention")
 	tab.Wait(id("findings"), "Runbook: Disk full")
 	tab.Click(id("findings") + " a")
 	tab.Wait(id("runbook-title"), "Disk full")
@@ -171,12 +171,12 @@ func TestConsoleSession(t *testing.T) {
 	tab.Wait(id("found"), "s1")
 	tab.evaluate(`location.hash = "#sessions/acme/s1"; setTimeout(() => (location.hash = "#sessions")); null`, nil) // back before it is read
 	tab.Click(id("found") + " a")
-	tab.Wait(id("session-verdict"), "it is connected to n1")
-	tab.Wait(id("timeline"), "what was sent was not acknowledged")
+	tab.Wait(id("session-verdict"), "the session is connected to n1")
+	tab.Wait(id("timeline"), "sent data was not acknowledged")
 	tab.Wait(id("session-facts"), "news")
 	tab.Wait(id("happenings"), "news #7, on n1")
 	tab.Click(id("kick"))
-	tab.Wait(id("notice"), "Closed on n1")
+	tab.Wait(id("notice"), "disconnected from n1")
 	tab.CheckProblems(regexp.MustCompile(`status of 404`)) // it has no connection then
 }
 
@@ -186,8 +186,8 @@ func TestConsoleWeight(t *testing.T) {
 	tab := openConsole(b, f)
 	tab.Fill(id("weight-n2"), "300")
 	tab.Click(id("weight-set-n2"))
-	tab.Wait(id("notice"), "Weight of n2: done.")
-	tab.Wait(id("events"), "n2 is active, weight 300")
+	tab.Wait(id("notice"), "Set weight of n2: done.")
+	tab.Wait(id("events"), "n2: active, weight 300")
 	if got := f.View().Node("n2").GetWeight(); got != 300 {
 		t.Errorf("got weight %d, want 300", got)
 	}
@@ -204,16 +204,16 @@ func TestConsoleDrain(t *testing.T) {
 	b, f := newBrowser(t), startFleet(t, nil)
 	tab := openConsole(b, f)
 	tab.Click(id("drain-n3"))
-	tab.Wait(id("drain-effect"), "of all keys go to other nodes")
+	tab.Wait(id("drain-effect"), "of the ring will move to other nodes")
 	tab.Fill(id("drain-rate"), "100")
 	tab.Click(id("drain-leave"))
 	tab.Click(id("drain-confirm"))
 	tab.Wait(id("state-n3"), "draining")
-	tab.Wait(id("eta-n3"), "left, 10 s")
+	tab.Wait(id("eta-n3"), "remaining, about 10 s")
 	tab.Click(id("drain-n3")) // is Undrain now
 	tab.Wait(id("state-n3"), "active")
 	tab.Click(id("drain-n3"))
-	tab.Wait(id("drain-effect"), "of all keys")
+	tab.Wait(id("drain-effect"), "of the ring")
 	tab.Fill(id("drain-rate"), "100")
 	tab.Click(id("drain-leave"))
 	tab.Click(id("drain-confirm"))
@@ -239,7 +239,7 @@ func TestConsoleRebalance(t *testing.T) {
 	tab.Wait(id("sessions-n1"), "4,000")
 	tab.Fill(id("rate"), "100")
 	tab.Click(id("plan"))
-	tab.Wait(id("plan-text"), "sessions move")
+	tab.Wait(id("plan-text"), "sessions will move")
 	tab.Click(id("apply"))
 	tab.Wait(id("rebalance-text"), "running: 0 of")
 	tab.Click(id("pause"))
@@ -248,7 +248,7 @@ func TestConsoleRebalance(t *testing.T) {
 	f.run(t)
 	tab.Wait(id("rebalance-text"), "done")
 	tab.Click(id("lead-n2"))
-	tab.Wait(id("notice"), "Leadership to n2: done.")
+	tab.Wait(id("notice"), "Transfer leadership to n2: done.")
 	tab.CheckProblems(regexp.MustCompile(`status of 50[23]`)) // n2 has no endpoint here
 }
 
@@ -264,7 +264,7 @@ func TestConsoleToken(t *testing.T) {
 	tab.Wait(id("notice"), "Enter an admin token.")
 	tab.Fill(id("token"), "wrong")
 	tab.Click(id("token-use"))
-	tab.Wait(id("notice"), "no such token")
+	tab.Wait(id("notice"), "invalid admin token")
 	tab.Fill(id("token"), consoleToken)
 	tab.Click(id("token-use"))
 	tab.Wait(id("live"), "Live")

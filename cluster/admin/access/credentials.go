@@ -16,27 +16,27 @@ import (
 
 // Token is a static bearer token.
 type Token struct {
-	// Name is the user of the token, for the audit log.
+	// Name identifies the token's holder in the audit log.
 	Name string
-	// Role is what it may do.
+	// Role is the role that the token grants.
 	Role Role
-	// SHA256 is the SHA-256 of the token, 64 hexadecimal digits. The token itself
-	// is in no file: see NewToken.
+	// SHA256 is the hash of the token, as 64 hexadecimal digits. The token itself is never
+	// stored. See NewToken.
 	SHA256 string
 }
 
-// Certificate gives a role to client certificates. The listener verifies
-// them; this only reads their names.
+// Certificate assigns a role to matching client certificates. The TLS listener verifies the
+// certificates; this package only compares their names.
 type Certificate struct {
-	// Match is one of URI:<uri>, DNS:<name>, EMAIL:<address>, OU:<unit> or
-	// CN:<name>, compared byte for byte.
+	// Match has the form URI:<uri>, DNS:<name>, EMAIL:<address>, OU:<unit> or CN:<name>.
+	// The value must match exactly.
 	Match string
-	// Role is what its owner may do.
+	// Role is the role that a matching certificate grants.
 	Role Role
 }
 
-// readTokens reads lines of name, role and SHA-256. Empty lines and those that
-// begin with # are skipped.
+// readTokens reads a token file. Each line has a name, a role and a SHA-256 hash. Blank
+// lines and lines that start with # are ignored.
 func readTokens(path string) ([]Token, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -50,7 +50,7 @@ func readTokens(path string) ([]Token, error) {
 			continue
 		}
 		if len(fields) != 3 {
-			return nil, fmt.Errorf("%s:%d has %d words: want name, role and SHA-256", path, n, len(fields))
+			return nil, fmt.Errorf("%s:%d: found %d fields, but expected a name, a role and a SHA-256 hash", path, n, len(fields))
 		}
 		t := Token{Name: fields[0], SHA256: fields[2]}
 		if t.Role, err = ParseRole(fields[1]); err == nil {
@@ -64,24 +64,24 @@ func readTokens(path string) ([]Token, error) {
 	return tokens, lines.Err()
 }
 
-// NewToken draws a bearer token of 256 bits from random, and the SHA-256 of it
-// that goes into the configuration.
+// NewToken generates a 256-bit bearer token. It returns the token and its SHA-256 hash,
+// which goes into the configuration.
 func NewToken(random io.Reader) (token, sum string, err error) {
 	var raw [32]byte
 	if _, err := io.ReadFull(random, raw[:]); err != nil {
-		return "", "", fmt.Errorf("admin: draw a token: %w", err)
+		return "", "", fmt.Errorf("admin: cannot generate token: %w", err)
 	}
 	token = "hwa_" + base64.RawURLEncoding.EncodeToString(raw[:])
 	digest := sha256.Sum256([]byte(token))
 	return token, hex.EncodeToString(digest[:]), nil
 }
 
-// ParseCertificate reads KIND:VALUE:ROLE, as in the configuration. The value may
-// have colons of its own.
+// ParseCertificate parses a configuration entry of the form KIND:VALUE:ROLE. The value may
+// contain colons.
 func ParseCertificate(s string) (Certificate, error) {
 	at := strings.LastIndex(s, ":")
 	if at < 0 {
-		return Certificate{}, fmt.Errorf("admin: certificate %q: want KIND:VALUE:ROLE", Clip(s))
+		return Certificate{}, fmt.Errorf("admin: certificate %q must have the form KIND:VALUE:ROLE", Clip(s))
 	}
 	role, err := ParseRole(s[at+1:])
 	m := Certificate{Match: s[:at], Role: role}
@@ -94,11 +94,11 @@ func ParseCertificate(s string) (Certificate, error) {
 	return m, nil
 }
 
-// ParseToken reads NAME:ROLE:SHA256, as in the configuration.
+// ParseToken parses a configuration entry of the form NAME:ROLE:SHA256.
 func ParseToken(s string) (Token, error) {
 	parts := strings.Split(s, ":")
 	if len(parts) != 3 {
-		return Token{}, fmt.Errorf("admin: token has %d parts: want NAME:ROLE:SHA256", len(parts))
+		return Token{}, fmt.Errorf("admin: token has %d parts, but must have the form NAME:ROLE:SHA256", len(parts))
 	}
 	role, err := ParseRole(parts[1])
 	t := Token{Name: parts[0], Role: role, SHA256: parts[2]}
@@ -113,23 +113,23 @@ func ParseToken(s string) (Token, error) {
 
 func (t Token) validate() error {
 	if t.Name == "" || strings.ContainsAny(t.Name, " \t\r\n\"") {
-		return fmt.Errorf("name %q: want one word", t.Name)
+		return fmt.Errorf("name %q must be a single word without quotes", t.Name)
 	}
 	if t.Role < Viewer || t.Role > Admin {
-		return errors.New("no role: want viewer, operator or admin")
+		return errors.New("role must be viewer, operator or admin")
 	}
 	if b, err := hex.DecodeString(t.SHA256); err != nil || len(b) != 32 {
-		return errors.New("SHA256: want 64 hexadecimal digits")
+		return errors.New("SHA256 must be 64 hexadecimal digits")
 	}
 	return nil
 }
 
-// certificateKinds are the prefixes of Certificate.Match.
+// certificateKinds lists the valid prefixes of Certificate.Match.
 var certificateKinds = []string{"URI", "DNS", "EMAIL", "OU", "CN"}
 
 func (m Certificate) validate() error {
 	if m.Role < Viewer || m.Role > Admin {
-		return fmt.Errorf("match %q has no role: want viewer, operator or admin", m.Match)
+		return fmt.Errorf("the role for match %q must be viewer, operator or admin", m.Match)
 	}
 	kind, value, _ := strings.Cut(m.Match, ":")
 	for _, k := range certificateKinds {
@@ -137,10 +137,11 @@ func (m Certificate) validate() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("match %q: want one of %s, a colon and a value", m.Match, strings.Join(certificateKinds, ", "))
+	return fmt.Errorf("match %q must have the form KIND:VALUE, where KIND is one of %s", m.Match, strings.Join(certificateKinds, ", "))
 }
 
-// matches reports whether m is about c, and the name to log.
+// matches reports whether c matches m. If it does, matches also returns the actor name for
+// the audit log.
 func (m Certificate) matches(c *x509.Certificate) (string, bool) {
 	kind, value, _ := strings.Cut(m.Match, ":")
 	for _, name := range certificateNames(c, kind) {

@@ -1,3 +1,3 @@
-// Package access identifies the callers of the admin endpoint, by bearer token or client
-// certificate, and gives them roles.
+// Package access authenticates the callers of the admin API by bearer token or client
+// certificate, and assigns roles to them.
 package access

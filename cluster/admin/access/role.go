@@ -2,25 +2,28 @@ package access
 
 import "fmt"
 
-// Role is what a caller may do. Each role may do all that a lower one may.
+// Role determines which operations a caller may use. Each role includes the permissions of
+// all lower roles.
 type Role uint8
 
-// The roles.
+// The roles, from lowest to highest.
 const (
-	// None is a caller without credentials: the operations that it may use check
-	// for themselves.
+	// None is the role of a caller without credentials. Operations that allow it perform
+	// their own authentication if they need any.
 	None Role = iota
-	// Viewer may read all but secrets and snapshots.
+	// Viewer can read everything except message payloads, join tokens and snapshots.
 	Viewer
-	// Operator may also move load: weights, drains, rebalances, freezes, joins.
+	// Operator can also manage load and clients, for example with weights, drains,
+	// rebalances, freezes, joins and kicks.
 	Operator
-	// Admin may do all: membership, configuration, tokens, snapshots.
+	// Admin can use every operation, including those for membership, configuration, join
+	// tokens and backups.
 	Admin
 )
 
 var roleNames = [...]string{"none", "viewer", "operator", "admin"}
 
-// String is the name of r, as in the configuration.
+// String returns the name of r as it appears in the configuration.
 func (r Role) String() string {
 	if int(r) < len(roleNames) {
 		return roleNames[r]
@@ -28,12 +31,12 @@ func (r Role) String() string {
 	return fmt.Sprintf("role(%d)", uint8(r))
 }
 
-// ParseRole reads viewer, operator or admin.
+// ParseRole parses "viewer", "operator" or "admin".
 func ParseRole(s string) (Role, error) {
 	for r := Viewer; r <= Admin; r++ {
 		if roleNames[r] == s {
 			return r, nil
 		}
 	}
-	return None, fmt.Errorf("role %q: want viewer, operator or admin", s)
+	return None, fmt.Errorf("role is %q, but must be viewer, operator or admin", s)
 }

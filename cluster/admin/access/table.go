@@ -13,39 +13,41 @@ import (
 	"hawser/proto/names"
 )
 
-// The headers that Vouch sets. They are believed from the certificate of a
-// node in the ring only, see Config.PeerCluster.
+// These headers carry the original caller's identity in a forwarded request. They are
+// trusted only if the request has the certificate of a node in the ring. See
+// Config.PeerCluster.
 const (
 	headerActor = "Hawser-Actor"
 	headerRole  = "Hawser-Role"
 )
 
-// nodeActor begins the name of an actor that is a node. No other's begins so and
-// ends in a node id: see Certificate.matches.
+// nodeActor is the prefix of a node's actor name. Certificate.matches appends a suffix to
+// the names of other certificates, so they cannot be mistaken for a node's name.
 const nodeActor = "node:"
 
 // Actor is the caller of a request.
 type Actor struct {
-	Name string // of the token, certificate or node; "local" without authentication
+	Name string // name of the token, certificate or node; "local" if authentication is off
 	Role Role
-	Via  string // node that forwarded the request, by its certificate
-	Node string // node that this is, by its certificate, or as the forwarding node names it
+	Via  string // ID of the forwarding node, taken from its certificate
+	Node string // set if the caller is a node, whether direct or forwarded
 }
 
-// Vouch names the actor in a request that this node forwards, for one without a token.
+// Vouch adds the actor's name and role to the headers of a forwarded request. It is used
+// for actors that have no bearer token.
 func (a Actor) Vouch(h http.Header) {
 	h.Set(headerActor, a.Name)
 	h.Set(headerRole, a.Role.String())
 }
 
-// Table identifies callers and gives them roles. It is immutable.
+// Table authenticates callers and assigns their roles. It is immutable.
 type Table struct {
-	// Open says that there is no authentication: every caller is an admin.
+	// Open is true if authentication is off. Every caller then has the admin role.
 	Open bool
 
 	tokens       []knownToken
 	certificates []Certificate
-	highest      Role // of tokens and certificates
+	highest      Role // highest role of any configured token or certificate
 	peerCluster  string
 }
 
@@ -55,7 +57,7 @@ type knownToken struct {
 	sum  [sha256.Size]byte
 }
 
-// Config says what callers may do: see the fields of the same names in admin.Config.
+// Config holds the credentials of a Table. The fields are documented in admin.Config.
 type Config struct {
 	Tokens       []Token
 	TokensFile   string
@@ -63,12 +65,13 @@ type Config struct {
 	PeerCluster  string
 }
 
-// Open reports whether every caller that reaches the endpoint is an admin.
+// Open reports whether no credentials are configured, in which case every caller has the
+// admin role.
 func (c Config) Open() bool {
 	return len(c.Tokens) == 0 && c.TokensFile == "" && len(c.Certificates) == 0
 }
 
-// Validate reports the first token or certificate that cannot work. It does not read
+// Validate returns an error for the first invalid token or certificate. It does not read
 // TokensFile.
 func (c Config) Validate() error {
 	for i, t := range c.Tokens {
@@ -84,7 +87,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// New reads cfg, and the token file if there is one.
+// New builds a Table from cfg. It reads the token file, if one is configured.
 func New(cfg Config) (*Table, error) {
 	a := &Table{Open: cfg.Open(), certificates: cfg.Certificates, peerCluster: cfg.PeerCluster}
 	tokens := cfg.Tokens
@@ -109,9 +112,12 @@ func New(cfg Config) (*Table, error) {
 	return a, nil
 }
 
-// Identify returns the actor that sent r. One without credentials has the role None, as
-// joins carry their own; wrong credentials are an error. forwarded says that another node
-// sent r, on behalf of its caller. isMember reports whether a node is in the ring.
+// Identify returns the actor that sent r. Invalid credentials are an error. A caller
+// without credentials gets the role None, because a join request carries its token in the
+// body.
+//
+// The forwarded argument is true if another node sent r on behalf of its own caller. The
+// isMember function reports whether a node is in the ring.
 func (a *Table) Identify(r *http.Request, forwarded bool, isMember func(node string) bool) (Actor, *api.Error) {
 	if a.Open {
 		return Actor{Name: "local", Role: Admin}, nil
@@ -127,13 +133,12 @@ func (a *Table) Identify(r *http.Request, forwarded bool, isMember func(node str
 	return Actor{Name: "anonymous"}, nil
 }
 
-// byToken compares with every token, each in constant time, so that the duration
-// reveals nothing. Hashes are compared, not tokens: their prefixes reveal nothing about
-// those either.
+// byToken authenticates a bearer token. To prevent timing attacks, it compares the token's
+// hash with every configured hash in constant time.
 func (a *Table) byToken(header string) (Actor, *api.Error) {
 	scheme, token, _ := strings.Cut(header, " ")
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
-		return Actor{}, api.Errorf(api.ReasonUnauthorized, "the Authorization header is not Bearer: send Authorization: Bearer <token>")
+		return Actor{}, api.Errorf(api.ReasonUnauthorized, "unsupported Authorization header; send Authorization: Bearer <token>")
 	}
 	sum := sha256.Sum256([]byte(strings.TrimSpace(token)))
 	caller, found := Actor{}, 0
@@ -143,12 +148,13 @@ func (a *Table) byToken(header string) (Actor, *api.Error) {
 		}
 	}
 	if found == 0 {
-		return Actor{}, api.Errorf(api.ReasonUnauthorized, "no such token: check it, and that this node has it in its configuration")
+		return Actor{}, api.Errorf(api.ReasonUnauthorized, "invalid admin token; check the token, and check that it is listed in this node's admin.tokens")
 	}
 	return caller, nil
 }
 
-// byCertificate is the role of a verified certificate.
+// byCertificate returns the actor for a verified client certificate, and reports whether
+// the certificate is recognized.
 func (a *Table) byCertificate(r *http.Request, c *x509.Certificate, forwarded bool, isMember func(node string) bool) (Actor, bool) {
 	if node, ok := a.peerOf(c); ok {
 		if !forwarded {
@@ -167,7 +173,7 @@ func (a *Table) byCertificate(r *http.Request, c *x509.Certificate, forwarded bo
 	return Actor{}, false
 }
 
-// peerOf is the node id of a certificate of this cluster's nodes.
+// peerOf returns the node ID in c if c is a node certificate of this cluster.
 func (a *Table) peerOf(c *x509.Certificate) (string, bool) {
 	for _, u := range c.URIs {
 		if a.peerCluster != "" && u.Scheme == "hawser" && u.Host == a.peerCluster && len(u.Path) > 1 {
@@ -177,9 +183,9 @@ func (a *Table) peerOf(c *x509.Certificate) (string, bool) {
 	return "", false
 }
 
-// forwardedActor returns the caller that a node names, with no higher role than this
-// node's own configuration gives. A caller without a role there has none here: its
-// join must not pass for the node's.
+// forwardedActor returns the caller that a forwarding node reports. The role is capped at
+// the highest role in this node's configuration. If the caller has no role, the result is
+// anonymous, so that its join request is not attributed to the forwarding node.
 func (a *Table) forwardedActor(r *http.Request, node string) Actor {
 	role, err := ParseRole(r.Header.Get(headerRole))
 	if err != nil {
@@ -192,7 +198,8 @@ func (a *Table) forwardedActor(r *http.Request, node string) Actor {
 	return caller
 }
 
-// Clip keeps a foreign string short and on one line, for logs.
+// Clip makes an untrusted string safe to log. It replaces unprintable characters and
+// truncates the string to 128 bytes.
 func Clip(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if names.IsPlain(r) {
@@ -201,7 +208,7 @@ func Clip(s string) string {
 		return '_'
 	}, s)
 	if len(s) > 128 {
-		s = strings.ToValidUTF8(s[:128], "") // without half a character at its end
+		s = strings.ToValidUTF8(s[:128], "") // drop a partial trailing character
 	}
 	return s
 }

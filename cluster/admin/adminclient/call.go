@@ -22,26 +22,26 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// maxAnswer bounds what is read of an answer: a ring of 10000 nodes is 10 MB.
-const maxAnswer = 64 << 20 // bytes
+// maxResponseBytes limits the size of a response. A ring of 10,000 nodes takes about 10 MB.
+const maxResponseBytes = 64 << 20
 
-// request is one call.
+// request holds the parameters of one call.
 type request struct {
 	method string
 	path   string
 	query  url.Values
-	body   []byte // nil: none
-	media  string // of body; JSON by default
+	body   []byte // nil if there is no body
+	media  string // media type of body; JSON by default
 	accept string
-	key    string // idempotency key; of changes
+	key    string // idempotency key, set for changes
 	option options
 
-	lastEvent string // for Last-Event-ID
-	attempts  int    // 0: Config.Attempts
-	once      bool   // a second execution would repeat the effect
+	lastEvent string // value of the Last-Event-ID header
+	attempts  int    // 0 selects Config.Attempts
+	once      bool   // the request is not idempotent
 }
 
-// call makes a request and decodes its answer.
+// call sends a request and decodes the JSON response.
 func call[T any](ctx context.Context, c *Client, method, path string, query url.Values, input any, opts []Option) (*T, error) {
 	r := request{method: method, path: path, query: query}
 	for _, o := range opts {
@@ -64,13 +64,14 @@ func call[T any](ctx context.Context, c *Client, method, path string, query url.
 	}
 	defer answer.Body.Close()
 	out := new(T)
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(out); err != nil {
-		return nil, fmt.Errorf("adminclient: %s %s: answer: %w", method, path, err)
+	if err := json.NewDecoder(io.LimitReader(answer.Body, maxResponseBytes)).Decode(out); err != nil {
+		return nil, fmt.Errorf("adminclient: %s %s: cannot decode response: %w", method, path, err)
 	}
 	return out, nil
 }
 
-// do tries until an answer is final. The caller closes its body.
+// do sends r and retries until it succeeds, fails permanently or runs out of attempts. The
+// caller must close the response body.
 func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 	at := c.current()
 	attempts, patience := cmp.Or(r.attempts, c.cfg.Attempts), headStart
@@ -88,7 +89,7 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 			c.remember(at)
 			return answer, nil
 		}
-		if answered(err) || !answered(last) { // a node's answer is worth more than the silence of others
+		if isResponseError(err) || !isResponseError(last) { // an error response is more informative than a connection error
 			last = err
 		}
 		var hung *unresponsiveError
@@ -100,22 +101,22 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 		case try == attempts && r.attempts > 0:
 			return nil, last
 		case try == attempts:
-			return nil, fmt.Errorf("adminclient: gave up after %d tries: %w", attempts, last)
+			return nil, fmt.Errorf("adminclient: failed after %d attempts: %w", attempts, last)
 		case errors.As(err, &hung):
-			at, patience = hung.instead, 2*patience // if all nodes are slow, one of them must get enough time
+			at, patience = hung.instead, 2*patience // if all nodes are slow, one of them eventually gets enough time
 			continue
 		}
-		at = c.after(at, err)
+		at = c.nextAddress(at, err)
 		if !ticks.Sleep(ctx, c.pause(try, last)) {
 			return nil, errors.Join(last, context.Cause(ctx))
 		}
 	}
 }
 
-// current returns the address that responded last.
+// current returns the address that most recently responded.
 func (c *Client) current() string { return c.urls[int(c.next.Load())%len(c.urls)] }
 
-// try is one request to one address.
+// try sends one request to one address.
 func (c *Client) try(ctx context.Context, r *request, at string) (*http.Response, error) {
 	request, err := c.build(ctx, r, at)
 	if err != nil {
@@ -129,10 +130,10 @@ func (c *Client) try(ctx context.Context, r *request, at string) (*http.Response
 		return answer, nil
 	}
 	defer answer.Body.Close()
-	return nil, failure(answer)
+	return nil, readError(answer)
 }
 
-// build makes the HTTP request.
+// build creates the HTTP request for one attempt.
 func (c *Client) build(ctx context.Context, r *request, at string) (*http.Request, error) {
 	target := at + r.path
 	if query := r.values().Encode(); query != "" {
@@ -173,7 +174,7 @@ func (c *Client) build(ctx context.Context, r *request, at string) (*http.Reques
 	return request, nil
 }
 
-// values is the query with that of the options.
+// values returns the request's query parameters, including those set by options.
 func (r *request) values() url.Values {
 	query := url.Values{}
 	for name, values := range r.query {
@@ -191,83 +192,87 @@ func (r *request) values() url.Values {
 	return query
 }
 
-// failed is an error answer with its advice.
-type failed struct {
-	answer *api.Error
-	after  time.Duration // of Retry-After; 0 without
+// responseError is an error response together with its suggested retry delay.
+type responseError struct {
+	apiErr     *api.Error
+	retryAfter time.Duration // from Retry-After; 0 if the header is absent
 }
 
-// Error is the answer's.
-func (f *failed) Error() string { return f.answer.Error() }
+// Error returns the message of the API error.
+func (f *responseError) Error() string { return f.apiErr.Error() }
 
-// Unwrap lets errors.As find the *api.Error.
-func (f *failed) Unwrap() error { return f.answer }
+// Unwrap returns the underlying *api.Error.
+func (f *responseError) Unwrap() error { return f.apiErr }
 
-// failure reads an error answer. One of a proxy in between may have another form.
-func failure(answer *http.Response) error {
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // what is there is enough
+// readError parses an error response. It also handles responses in other formats, such as
+// those from a proxy.
+func readError(answer *http.Response) error {
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // a partial body is sufficient
 	var f api.Failure
 	if err := json.Unmarshal(text, &f); err != nil || f.Error.Reason == "" {
 		proxy := answer.StatusCode == 502 || answer.StatusCode == 503 || answer.StatusCode == 504
 		f.Error = api.Error{Code: answer.StatusCode, Reason: api.ReasonUnavailable, Temporary: proxy,
-			Message: fmt.Sprintf("%s is no answer of hawser: %s", answer.Status, strings.TrimSpace(string(text[:min(len(text), 200)])))}
+			Message: fmt.Sprintf("response %s did not come from hawser: %s", answer.Status, strings.TrimSpace(string(text[:min(len(text), 200)])))}
 	}
 	seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After"))
-	return &failed{&f.Error, time.Duration(max(0, seconds)) * time.Second}
+	return &responseError{&f.Error, time.Duration(max(0, seconds)) * time.Second}
 }
 
-// answered reports whether a node spoke.
-func answered(err error) bool {
-	var f *failed
+// isResponseError reports whether err is an HTTP error response rather than a transport
+// error.
+func isResponseError(err error) bool {
+	var f *responseError
 	return errors.As(err, &f)
 }
 
-// temporary reports whether another try may work: there was no answer, or the answer
-// says so.
+// temporary reports whether a retry may succeed. That is the case for transport errors and
+// for responses that are marked as temporary.
 func temporary(err error) bool {
-	var f *failed
+	var f *responseError
 	if errors.As(err, &f) {
-		return f.answer.Temporary
+		return f.apiErr.Temporary
 	}
 	return true
 }
 
-// untrusted reports whether the server's certificate is at fault: another try
-// there ends no better.
+// untrusted reports whether the server's certificate failed verification. Retrying the same
+// address does not help in that case.
 func untrusted(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	return errors.As(err, &certificate)
 }
 
-// after is where to try next: the leader's, or the next address.
-func (c *Client) after(at string, err error) string {
-	var f *failed
-	if errors.As(err, &f) && f.answer.LeaderURL != "" && f.answer.LeaderURL != at && c.trusts(f.answer.LeaderURL) {
-		return strings.TrimSuffix(f.answer.LeaderURL, "/")
+// nextAddress returns the address for the next attempt. It prefers the leader's address if
+// err names one.
+func (c *Client) nextAddress(at string, err error) string {
+	var f *responseError
+	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at && c.trusts(f.apiErr.LeaderURL) {
+		return strings.TrimSuffix(f.apiErr.LeaderURL, "/")
 	}
 	i := slices.Index(c.urls, at)
 	return c.urls[(i+1)%len(c.urls)]
 }
 
-// trusts keeps the token off the wire in clear where it was not so before.
+// trusts reports whether the token may be sent to target. Plain HTTP is allowed only if one
+// of the configured addresses already uses it.
 func (c *Client) trusts(target string) bool {
 	return strings.HasPrefix(target, "https://") || slices.ContainsFunc(c.urls, func(u string) bool { return strings.HasPrefix(u, "http://") })
 }
 
-// remember begins the next call where this one was answered.
+// remember makes the next call start at the given address.
 func (c *Client) remember(at string) {
 	if i := slices.Index(c.urls, at); i >= 0 {
 		c.next.Store(uint32(i))
 	}
 }
 
-// pause is before a try: what the answer advised, or one that grows, with half
-// of it at random so that many clients spread.
+// pause returns the delay before the next attempt. The delay grows exponentially and is
+// capped by Retry-After. Half of it is random, so that clients do not retry in lockstep.
 func (c *Client) pause(try int, last error) time.Duration {
 	pause := min(maxPause, c.cfg.Pause<<(try-1))
-	var f *failed
-	if errors.As(last, &f) && f.after > 0 {
-		pause = min(pause, f.after)
+	var f *responseError
+	if errors.As(last, &f) && f.retryAfter > 0 {
+		pause = min(pause, f.retryAfter)
 	}
 	return pause/2 + mathrand.N(pause/2+1)
 }

@@ -24,13 +24,13 @@ func key(tenant, session string) url.Values {
 
 func node(id, rest string) string { return "/v1/nodes/" + url.PathEscape(id) + rest }
 
-// Cluster is the cluster in a few lines.
+// Cluster returns a summary of the cluster.
 func (c *Client) Cluster(ctx context.Context, opts ...Option) (*api.Cluster, error) {
 	return call[api.Cluster](ctx, c, get, "/v1/cluster", nil, nil, opts)
 }
 
-// Ring is the whole state. With wait above 0 it waits so long for something
-// newer than from, and is the asked node's own.
+// Ring returns the full ring state. If wait is positive, the node waits up to that long for
+// a modify index greater than from, and responds from its own state.
 func (c *Client) Ring(ctx context.Context, from uint64, wait time.Duration, opts ...Option) (*api.Ring, error) {
 	return call[api.Ring](ctx, c, get, "/v1/ring", ringQuery(from, wait), nil, opts)
 }
@@ -46,7 +46,7 @@ func ringQuery(from uint64, wait time.Duration) url.Values {
 	return query
 }
 
-// Lookup is the n owners of a session's key; 0 is 3.
+// Lookup returns the first n nodes that own a session's key. If n is 0, it returns up to 3.
 func (c *Client) Lookup(ctx context.Context, tenant, session string, n int, opts ...Option) (*api.Lookup, error) {
 	query := key(tenant, session)
 	if n > 0 {
@@ -55,32 +55,32 @@ func (c *Client) Lookup(ctx context.Context, tenant, session string, n int, opts
 	return call[api.Lookup](ctx, c, get, "/v1/ring/lookup", query, nil, opts)
 }
 
-// Simulate returns what changes would move.
+// Simulate computes how many keys the changes would move, without applying them.
 func (c *Client) Simulate(ctx context.Context, changes []api.Change, opts ...Option) (*api.Simulation, error) {
 	return call[api.Simulation](ctx, c, post, "/v1/ring/simulate", nil, api.Simulate{Changes: changes}, opts)
 }
 
-// Explain returns why a session is where it is.
+// Explain returns the reasons for a session's placement.
 func (c *Client) Explain(ctx context.Context, tenant, session string, opts ...Option) (*ring.Explanation, error) {
 	return call[ring.Explanation](ctx, c, get, "/v1/explain", key(tenant, session), nil, opts)
 }
 
-// SetPin places a session's key by hand.
+// SetPin pins a session to a node.
 func (c *Client) SetPin(ctx context.Context, pin api.Pin, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, put, "/v1/pins", nil, pin, opts)
 }
 
-// DeletePin takes a pin away.
+// DeletePin deletes a session's pin.
 func (c *Client) DeletePin(ctx context.Context, tenant, session string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, del, "/v1/pins", key(tenant, session), nil, opts)
 }
 
-// Nodes are all members.
+// Nodes returns all nodes in the cluster.
 func (c *Client) Nodes(ctx context.Context, opts ...Option) (*api.Nodes, error) {
 	return call[api.Nodes](ctx, c, get, "/v1/nodes", nil, nil, opts)
 }
 
-// Node is one member.
+// Node returns the node with the given ID.
 func (c *Client) Node(ctx context.Context, id string, opts ...Option) (*api.Node, error) {
 	return call[api.Node](ctx, c, get, node(id, ""), nil, nil, opts)
 }
@@ -90,134 +90,136 @@ func (c *Client) SetWeight(ctx context.Context, id string, weight uint32, opts .
 	return call[api.Outcome](ctx, c, put, node(id, "/weight"), nil, api.SetWeight{Weight: &weight}, opts)
 }
 
-// StartDrain has a node move its sessions.
+// StartDrain starts moving a node's sessions to other nodes.
 func (c *Client) StartDrain(ctx context.Context, id string, drain api.StartDrain, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, node(id, "/drain"), nil, drain, opts)
 }
 
-// Drain is how far a drain is.
+// Drain returns the progress of a node's drain.
 func (c *Client) Drain(ctx context.Context, id string, opts ...Option) (*api.DrainProgress, error) {
 	return call[api.DrainProgress](ctx, c, get, node(id, "/drain"), nil, nil, opts)
 }
 
-// CancelDrain puts a draining node back.
+// CancelDrain cancels a drain and returns the node to the ring.
 func (c *Client) CancelDrain(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, node(id, "/undrain"), nil, nil, opts)
 }
 
-// RestartNode has a node drain, end, and be started again by its supervisor.
+// RestartNode drains and stops a node so that its supervisor restarts it.
 func (c *Client) RestartNode(ctx context.Context, id string, how api.RestartNode, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, node(id, "/restart"), nil, how, opts)
 }
 
-// SetDown evicts a node that is lost.
+// SetDown evicts a failed node.
 func (c *Client) SetDown(ctx context.Context, id, reason string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, node(id, "/down"), nil, api.Note{Reason: reason}, opts)
 }
 
-// RemoveNode forgets a member.
+// RemoveNode removes a node from the cluster.
 func (c *Client) RemoveNode(ctx context.Context, id string, force bool, opts ...Option) (*api.Outcome, error) {
 	return c.ForgetNode(ctx, id, api.RemoveNode{Force: force}, opts...)
 }
 
-// ForgetNode is RemoveNode with all its options.
+// ForgetNode is like RemoveNode but accepts all removal options.
 func (c *Client) ForgetNode(ctx context.Context, id string, how api.RemoveNode, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, node(id, "/remove"), nil, how, opts)
 }
 
-// Freeze stops what changes the ring by itself.
+// Freeze suspends automatic evictions and health adjustments.
 func (c *Client) Freeze(ctx context.Context, reason string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/freeze", nil, api.Note{Reason: reason}, opts)
 }
 
-// Unfreeze allows it again.
+// Unfreeze resumes automatic evictions and health adjustments.
 func (c *Client) Unfreeze(ctx context.Context, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/unfreeze", nil, nil, opts)
 }
 
-// SetRingConfig replaces how the ring's points are made.
+// SetRingConfig replaces the ring configuration.
 func (c *Client) SetRingConfig(ctx context.Context, config api.RingConfig, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, put, "/v1/config/ring", nil, config, opts)
 }
 
-// SetHealthPolicy replaces what the leader does with what it sees.
+// SetHealthPolicy replaces the failure detection and health policy.
 func (c *Client) SetHealthPolicy(ctx context.Context, policy api.HealthPolicy, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, put, "/v1/config/health", nil, policy, opts)
 }
 
-// SetCommandSet raises what commands are allowed.
+// SetCommandSet enables a newer Raft command set. This cannot be undone.
 func (c *Client) SetCommandSet(ctx context.Context, set uint32, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, put, "/v1/cluster/command-set", nil, api.CommandSet{CommandSet: set}, opts)
 }
 
-// TicketKeys are the keys of TLS session tickets that the nodes share.
+// TicketKeys lists the TLS session ticket keys that the nodes share.
 func (c *Client) TicketKeys(ctx context.Context, opts ...Option) (*api.TicketKeys, error) {
 	return call[api.TicketKeys](ctx, c, get, "/v1/tls/tickets", nil, nil, opts)
 }
 
-// RotateTicketKeys has a new one seal tickets soon.
+// RotateTicketKeys schedules a new key for issuing TLS session tickets.
 func (c *Client) RotateTicketKeys(ctx context.Context, reason string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/tls/tickets/rotate", nil, api.Note{Reason: reason}, opts)
 }
 
-// RevokeTicketKeys replaces them all, so that no ticket is good that was given out.
+// RevokeTicketKeys replaces all TLS session ticket keys, which invalidates every issued
+// ticket.
 func (c *Client) RevokeTicketKeys(ctx context.Context, reason string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/tls/tickets/revoke", nil, api.Note{Reason: reason}, opts)
 }
 
-// Rebalance is the one under way, or the last one.
+// Rebalance returns the current or most recent rebalance.
 func (c *Client) Rebalance(ctx context.Context, opts ...Option) (*api.RebalanceStatus, error) {
 	return call[api.RebalanceStatus](ctx, c, get, "/v1/rebalance", nil, nil, opts)
 }
 
-// PlanRebalance returns what a rebalance would move; 0 is the default rate.
+// PlanRebalance returns the moves that a rebalance would make. A rate of 0 selects the
+// default.
 func (c *Client) PlanRebalance(ctx context.Context, rate uint32, opts ...Option) (*api.RebalancePlan, error) {
 	return call[api.RebalancePlan](ctx, c, post, "/v1/rebalance/plan", nil, api.StartRebalance{Rate: rate}, opts)
 }
 
-// StartRebalance moves sessions.
+// StartRebalance starts moving sessions between nodes to even out the load.
 func (c *Client) StartRebalance(ctx context.Context, start api.StartRebalance, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance", nil, start, opts)
 }
 
-// PauseRebalance stops moving for now; an empty id is the one under way.
+// PauseRebalance pauses a rebalance. An empty id selects the current rebalance.
 func (c *Client) PauseRebalance(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance/pause", nil, api.RebalanceRef{ID: id}, opts)
 }
 
-// ResumeRebalance goes on moving.
+// ResumeRebalance resumes a paused rebalance. An empty id selects the current rebalance.
 func (c *Client) ResumeRebalance(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance/resume", nil, api.RebalanceRef{ID: id}, opts)
 }
 
-// CancelRebalance ends it.
+// CancelRebalance cancels a rebalance. An empty id selects the current rebalance.
 func (c *Client) CancelRebalance(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance/cancel", nil, api.RebalanceRef{ID: id}, opts)
 }
 
-// Tokens are the join tokens.
+// Tokens lists the join tokens.
 func (c *Client) Tokens(ctx context.Context, opts ...Option) (*api.Tokens, error) {
 	return call[api.Tokens](ctx, c, get, "/v1/tokens", nil, nil, opts)
 }
 
-// DeleteToken takes a join token away.
+// DeleteToken deletes a join token.
 func (c *Client) DeleteToken(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, del, "/v1/tokens/"+url.PathEscape(id), nil, nil, opts)
 }
 
-// Join lets a node in. Give it an IdempotencyKey of the node and its
-// incarnation: a token of one use then survives a lost answer.
+// Join adds a node to the cluster. Pass an IdempotencyKey derived from the node's ID and
+// incarnation, so that a single-use token still works if the first response is lost.
 func (c *Client) Join(ctx context.Context, join api.Join, opts ...Option) (*api.Joined, error) {
 	return call[api.Joined](ctx, c, post, "/v1/raft/join", nil, join, opts)
 }
 
-// Checkup is what is wrong with the cluster.
+// Checkup returns the problems found in the cluster.
 func (c *Client) Checkup(ctx context.Context, opts ...Option) (*api.Checkup, error) {
 	return call[api.Checkup](ctx, c, get, "/v1/checkup", nil, nil, opts)
 }
 
-// Traffic is what the nodes carried in steps that began after a time. Steps are 5 s long, or
-// 5 min where coarse is true.
+// Traffic returns the cluster-wide traffic samples that started after the given time. Each
+// sample covers 5 seconds, or 5 minutes if coarse is true.
 func (c *Client) Traffic(ctx context.Context, coarse bool, after time.Time, opts ...Option) (*api.Traffic, error) {
 	query := url.Values{}
 	if coarse {
@@ -229,7 +231,7 @@ func (c *Client) Traffic(ctx context.Context, coarse bool, after time.Time, opts
 	return call[api.Traffic](ctx, c, get, "/v1/traffic", query, nil, opts)
 }
 
-// Topology is what the cluster is made of, and how its parts are linked.
+// Topology returns the components of the cluster and the links between them.
 func (c *Client) Topology(ctx context.Context, opts ...Option) (*api.Topology, error) {
 	return call[api.Topology](ctx, c, get, "/v1/topology", nil, nil, opts)
 }

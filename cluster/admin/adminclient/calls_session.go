@@ -13,7 +13,7 @@ func session(tenant, id, rest string) string {
 	return "/v1/sessions/" + url.PathEscape(tenant) + "/" + url.PathEscape(id) + rest
 }
 
-// Sessions is one page of the sessions that have a connection.
+// Sessions returns one page of connected sessions.
 func (c *Client) Sessions(ctx context.Context, q api.SessionQuery, opts ...Option) (*api.Sessions, error) {
 	query := url.Values{}
 	for name, value := range map[string]string{"tenant": q.Tenant, "user": q.User, "node": q.Node, "after": q.After} {
@@ -27,23 +27,23 @@ func (c *Client) Sessions(ctx context.Context, q api.SessionQuery, opts ...Optio
 	return call[api.Sessions](ctx, c, get, "/v1/sessions", query, nil, opts)
 }
 
-// Session is one that has a connection.
+// Session returns a connected session.
 func (c *Client) Session(ctx context.Context, tenant, id string, opts ...Option) (*api.Session, error) {
 	return call[api.Session](ctx, c, get, session(tenant, id, ""), nil, nil, opts)
 }
 
-// KickSession ends a session for good.
+// KickSession ends a session and prevents it from being resumed.
 func (c *Client) KickSession(ctx context.Context, tenant, id, reason string, opts ...Option) (*api.Kicked, error) {
 	return call[api.Kicked](ctx, c, post, session(tenant, id, "/kick"), nil, api.Note{Reason: reason}, opts)
 }
 
-// Autopsy is what became of each connection of a session.
+// Autopsy returns the connection history of a session.
 func (c *Client) Autopsy(ctx context.Context, tenant, id string, opts ...Option) (*api.Autopsy, error) {
 	return call[api.Autopsy](ctx, c, get, session(tenant, id, "/autopsy"), nil, nil, opts)
 }
 
-// Losses is what the connections that were lost of late have in common. 0 is the last
-// hour.
+// Losses groups the connections that were lost during the given period by their common
+// factors. If since is 0, it covers the last hour.
 func (c *Client) Losses(ctx context.Context, since time.Duration, opts ...Option) (*api.Losses, error) {
 	query := url.Values{}
 	if since != 0 {
@@ -52,7 +52,7 @@ func (c *Client) Losses(ctx context.Context, since time.Duration, opts ...Option
 	return call[api.Losses](ctx, c, get, "/v1/journal/losses", query, nil, opts)
 }
 
-// Audit is whether the accounts of all connections add up.
+// Audit checks that the session journal accounts for every connection.
 func (c *Client) Audit(ctx context.Context, opts ...Option) (*api.Audit, error) {
 	return call[api.Audit](ctx, c, get, "/v1/journal/audit", nil, nil, opts)
 }

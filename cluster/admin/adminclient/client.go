@@ -12,51 +12,53 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
-	DefaultAttempts = 8                      // with the pauses, about 10 s: more than an election
-	DefaultPause    = 200 * time.Millisecond // before the second try; doubles
+	DefaultAttempts = 8                      // about 10s including delays, which outlasts an election
+	DefaultPause    = 200 * time.Millisecond // delay before the first retry
 	maxPause        = 3 * time.Second
 )
 
-// Config is how to reach a cluster.
+// Config specifies how to reach a cluster.
 type Config struct {
-	// URLs are the admin endpoints of some nodes, such as
-	// http://127.0.0.1:8090; any one is enough, more survive the loss of one.
+	// URLs lists the admin addresses of one or more nodes, such as http://127.0.0.1:8090.
+	// One address is enough, but more allow the client to fail over.
 	URLs []string
-	// Token is the bearer token; empty sends none.
+	// Token is the bearer token. If it is empty, no Authorization header is sent.
 	Token string
-	// ClusterID has changes refused by any other cluster. Empty: any.
+	// ClusterID, if set, causes any other cluster to reject changes from this client.
 	ClusterID string
-	// HTTP sends the requests; its Transport may have a client certificate. Its
-	// Timeout must be 0 for Events and long polls. nil: http.DefaultClient.
+	// HTTP sends the requests. Its Transport may present a client certificate. Its Timeout
+	// must be 0 for event streams and long polls to work. The default is
+	// http.DefaultClient.
 	HTTP *http.Client
-	// Attempts is how many tries a call may take. Default 8.
+	// Attempts is the maximum number of attempts per call. The default is 8.
 	Attempts int
-	// Pause is before the second try, and doubles to 3 s. Default 200ms.
+	// Pause is the delay before the first retry. It doubles with each retry, up to 3s. The
+	// default is 200ms.
 	Pause time.Duration
 }
 
-// Client calls the admin endpoint. Make it with New.
+// Client is a client for the admin API. Create one with New.
 type Client struct {
 	// Immutable after New.
 	cfg  Config
 	urls []string
 	http *http.Client
 
-	next atomic.Uint32 // address that answered last
+	next atomic.Uint32 // index of the address that most recently responded
 }
 
-// New checks cfg; nothing is sent yet.
+// New validates cfg and returns a Client. It sends no requests.
 func New(cfg Config) (*Client, error) {
 	c := &Client{cfg: cfg, http: cfg.HTTP}
 	if len(cfg.URLs) == 0 {
-		return nil, errors.New("adminclient: URLs is empty: want at least one, such as http://127.0.0.1:8090")
+		return nil, errors.New("adminclient: URLs must contain at least one address, such as http://127.0.0.1:8090")
 	}
 	for _, raw := range cfg.URLs {
 		u, err := url.Parse(raw)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("adminclient: URL %q: want http://host:port or https://host:port", names.RedactURLs(raw))
+			return nil, fmt.Errorf("adminclient: URL %q must have the form http://host:port or https://host:port", names.RedactURLs(raw))
 		}
 		c.urls = append(c.urls, strings.TrimSuffix(raw, "/"))
 	}
@@ -72,7 +74,7 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Option goes along with a call.
+// Option modifies a single call.
 type Option func(*options)
 
 type options struct {
@@ -83,21 +85,22 @@ type options struct {
 	recent      int
 }
 
-// DryRun has a change checked, and its effect returned, without making it.
+// DryRun validates a change and returns its effect without applying it.
 func DryRun() Option { return func(o *options) { o.dryRun = true } }
 
-// IfMatch makes a change conditional on the modify_index of the node it is
-// about, or else of the state. 0 is no condition.
+// IfMatch makes a change conditional on a modify_index. For a change to a node, this is the
+// index of the node's record. Otherwise it is the index of the cluster state. A value of 0
+// sets no condition.
 func IfMatch(modifyIndex uint64) Option { return func(o *options) { o.ifMatch = modifyIndex } }
 
-// Consistency is how fresh a read must be: stale, leader or linearizable.
-// Without it, it is the leader's if there is one.
+// Consistency sets the consistency level of a read to "stale", "leader" or "linearizable".
+// By default, the leader responds if there is one.
 func Consistency(c string) Option { return func(o *options) { o.consistency = c } }
 
-// IdempotencyKey names a change, so that a later call of it, by another
-// process say, is the same one. Without it each call draws its own.
+// IdempotencyKey sets the idempotency key of a change, so that a later call, even from
+// another process, counts as a retry. By default, each call generates a random key.
 func IdempotencyKey(key string) Option { return func(o *options) { o.key = key } }
 
-// Recent has Events begin with the last n events, as far as the node still has
-// them. Without it, or with 0, it begins with what comes now.
+// Recent makes Events start with up to n past events, if the node still has them. By
+// default, Events delivers only new events.
 func Recent(n int) Option { return func(o *options) { o.recent = n } }

@@ -1,35 +1,38 @@
-// Package adminclient is the Go client of the admin endpoint: typed calls for the command
-// line, for nodes that join, and for operators' programs.
+// Package adminclient is the Go client for the hawser admin API. It is used by the command
+// line, by joining nodes and by operators' own programs.
 //
-// # Vocabulary
+// A [Client] has the addresses of one or more nodes of a cluster. An [Option] modifies a
+// single call, for example to request a dry run, an If-Match condition or a consistency
+// level.
 //
-//   - Client: some addresses of one cluster, a token, and how often to try.
-//   - Try: one request to one address. A call is one or more tries with one idempotency key,
-//     so that its change happens once even when an answer was lost.
-//   - Option: what goes along with a call: dry run, If-Match, consistency.
+// # Retries
 //
-// A try that cannot connect, or gets a temporary error, is repeated at the next address, or at
-// the leader's if the answer names it. The pause before it is the answer's Retry-After, or a
-// growing one. Any other error is the result of the call: an *api.Error to branch on with
-// errors.As.
+// A call consists of one or more attempts that share an idempotency key, so a change is
+// applied only once even if a response is lost.
 //
-// With several addresses, a node that hangs delays a call by less than a second. A change is sent
-// only to a node that has just responded to GET /livez. A read moves to another node if its own
-// node stops responding to GET /livez while the other one responds. A change that is not
-// idempotent is never sent again after it may have been executed: see ErrUnknownOutcome.
+// If an attempt cannot connect or gets a temporary error, the client retries at the next
+// address, or at the leader's address if the response names it. The delay between attempts
+// grows exponentially and is capped by the response's Retry-After header. Any other error
+// ends the call. Use errors.As to obtain the *api.Error.
+//
+// With several addresses, a hung node delays a call by less than a second. A change is sent
+// only to a node that has just responded to GET /livez. A read switches to another node if
+// its current node stops responding to GET /livez and the other node responds. A change
+// that is not idempotent is never resent if it may have been executed; see
+// [ErrUnknownOutcome].
 //
 // A node that is cut off from the majority serves reads from its own state. Call
-// Client.PreferLeader first to avoid such a node.
+// [Client.PreferLeader] first to avoid such a node.
 //
-// # Goroutines
+// # Concurrency
 //
-// A call runs on the caller's goroutine, and its context ends it. With several addresses, it
-// starts goroutines for the liveness checks and waits for them. A Client is safe for
-// concurrent use.
+// A Client is safe for concurrent use. A call runs on the caller's goroutine and ends when
+// its context is canceled. With several addresses, a call starts goroutines for liveness
+// checks and waits for them to exit.
 //
-// # What it refuses to do
+// # Security
 //
-//   - Cache answers, or read files or the environment.
-//   - Send the token elsewhere than to the given addresses and the leader's, which these name,
-//     or by http to another machine when it was given https.
+// The client does not cache responses or read files or environment variables. It sends its
+// token only to the configured addresses and to a leader address that those nodes report.
+// If all configured addresses use HTTPS, it never sends the token over plain HTTP.
 package adminclient

@@ -12,19 +12,23 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// maxEvent bounds one event: the longest is a rebalance with 20000 transfers.
+// maxEvent limits the size of one event. The largest event is a rebalance with 20,000
+// transfers.
 const maxEvent = 8 << 20 // bytes
 
-// Events calls fn for each event until fn or the stream fails, or ctx ends;
-// it never returns nil. last is the id of the last event that was seen, or "".
-// The stream is one node's: to go on after an error, call it again with the
-// last id; an event of the kind reset says that some may be missing.
+// Events calls fn for each cluster event until fn returns an error, the stream fails or ctx
+// ends. It always returns a non-nil error.
+//
+// To resume after an error, call Events again and pass the ID of the last received event as
+// last. Otherwise, pass "". Event IDs are specific to one node. A reset event means that
+// events may have been missed.
 func (c *Client) Events(ctx context.Context, last string, fn func(api.Event) error, opts ...Option) error {
 	return stream(ctx, c, "/v1/events", nil, last, fn, opts)
 }
 
-// Trace calls fn for each thing that happens to a user, a session or a channel, until fn or the
-// stream fails, or ctx ends; it never returns nil.
+// Trace calls fn for each event that concerns the given user, session or channel. It runs
+// until fn returns an error, the stream fails or ctx ends. It always returns a non-nil
+// error.
 func (c *Client) Trace(ctx context.Context, q api.TraceQuery, fn func(api.TraceEvent) error, opts ...Option) error {
 	query := url.Values{"tenant": {q.Tenant}}
 	for name, value := range map[string]string{"user": q.User, "session": q.Session, "channel": q.Channel} {
@@ -35,7 +39,7 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery, fn func(api.TraceE
 	return stream(ctx, c, "/v1/trace", query, "", fn, opts)
 }
 
-// stream reads server-sent events of one node, behind the one with the id last.
+// stream reads server-sent events from one node, starting after the event with the ID last.
 func stream[E any](ctx context.Context, c *Client, path string, query url.Values, last string, fn func(E) error, opts []Option) error {
 	r := request{method: get, path: path, query: query, accept: "text/event-stream", lastEvent: last, attempts: len(c.urls)}
 	for _, o := range opts {
@@ -49,8 +53,8 @@ func stream[E any](ctx context.Context, c *Client, path string, query url.Values
 	return readEvents(answer.Body, fn)
 }
 
-// readEvents reads as much of the format as the server writes: one data line
-// for each event.
+// readEvents parses the subset of the SSE format that the server uses, in which each event
+// has one data line.
 func readEvents[E any](r io.Reader, fn func(E) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxEvent)
@@ -61,7 +65,7 @@ func readEvents[E any](r io.Reader, fn func(E) error) error {
 		}
 		var event E
 		if err := json.Unmarshal([]byte(data), &event); err != nil {
-			return fmt.Errorf("adminclient: event: %w", err)
+			return fmt.Errorf("adminclient: cannot decode event: %w", err)
 		}
 		if err := fn(event); err != nil {
 			return err

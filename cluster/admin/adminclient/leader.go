@@ -10,15 +10,16 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// leaderPatience is how long the search for a node with a leader continues after a node without
-// one has responded.
+// leaderPatience is how long PreferLeader keeps searching after the first response from a
+// node that has no leader.
 const leaderPatience = 400 * time.Millisecond
 
-// PreferLeader makes later calls start at a node that knows a leader, because a node that is cut
-// off from the majority still serves reads from its own outdated state.
+// PreferLeader makes later calls start at a node that has a leader. This avoids nodes that
+// are cut off from the majority, which serve reads from outdated state.
 //
-// If the nodes that respond know no leader, later calls start at one of them, and PreferLeader
-// returns its ID. Otherwise it returns "". It reports no errors, because the next call does.
+// If none of the responding nodes has a leader, later calls start at one of those nodes,
+// and PreferLeader returns its ID. Otherwise it returns "". Errors are ignored, because the
+// next call reports them.
 func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -48,8 +49,8 @@ func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 	return leaderless
 }
 
-// readOwnView returns the state of one node. The node does not forward the request, so a leader
-// that hangs does not delay it.
+// readOwnView returns one node's own view of the cluster. The node does not forward the
+// request, so a hung leader cannot delay it.
 func (c *Client) readOwnView(ctx context.Context, at string) (*api.Cluster, error) {
 	response, err := c.try(ctx, &request{method: get, path: "/v1/cluster", option: options{consistency: "stale"}}, at)
 	if err != nil {
@@ -57,5 +58,5 @@ func (c *Client) readOwnView(ctx context.Context, at string) (*api.Cluster, erro
 	}
 	defer response.Body.Close()
 	cluster := new(api.Cluster)
-	return cluster, json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(cluster)
+	return cluster, json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes)).Decode(cluster)
 }

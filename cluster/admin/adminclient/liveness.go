@@ -18,16 +18,18 @@ import (
 const (
 	// headStart is how long the preferred node has to respond before other nodes are checked.
 	headStart = 200 * time.Millisecond
-	// stagger separates the checks of the other nodes, so that their order is usually kept.
+	// stagger is the delay between the checks of the other nodes, so that earlier addresses
+	// are usually preferred.
 	stagger = 50 * time.Millisecond
-	// bodyPatience replaces headStart once a response has begun, because abandoning a stream or a
-	// download costs more than repeating a request.
+	// bodyPatience replaces headStart once a response has started, because abandoning a
+	// stream or a download costs more than repeating a request.
 	bodyPatience = 2 * time.Second
 )
 
-// ErrUnresponsive is wrapped by the error of a read or a stream that was abandoned because its
-// node stopped responding while another node responded. The next call starts at the other node.
-var ErrUnresponsive = errors.New("the node does not respond")
+// ErrUnresponsive indicates that a read or a stream was abandoned because its node stopped
+// responding while another node was available. The next call starts at that other node.
+// Test for it with errors.Is.
+var ErrUnresponsive = errors.New("the node is not responding")
 
 type unresponsiveError struct{ at, instead string }
 
@@ -39,9 +41,9 @@ func (e *unresponsiveError) Error() string {
 // Unwrap returns ErrUnresponsive.
 func (e *unresponsiveError) Unwrap() error { return ErrUnresponsive }
 
-// findResponsive returns the first address that responds to a liveness check. It checks preferred
-// first, and the following addresses after patience or when a check fails. If none responds, it
-// returns preferred.
+// findResponsive returns the first address that passes a liveness check. It starts with the
+// preferred address. It moves on to the other addresses if that check fails or takes longer
+// than patience. If no address responds, it returns preferred.
 func (c *Client) findResponsive(ctx context.Context, preferred string, patience time.Duration) string {
 	if len(c.urls) == 1 {
 		return preferred
@@ -49,10 +51,11 @@ func (c *Client) findResponsive(ctx context.Context, preferred string, patience 
 	return cmp.Or(c.findFirst(ctx, preferred, patience, c.isAlive), preferred)
 }
 
-// findFirst returns the first address that passes check, or "". The checks run concurrently, in
-// the order that findResponsive describes, and have ended when it returns.
+// findFirst returns the first address that passes check, or "" if none does. The checks run
+// concurrently and start in the order described for findResponsive. All checks have
+// finished when findFirst returns.
 func (c *Client) findFirst(ctx context.Context, preferred string, patience time.Duration, check func(context.Context, string) bool) string {
-	i := slices.Index(c.urls, preferred) // -1 for the address of a leader that is not in the list
+	i := slices.Index(c.urls, preferred) // -1 if preferred is a leader address that is not in the list
 	candidates := slices.Concat([]string{preferred}, c.urls[i+1:], c.urls[:max(i, 0)])
 
 	var checks sync.WaitGroup
@@ -79,7 +82,7 @@ func (c *Client) findFirst(ctx context.Context, preferred string, patience time.
 		}
 		select {
 		case <-next:
-		case at := <-results: // every check ends with ctx
+		case at := <-results: // every check returns when ctx ends
 			if at != "" {
 				return at
 			}
@@ -89,7 +92,8 @@ func (c *Client) findFirst(ctx context.Context, preferred string, patience time.
 	return ""
 }
 
-// isAlive reports whether a process serves the address. A 5xx status comes from a proxy that has no node.
+// isAlive reports whether a node is serving the address. A 5xx status means that a proxy
+// responded but could not reach the node.
 func (c *Client) isAlive(ctx context.Context, at string) bool {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at+"/livez", nil)
 	if err != nil {
@@ -104,9 +108,10 @@ func (c *Client) isAlive(ctx context.Context, at string) bool {
 	return response.StatusCode < http.StatusInternalServerError
 }
 
-// tryRead is try for a request without side effects. Until the body is closed, it checks that the
-// node is alive, and abandons the request if only another node is. A slow response alone is no
-// reason, because some reads take long.
+// tryRead is like try, for requests without side effects. It monitors the node's liveness
+// until the response body is closed. It abandons the request if the node stops responding
+// and another node is alive. A slow response alone does not trigger this, because some
+// reads take a long time.
 func (c *Client) tryRead(ctx context.Context, r *request, at string, patience time.Duration) (*http.Response, error) {
 	if len(c.urls) == 1 {
 		return c.try(ctx, r, at)
@@ -138,7 +143,8 @@ func (c *Client) tryRead(ctx context.Context, r *request, at string, patience ti
 	return response, nil
 }
 
-// watchedBody is the body of a response whose node is checked for liveness until Close.
+// watchedBody is a response body whose node is monitored for liveness until Close is
+// called.
 type watchedBody struct {
 	io.ReadCloser
 	ctx     context.Context // the lifetime of the request
@@ -166,7 +172,8 @@ func (b *watchedBody) stop() {
 	b.watcher.Wait()
 }
 
-// explain replaces err if the request was abandoned.
+// explain returns the ErrUnresponsive error if the request was abandoned, and err
+// otherwise.
 func (b *watchedBody) explain(err error) error {
 	if cause := context.Cause(b.ctx); errors.Is(cause, ErrUnresponsive) {
 		return cause

@@ -12,13 +12,14 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// ErrUnknownOutcome is wrapped by the error of a change that may have been executed, and that was
-// not retried because a second execution would repeat its effect. Such changes are publications,
-// webhook replays, a leadership transfer without a target, and a restart without an incarnation.
+// ErrUnknownOutcome indicates that a change may have been executed and was not retried
+// because it is not idempotent. This applies to publications, webhook replays, leadership
+// transfers without a target, and restarts without an incarnation. Test for it with
+// errors.Is.
 var ErrUnknownOutcome = errors.New("the request may or may not have been executed")
 
-// isIdempotent reports whether executing a change twice has the effect of executing it once,
-// either by its nature or because the cluster remembers its idempotency key.
+// isIdempotent reports whether a change is safe to execute twice, either inherently or
+// because the cluster records its idempotency key.
 func isIdempotent(path string, input any) bool {
 	switch input := input.(type) {
 	case api.PublishMessage: // only channels with history detect duplicates
@@ -31,8 +32,8 @@ func isIdempotent(path string, input any) bool {
 	return !strings.HasPrefix(path, "/v1/webhooks/")
 }
 
-// tryChange is try for a change. If the change must not be repeated and may have been executed,
-// the error wraps ErrUnknownOutcome.
+// tryChange is like try, for changes. If the change is not idempotent and may have been
+// executed, the error wraps ErrUnknownOutcome.
 func (c *Client) tryChange(ctx context.Context, r *request, at string) (*http.Response, error) {
 	if !r.once {
 		return c.try(ctx, r, at)
@@ -43,8 +44,8 @@ func (c *Client) tryChange(ctx context.Context, r *request, at string) (*http.Re
 	if err == nil || !connected.Load() {
 		return response, err
 	}
-	var f *failed
-	if errors.As(err, &f) && f.answer.Code != http.StatusBadGateway && f.answer.Code != http.StatusGatewayTimeout {
+	var f *responseError
+	if errors.As(err, &f) && f.apiErr.Code != http.StatusBadGateway && f.apiErr.Code != http.StatusGatewayTimeout {
 		return nil, err // the node rejected it
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)

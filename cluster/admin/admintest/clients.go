@@ -10,11 +10,11 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// clients are one session, ann's s1 of acme, and one channel, news, which keeps what is
-// published.
+// clients is a fake with one session (ID s1, user ann, tenant acme) and one channel with
+// history (news).
 type clients struct {
 	mu        sync.Mutex
-	kept      []api.Message
+	history   []api.Message
 	published chan struct{} // closed by the next publication
 	kicked    bool
 }
@@ -28,7 +28,7 @@ var (
 
 var longAgo = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// List makes it admin.Sessions.
+// List implements admin.Sessions.
 func (c *clients) List(ctx context.Context, q api.SessionQuery) (*api.Sessions, error) {
 	list := &api.Sessions{Sessions: []api.Session{}}
 	if one, err := c.Get(ctx, "acme", "s1"); err == nil && (q.Tenant == "" || q.Tenant == "acme") && (q.User == "" || q.User == "ann") {
@@ -37,18 +37,18 @@ func (c *clients) List(ctx context.Context, q api.SessionQuery) (*api.Sessions, 
 	return list, nil
 }
 
-// Get makes it admin.Sessions.
+// Get implements admin.Sessions.
 func (c *clients) Get(_ context.Context, tenant, session string) (*api.Session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if tenant != "acme" || session != "s1" || c.kicked {
-		return nil, api.Errorf(api.ReasonNotFound, "no node has a connection of session %s of %s", session, tenant)
+		return nil, api.Errorf(api.ReasonNotFound, "session %s of tenant %s is not connected to any node", session, tenant)
 	}
 	return &api.Session{Tenant: tenant, Session: session, User: "ann", Node: "n1", Generation: 3, Opened: longAgo, Protocol: "json",
 		State: &api.SessionState{Channels: []string{"news"}, OutboxBytes: 4096}}, nil
 }
 
-// Kick makes it admin.Sessions.
+// Kick implements admin.Sessions.
 func (c *clients) Kick(context.Context, string, string) (*api.Kicked, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,50 +56,50 @@ func (c *clients) Kick(context.Context, string, string) (*api.Kicked, error) {
 	return &api.Kicked{Node: "n1", Refusing: []string{"n1", "n2", "n3"}}, nil
 }
 
-// Autopsy makes it admin.Sessions.
+// Autopsy implements admin.Sessions.
 func (c *clients) Autopsy(_ context.Context, tenant, session string) (*api.Autopsy, error) {
-	return &api.Autopsy{Tenant: tenant, Session: session, Verdict: "it is connected to n1", Entries: []api.AutopsyEntry{
+	return &api.Autopsy{Tenant: tenant, Session: session, Verdict: "the session is connected to n1", Entries: []api.AutopsyEntry{
 		{Time: longAgo.Add(-time.Hour), Event: "opened", Node: "n3", Generation: 1, Text: "opened on n3 from 203.0.113.7 by hawser-js 0.2.0"},
-		{Time: longAgo.Add(-time.Minute), Event: "closed", Node: "n3", Generation: 1, Cause: "peer_lost", EndedBy: "unacked", Text: "lost: what was sent was not acknowledged"},
+		{Time: longAgo.Add(-time.Minute), Event: "closed", Node: "n3", Generation: 1, Cause: "peer_lost", EndedBy: "unacked", Text: "lost: sent data was not acknowledged"},
 		{Time: longAgo, Event: "moved", Node: "n1", Generation: 3, From: "n3", Text: "resumed on n1"}}}, nil
 }
 
-// Audit makes it admin.Sessions.
+// Audit implements admin.Sessions.
 func (c *clients) Audit(context.Context) (*api.Audit, error) {
 	return &api.Audit{Exact: true, Causes: map[string]uint64{}, Accounts: []api.Account{}}, nil
 }
 
-// Losses makes it admin.Sessions.
+// Losses implements admin.Sessions.
 func (c *clients) Losses(_ context.Context, since time.Duration) (*api.Losses, error) {
 	now := time.Now().UTC()
 	return &api.Losses{Since: now.Add(-since), Lost: 450, Compared: 450, Groups: []api.LossGroup{
-		{Text: "412 clients of 203.0.113.0/24 lost by unacknowledged data, all through n2", Count: 412, Cause: "peer_lost", EndedBy: "unacked",
+		{Text: "412 clients in 203.0.113.0/24 were lost because sent data was not acknowledged, all through n2", Count: 412, Cause: "peer_lost", EndedBy: "unacked",
 			Network: "203.0.113.0/24", Nodes: map[string]int{"n2": 412}, First: now.Add(-since / 2), Last: now}}}, nil
 }
 
-// Channel makes it admin.Channels.
+// Channel implements admin.Channels.
 func (c *clients) Channel(_ context.Context, tenant, channel string) (*api.Channel, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	last := uint64(len(c.kept))
+	last := uint64(len(c.history))
 	return &api.Channel{Tenant: tenant, Channel: channel, Subject: "hw.pub." + tenant + "." + channel, Subscribers: 2,
 		Rule:  &api.ChannelRule{Number: 1, Pattern: ">", Subscribe: "allow", Publish: "refuse", PublishTo: "app", Class: "history", Slow: "disconnect", HistoryMessages: 100},
 		Nodes: []api.ChannelNode{{Node: "n1", Subscribers: 2, ReadSeq: last}, {Node: "n2"}}, Notes: []string{},
 		History: &api.ChannelHistory{Stream: "HW_hw_all", Messages: last, FirstSeq: min(1, last), LastSeq: last}}, nil
 }
 
-// Newest makes it admin.Messages.
+// Newest implements admin.Messages.
 func (c *clients) Newest(_ context.Context, _, _ string, limit int) (*api.Messages, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return &api.Messages{Messages: append([]api.Message{}, c.kept[max(0, len(c.kept)-limit):]...)}, nil
+	return &api.Messages{Messages: append([]api.Message{}, c.history[max(0, len(c.history)-limit):]...)}, nil
 }
 
-// Publish makes it admin.Messages.
+// Publish implements admin.Messages.
 func (c *clients) Publish(_ context.Context, _, _, _ string, data json.RawMessage) (*api.Published, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.kept = append(c.kept, api.Message{Seq: uint64(len(c.kept)) + 1, Text: string(data), Bytes: len(data)})
+	c.history = append(c.history, api.Message{Seq: uint64(len(c.history)) + 1, Text: string(data), Bytes: len(data)})
 	if c.published != nil {
 		close(c.published)
 		c.published = nil
@@ -107,19 +107,19 @@ func (c *clients) Publish(_ context.Context, _, _, _ string, data json.RawMessag
 	return &api.Published{Stored: true}, nil
 }
 
-// Watch makes it admin.Messages.
+// Watch implements admin.Messages.
 func (c *clients) Watch(ctx context.Context, _, _ string, show func(api.Message)) error {
 	c.mu.Lock()
-	next := len(c.kept)
+	next := len(c.history)
 	c.mu.Unlock()
 	for {
 		c.mu.Lock()
-		for _, m := range c.kept[next:] {
+		for _, m := range c.history[next:] {
 			now := time.Now().UTC()
 			m.Time = &now
 			show(m)
 		}
-		next = len(c.kept)
+		next = len(c.history)
 		if c.published == nil {
 			c.published = make(chan struct{})
 		}
@@ -133,10 +133,10 @@ func (c *clients) Watch(ctx context.Context, _, _ string, show func(api.Message)
 	}
 }
 
-// Follow makes it admin.Tracer.
+// Follow implements admin.Tracer.
 func (c *clients) Follow(ctx context.Context, q api.TraceQuery, show func(api.TraceEvent)) error {
 	if q.Tenant != "acme" {
-		return api.Errorf(api.ReasonNotFound, "there is no tenant %s", q.Tenant)
+		return api.Errorf(api.ReasonNotFound, "tenant %s not found", q.Tenant)
 	}
 	show(api.TraceEvent{Time: time.Now().UTC(), What: "following", Detail: "on n1, n2, n3"})
 	show(api.TraceEvent{Time: time.Now().UTC(), Node: "n1", What: "delivered", Channel: "news", Seq: 7, Reached: 2, Missed: 1})
@@ -144,9 +144,9 @@ func (c *clients) Follow(ctx context.Context, q api.TraceQuery, show func(api.Tr
 	return nil
 }
 
-// Message makes it admin.Tracer.
+// Message implements admin.Tracer.
 func (c *clients) Message(_ context.Context, tenant, channel string, seq uint64, id string) (*api.MessageTrace, error) {
 	return &api.MessageTrace{Tenant: tenant, Channel: channel, Seq: max(seq, 7), Stored: longAgo, Stream: "HW_hw_all", Bytes: 17, Sender: "ann", MessageID: id,
 		Nodes: []api.MessageNode{{Node: "n1", State: "delivered", Subscribers: 7, Reached: 2, Missed: 1, Filtered: 4}, {Node: "n2", State: "idle"}},
-		Notes: []string{"an idle node has no subscriber now"}}, nil
+		Notes: []string{"an idle node currently has no subscribers"}}, nil
 }

@@ -19,27 +19,27 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Cluster is a cluster in memory. Make it with New.
+// Cluster is an in-memory cluster. Create one with New.
 type Cluster struct {
-	mu       sync.Mutex // guards all below; never held across a wait
-	view     *ring.View
-	index    uint64 // of the log
-	changed  chan struct{}
-	leader   string
-	voters   []placement.Server
-	config   uint64 // index of voters
-	sessions map[string]uint32
-	done     map[string]uint64 // moved by the drain of each node
-	troubles map[string][]*clusterv1.Trouble
-	jitter   map[string]string // what the release of each node does
-	now      func() time.Time
-	losing   bool // the next command is carried out, and its answer lost
+	mu           sync.Mutex // guards the fields below; never held while waiting
+	view         *ring.View
+	index        uint64 // index of the last log entry
+	changed      chan struct{}
+	leader       string
+	voters       []placement.Server
+	config       uint64 // index of the Raft configuration
+	sessions     map[string]uint32
+	done         map[string]uint64 // sessions moved by each node's drain
+	troubles     map[string][]*clusterv1.Trouble
+	jitter       map[string]string // release jitter reported by each node
+	now          func() time.Time
+	loseResponse bool // the next command is applied, but its response is lost
 
-	clients clients // has a mutex of its own
+	clients clients // has its own mutex
 }
 
-// New is a cluster of nodes with 1000 sessions each, the first of them
-// leading and all of them voting. Their admin URLs are set by SetAdminURL.
+// New returns a cluster of voters with 1000 sessions each. The first node is the leader.
+// Use SetAdminURL to give a node a working admin URL.
 func New(ids ...string) *Cluster {
 	c := &Cluster{view: ring.NewView(nil), changed: make(chan struct{}), leader: ids[0], config: 1,
 		sessions: map[string]uint32{}, done: map[string]uint64{}, troubles: map[string][]*clusterv1.Trouble{}, jitter: map[string]string{}, now: time.Now}
@@ -57,14 +57,14 @@ func record(id, adminURL string) *clusterv1.Node {
 		Zone: "zone-" + id, Program: "test", Weight: 100, CommandSet: ring.CommandSet, VoterEligible: true}
 }
 
-// must applies a command that cannot fail.
+// must applies a command and panics if it fails.
 func (c *Cluster) must(cmd *clusterv1.Command) {
 	if r := c.Apply(cmd); r.GetCode() != clusterv1.Code_CODE_OK && r.GetCode() != clusterv1.Code_CODE_UNCHANGED {
 		panic(fmt.Sprintf("admintest: %v", r))
 	}
 }
 
-// Apply carries out a command, with or without a leader.
+// Apply applies a command, even if the cluster has no leader.
 func (c *Cluster) Apply(cmd *clusterv1.Command) *clusterv1.Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,34 +76,35 @@ func (c *Cluster) apply(cmd *clusterv1.Command) *clusterv1.Result {
 	cmd.CommandSet, cmd.TimeMs = max(cmd.CommandSet, 1), c.now().UnixMilli()
 	state, result := ring.Apply(c.view.State, c.index, 1, cmd)
 	if state != c.view.State {
-		c.begin(cmd.GetStartDrain().GetId(), state)
-		c.show(c.view.Next(state))
+		c.resetDrainCount(cmd.GetStartDrain().GetId(), state)
+		c.setView(c.view.Next(state))
 	}
 	return result
 }
 
-// begin has a node count anew when state has another drain for it.
-func (c *Cluster) begin(id string, state *clusterv1.State) {
+// resetDrainCount resets a node's count of moved sessions if state starts a new drain for
+// it.
+func (c *Cluster) resetDrainCount(id string, state *clusterv1.State) {
 	i := slices.IndexFunc(state.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() == id })
 	if i >= 0 && state.GetNodes()[i].GetDrain().GetId() != c.view.Node(id).GetDrain().GetId() {
 		delete(c.done, id)
 	}
 }
 
-// show makes v the state that every member sees.
-func (c *Cluster) show(v *ring.View) {
+// setView publishes v to every member.
+func (c *Cluster) setView(v *ring.View) {
 	c.view = v
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-// SetAdminURL sets where a node's endpoint is served.
+// SetAdminURL sets the URL of a node's admin API.
 func (c *Cluster) SetAdminURL(id, url string) {
 	n := record(id, url)
 	c.must(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
 }
 
-// SetLeader makes id the leader; "" is none.
+// SetLeader sets the leader. An empty id leaves the cluster without a leader.
 func (c *Cluster) SetLeader(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,22 +118,22 @@ func (c *Cluster) SetSessions(id string, n uint32) {
 	c.sessions[id] = n
 }
 
-// SetTroubles sets the troubles that a node reports.
+// SetTroubles sets the problems that a node reports.
 func (c *Cluster) SetTroubles(id string, all ...*clusterv1.Trouble) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.troubles[id] = all
 }
 
-// SetJitter sets what the release of a node does to round trips of clients, until the
-// node is restarted.
+// SetJitter makes a node report that its release causes jitter in client round-trip times.
+// The report lasts until the node restarts.
 func (c *Cluster) SetJitter(id, why string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.jitter[id] = why
 }
 
-// restart is a new start of the node, with a newer program.
+// restart simulates a restart of the node with a newer version.
 func (m *Member) restart(dry bool) error {
 	if !dry {
 		n := proto.CloneOf(m.View().Node(m.id))
@@ -143,12 +144,12 @@ func (m *Member) restart(dry bool) error {
 	return nil
 }
 
-// LoseAnswer has the next command carried out and its answer lost, as when the
-// leader dies.
+// LoseAnswer causes the next command to be applied but its response to be lost, as if the
+// leader had crashed.
 func (c *Cluster) LoseAnswer() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.losing = true
+	c.loseResponse = true
 }
 
 // View returns the state that every member sees.
@@ -158,20 +159,20 @@ func (c *Cluster) View() *ring.View {
 	return c.view
 }
 
-// Member is one node of a Cluster. It is all that package admin wants.
+// Member is one node of a Cluster. It implements the dependencies of package admin.
 type Member struct {
 	cluster *Cluster
 	id      string
 	votes   bool
 }
 
-// Member is the node id as a voter.
+// Member returns the given node as a voter.
 func (c *Cluster) Member(id string) *Member { return &Member{c, id, true} }
 
-// Follower is the node id outside of the consensus group.
+// Follower returns the given node as a node outside the Raft group.
 func (c *Cluster) Follower(id string) *Member { return &Member{c, id, false} }
 
-// Deps returns what the endpoint of the member works with.
+// Deps returns the dependencies for the member's admin server.
 func (m *Member) Deps() admin.Deps {
 	deps := admin.Deps{Feed: m, Leader: m.Leader, Restart: m.restart, Overview: m}
 	clients := &m.cluster.clients
@@ -183,18 +184,19 @@ func (m *Member) Deps() admin.Deps {
 	return deps
 }
 
-// View makes it an admin.Feed.
+// View implements admin.Feed.
 func (m *Member) View() *ring.View { return m.cluster.View() }
 
-// Changed makes it an admin.Feed.
+// Changed implements admin.Feed.
 func (m *Member) Changed() <-chan struct{} {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	return m.cluster.changed
 }
 
-// leads is an error unless this member leads. mu is held.
-func (m *Member) leads() error {
+// checkLeader returns an error unless this member is the leader. The caller must hold the
+// cluster's mutex.
+func (m *Member) checkLeader() error {
 	switch m.cluster.leader {
 	case m.id:
 		return nil
@@ -204,50 +206,50 @@ func (m *Member) leads() error {
 	return &placement.NotLeaderError{Leader: m.cluster.leader}
 }
 
-// Propose makes it an admin.Group.
+// Propose implements admin.Group.
 func (m *Member) Propose(_ context.Context, cmd *clusterv1.Command) (*clusterv1.Result, error) {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
-	if err := m.leads(); err != nil {
+	if err := m.checkLeader(); err != nil {
 		return nil, err
 	}
 	result := m.cluster.apply(cmd)
-	if m.cluster.losing {
-		m.cluster.losing = false
+	if m.cluster.loseResponse {
+		m.cluster.loseResponse = false
 		return nil, placement.ErrUnknownOutcome
 	}
 	return result, nil
 }
 
-// Read makes it an admin.Group.
+// Read implements admin.Group.
 func (m *Member) Read(_ context.Context, consistency placement.Consistency) (*ring.View, placement.ReadInfo, error) {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	if consistency == placement.Stale {
 		return m.cluster.view, placement.ReadInfo{Age: 5 * time.Millisecond}, nil
 	}
-	return m.cluster.view, placement.ReadInfo{}, m.leads()
+	return m.cluster.view, placement.ReadInfo{}, m.checkLeader()
 }
 
-// Leader makes it an admin.Group.
+// Leader implements admin.Group.
 func (m *Member) Leader() (string, bool) {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	return m.cluster.leader, m.cluster.leader != ""
 }
 
-// Servers makes it admin.Members.
+// Servers implements admin.Members.
 func (m *Member) Servers() ([]placement.Server, uint64, error) {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	return slices.Clone(m.cluster.voters), m.cluster.config, nil
 }
 
-// change replaces a member, or adds one.
+// change adds or replaces a member of the Raft group.
 func (m *Member) change(member placement.Server) error {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
-	if err := m.leads(); err != nil {
+	if err := m.checkLeader(); err != nil {
 		return err
 	}
 	voters := slices.DeleteFunc(slices.Clone(m.cluster.voters), func(o placement.Server) bool { return o.ID == member.ID })
@@ -256,22 +258,22 @@ func (m *Member) change(member placement.Server) error {
 	return nil
 }
 
-// AddVoter makes it admin.Members.
+// AddVoter implements admin.Members.
 func (m *Member) AddVoter(_ context.Context, id, addr string, _ uint64) error {
 	return m.change(placement.Server{ID: id, Addr: addr, Voter: true})
 }
 
-// AddNonvoter makes it admin.Members.
+// AddNonvoter implements admin.Members.
 func (m *Member) AddNonvoter(_ context.Context, id, addr string, _ uint64) error {
 	return m.change(placement.Server{ID: id, Addr: addr})
 }
 
-// Demote makes it admin.Members.
+// Demote implements admin.Members.
 func (m *Member) Demote(_ context.Context, id string, _ uint64) error {
 	return m.change(placement.Server{ID: id, Addr: id})
 }
 
-// Remove makes it admin.Members.
+// Remove implements admin.Members.
 func (m *Member) Remove(_ context.Context, id string, _ uint64) error {
 	if err := m.change(placement.Server{ID: id}); err != nil {
 		return err
@@ -282,12 +284,12 @@ func (m *Member) Remove(_ context.Context, id string, _ uint64) error {
 	return nil
 }
 
-// Stats makes it an admin.Inner.
+// Stats implements admin.Inner.
 func (m *Member) Stats() map[string]string {
 	return map[string]string{"state": "Leader", "term": "1"}
 }
 
-// Autopilot makes it an admin.Inner.
+// Autopilot implements admin.Inner.
 func (m *Member) Autopilot() placement.Autopilot {
 	servers, _, _ := m.Servers()
 	pilot := placement.Autopilot{Healthy: true, Tolerance: (len(servers) - 1) / 2}
@@ -297,7 +299,7 @@ func (m *Member) Autopilot() placement.Autopilot {
 	return pilot
 }
 
-// TransferLeadership makes it an admin.Inner.
+// TransferLeadership implements admin.Inner.
 func (m *Member) TransferLeadership(_ context.Context, to string) error {
 	servers, _, _ := m.Servers()
 	for _, s := range servers {
@@ -323,17 +325,17 @@ func (m *Member) HandOver(_ context.Context, dry bool) (string, error) {
 	return "", placement.ErrNoSuccessor
 }
 
-// Snapshot makes it admin.Snapshots.
+// Snapshot implements admin.Snapshots.
 func (m *Member) Snapshot(context.Context) error { return nil }
 
-// OpenSnapshot makes it admin.Snapshots.
+// OpenSnapshot implements admin.Snapshots.
 func (m *Member) OpenSnapshot(context.Context) (io.ReadCloser, error) {
 	var b bytes.Buffer
 	err := ring.WriteSnapshot(&b, m.View().State)
 	return io.NopCloser(&b), err
 }
 
-// Restore makes it admin.Snapshots.
+// Restore implements admin.Snapshots.
 func (m *Member) Restore(_ context.Context, r io.Reader) error {
 	state, err := ring.ReadSnapshot(r)
 	if err != nil {
@@ -342,11 +344,11 @@ func (m *Member) Restore(_ context.Context, r io.Reader) error {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	m.cluster.index++
-	m.cluster.show(m.cluster.view.Next(state))
+	m.cluster.setView(m.cluster.view.Next(state))
 	return nil
 }
 
-// Fleet is what the voters know of each node.
+// Fleet returns the simulated health status of each node.
 func (m *Member) Fleet() []health.Status {
 	c := m.cluster
 	c.mu.Lock()

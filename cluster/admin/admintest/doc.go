@@ -1,19 +1,13 @@
-// Package admintest is a cluster in memory for tests of the admin endpoint, its client and the
-// console. It has the real rules of cluster/ring behind the interfaces of package admin, without
-// Raft, NATS or sockets.
+// Package admintest provides an in-memory cluster for testing the admin API, its client and
+// the console. It implements the interfaces of package admin with the real rules of
+// cluster/ring, but without Raft, NATS or sockets.
 //
-// # Vocabulary
+// A [Cluster] holds the shared state, the leader and the session count of each node. A
+// [Member] represents one node and provides the dependencies for its admin server.
+// [Cluster.Tick] simulates one second of drains and rebalances.
 //
-//   - Cluster: the one state, the leader, and how many sessions each node has.
-//   - Member: one node of it, with the Deps of its endpoint.
-//   - Tick: a second of moving sessions, for drains and rebalances.
+// There is no consensus, so every node sees a command immediately. Raft behavior is tested
+// in cluster/placement.
 //
-// # Goroutines
-//
-// None. One mutex guards a Cluster, so any number of goroutines may use it.
-//
-// # What it refuses to do
-//
-// It has no consensus: every node sees a command at once. cluster/placement tests what Raft
-// adds.
+// The package starts no goroutines. A Cluster is safe for concurrent use.
 package admintest

@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Traffic makes it an admin.Overview: each session gets a message each second, and one in a
-// hundred comes and goes in a step.
+// Traffic implements admin.Overview. Each session receives one message per second, and 1
+// percent of the connections are replaced in each sample.
 func (m *Member) Traffic(_ context.Context, step time.Duration, after int64) (*api.Traffic, error) {
 	sessions := uint64(0)
 	for _, status := range m.Fleet() {
@@ -30,13 +30,13 @@ func (m *Member) Traffic(_ context.Context, step time.Duration, after int64) (*a
 	return t, nil
 }
 
-// Busiest makes it an admin.Overview.
+// Busiest implements admin.Overview.
 func (m *Member) Busiest(context.Context, string, int) (*api.Channels, error) {
 	return &api.Channels{Channels: []api.BusyChannel{{Tenant: "acme", Channel: "news.sport", Subscribers: 2, PerSecond: 1.5}, {Tenant: "acme", Channel: "chat", Subscribers: 1200}}}, nil
 }
 
-// Topology makes it an admin.Overview: each node has its sessions, and a tenth more that it
-// relays to the next one.
+// Topology implements admin.Overview. Each node serves its own sessions and relays another
+// 10 percent to the next node.
 func (m *Member) Topology(context.Context) (*api.Topology, error) {
 	t := &api.Topology{Parts: []api.Part{{ID: "clients", Kind: "clients", Name: "Clients", State: api.StateOK}}, Links: []api.Link{}}
 	statuses := m.Fleet()
@@ -55,6 +55,6 @@ func (m *Member) Topology(context.Context) (*api.Topology, error) {
 			api.Link{From: id, To: "node/" + next, Kind: "clients", State: api.StateOK, Count: sessions / 10},
 			api.Link{From: id, To: "nats", Kind: "messages", State: api.StateOK, Text: "2 of 2 connections"})
 	}
-	t.Parts = append(t.Parts, api.Part{ID: "nats", Kind: "nats", Name: "NATS", State: api.StateOK, Text: "3 of 3 servers, inside the nodes"})
+	t.Parts = append(t.Parts, api.Part{ID: "nats", Kind: "nats", Name: "NATS", State: api.StateOK, Text: "3 of 3 embedded servers"})
 	return t, nil
 }

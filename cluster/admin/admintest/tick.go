@@ -5,9 +5,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Tick is one second of what nodes do: those that drain move their rate of
-// sessions to those that do not, and leave when they are empty and were asked
-// to; a rebalance moves its rate.
+// Tick simulates one second of activity. Draining nodes move sessions to an active node at
+// their drain rate. An empty node leaves the cluster if its drain requests that. A running
+// rebalance also advances at its rate.
 func (c *Cluster) Tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -28,7 +28,7 @@ func (c *Cluster) drain(n *clusterv1.Node) {
 	c.done[n.GetId()] += uint64(moved)
 	for _, other := range c.view.State.GetNodes() {
 		if ring.Placeable(other) {
-			c.sessions[other.GetId()] += moved // all to the first: no test counts them
+			c.sessions[other.GetId()] += moved // no test depends on the distribution
 			break
 		}
 	}

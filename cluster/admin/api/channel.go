@@ -2,94 +2,103 @@ package api
 
 import "time"
 
-// Channel has the rule of a channel, its subscribers on each node, and what its stream
-// keeps.
+// Channel describes a channel's rule, its subscribers on each node, and its history.
 type Channel struct {
-	// Tenant and Channel name it.
+	// Tenant and Channel identify the channel.
 	Tenant  string `json:"tenant"`
 	Channel string `json:"channel"`
-	// Subject is where applications publish to it, with any NATS client.
+	// Subject is the NATS subject on which backends publish to the channel.
 	Subject string `json:"subject"`
-	// Rule is the first that matches it on the node that answered; absent: none does,
-	// and clients get the error unknown channel.
+	// Rule is the first matching channel rule on the responding node. It is absent if no
+	// rule matches, in which case clients get an unknown channel error.
 	Rule *ChannelRule `json:"rule,omitempty"`
-	// Subscribers are connections that are subscribed, on all nodes that answered.
+	// Subscribers is the number of subscribed connections on all nodes that responded.
 	Subscribers uint64 `json:"subscribers"`
-	// Nodes are those that answered, by id.
+	// Nodes lists the nodes that responded, sorted by ID.
 	Nodes []ChannelNode `json:"nodes"`
-	// Unanswered are nodes that did not answer in time: their subscribers are missing.
+	// Unanswered lists the nodes that did not respond in time. Their subscribers are not
+	// counted.
 	Unanswered []string `json:"unanswered,omitempty"`
-	// History is what its stream keeps of it; absent without history, and while the
-	// stream does not answer.
+	// History describes the channel's stored publications. It is absent if the channel has
+	// no history or its JetStream stream is unavailable.
 	History *ChannelHistory `json:"history,omitempty"`
-	// Notes are sentences on why a client may get nothing, the most likely first.
+	// Notes lists possible reasons why a client receives nothing, with the most likely
+	// reason first.
 	Notes []string `json:"notes"`
 }
 
-// Channels are those with the most publications a second, then with the most subscribers.
+// Channels lists the busiest channels, ordered by publication rate and then by subscriber
+// count.
 type Channels struct {
-	// Channels has the busiest first. Each node names its busiest 200 only.
+	// Channels starts with the busiest channel. Each node reports only its 200 busiest
+	// channels.
 	Channels []BusyChannel `json:"channels"`
-	// Unanswered are nodes that did not answer in time: their subscribers are missing.
+	// Unanswered lists the nodes that did not respond in time. Their subscribers are not
+	// counted.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-// BusyChannel is a channel with subscribers.
+// BusyChannel summarizes the activity of a channel that has subscribers.
 type BusyChannel struct {
-	// Tenant and Channel name it.
+	// Tenant and Channel identify the channel.
 	Tenant  string `json:"tenant"`
 	Channel string `json:"channel"`
-	// Subscribers are connections that are subscribed, on all nodes that answered.
+	// Subscribers is the number of subscribed connections on all nodes that responded.
 	Subscribers uint64 `json:"subscribers"`
-	// PerSecond is how many publications it had a second, in the last 10 to 20 seconds.
+	// PerSecond is the number of publications per second over the last 10 to 20 seconds.
 	PerSecond float64 `json:"per_second"`
 }
 
-// ChannelRule is the entry of channels in the configuration that decides.
+// ChannelRule is the entry in the channels configuration that applies to a channel.
 type ChannelRule struct {
-	// Number is its place in the list, from 1: the first that matches decides.
+	// Number is the rule's position in the list, starting at 1. The first matching rule
+	// applies.
 	Number int `json:"number"`
-	// Pattern is what it matches.
+	// Pattern is the rule's channel name pattern.
 	Pattern string `json:"pattern"`
-	// Subscribe and Publish are what clients may do: allow, token (what their
-	// token grants) or refuse.
+	// Subscribe and Publish control client access: allow (all clients), token (clients
+	// whose token grants access) or refuse (no clients).
 	Subscribe string `json:"subscribe" enum:"allow,token,refuse"`
 	Publish   string `json:"publish" enum:"allow,token,refuse"`
-	// PublishTo is where publications of clients go: app, channel or hook.
+	// PublishTo is the destination of client publications: app, channel or hook.
 	PublishTo string `json:"publish_to" enum:"app,channel,hook"`
-	// Class is fire, at most once, or history, kept in a stream.
+	// Class is the delivery class: fire (at most once) or history (stored in a JetStream
+	// stream).
 	Class string `json:"class" enum:"fire,history"`
-	// Slow is what becomes of clients that read too slowly.
+	// Slow is the policy for clients that read too slowly.
 	Slow string `json:"slow" enum:"disconnect,drop_oldest,conflate"`
-	// Presence is true when the channel keeps its members.
+	// Presence is true if the channel tracks its members.
 	Presence bool `json:"presence"`
-	// HistoryMessages is how many publications of each channel are kept; 0 without history.
+	// HistoryMessages is the number of publications retained per channel, or 0 without
+	// history.
 	HistoryMessages int `json:"history_messages"`
-	// HistorySeconds is for how long; 0 without history.
+	// HistorySeconds is the retention period in seconds, or 0 without history.
 	HistorySeconds uint64 `json:"history_seconds"`
 }
 
-// ChannelNode is what one node has of a channel.
+// ChannelNode describes the state of a channel on one node.
 type ChannelNode struct {
-	// Node is its id.
+	// Node is the node ID.
 	Node string `json:"node"`
-	// Subscribers are its connections that are subscribed.
+	// Subscribers is the number of subscribed connections on the node.
 	Subscribers uint64 `json:"subscribers"`
-	// ReadSeq is how far it has read the stream; 0 when it does not read it, as
-	// without subscribers or without history.
+	// ReadSeq is the last sequence number that the node has read from history. It is 0 if
+	// the node has no subscribers or the channel has no history.
 	ReadSeq uint64 `json:"read_seq"`
 }
 
-// ChannelHistory is what a stream keeps of one channel.
+// ChannelHistory describes the stored publications of one channel.
 type ChannelHistory struct {
-	// Stream is its name in NATS.
+	// Stream is the name of the JetStream stream.
 	Stream string `json:"stream"`
-	// Messages is how many publications of the channel it has.
+	// Messages is the number of publications stored for the channel.
 	Messages uint64 `json:"messages"`
-	// FirstSeq and LastSeq are the numbers of the oldest and the newest; 0 without any.
+	// FirstSeq and LastSeq are the sequence numbers of the oldest and newest publications.
+	// Both are 0 if the history is empty.
 	FirstSeq uint64 `json:"first_seq"`
 	LastSeq  uint64 `json:"last_seq"`
-	// FirstTime and LastTime are when they were stored; absent without any.
+	// FirstTime and LastTime are the times at which the oldest and newest publications were
+	// stored. Both are absent if the history is empty.
 	FirstTime *time.Time `json:"first_time,omitempty"`
 	LastTime  *time.Time `json:"last_time,omitempty"`
 }

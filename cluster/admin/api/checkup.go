@@ -1,21 +1,22 @@
 package api
 
-// Checkup is what is wrong with a cluster.
+// Checkup is the result of a cluster health check.
 type Checkup struct {
-	// OK is true when nothing is wrong.
+	// OK is true if no problems were found.
 	OK bool `json:"ok"`
-	// Findings are the faults, with causes before their effects.
+	// Findings lists the problems, with causes before their effects.
 	Findings []Finding `json:"findings"`
-	// Unsure are observations that may or may not be faults. They do not affect OK.
+	// Unsure lists inconclusive observations, which may or may not be problems. They do not
+	// affect OK.
 	Unsure []Finding `json:"unsure,omitempty"`
 }
 
-// Finding is one thing that is wrong.
+// Finding is one problem found by a health check.
 type Finding struct {
-	// Where is a node, an admin URL, or cluster.
+	// Where is the affected node ID or admin URL, or "cluster".
 	Where string `json:"where"`
-	// What is wrong, in a sentence.
+	// What is a human-readable description of the problem.
 	What string `json:"what"`
-	// Runbook is the section of RUNBOOK.md that helps, as its anchor.
+	// Runbook is the anchor of the relevant section in RUNBOOK.md.
 	Runbook string `json:"runbook"`
 }

@@ -1,23 +1,23 @@
 package api
 
-// Source is the node that answered a read, and how fresh its state was.
+// Source identifies the node that served a read and the freshness of its state.
 type Source struct {
-	// Node is the id of the node whose state this is.
+	// Node is the ID of the node that served the read.
 	Node string `json:"node"`
 	// Consistency is stale, leader or linearizable.
 	Consistency string `json:"consistency"`
-	// ModifyIndex is the state's, for If-Match.
+	// ModifyIndex is the modify index of the state, for use in If-Match.
 	ModifyIndex uint64 `json:"modify_index"`
-	// AgeMS is for how many milliseconds the node has not heard from the
-	// leader. 0 on the leader, and where it is not known.
+	// AgeMS is the time since the node's last contact with the leader, in milliseconds. It
+	// is 0 on the leader and when the time is unknown.
 	AgeMS int64 `json:"age_ms"`
 }
 
-// Cluster is the state of the whole in a few lines.
+// Cluster is a summary of the cluster.
 type Cluster struct {
-	// ClusterID names the cluster; drawn at bootstrap.
+	// ClusterID is the cluster's ID, which is generated at bootstrap.
 	ClusterID string `json:"cluster_id"`
-	// Leader is the id of the leader; empty without one.
+	// Leader is the ID of the leader. It is empty if there is no leader.
 	Leader string `json:"leader"`
 	// Term is the Raft term of the last change.
 	Term uint64 `json:"term"`
@@ -25,116 +25,123 @@ type Cluster struct {
 	Version uint64 `json:"version"`
 	// ModifyIndex is the Raft index of the last change.
 	ModifyIndex uint64 `json:"modify_index"`
-	// RingHash is the hash of the ring's points, 16 hexadecimal digits.
+	// RingHash is the hash of the ring's points, as 16 hexadecimal digits.
 	RingHash string `json:"ring_hash"`
-	// CommandSet is the highest command that may be proposed.
+	// CommandSet is the highest Raft command set that is enabled in the cluster.
 	CommandSet uint32 `json:"command_set"`
-	// Frozen is true while nothing changes the ring by itself.
+	// Frozen is true while automatic ring changes are suspended.
 	Frozen bool `json:"frozen"`
-	// FrozenReason is why.
+	// FrozenReason is the reason for the freeze.
 	FrozenReason string `json:"frozen_reason,omitempty"`
-	// Nodes counts the members by state.
+	// Nodes is the number of nodes in each state.
 	Nodes map[string]int `json:"nodes"`
-	// Sessions is the number of sessions on all nodes, by their heartbeats.
+	// Sessions is the total number of sessions, according to the nodes' heartbeats.
 	Sessions uint64 `json:"sessions"`
-	// Survives is how many nodes may fail now, whichever they are, while all goes
-	// on: the least of what the voters, the NATS servers and each stream allow.
-	// Absent where the answering node cannot know it.
+	// Survives is the number of arbitrary node failures that the cluster can currently
+	// tolerate. It accounts for the Raft voters, the NATS servers, every stream and the
+	// nodes that accept sessions. It is absent unless the leader responded.
 	Survives *int `json:"survives,omitempty"`
-	// Zones says for each zone whether its loss would be survived, sorted by name.
-	// Absent if no node has a zone, or if the answering node is not the leader.
+	// Zones reports whether the cluster would survive the loss of each zone, sorted by zone
+	// name. It is absent if no node has a zone, or if the responding node is not the
+	// leader.
 	Zones []Zone `json:"zones,omitempty"`
-	// NATS has the servers and the copies of streams; absent where the answering
-	// node knows nothing of them.
+	// NATS describes the NATS servers and stream replicas. It is absent if the responding
+	// node has no information about them.
 	NATS *NATS `json:"nats,omitempty"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// RingConfig is how the ring's points are made.
+// RingConfig holds the parameters of the placement ring.
 type RingConfig struct {
-	// PointsPerWeight100 is the number of points of a healthy node of weight
-	// 100. Default 160. More spreads better and costs 16 bytes each.
+	// PointsPerWeight100 is the number of ring points for a healthy node with weight 100.
+	// The default is 160. More points spread sessions more evenly and cost 16 bytes each.
 	PointsPerWeight100 uint32 `json:"points_per_weight_100"`
-	// MaxPoints is the most points of all nodes together. Default 1,000,000.
+	// MaxPoints limits the total number of ring points. The default is 1,000,000.
 	MaxPoints uint32 `json:"max_points"`
-	// BoundedLoadPercent is the percentage of its weighted share above which a
-	// node takes no new session. Default 125.
+	// BoundedLoadPercent limits a node's load as a percentage of its weighted share. A node
+	// above the limit gets no new sessions. The default is 125.
 	BoundedLoadPercent uint32 `json:"bounded_load_percent"`
 }
 
-// HealthPolicy is what the leader does with what it sees of the nodes.
+// HealthPolicy controls how the leader detects failed nodes and reduces the weight of
+// unhealthy nodes.
 type HealthPolicy struct {
-	// SuspectAfter is how many heartbeats in a row a node may miss. Default 3.
+	// SuspectAfter is the number of consecutive missed heartbeats after which a node
+	// becomes suspect. The default is 3.
 	SuspectAfter uint32 `json:"suspect_after"`
-	// HeartbeatMS is the interval of heartbeats in milliseconds. Default 1000.
+	// HeartbeatMS is the heartbeat interval in milliseconds. The default is 1000.
 	HeartbeatMS uint32 `json:"heartbeat_ms"`
-	// StepUpMS is the least time between two steps up of health. Default 30000.
+	// StepUpMS is the minimum time between two increases of a node's health level, in
+	// milliseconds. The default is 30000.
 	StepUpMS uint32 `json:"step_up_ms"`
-	// DeadbandPermille is the distance to a step's border that a score must
-	// pass. Default 80.
+	// DeadbandPermille is how far a health score must move past a threshold before the
+	// health level changes, in thousandths. The default is 80.
 	DeadbandPermille uint32 `json:"deadband_permille"`
-	// FreezePermille is the share of suspect nodes above which the ring is
-	// frozen instead of evicting them. Default 333.
+	// FreezePermille is a threshold on the fraction of suspect nodes, in thousandths. Above
+	// it, the leader freezes the ring instead of evicting them. The default is 333.
 	FreezePermille uint32 `json:"freeze_permille"`
-	// Jitter lets jitter of heartbeats change health. Default true.
+	// Jitter controls whether heartbeat jitter affects a node's health. The default is
+	// true.
 	Jitter bool `json:"jitter"`
 }
 
-// CommandSet raises what commands are allowed.
+// CommandSet is a request to enable a newer Raft command set.
 type CommandSet struct {
-	// CommandSet is the new one; every voter must understand it.
+	// CommandSet is the command set to enable. Every voter must support it.
 	CommandSet uint32 `json:"command_set"`
 }
 
-// Note is the body of operations that need nothing but, perhaps, a reason.
+// Note is the request body for operations that take only an optional reason.
 type Note struct {
-	// Reason is why, for people: it is kept with the state and the audit log.
+	// Reason is a free-text explanation. It is written to the audit log, and some
+	// operations also store it in the cluster state.
 	Reason string `json:"reason,omitempty"`
 }
 
-// Outcome is what became of a command.
+// Outcome is the result of a command.
 type Outcome struct {
-	// Outcome is ok, or unchanged when it was so already.
+	// Outcome is "ok", or "unchanged" if the requested state was already in effect.
 	Outcome string `json:"outcome" enum:"ok,unchanged"`
-	// Message is for people; often absent.
+	// Message is an optional human-readable note.
 	Message string `json:"message,omitempty"`
-	// ModifyIndex is the state's after the command.
+	// ModifyIndex is the modify index of the state after the command.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Version is the ring version after it.
+	// Version is the ring version after the command.
 	Version uint64 `json:"version"`
-	// DryRun is true when nothing was changed.
+	// DryRun is true if the request was a dry run and changed nothing.
 	DryRun bool `json:"dry_run"`
-	// Effect is what the command would do to the ring; only of dry runs.
+	// Effect describes how the command would change the ring. It is present only in a dry
+	// run.
 	Effect *Effect `json:"effect,omitempty"`
 }
 
-// Effect is what a change does to the ring.
+// Effect describes how a change affects the ring.
 type Effect struct {
-	// MovedPercent is the share of all keys that change their node.
+	// MovedPercent is the percentage of all keys that move to a different node.
 	MovedPercent float64 `json:"moved_percent"`
-	// Moves has it by pair of nodes.
+	// Moves breaks down the moved keys by source and destination node.
 	Moves []Move `json:"moves"`
-	// Shares has each node's share before and after.
+	// Shares lists each node's share of the keys before and after the change.
 	Shares []Share `json:"shares"`
 }
 
-// Move is the share of keys that go from one node to another.
+// Move is the share of keys that move from one node to another.
 type Move struct {
-	// From is the node that loses them; empty when the ring was empty.
+	// From is the source node. It is empty if the ring was empty.
 	From string `json:"from"`
-	// To is the node that gets them; empty when the ring becomes empty.
+	// To is the destination node. It is empty if the ring becomes empty.
 	To string `json:"to"`
-	// Percent is of all keys.
+	// Percent is the percentage of all keys that make this move.
 	Percent float64 `json:"percent"`
 }
 
-// Share is a node's part of all keys.
+// Share is the percentage of all keys that a node owns.
 type Share struct {
-	// Node is its id.
+	// Node is the node ID.
 	Node string `json:"node"`
-	// BeforePercent is its share now.
+	// BeforePercent is the node's current share.
 	BeforePercent float64 `json:"before_percent"`
-	// AfterPercent is its share after the change.
+	// AfterPercent is the node's share after the change.
 	AfterPercent float64 `json:"after_percent"`
 }

@@ -1,25 +1,20 @@
-// Package api has the JSON types of the admin endpoint: requests, answers, and the one table
-// of its errors. Server, client and the OpenAPI document are made of these types, so they
-// agree.
+// Package api defines the JSON request, response and error types of the hawser admin API.
+// The server, the client and the OpenAPI document all use these types.
 //
-// # Vocabulary
+// A failed request returns an [Error]. Programs should branch on its [Reason], because the
+// message is intended for people and may change. A command returns an [Outcome], which
+// includes the [Effect] on the ring in a dry run. Most reads include a [Source], which
+// identifies the responding node and the freshness of its state.
 //
-//   - Reason: why a request failed, from a fixed table. Programs branch on it, people read the
-//     message beside it.
-//   - Outcome: the result of a command.
-//   - Effect: what a change does to the ring: how much moves from which nodes to which.
-//   - Source: the node that answered a read, and how fresh its state was.
+// # Encoding
 //
-// Names in JSON are snake_case. Times are RFC 3339 in UTC, durations whole milliseconds or
-// seconds, as their name says. ring_hash is 16 hexadecimal digits, as JSON numbers lose bits
-// above 2^53. A field marked omitempty may be absent; all others are always there. Readers must
-// ignore fields that they do not know; the server refuses them.
+// JSON field names use snake_case. Times are in RFC 3339 format and UTC. The name of a
+// duration field states its unit. Ring hashes are strings of 16 hexadecimal digits, because
+// JSON numbers lose precision above 2^53.
 //
-// # Goroutines
+// A field tagged omitempty may be absent, and all other fields are always present. Clients
+// must ignore unknown fields in responses. The server rejects unknown fields in requests.
 //
-// None. The types are plain values.
-//
-// # What it refuses to do
-//
-// It knows neither HTTP nor the ring's rules. Ranges are checked where the command is applied.
+// The types are plain values and perform no validation. The server checks ranges when it
+// applies a command.
 package api

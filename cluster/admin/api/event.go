@@ -5,40 +5,42 @@ import (
 	"time"
 )
 
-// The kinds of events, which are the event names of the stream.
+// The event kinds. Each kind is also used as the SSE event name.
 const (
-	// EventReset means that events may be missing before this one: read the state.
+	// EventReset means that earlier events may have been missed. The client should reload
+	// the cluster state.
 	EventReset = "reset"
-	// EventRing has the ring version and hash after a change of placement.
+	// EventRing reports the new ring version and hash after a placement change.
 	EventRing = "ring"
-	// EventNode is a member that was added or changed.
+	// EventNode reports that a node was added or changed.
 	EventNode = "node"
-	// EventNodeRemoved is a member that was forgotten.
+	// EventNodeRemoved reports that a node was removed.
 	EventNodeRemoved = "node_removed"
-	// EventFrozen is a freeze or its end.
+	// EventFrozen reports that the ring was frozen or unfrozen.
 	EventFrozen = "frozen"
-	// EventRebalance is a rebalance that was started or has moved on.
+	// EventRebalance reports the start, progress or end of a rebalance.
 	EventRebalance = "rebalance"
-	// EventLeader is a change of leadership.
+	// EventLeader reports a change of leader.
 	EventLeader = "leader"
-	// EventHealth is a suspicion, or its end, of the failure detector.
+	// EventHealth reports an observation of the failure detector, such as a node becoming
+	// suspect or recovering.
 	EventHealth = "health"
 )
 
-// EventKinds are all of them; a test ranges over them.
+// EventKinds lists all event kinds.
 var EventKinds = []string{EventReset, EventRing, EventNode, EventNodeRemoved, EventFrozen, EventRebalance, EventLeader, EventHealth}
 
-// Event is the data of one event of the stream; the id and the kind are also
-// those of the stream.
+// Event is the data of one server-sent event from /v1/events. Its ID and kind match the SSE
+// id and event fields.
 type Event struct {
-	// ID goes into Last-Event-ID to go on after it.
+	// ID identifies the event. Send it as Last-Event-ID to resume after this event.
 	ID string `json:"id"`
-	// Kind is what happened.
+	// Kind is the type of the event.
 	Kind string `json:"kind" enum:"reset,ring,node,node_removed,frozen,rebalance,leader,health"`
-	// Time is when this node saw it.
+	// Time is when the responding node observed the event.
 	Time time.Time `json:"time"`
-	// Data is by kind: RingEvent, Node, NodeRef, FrozenEvent, Rebalance,
-	// LeaderEvent or HealthEvent; an empty object for reset.
+	// Data depends on the kind. It is a RingEvent, Node, NodeRef, FrozenEvent, Rebalance,
+	// LeaderEvent or HealthEvent. For a reset event, it is an empty object.
 	Data json.RawMessage `json:"data"`
 }
 
@@ -46,39 +48,39 @@ type Event struct {
 type RingEvent struct {
 	// Version is the new ring version.
 	Version uint64 `json:"version"`
-	// RingHash is its hash, 16 hexadecimal digits.
+	// RingHash is the hash of the new ring, as 16 hexadecimal digits.
 	RingHash string `json:"ring_hash"`
-	// MovedPercent is the share of keys that changed their node.
+	// MovedPercent is the percentage of keys that moved to a different node.
 	MovedPercent float64 `json:"moved_percent"`
 }
 
 // NodeRef is the data of EventNodeRemoved.
 type NodeRef struct {
-	// ID is the node's.
+	// ID is the ID of the removed node.
 	ID string `json:"id"`
 }
 
 // FrozenEvent is the data of EventFrozen.
 type FrozenEvent struct {
-	// Frozen is true from now on, or no more.
+	// Frozen is true if the ring was frozen, and false if it was unfrozen.
 	Frozen bool `json:"frozen"`
-	// Reason is why.
+	// Reason is the reason for the freeze.
 	Reason string `json:"reason,omitempty"`
 }
 
 // LeaderEvent is the data of EventLeader.
 type LeaderEvent struct {
-	// Leader is the new leader's id; empty while there is none.
+	// Leader is the ID of the new leader. It is empty if there is no leader.
 	Leader string `json:"leader"`
 }
 
 // HealthEvent is the data of EventHealth.
 type HealthEvent struct {
-	// Node is the node that it is about; empty: it is about several.
+	// Node is the affected node. It is empty if the event concerns several nodes.
 	Node string `json:"node"`
-	// What happened: suspect, refuted, down and the like; or losses, when many clients
-	// are lost in the same way.
+	// What is the type of the observation, such as "suspect", "refuted" or "down". The
+	// value "losses" means that many clients were lost in the same way.
 	What string `json:"what"`
-	// Reason is why.
+	// Reason is a human-readable explanation.
 	Reason string `json:"reason,omitempty"`
 }

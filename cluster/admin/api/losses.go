@@ -2,38 +2,41 @@ package api
 
 import "time"
 
-// Losses is what the connections that were lost have in common.
+// Losses groups lost connections by their common factors.
 type Losses struct {
-	// Since is from when on they were looked at.
+	// Since is the start of the examined period.
 	Since time.Time `json:"since"`
-	// Lost is how many were: ended by no wish of the client, an operator or the cluster.
+	// Lost is the number of connections that ended without being closed deliberately by the
+	// client, an operator or the cluster.
 	Lost int `json:"lost"`
-	// Compared is how many of them were compared: the newest 20,000 at most.
+	// Compared is the number of lost connections that were analyzed. Only the most recent
+	// 20,000 are included.
 	Compared int `json:"compared"`
-	// Groups are those of the compared ones that are alike, the largest first.
+	// Groups lists the groups of similar losses, with the largest group first.
 	Groups []LossGroup `json:"groups"`
-	// Replaced counts, by node, the connections that ended because their client had resumed
-	// its session on a new connection. They are not part of Lost.
+	// Replaced counts, for each node, the connections that ended because the client resumed
+	// its session on a new connection. They are not included in Lost.
 	Replaced map[string]int `json:"replaced,omitempty"`
-	// Releases are what releases do to clients that are connected: a sentence for each that
-	// makes their round trips jitter now. Voters know of it.
+	// Releases has one message for each release that currently causes jitter in client
+	// round-trip times. Only voters have this information.
 	Releases []string `json:"releases,omitempty"`
 }
 
-// LossGroup is a number of lost connections that are alike.
+// LossGroup is a group of connections that were lost in a similar way.
 type LossGroup struct {
-	// Text is what they have in common, for people.
+	// Text is a human-readable description of the common factors.
 	Text string `json:"text"`
-	// Count is how many they are.
+	// Count is the number of connections in the group.
 	Count int `json:"count"`
-	// Cause and EndedBy are how they ended, as in AutopsyEntry.
+	// Cause and EndedBy describe how the connections ended. See AutopsyEntry.
 	Cause   string `json:"cause"`
 	EndedBy string `json:"ended_by"`
-	// Network has all of the clients; absent when they are from many.
+	// Network is the IP network that contains all clients in the group. It is absent if
+	// they came from different networks.
 	Network string `json:"network,omitempty"`
-	// Nodes are how many of them each node had.
+	// Nodes is the number of connections lost on each node.
 	Nodes map[string]int `json:"nodes"`
-	// First and Last are when the first and the last one was lost.
+	// First and Last are the times of the first and last loss in the group.
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
 }

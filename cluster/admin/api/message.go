@@ -5,36 +5,40 @@ import (
 	"time"
 )
 
-// PublishMessage is a publication of an operator.
+// PublishMessage is a request to publish to a channel.
 type PublishMessage struct {
-	// Data is any JSON; a string is sent as it is, without its quotes.
+	// Data is the payload and may be any JSON value. A string is published as plain text,
+	// without its quotes.
 	Data json.RawMessage `json:"data"`
 }
 
-// Published is the answer: the publication was accepted.
+// Published is the response to an accepted publication.
 type Published struct {
-	// Stored is true for a channel with history: its stream has the publication.
+	// Stored is true if the publication was stored in the channel's history.
 	Stored bool `json:"stored"`
 }
 
-// Message is one publication of a channel.
+// Message is one publication on a channel.
 type Message struct {
-	// Time is when it was seen; absent in history.
+	// Time is when the node received the publication. It is absent for publications read
+	// from history.
 	Time *time.Time `json:"time,omitempty"`
-	// Seq is its number; absent without history.
+	// Seq is the publication's sequence number. It is absent if the channel has no history.
 	Seq uint64 `json:"seq,omitempty"`
-	// Sender is the user that published it; absent for an application, for an anonymous client,
-	// and where the channel's rule does not have sender.
+	// Sender is the publishing user. It is absent if the publisher was a backend or an
+	// anonymous client, or if the channel rule does not enable sender.
 	Sender string `json:"sender,omitempty"`
-	// Text is what was published, at most its first 4 KiB; absent where that is no text.
+	// Text is the payload, truncated to 4 KiB. It is absent for a binary payload.
 	Text string `json:"text,omitempty"`
-	// Bytes is its whole length.
+	// Bytes is the full size of the payload.
 	Bytes int `json:"bytes"`
-	// Omitted is how many publications before it came too fast to be shown.
+	// Omitted is the number of preceding publications that were skipped because they
+	// arrived too fast.
 	Omitted int `json:"omitted,omitempty"`
 }
 
-// Messages are the newest that a channel keeps, the oldest of them first.
+// Messages holds the most recent publications in a channel's history, from oldest to
+// newest.
 type Messages struct {
 	Messages []Message `json:"messages"`
 }

@@ -1,60 +1,62 @@
 package api
 
-// NATS is what carries messages and history: the servers inside the nodes,
-// where there are some, and the copies of hawser's own streams.
+// NATS describes the embedded NATS servers, if there are any, and the replicas of hawser's
+// JetStream streams.
 type NATS struct {
-	// Survives is how many servers may fail now while every stream still works;
-	// absent when it is not known.
+	// Survives is the number of server failures that every stream can currently tolerate.
+	// It is absent if unknown.
 	Survives *int `json:"survives,omitempty"`
-	// Leader is the node whose server leads JetStream; empty without one, and
-	// with NATS outside of the nodes.
+	// Leader is the node whose server is the JetStream leader. It is empty if there is no
+	// leader or NATS is external.
 	Leader string `json:"leader,omitempty"`
-	// Quorum is how many servers must be up; 0 with NATS outside.
+	// Quorum is the number of servers that must be up. It is 0 if NATS is external.
 	Quorum int `json:"quorum,omitempty"`
-	// Servers are those that count for the quorum, sorted by node.
+	// Servers lists the servers that count toward the quorum, sorted by node.
 	Servers []NATSServer `json:"servers"`
-	// Streams are those of the channel rules with history, and the journal's.
+	// Streams lists the history streams and the session journal's stream.
 	Streams []NATSStream `json:"streams"`
 }
 
-// NATSServer is the server inside one node.
+// NATSServer describes the NATS server embedded in one node.
 type NATSServer struct {
-	// Node is its node; its id in NATS where the node is not known.
+	// Node is the node ID, or the NATS server ID if the node is unknown.
 	Node string `json:"node"`
-	// Up is true while the server answers.
+	// Up is true if the server is responding.
 	Up bool `json:"up"`
-	// Member is false once the ring has forgotten the node. The server still
-	// counts, and the leading node takes it out.
+	// Member is false if the node has been removed from the ring. Its server still counts
+	// toward the quorum until the leader removes it.
 	Member bool `json:"member"`
-	// Reason is why one that is no member still counts.
+	// Reason explains why the server of a removed node still counts toward the quorum.
 	Reason string `json:"reason,omitempty"`
 }
 
-// NATSStream is where a stream has its copies.
+// NATSStream describes the replicas of a JetStream stream.
 type NATSStream struct {
-	// Name is that of the stream.
+	// Name is the stream name.
 	Name string `json:"name"`
-	// Replicas is how many copies it is to have.
+	// Replicas is the desired number of replicas.
 	Replicas int `json:"replicas"`
-	// Missing is how many of them are down, behind, or not there.
+	// Missing is the number of replicas that are down, lagging or not yet created.
 	Missing int `json:"missing"`
-	// Leader is the server that leads it; empty without one, and for a server
-	// that stands alone.
+	// Leader is the server that leads the stream. It is empty if there is no leader or the
+	// server is standalone.
 	Leader string `json:"leader,omitempty"`
-	// Copies are those there are.
+	// Copies lists the existing replicas.
 	Copies []StreamCopy `json:"copies"`
-	// Reason is why the stream cannot be used; absent when it can.
+	// Reason explains why the stream is unavailable. It is absent if the stream is
+	// available.
 	Reason string `json:"reason,omitempty"`
 }
 
-// StreamCopy is one server's copy of a stream.
+// StreamCopy describes one replica of a JetStream stream.
 type StreamCopy struct {
-	// Server is its node, or its name with NATS outside.
+	// Server is the ID of the node that holds the replica, or the server name if NATS is
+	// external.
 	Server string `json:"server"`
-	// Up is true while the server is.
+	// Up is true if the server is up.
 	Up bool `json:"up"`
-	// Whole is true while it has everything.
+	// Whole is true if the replica is up to date.
 	Whole bool `json:"whole"`
-	// Lag is how many operations it is behind.
+	// Lag is the number of operations by which the replica trails the leader.
 	Lag uint64 `json:"lag"`
 }

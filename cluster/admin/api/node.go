@@ -2,200 +2,204 @@ package api
 
 import "time"
 
-// Node is a member of the cluster: its record in the ring, and what its heartbeats
-// report.
+// Node describes a cluster member. It combines the node's record in the ring with the
+// status from its heartbeats.
 type Node struct {
-	// ID is 1 to 64 of [A-Za-z0-9_-], unique in the cluster.
+	// ID is the node's unique ID. It has 1 to 64 characters from [A-Za-z0-9_-].
 	ID string `json:"id"`
-	// Incarnation is the number of this start of the node.
+	// Incarnation identifies the current run of the node. It increases with each restart.
 	Incarnation uint64 `json:"incarnation"`
-	// State is where it stands.
+	// State is the node's lifecycle state.
 	State string `json:"state" enum:"joining,active,draining,down,left"`
-	// StateSince is since when.
+	// StateSince is when the node entered its current state.
 	StateSince time.Time `json:"state_since"`
-	// Reason is why it is in this state.
+	// Reason explains why the node is in its current state.
 	Reason string `json:"reason,omitempty"`
-	// Weight is 0 to 10000; 100 is nominal, 0 takes no new session.
+	// Weight is the node's relative capacity, from 0 to 10000. The nominal weight is 100. A
+	// node with weight 0 gets no new sessions.
 	Weight uint32 `json:"weight"`
-	// HealthPermille is 0, 250, 500, 750 or 1000.
+	// HealthPermille is the health level that scales the node's weight: 0, 250, 500, 750 or
+	// 1000.
 	HealthPermille uint32 `json:"health_permille"`
 	// HealthReason explains why health_permille is below 1000. It is absent at full health.
 	HealthReason string `json:"health_reason,omitempty"`
-	// SharePercent is its part of the ring.
+	// SharePercent is the percentage of the ring that the node owns.
 	SharePercent float64 `json:"share_percent"`
-	// MaxSessions is the most it takes; 0 is no limit of its own.
+	// MaxSessions is the node's session limit, or 0 if it has none.
 	MaxSessions uint32 `json:"max_sessions"`
-	// PublicURL is where clients connect.
+	// PublicURL is the URL that clients connect to.
 	PublicURL string `json:"public_url"`
-	// PeerAddr is the host:port where other nodes connect.
+	// PeerAddr is the host:port that other nodes connect to.
 	PeerAddr string `json:"peer_addr"`
-	// AdminURL is its admin endpoint.
+	// AdminURL is the URL of the node's admin API.
 	AdminURL string `json:"admin_url"`
-	// Zone is its failure domain; free text.
+	// Zone is the free-form name of the node's failure domain.
 	Zone string `json:"zone"`
-	// Program is the version of its program.
+	// Program is the hawser version that the node runs.
 	Program string `json:"program"`
-	// CommandSet is the highest command that it understands.
+	// CommandSet is the highest Raft command set that the node supports.
 	CommandSet uint32 `json:"command_set"`
-	// VoterEligible is true when it may become a voter.
+	// VoterEligible is true if the node is allowed to become a voter.
 	VoterEligible bool `json:"voter_eligible"`
 	// Leader is true for the Raft leader.
 	Leader bool `json:"leader"`
-	// Joined is when it joined first.
+	// Joined is when the node first joined the cluster.
 	Joined time.Time `json:"joined"`
-	// ModifyIndex is that of the record, for If-Match.
+	// ModifyIndex is the modify index of the node's record, for use in If-Match.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Drain is present while it drains.
+	// Drain is present while the node is draining.
 	Drain *Drain `json:"drain,omitempty"`
-	// Status is what its heartbeats report; absent where the answering node hears none,
-	// and before the first.
+	// Status is taken from the node's latest heartbeat. It is absent if the responding node
+	// has not received a heartbeat from this node.
 	Status *NodeStatus `json:"status,omitempty"`
 }
 
-// NodeStatus is what a node reports of itself, and the voters of it.
+// NodeStatus combines a node's latest heartbeat with the failure detector's assessment.
 type NodeStatus struct {
-	// HeartbeatAgeMS is how long ago its last heartbeat came, in milliseconds.
+	// HeartbeatAgeMS is the time since the last heartbeat, in milliseconds.
 	HeartbeatAgeMS int64 `json:"heartbeat_age_ms"`
-	// Suspect is why it is suspect; absent while it is not.
+	// Suspect explains why the node is suspected of having failed. It is absent if the node
+	// is not suspect.
 	Suspect string `json:"suspect,omitempty"`
-	// ScorePermille is the smoothed health score, before it becomes a step.
+	// ScorePermille is the smoothed health score from which the health level is derived, in
+	// thousandths.
 	ScorePermille uint32 `json:"score_permille"`
-	// Ready is true while its /readyz is green.
+	// Ready is true if the node's /readyz check passes.
 	Ready bool `json:"ready"`
-	// Version is the ring version that it goes by.
+	// Version is the ring version that the node is using.
 	Version uint64 `json:"version"`
-	// Sessions it is home to.
+	// Sessions is the number of sessions that the node holds.
 	Sessions uint32 `json:"sessions"`
-	// Connections of clients that it holds.
+	// Connections is the number of client connections on the node.
 	Connections uint32 `json:"connections"`
-	// CPUPermille is of one core.
+	// CPUPermille is the node's CPU usage, in thousandths of one core.
 	CPUPermille uint32 `json:"cpu_permille"`
-	// LoopLagUS is the 99th percentile of how late its loops run, in
-	// microseconds.
+	// LoopLagUS is the 99th percentile of the node's scheduling delay, in microseconds.
 	LoopLagUS uint32 `json:"loop_lag_us"`
-	// ErrorsPermille is the share of handshakes, publishes and deliveries that
-	// failed.
+	// ErrorsPermille is the fraction of handshakes, publications and deliveries that
+	// failed, in thousandths.
 	ErrorsPermille uint32 `json:"errors_permille"`
-	// MovesPending is how many sessions it still has to move while it drains.
+	// MovesPending is the number of sessions that a draining node has yet to move.
 	MovesPending uint32 `json:"moves_pending"`
-	// MovesDone is how many this drain has moved, or the one that it left with.
+	// MovesDone is the number of sessions moved by the current drain, or by the final drain
+	// of a node that has left.
 	MovesDone uint64 `json:"moves_done"`
-	// Reports is true when the node reports its own troubles; nodes with an older
-	// program do not.
+	// Reports is true if the node reports its own problems. Older versions do not.
 	Reports bool `json:"reports"`
-	// Troubles are what is wrong with the node.
+	// Troubles lists the problems that the node reports.
 	Troubles []Trouble `json:"troubles,omitempty"`
-	// Unsure are observations of the node that may or may not be faults.
+	// Unsure lists the node's inconclusive observations, which may or may not be problems.
 	Unsure []Trouble `json:"unsure,omitempty"`
-	// Release is what it runs: what node.release says, else its program's version.
-	// Nodes that run the same are compared with the others.
+	// Release is the value of node.release, or the hawser version if that is not set. Nodes
+	// on the same release are compared as a group with the other nodes.
 	Release string `json:"release,omitempty"`
-	// ReleaseJitter is what the release does to round trips of clients; absent while
-	// they are as with others.
+	// ReleaseJitter describes the jitter that the release causes in client round-trip
+	// times. It is absent if the release performs like the others.
 	ReleaseJitter string `json:"release_jitter,omitempty"`
 }
 
-// Trouble is something that an operator should mend.
+// Trouble is a problem that needs an operator's attention.
 type Trouble struct {
-	// What is wrong, for people.
+	// What is a human-readable description of the problem.
 	What string `json:"what"`
-	// Runbook is the section of the RUNBOOK that helps, as its anchor.
+	// Runbook is the anchor of the relevant section in RUNBOOK.md.
 	Runbook string `json:"runbook"`
 }
 
-// Nodes is the list of all members.
+// Nodes lists all nodes in the cluster.
 type Nodes struct {
-	// Nodes is sorted by id.
+	// Nodes is sorted by ID.
 	Nodes []Node `json:"nodes"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// Drain is how a node gives up its sessions.
+// Drain holds the settings of a drain.
 type Drain struct {
-	// ID names this drain.
+	// ID identifies the drain.
 	ID string `json:"id"`
-	// Rate is in sessions per second; 0 is 2 percent of the sessions per
-	// second, at least 50.
+	// Rate is the number of sessions to move per second. If it is 0, the node moves 2
+	// percent of its sessions per second, but at least 50.
 	Rate uint32 `json:"rate"`
-	// Deadline is when the remaining clients are closed; absent for never.
+	// Deadline is when the remaining clients are disconnected. It is absent if the drain
+	// has no deadline.
 	Deadline *time.Time `json:"deadline,omitempty"`
-	// Leave is true when the node leaves the cluster once it is empty.
+	// Leave is true if the node will leave the cluster once it is empty.
 	Leave bool `json:"leave"`
 }
 
-// DrainProgress is how far a drain is.
+// DrainProgress reports the progress of a drain.
 type DrainProgress struct {
-	// Node is the node that drains.
+	// Node is the ID of the draining node.
 	Node string `json:"node"`
-	// State is the node's: draining until it is done, left afterwards.
+	// State is the node's lifecycle state. It changes from draining to left if the node
+	// leaves after the drain.
 	State string `json:"state" enum:"joining,active,draining,down,left"`
-	// Drain is what was asked for; absent when the node does not drain.
+	// Drain holds the drain's settings. It is absent if the node is not draining.
 	Drain *Drain `json:"drain,omitempty"`
-	// Known is true when the node has reported; pending to eta_seconds are 0
-	// until then.
+	// Known is true once the node has reported its progress. Until then, the fields from
+	// pending through eta_seconds are 0.
 	Known bool `json:"known"`
-	// Pending is how many sessions are still to move, and clients to go elsewhere.
+	// Pending is the number of sessions and relayed clients that have yet to move.
 	Pending uint64 `json:"pending"`
-	// Relayed is how many of these are clients that the node passes on to others: a
-	// balancer still leads them to it, or they know no other address.
+	// Relayed is the number of pending clients that this node relays to other nodes. Either
+	// a load balancer still routes them to this node, or they have no other address.
 	Relayed uint64 `json:"relayed"`
 	// Waiting is how many of the pending clients were asked to move and are still
 	// connected. They are disconnected after cluster.move_within.
 	Waiting uint64 `json:"waiting,omitempty"`
-	// Done is how many sessions have left the node during this drain.
+	// Done is the number of sessions that have left the node during this drain.
 	Done uint64 `json:"done"`
-	// Percent is done of all.
+	// Percent is the percentage of the drain that is complete.
 	Percent float64 `json:"percent"`
-	// Rate is what the node is allowed, in sessions per second.
+	// Rate is the effective drain rate, in sessions per second.
 	Rate uint32 `json:"rate"`
-	// ETASeconds is the time until the node has no sessions, at that rate or at the
-	// deadline. Once every client has been asked to move, it is the time until the last
-	// one is disconnected. It does not cover relayed clients.
+	// ETASeconds is the estimated time until the node has no sessions, based on the rate
+	// and the deadline. Once every client has been asked to move, it is the time until the
+	// last client is disconnected. The estimate excludes relayed clients.
 	ETASeconds uint64 `json:"eta_seconds"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// SetWeight changes a node's weight.
+// SetWeight is a request to change a node's weight.
 type SetWeight struct {
-	// Weight is 0 to 10000; 100 is nominal. It steers new sessions; those that
-	// live move only by a drain or a rebalance.
+	// Weight is the new weight, from 0 to 10000. The nominal weight is 100. It affects new
+	// sessions; existing sessions move only during a drain or a rebalance.
 	Weight *uint32 `json:"weight"`
 }
 
-// StartDrain takes a node out of the ring and has it move its sessions. While
-// it drains, what is absent stays as it is.
+// StartDrain is a request to take a node out of the ring and move its sessions. If the node
+// is already draining, omitted fields keep their current values.
 type StartDrain struct {
-	// Rate is in sessions per second; 0, or absent in a new drain, is 2 percent
-	// of the sessions per second, at least 50.
+	// Rate is the number of sessions to move per second. If it is 0 (the default), the node
+	// moves 2 percent of its sessions per second, but at least 50.
 	Rate *uint32 `json:"rate,omitempty"`
-	// TimeoutSeconds is after how long, from now, the remaining clients are closed; 0,
-	// or absent in a new drain, is never.
+	// TimeoutSeconds is the time from now after which the remaining clients are
+	// disconnected. If it is 0 (the default), the drain has no deadline.
 	TimeoutSeconds *uint32 `json:"timeout_seconds,omitempty"`
-	// Leave has the node leave the cluster when it is empty. Absent in a new
-	// drain: it stays.
+	// Leave makes the node leave the cluster once it is empty. The default is false.
 	Leave *bool `json:"leave,omitempty"`
-	// Reason is why, for people.
+	// Reason is a free-text explanation for the drain.
 	Reason string `json:"reason,omitempty"`
 }
 
-// RestartNode ends the process of a node, for its supervisor to start it again.
+// RestartNode is a request to stop a node so that its supervisor restarts it.
 type RestartNode struct {
-	// Incarnation is the start that is to end; 0, or absent, is any. With it a
-	// request that comes twice ends one.
+	// Incarnation, if set, must match the node's current incarnation. This prevents a
+	// repeated request from restarting the node twice.
 	Incarnation uint64 `json:"incarnation,omitempty"`
-	// Reason is why, for people: it goes to the audit log.
+	// Reason is a free-text explanation for the audit log.
 	Reason string `json:"reason,omitempty"`
 }
 
-// RemoveNode forgets a member.
+// RemoveNode is a request to remove a node from the cluster.
 type RemoveNode struct {
-	// Force removes it even while it is active.
+	// Force allows an active node to be removed.
 	Force bool `json:"force,omitempty"`
-	// Abandon removes it even when its NATS server has the only copy of a stream,
-	// or of its last publications. They are lost.
+	// Abandon allows the removal even if the node's NATS server holds the only copy of a
+	// stream or of its latest publications. That data is lost.
 	Abandon bool `json:"abandon,omitempty"`
-	// Reason is why, for people: it goes to the audit log.
+	// Reason is a free-text explanation for the audit log.
 	Reason string `json:"reason,omitempty"`
 }

@@ -2,197 +2,201 @@ package api
 
 import "time"
 
-// RaftServer is one member of the consensus group.
+// RaftServer describes a member of the Raft group.
 type RaftServer struct {
-	// ID is the node's.
+	// ID is the node ID.
 	ID string `json:"id"`
-	// Addr is the peer address of the node's record; empty without a record.
+	// Addr is the node's peer address.
 	Addr string `json:"addr"`
-	// Voter is false while it only follows.
+	// Voter is false if the member replicates the log but does not vote.
 	Voter bool `json:"voter"`
 	// Leader is true for the leader.
 	Leader bool `json:"leader"`
-	// Healthy is true while the autopilot counts on it.
+	// Healthy is true if the autopilot considers the member healthy.
 	Healthy bool `json:"healthy"`
 }
 
-// RaftServers is the consensus group.
+// RaftServers lists the members of the Raft group.
 type RaftServers struct {
-	// Servers is sorted by id.
+	// Servers is sorted by ID.
 	Servers []RaftServer `json:"servers"`
-	// Index is that of the configuration, for index of the changes.
+	// Index is the index of the Raft configuration. Pass it in a membership change to make
+	// that change conditional.
 	Index uint64 `json:"index"`
-	// Quorum is how many voters must be up.
+	// Quorum is the number of voters that must be up.
 	Quorum int `json:"quorum"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// RaftStats are figures of the answering node's Raft, by name.
+// RaftStats holds the Raft statistics of the responding node.
 type RaftStats struct {
-	// Stats is name to value, for people: names follow the Raft library.
+	// Stats maps names to human-readable values. The names come from the Raft library.
 	Stats map[string]string `json:"stats"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// RaftAutopilot is what the leader thinks of the group.
+// RaftAutopilot is the leader's assessment of the health of the Raft group.
 type RaftAutopilot struct {
-	// Healthy is true when a quorum and one more would survive a loss.
+	// Healthy is true if every voter is healthy.
 	Healthy bool `json:"healthy"`
-	// FailureTolerance is how many voters may fail now.
+	// FailureTolerance is the number of voter failures that the group can currently
+	// tolerate.
 	FailureTolerance int `json:"failure_tolerance"`
-	// Servers is sorted by id.
+	// Servers is sorted by ID.
 	Servers []AutopilotServer `json:"servers"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// AutopilotServer is one member as the leader sees it.
+// AutopilotServer is the leader's assessment of one Raft member.
 type AutopilotServer struct {
-	// ID is the node's.
+	// ID is the node ID.
 	ID string `json:"id"`
-	// Voter is false while it only follows.
+	// Voter is false if the member replicates the log but does not vote.
 	Voter bool `json:"voter"`
-	// Healthy is true when it answers and is not far behind.
+	// Healthy is true if the member responds and is not far behind the leader.
 	Healthy bool `json:"healthy"`
-	// Reason is why it is not healthy, or not a voter.
+	// Reason explains why the member is unhealthy or is not a voter.
 	Reason string `json:"reason,omitempty"`
 }
 
-// RaftMember names a member to remove, promote or demote.
+// RaftMember identifies the member to remove, promote or demote.
 type RaftMember struct {
-	// ID is the node's.
+	// ID is the node ID.
 	ID string `json:"id"`
-	// Index is that of the configuration it was read from; 0, or absent: any.
+	// Index, if set, must match the index of the current Raft configuration.
 	Index uint64 `json:"index,omitempty"`
 }
 
-// RaftTransfer gives leadership away.
+// RaftTransfer is a request to transfer leadership.
 type RaftTransfer struct {
-	// To is the new leader; absent: the most up-to-date voter.
+	// To is the ID of the new leader. If it is absent, the most up-to-date voter is chosen.
 	To string `json:"to,omitempty"`
 }
 
-// RaftDone is the answer of a change of the group.
+// RaftDone is the response to an operation on the Raft group.
 type RaftDone struct {
-	// Outcome is ok.
+	// Outcome is "ok", or "unchanged" if the requested state was already in effect.
 	Outcome string `json:"outcome" enum:"ok,unchanged"`
-	// Message is for people; often absent.
+	// Message is an optional human-readable note.
 	Message string `json:"message,omitempty"`
-	// DryRun is true when nothing was changed.
+	// DryRun is true if the request was a dry run and changed nothing.
 	DryRun bool `json:"dry_run"`
 }
 
-// Join lets a node into the cluster.
+// Join is a request to add a node to the cluster.
 type Join struct {
-	// Node is its record.
+	// Node describes the joining node.
 	Node JoinNode `json:"node"`
-	// Token is a join token; absent when the caller is an operator.
+	// Token is a join token. It may be omitted by an operator or by a node that presents
+	// its own certificate.
 	Token string `json:"token,omitempty"`
-	// Voter asks to become a member of the consensus group; the token must allow
-	// it.
+	// Voter requests membership in the Raft group. The join token must allow it.
 	Voter bool `json:"voter,omitempty"`
-	// Cluster is the cluster.name that the node goes by: one of another name is
-	// refused, as the others would turn it away. Absent: not checked.
+	// Cluster is the joining node's cluster.name. If it is set and differs from this
+	// cluster's name, the join is rejected, because the other nodes would refuse the node's
+	// connections.
 	Cluster string `json:"cluster,omitempty"`
 }
 
-// JoinNode is what a node reports of itself when it joins.
+// JoinNode describes a node that is joining the cluster.
 type JoinNode struct {
-	// ID is 1 to 64 of [A-Za-z0-9_-], unique in the cluster.
+	// ID is the node's unique ID. It has 1 to 64 characters from [A-Za-z0-9_-].
 	ID string `json:"id"`
-	// Incarnation is the number of this start of the node.
+	// Incarnation identifies the current run of the node. It increases with each restart.
 	Incarnation uint64 `json:"incarnation"`
-	// PublicURL is where clients connect, ws:// or wss://.
+	// PublicURL is the ws:// or wss:// URL that clients connect to.
 	PublicURL string `json:"public_url"`
-	// PeerAddr is the host:port where other nodes connect.
+	// PeerAddr is the host:port that other nodes connect to.
 	PeerAddr string `json:"peer_addr"`
-	// AdminURL is its admin endpoint.
+	// AdminURL is the URL of the node's admin API.
 	AdminURL string `json:"admin_url"`
-	// Zone is its failure domain; free text.
+	// Zone is the free-form name of the node's failure domain.
 	Zone string `json:"zone,omitempty"`
-	// Program is the version of its program.
+	// Program is the hawser version that the node runs.
 	Program string `json:"program,omitempty"`
-	// Weight is 0 to 10000; absent is 100.
+	// Weight is the node's relative capacity, from 0 to 10000. The default is 100.
 	Weight *uint32 `json:"weight,omitempty"`
-	// MaxSessions is the most it takes; 0, or absent, is no limit of its own.
+	// MaxSessions is the node's session limit. The default of 0 means no limit.
 	MaxSessions uint32 `json:"max_sessions,omitempty"`
-	// CommandSet is the highest command that it understands.
+	// CommandSet is the highest Raft command set that the node supports.
 	CommandSet uint32 `json:"command_set"`
-	// NATSRoute is where its embedded NATS takes routes; absent without.
+	// NATSRoute is the address at which the node's embedded NATS server accepts routes. It
+	// is absent if the node has no embedded server.
 	NATSRoute string `json:"nats_route,omitempty"`
 }
 
-// Joined is the answer to a join.
+// Joined is the response to a successful join.
 type Joined struct {
-	// ClusterID names the cluster; the node must keep it.
+	// ClusterID is the cluster's ID. The joining node must store it.
 	ClusterID string `json:"cluster_id"`
-	// ModifyIndex is the state's after the join.
+	// ModifyIndex is the modify index of the state after the join.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Version is the ring version after it.
+	// Version is the ring version after the join.
 	Version uint64 `json:"version"`
-	// Leader is the id of the leader.
+	// Leader is the ID of the leader.
 	Leader string `json:"leader"`
-	// Member is true when the node is in the consensus group now; the leader
-	// connects to it.
+	// Member is true if the node is now in the Raft group. The leader then connects to it.
 	Member bool `json:"member"`
-	// Voters are the voters that the node may ask.
+	// Voters lists the voters that the node can contact.
 	Voters []Peer `json:"voters"`
-	// DryRun is true when nothing was changed.
+	// DryRun is true if the request was a dry run and changed nothing.
 	DryRun bool `json:"dry_run"`
 }
 
-// Peer is where to reach a node.
+// Peer holds the addresses of a node.
 type Peer struct {
-	// ID is the node's.
+	// ID is the node ID.
 	ID string `json:"id"`
-	// PeerAddr is the host:port where other nodes connect.
+	// PeerAddr is the host:port that other nodes connect to.
 	PeerAddr string `json:"peer_addr"`
-	// AdminURL is its admin endpoint.
+	// AdminURL is the URL of the node's admin API.
 	AdminURL string `json:"admin_url"`
 }
 
-// CreateToken makes a join token.
+// CreateToken is a request to create a join token.
 type CreateToken struct {
-	// Uses is how often it may be used; absent is 1, 0 is as often as wanted.
+	// Uses is the number of times that the token can be used. The default is 1, and 0 means
+	// unlimited.
 	Uses *uint32 `json:"uses,omitempty"`
-	// TTLSeconds is how long it is good; 0, or absent, is an hour. At most 30 days.
+	// TTLSeconds is the token's lifetime in seconds. The default is one hour and the
+	// maximum is 30 days.
 	TTLSeconds uint32 `json:"ttl_seconds,omitempty"`
-	// Voter lets the nodes that use it into the consensus group.
+	// Voter allows nodes that use the token to join the Raft group.
 	Voter bool `json:"voter,omitempty"`
 }
 
 // Token is a join token without its secret.
 type Token struct {
-	// ID names it.
+	// ID identifies the token.
 	ID string `json:"id"`
-	// Expires is when it ends.
+	// Expires is when the token expires.
 	Expires time.Time `json:"expires"`
-	// UsesLeft is how often it may still be used; 0 is as often as wanted.
+	// UsesLeft is the number of remaining uses. A value of 0 means unlimited.
 	UsesLeft uint32 `json:"uses_left"`
-	// Voter lets the nodes that use it into the consensus group.
+	// Voter is true if nodes that use the token may join the Raft group.
 	Voter bool `json:"voter"`
 }
 
 // CreatedToken is a new join token.
 type CreatedToken struct {
-	// Token is what it is.
+	// Token describes the new token.
 	Token Token `json:"token"`
-	// Secret is what a node joins with. It is shown this once: the cluster keeps
-	// only its SHA-256.
+	// Secret is the value that a node presents when it joins. It is returned only once,
+	// because the cluster stores only its SHA-256 hash.
 	Secret string `json:"secret"`
-	// ModifyIndex is the state's after it.
+	// ModifyIndex is the modify index of the state after the token was created.
 	ModifyIndex uint64 `json:"modify_index"`
-	// DryRun is true when nothing was changed; the secret is then good for
-	// nothing.
+	// DryRun is true if the request was a dry run. The secret is not valid in that case.
 	DryRun bool `json:"dry_run"`
 }
 
 // Tokens is the list of join tokens.
 type Tokens struct {
-	// Tokens is sorted by id.
+	// Tokens is sorted by ID.
 	Tokens []Token `json:"tokens"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }

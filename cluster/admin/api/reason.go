@@ -2,11 +2,11 @@ package api
 
 import "fmt"
 
-// Reason is why a request failed. Programs branch on it; it never changes its
-// meaning between releases.
+// Reason is a machine-readable error code. The meaning of a reason does not change between
+// releases.
 type Reason string
 
-// The reasons. Reasons has the status and the advice of each.
+// The error reasons. See Reasons for the HTTP status and description of each.
 const (
 	ReasonBadRequest         Reason = "bad_request"
 	ReasonInvalid            Reason = "invalid"
@@ -34,49 +34,50 @@ const (
 	ReasonUnknownOutcome     Reason = "unknown_outcome"
 )
 
-// ReasonInfo is one row of the table of reasons.
+// ReasonInfo describes one error reason.
 type ReasonInfo struct {
-	// Reason is the name in the error's reason field.
+	// Reason is the value of the error's reason field.
 	Reason Reason
 	// Status is the HTTP status.
 	Status int
-	// Temporary is true when the same request may work later. Repeat it with
-	// the same Idempotency-Key.
+	// Temporary is true if the same request may succeed later. Retry with the same
+	// Idempotency-Key.
 	Temporary bool
-	// Sentence is what to do, for the documentation.
+	// Sentence explains the error and its remedy, for use in documentation.
 	Sentence string
 }
 
-// Reasons is the table, in the order of status. The OpenAPI document and the
-// tests range over it.
+// Reasons lists all error reasons, ordered by HTTP status. The OpenAPI document and the
+// manual are generated from it.
 var Reasons = []ReasonInfo{
-	{ReasonBadRequest, 400, false, "The request cannot be read: mend the path, the query or the JSON as the message says."},
-	{ReasonInvalid, 400, false, "A value is out of its range: the message names it and the range."},
-	{ReasonUnauthorized, 401, false, "Send Authorization: Bearer <token>, or a client certificate. To join: a join token that is neither spent nor expired."},
-	{ReasonForbidden, 403, false, "The role is too low: the message names the one that is needed."},
-	{ReasonBadOrigin, 403, false, "The request comes from a page of another site, or for another host: open the console at its own address, or list the origin in the configuration."},
-	{ReasonRefused, 403, false, "Another cluster, or a join token that does not allow it: the message says which."},
-	{ReasonNotFound, 404, false, "There is no such path, node, token or rebalance."},
-	{ReasonMethodNotAllowed, 405, false, "Use a method of the header Allow."},
-	{ReasonNotAcceptable, 406, false, "Ask for application/json, or what the operation documents."},
-	{ReasonConflict, 409, false, "The state forbids it, or another machine has this node id: read it again and decide anew."},
-	{ReasonPreconditionFailed, 412, false, "It has changed since If-Match was read: read it again and decide anew."},
-	{ReasonTooLarge, 413, false, "The body is above the limit in the message."},
-	{ReasonMediaType, 415, false, "Send Content-Type: application/json, or what the operation documents."},
-	{ReasonNotLeader, 421, true, "A forwarded request met a node that is not the leader any more: ask again, any node will do."},
-	{ReasonTooManyStreams, 429, true, "This node has as many event streams or long polls as it allows: close one, or ask another node."},
-	{ReasonTooManyRequests, 429, true, "This node does as many of these requests at once as it allows: ask again after Retry-After, or ask another node."},
-	{ReasonInternal, 500, false, "A bug: report it with the request id."},
-	{ReasonUnsupported, 501, false, "Not all voters understand the command, or this node has no such part: upgrade, then raise the command set."},
-	{ReasonForwardFailed, 502, true, "The leader could not be reached from this node. A change may or may not have happened: repeat it with the same Idempotency-Key."},
-	{ReasonNoLeader, 503, true, "There is no leader: more than half of the voters must be up. The ring stays as it is meanwhile; reads with consistency=stale work."},
-	{ReasonLeaderChanged, 503, true, "Leadership moved during the request: repeat it with the same Idempotency-Key."},
-	{ReasonUnavailable, 503, true, "This node cannot answer now: it is stopping, or has no ring yet."},
-	{ReasonAuditFailed, 503, true, "The audit log cannot be written, so nothing was changed: free the disk or mend the path."},
-	{ReasonUnknownOutcome, 504, true, "The leader was lost during the command, which may or may not have happened: repeat it with the same Idempotency-Key."},
+	{ReasonBadRequest, 400, false, "The request is malformed. Correct the path, query or JSON body as described in the message."},
+	{ReasonInvalid, 400, false, "A value is missing or out of range. The message names the value and the accepted range."},
+	{ReasonUnauthorized, 401, false, "Credentials are missing or invalid. Send a bearer token or a client certificate. A join requires a join token that has not expired or been used up."},
+	{ReasonForbidden, 403, false, "The caller's role is insufficient. The message names the required role."},
+	{ReasonBadOrigin, 403, false, "The request came from another site or has an unexpected Host header. Open the console at the node's own admin address."},
+	{ReasonRefused, 403, false, "The request is intended for another cluster, or the join token does not allow it. See the message for details."},
+	{ReasonNotFound, 404, false, "The path or the requested resource does not exist."},
+	{ReasonMethodNotAllowed, 405, false, "The path does not support this method. Use a method from the Allow header."},
+	{ReasonNotAcceptable, 406, false, "The requested response format is not supported. Accept application/json or the operation's documented media type."},
+	{ReasonConflict, 409, false, "The request conflicts with the current state, or another machine uses this node ID. Check the state before you retry."},
+	{ReasonPreconditionFailed, 412, false, "The resource has changed since you read the index given in the request. Read it again before you retry."},
+	{ReasonTooLarge, 413, false, "The request body exceeds the limit stated in the message."},
+	{ReasonMediaType, 415, false, "The request body has the wrong media type. Send Content-Type: application/json or the operation's documented media type."},
+	{ReasonNotLeader, 421, true, "The request was forwarded to a node that is no longer the leader. Retry on any node."},
+	{ReasonTooManyStreams, 429, true, "This node has reached its limit of event streams or long polls. Close one or use another node."},
+	{ReasonTooManyRequests, 429, true, "This node has reached its concurrency limit for this kind of request. Retry after the delay in Retry-After, or use another node."},
+	{ReasonInternal, 500, false, "An internal error occurred. Report it as a bug and include the request ID."},
+	{ReasonUnsupported, 501, false, "This node does not provide the feature, or not all voters support the command. In the latter case, upgrade all nodes and then raise the command set."},
+	{ReasonForwardFailed, 502, true, "This node could not reach the leader. A change may or may not have been applied. Retry with the same Idempotency-Key."},
+	{ReasonNoLeader, 503, true, "The cluster has no leader. A majority of the voters must be up. Until then, the ring cannot change, but reads with consistency=stale still work."},
+	{ReasonLeaderChanged, 503, true, "The leader changed during the request. Retry with the same Idempotency-Key."},
+	{ReasonUnavailable, 503, true, "This node cannot serve the request right now. It may be shutting down or waiting for the ring, or the request may have timed out."},
+	{ReasonAuditFailed, 503, true, "The audit file cannot be written, so nothing was changed. Free up disk space or correct admin.audit_file."},
+	{ReasonUnknownOutcome, 504, true, "The leader was lost or the request timed out, so the command may or may not have been applied. Retry with the same Idempotency-Key."},
 }
 
-// Info is the row of r; of ReasonInternal when r is not in the table.
+// Info returns the entry for r in Reasons. For an unknown reason, it returns the entry for
+// ReasonInternal.
 func (r Reason) Info() ReasonInfo {
 	internal := ReasonInfo{}
 	for _, info := range Reasons {
@@ -90,38 +91,38 @@ func (r Reason) Info() ReasonInfo {
 	return internal
 }
 
-// Error is why a request failed. It is an error, so clients can branch on it
-// with errors.As.
+// Error describes a failed request. Go clients can obtain it with errors.As.
 type Error struct {
 	// Code is the HTTP status.
 	Code int `json:"code"`
-	// Reason is why, for programs.
+	// Reason is the machine-readable error code.
 	Reason Reason `json:"reason"`
-	// Message is why, and what to do, for people.
+	// Message is a human-readable description, often with a suggested remedy.
 	Message string `json:"message"`
-	// Temporary is true when the same request may work later.
+	// Temporary is true if the same request may succeed later.
 	Temporary bool `json:"temporary"`
-	// RequestID names the request in the logs and the audit log.
+	// RequestID identifies the request in the node's log and in the audit log.
 	RequestID string `json:"request_id,omitempty"`
-	// Leader is the node to ask, when this one knows.
+	// Leader is the ID of the current leader, if the responding node has that information.
 	Leader string `json:"leader,omitempty"`
-	// LeaderURL is its admin endpoint.
+	// LeaderURL is the URL of the leader's admin API.
 	LeaderURL string `json:"leader_url,omitempty"`
 }
 
-// Failure is the body of every answer that is not 2xx.
+// Failure is the body of every error response.
 type Failure struct {
-	// Error says what went wrong.
+	// Error describes the failure.
 	Error Error `json:"error"`
 }
 
-// Errorf makes an Error of the table's row for reason.
+// Errorf returns an Error with a formatted message. The HTTP status and the Temporary flag
+// are taken from Reasons.
 func Errorf(reason Reason, format string, args ...any) *Error {
 	info := reason.Info()
 	return &Error{Code: info.Status, Reason: info.Reason, Message: fmt.Sprintf(format, args...), Temporary: info.Temporary}
 }
 
-// Error makes e an error.
+// Error implements the error interface.
 func (e *Error) Error() string {
 	return fmt.Sprintf("admin: %d %s: %s", e.Code, e.Reason, e.Message)
 }

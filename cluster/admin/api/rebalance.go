@@ -2,99 +2,103 @@ package api
 
 import "time"
 
-// Transfer is one arrow of a rebalance.
+// Transfer is the part of a rebalance that moves sessions from one node to another.
 type Transfer struct {
-	// From has too many sessions.
+	// From is the source node.
 	From string `json:"from"`
-	// To has too few.
+	// To is the destination node.
 	To string `json:"to"`
-	// Sessions is how many move.
+	// Sessions is the number of sessions to move.
 	Sessions uint32 `json:"sessions"`
-	// Moved is how many of them have arrived, as the node last reported.
+	// Moved is the number of sessions that have arrived, according to the latest report.
 	Moved uint32 `json:"moved"`
 }
 
-// Rebalance moves sessions until each node has its weighted share.
+// Rebalance describes an operation that moves sessions until each node has its weighted
+// share.
 type Rebalance struct {
-	// ID names it; pause, resume and cancel may name it too.
+	// ID identifies the rebalance. It can be passed to pause, resume and cancel.
 	ID string `json:"id"`
-	// State is where it stands.
+	// State is the current state of the rebalance.
 	State string `json:"state" enum:"running,paused,cancelled,done"`
-	// Rate is in sessions per second, of the whole cluster.
+	// Rate is the number of sessions moved per second, across the cluster.
 	Rate uint32 `json:"rate"`
-	// Started is when.
+	// Started is when the rebalance started.
 	Started time.Time `json:"started"`
-	// Reason is why, for people.
+	// Reason is a free-text explanation for the rebalance.
 	Reason string `json:"reason,omitempty"`
-	// Transfers are sorted by from, then to.
+	// Transfers is sorted by source node and then by destination node.
 	Transfers []Transfer `json:"transfers"`
-	// Sessions is the sum of all transfers.
+	// Sessions is the total number of sessions to move.
 	Sessions uint64 `json:"sessions"`
-	// Moved is how many sessions have arrived at the nodes that had too few.
+	// Moved is the number of sessions that have arrived at their destination nodes.
 	Moved uint64 `json:"moved"`
-	// Percent is moved of sessions.
+	// Percent is the percentage of the sessions that have moved.
 	Percent float64 `json:"percent"`
-	// ETASeconds is the least time that the rest takes at the rate; 0 unless it runs.
+	// ETASeconds is the minimum remaining time at the current rate. It is 0 unless the
+	// rebalance is running.
 	ETASeconds uint64 `json:"eta_seconds"`
-	// Shortfall explains why a rebalance that is done did not reach the shares. Only
-	// getRebalance sets it, and only until the reporting node restarts.
+	// Shortfall explains why a finished rebalance did not reach the target shares. It is
+	// set only by GET /v1/rebalance, and only until the reporting node restarts.
 	Shortfall string `json:"shortfall,omitempty"`
-	// Nodes has the share and the current sessions (before) of each node. Only
-	// getRebalance sets it.
+	// Nodes lists each node's target share and its current session count (in before). It is
+	// set only by GET /v1/rebalance.
 	Nodes []PlanNode `json:"nodes,omitempty"`
 }
 
-// RebalanceStatus is the answer to GET.
+// RebalanceStatus is the response to GET /v1/rebalance.
 type RebalanceStatus struct {
-	// Rebalance is the one under way, or the last one; absent before the first.
+	// Rebalance is the current or most recent rebalance. It is absent if there has never
+	// been one.
 	Rebalance *Rebalance `json:"rebalance,omitempty"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// StartRebalance starts one.
+// StartRebalance is a request to plan or start a rebalance.
 type StartRebalance struct {
-	// Rate is in sessions per second, of the whole cluster; 0, or absent, is 200.
+	// Rate is the number of sessions to move per second, across the cluster. The default is
+	// 200.
 	Rate uint32 `json:"rate,omitempty"`
-	// Reason is why, for people.
+	// Reason is a free-text explanation for the rebalance.
 	Reason string `json:"reason,omitempty"`
-	// Transfers are those of a plan; absent: they are planned now. moved is
-	// ignored.
+	// Transfers lists the transfers from an earlier plan. Their moved fields are ignored.
+	// If the list is absent, a new plan is computed.
 	Transfers []Transfer `json:"transfers,omitempty"`
 }
 
-// RebalancePlan is what a rebalance would do.
+// RebalancePlan describes the moves that a rebalance would make.
 type RebalancePlan struct {
-	// Transfers are the fewest moves that bring all nodes to within 5 percent of
-	// their shares; empty when they are.
+	// Transfers lists the fewest moves that bring every node within 5 percent of its share.
+	// It is empty if the cluster is already balanced.
 	Transfers []Transfer `json:"transfers"`
-	// Sessions is the sum of all transfers.
+	// Sessions is the total number of sessions to move.
 	Sessions uint64 `json:"sessions"`
-	// Rate is in sessions per second.
+	// Rate is the number of sessions to move per second.
 	Rate uint32 `json:"rate"`
-	// ETASeconds is how long it takes at the rate.
+	// ETASeconds is the estimated duration at that rate.
 	ETASeconds uint64 `json:"eta_seconds"`
-	// Nodes has each node's sessions now and afterwards.
+	// Nodes lists each node's session count before and after the rebalance.
 	Nodes []PlanNode `json:"nodes"`
-	// Source is the node that answered; its modify_index may be the If-Match of the
-	// start.
+	// Source identifies the responding node. Pass its modify_index in If-Match to start the
+	// rebalance only if the state has not changed.
 	Source Source `json:"source"`
 }
 
-// PlanNode is one node of a plan.
+// PlanNode describes one node in a rebalance plan.
 type PlanNode struct {
-	// Node is its id.
+	// Node is the node ID.
 	Node string `json:"node"`
-	// Share is the number of sessions that its weight and health ask for.
+	// Share is the node's target number of sessions, based on its weight and health.
 	Share uint64 `json:"share"`
-	// Before is how many sessions it has.
+	// Before is the node's current number of sessions.
 	Before uint64 `json:"before"`
-	// After is how many it will have.
+	// After is the node's number of sessions after the rebalance.
 	After uint64 `json:"after"`
 }
 
-// RebalanceRef names a rebalance.
+// RebalanceRef identifies a rebalance.
 type RebalanceRef struct {
-	// ID is that of the rebalance; absent: the one under way.
+	// ID is the ID of the rebalance. If it is absent, the current rebalance is used.
 	ID string `json:"id,omitempty"`
 }

@@ -1,102 +1,106 @@
 package api
 
-// Ring is the state that every node has a copy of.
+// Ring is the cluster state that is replicated to every node.
 type Ring struct {
-	// ClusterID names the cluster.
+	// ClusterID is the cluster's ID.
 	ClusterID string `json:"cluster_id"`
 	// Term is the Raft term of the last change.
 	Term uint64 `json:"term"`
-	// ModifyIndex is the Raft index of the last change; what from compares.
+	// ModifyIndex is the Raft index of the last change. Pass it as the from parameter to
+	// wait for the next change.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Changed is false when nothing was newer than from; state is absent then.
+	// Changed is true if the state is newer than the from parameter.
 	Changed bool `json:"changed"`
-	// State is the whole state; absent when nothing changed.
+	// State is the full state. It is absent if changed is false.
 	State *RingState `json:"state,omitempty"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// RingState is what the log has decided.
+// RingState is the state that results from applying the Raft log.
 type RingState struct {
-	// Version is the ring version: it grows when placement changes.
+	// Version is the ring version. It increases whenever placement changes.
 	Version uint64 `json:"version"`
-	// RingHash is the hash of the points, 16 hexadecimal digits.
+	// RingHash is the hash of the ring's points, as 16 hexadecimal digits.
 	RingHash string `json:"ring_hash"`
-	// Points is the number of points of all nodes.
+	// Points is the total number of points on the ring.
 	Points int `json:"points"`
-	// CommandSet is the highest command that may be proposed.
+	// CommandSet is the highest Raft command set that is enabled in the cluster.
 	CommandSet uint32 `json:"command_set"`
-	// Config is how points are made.
+	// Config holds the ring parameters.
 	Config RingConfig `json:"config"`
-	// Health is what the leader does with what it sees.
+	// Health is the failure detection and health policy.
 	Health HealthPolicy `json:"health"`
-	// Frozen is true while nothing changes the ring by itself.
+	// Frozen is true while automatic ring changes are suspended.
 	Frozen bool `json:"frozen"`
-	// FrozenReason is why.
+	// FrozenReason is the reason for the freeze.
 	FrozenReason string `json:"frozen_reason,omitempty"`
-	// Nodes is sorted by id, and has no figures of heartbeats.
+	// Nodes is sorted by ID. The entries have no heartbeat status.
 	Nodes []Node `json:"nodes"`
-	// Pins are the keys that were placed by hand, sorted.
+	// Pins lists the pinned sessions in sorted order.
 	Pins []Pin `json:"pins"`
-	// Rebalance is the one under way, or the last one.
+	// Rebalance is the current or most recent rebalance.
 	Rebalance *Rebalance `json:"rebalance,omitempty"`
 }
 
-// Pin places one key by hand, before the ring is asked.
+// Pin assigns a session to a specific node, overriding the ring.
 type Pin struct {
-	// Tenant of the session.
+	// Tenant is the session's tenant.
 	Tenant string `json:"tenant"`
-	// Session is its id.
+	// Session is the session ID.
 	Session string `json:"session"`
-	// Node is where it is placed.
+	// Node is the node that the session is pinned to.
 	Node string `json:"node"`
 }
 
-// Lookup is the owner of a key.
+// Lookup lists the nodes that own a session's key.
 type Lookup struct {
-	// Key is tenant/session.
+	// Key is the placement key, in the form tenant/session.
 	Key string `json:"key"`
-	// Hash is the key's place on the ring, 16 hexadecimal digits.
+	// Hash is the key's position on the ring, as 16 hexadecimal digits.
 	Hash string `json:"hash"`
-	// Version is the ring version that was asked.
+	// Version is the ring version used for the lookup.
 	Version uint64 `json:"version"`
-	// Pinned is the node of a pin; it wins over owners.
+	// Pinned is the node that the session is pinned to, if any. It takes precedence over
+	// the owners.
 	Pinned string `json:"pinned,omitempty"`
-	// Owners are the nodes in ring order, the owner first.
+	// Owners lists the nodes in ring order, starting with the primary owner.
 	Owners []string `json:"owners"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// Simulate asks what changes would move. They are applied in order, to a copy.
+// Simulate is a request to preview ring changes. The changes are applied in order to a copy
+// of the state.
 type Simulate struct {
-	// Changes is at most 100. Times the most points that the ring has after one of
-	// them, they are at most 4,000,000.
+	// Changes has at most 100 entries. The number of changes multiplied by the largest
+	// resulting number of ring points must not exceed 4,000,000.
 	Changes []Change `json:"changes"`
 }
 
-// Change is one change of a simulation.
+// Change is one step of a simulation.
 type Change struct {
 	// Op is add, remove, weight, health, drain or config.
 	Op string `json:"op" enum:"add,remove,weight,health,drain,config"`
-	// Node is the node that it is about; of all but config.
+	// Node is the node to change. It is required for every op except "config".
 	Node string `json:"node,omitempty"`
-	// Weight is of weight, and of add: absent is what the node had, or 100.
+	// Weight is the new weight for the "weight" and "add" ops. For "add", it defaults to
+	// the node's previous weight, or to 100 for a new node.
 	Weight *uint32 `json:"weight,omitempty"`
-	// HealthPermille is of health.
+	// HealthPermille is the new health level for the "health" op.
 	HealthPermille *uint32 `json:"health_permille,omitempty"`
-	// Config is of config.
+	// Config is the new ring configuration for the "config" op.
 	Config *RingConfig `json:"config,omitempty"`
 }
 
-// Simulation is the answer: nothing was changed.
+// Simulation is the result of a simulation.
 type Simulation struct {
-	// Version is the ring version that it started from.
+	// Version is the ring version that the simulation started from.
 	Version uint64 `json:"version"`
-	// Effect is what would happen.
+	// Effect is the combined effect of the changes.
 	Effect Effect `json:"effect"`
-	// Points is the number of points afterwards.
+	// Points is the number of ring points after the changes.
 	Points int `json:"points"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }

@@ -2,159 +2,170 @@ package api
 
 import "time"
 
-// Session is one that has a connection.
+// Session describes a connected session.
 type Session struct {
-	// Tenant and Session name it.
+	// Tenant and Session identify the session.
 	Tenant  string `json:"tenant"`
 	Session string `json:"session"`
-	// User is the user of the session; absent for an anonymous one.
+	// User is the session's user ID. It is absent for an anonymous session.
 	User string `json:"user,omitempty"`
-	// Node has its connection.
+	// Node is the node that holds the session's connection.
 	Node string `json:"node"`
-	// Generation counts its connections.
+	// Generation is the number of connections that the session has had.
 	Generation uint64 `json:"generation"`
-	// Opened is when the connection began.
+	// Opened is when the current connection was opened.
 	Opened time.Time `json:"opened"`
 	// Protocol is json or proto.
 	Protocol string `json:"protocol"`
-	// Moving is true while the client is asked to change to another node.
+	// Moving is true if the client has been asked to move to another node.
 	Moving bool `json:"moving"`
-	// State is what its connection has; only where one session is asked for, and
-	// absent while its node is of an older version.
+	// State describes the current connection. It is present only when a single session is
+	// requested, and older nodes do not report it.
 	State *SessionState `json:"state,omitempty"`
 }
 
-// SessionState is what the connection of a session has at the moment.
+// SessionState describes the current state of a session's connection.
 type SessionState struct {
-	// Channels are those that it gets.
+	// Channels lists the subscribed channels.
 	Channels []string `json:"channels"`
-	// CatchingUp are those of which it still gets what it missed.
+	// CatchingUp lists the channels on which the client is still recovering missed
+	// publications.
 	CatchingUp []string `json:"catching_up,omitempty"`
-	// OutboxBytes wait for the client to read them.
+	// OutboxBytes is the number of bytes queued for the client.
 	OutboxBytes uint64 `json:"outbox_bytes"`
-	// Dropped are publications that it did not get, as it reads too slowly.
+	// Dropped is the number of publications that were dropped because the client read too
+	// slowly.
 	Dropped uint64 `json:"dropped"`
 }
 
-// SessionQuery selects sessions; empty fields match all.
+// SessionQuery selects sessions. An empty field matches all sessions.
 type SessionQuery struct {
-	// Tenant and User own the sessions, and Node serves them.
+	// Tenant, User and Node restrict the result to the given tenant, user and node.
 	Tenant, User, Node string
-	// After is Next of the page before.
+	// After is the pagination cursor. Use the Next value of the previous page.
 	After string
-	// Limit is the most of one page; 0 is 100, and 1000 the most.
+	// Limit is the page size. The default is 100 and the maximum is 1000.
 	Limit int
 }
 
-// Sessions is a page of them, in the order of tenant and session.
+// Sessions is one page of sessions, ordered by tenant and session ID.
 type Sessions struct {
-	// Sessions are what the nodes that answered have.
+	// Sessions lists the sessions on the nodes that responded.
 	Sessions []Session `json:"sessions"`
-	// Next is the parameter after of the next page; absent on the last.
+	// Next is the cursor to pass as the after parameter for the next page. It is absent on
+	// the last page.
 	Next string `json:"next,omitempty"`
-	// Unanswered are nodes that did not answer in time: their sessions are missing.
+	// Unanswered lists the nodes that did not respond in time. Their sessions are not
+	// included.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-// Kicked is what became of a session that was ended.
+// Kicked is the result of kicking a session.
 type Kicked struct {
-	// Node had its connection; absent when it had none.
+	// Node is the node that held the session's connection. It is absent if the session was
+	// not connected.
 	Node string `json:"node,omitempty"`
-	// Refusing are the nodes that will not resume it for the resume window.
+	// Refusing lists the nodes that will refuse to resume the session during the resume
+	// window.
 	Refusing []string `json:"refusing"`
-	// Unanswered are nodes that did not answer in time, and may resume it: kick again.
+	// Unanswered lists the nodes that did not respond in time. They may still resume the
+	// session, so repeat the kick.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-// Autopsy is all that the journal has of one session.
+// Autopsy is the connection history of a session, taken from the session journal.
 type Autopsy struct {
-	// Tenant and Session name it.
+	// Tenant and Session identify the session.
 	Tenant  string `json:"tenant"`
 	Session string `json:"session"`
-	// Verdict is the finding, in a sentence.
+	// Verdict is a one-sentence summary.
 	Verdict string `json:"verdict"`
-	// Entries are its connections' begins and ends, in the order of time.
+	// Entries lists the open and close events of the session's connections in chronological
+	// order.
 	Entries []AutopsyEntry `json:"entries"`
-	// More is true when there are older ones that are not shown.
+	// More is true if older entries were omitted.
 	More bool `json:"more"`
 }
 
-// AutopsyEntry is the begin or the end of one connection of a session.
+// AutopsyEntry records the opening or closing of one of a session's connections.
 type AutopsyEntry struct {
-	// Time is by the clock of the node that wrote it.
+	// Time is the time of the event, according to the node that recorded it.
 	Time time.Time `json:"time"`
 	// Event is opened, resumed, moved (resumed on another node) or closed.
 	Event string `json:"event"`
-	// Node and Incarnation had the connection; Conn is its number there.
+	// Node and Incarnation identify the process that held the connection. Conn is the
+	// connection's number within that process.
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	Conn        uint64 `json:"conn"`
-	// Generation counts the session's connections.
+	// Generation is the connection's ordinal number within the session.
 	Generation uint64 `json:"generation"`
-	// Cause and Code are why it ended, as in the table of causes.
+	// Cause and Code are the close cause and the close code, as defined in package cause.
 	Cause string `json:"cause,omitempty"`
 	Code  uint32 `json:"code,omitempty"`
-	// EndedBy is which side ended it, and how, as in the table of ends; absent when
-	// its node was of an older version.
+	// EndedBy states which side ended the connection and how. Older nodes do not report it.
 	EndedBy string `json:"ended_by,omitempty"`
-	// TCP is what broke its TCP connection, as in the table of breaks; absent when
-	// nothing did, or the node may not ask its kernel by eBPF.
+	// TCP is the reason for a TCP-level failure. It is absent if there was no such failure
+	// or the node cannot use eBPF.
 	TCP string `json:"tcp,omitempty"`
-	// From is the node of the connection before, where that is known.
+	// From is the node that held the session's previous connection, if known.
 	From string `json:"from,omitempty"`
-	// Remote is the client's address, Client the name and version that it gave.
+	// Remote is the client's address. Client is the name and version that the client
+	// reported.
 	Remote string `json:"remote,omitempty"`
 	Client string `json:"client,omitempty"`
-	// By is another node that closed the account, as Node was lost.
+	// By is the node that recorded the close if the connection's own node had failed.
 	By string `json:"by,omitempty"`
-	// Text is the entry for people.
+	// Text is a human-readable description of the entry.
 	Text string `json:"text"`
 }
 
-// Audit is whether the accounts of all connections add up.
+// Audit is the result of checking that the session journal accounts for every connection.
 type Audit struct {
-	// Exact is true when they do: every connection was opened once, and is open,
-	// or was closed once with one cause; and none is open on a node that is lost.
+	// Exact is true if the journal is consistent. Every connection must have been opened
+	// once, and must either be open or have been closed once with one cause. No connection
+	// may be open on a failed node.
 	Exact bool `json:"exact"`
-	// Opened is Closed and Open and Forgotten together.
+	// Opened is the number of connections that were opened. It equals the sum of Closed,
+	// Open and Forgotten.
 	Opened uint64 `json:"opened"`
-	// Closed have ended, each with one cause.
+	// Closed is the number of connections that have ended, each with one cause.
 	Closed uint64 `json:"closed"`
-	// Open are up.
+	// Open is the number of connections that are currently open.
 	Open uint64 `json:"open"`
-	// Forgotten were open when their node was lost, and their begin was older than
-	// the journal's limits.
+	// Forgotten is the number of connections that were open when their node failed and
+	// whose open records had already expired from the journal.
 	Forgotten uint64 `json:"forgotten"`
-	// Causes are how many of Closed have each, as far as the journal goes back.
+	// Causes counts the closed connections by cause, within the journal's retention period.
 	Causes map[string]uint64 `json:"causes"`
-	// Problems are why it is not exact.
+	// Problems lists the inconsistencies that were found.
 	Problems []string `json:"problems,omitempty"`
-	// Accounts are those of each node's incarnations.
+	// Accounts has the totals for each incarnation of each node.
 	Accounts []Account `json:"accounts"`
 }
 
-// Account is that of one incarnation of a node.
+// Account holds the connection totals for one incarnation of a node.
 type Account struct {
-	// Node and Incarnation name it.
+	// Node and Incarnation identify the account.
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
-	// State is open while its node writes, fenced while others close it, sealed
-	// when it is complete.
+	// State is "open" while the node writes to the account, "fenced" while other nodes
+	// close its connections, and "sealed" when it is complete.
 	State string `json:"state"`
-	// Alive is true while the ring has this incarnation.
+	// Alive is true if this incarnation is still in the ring.
 	Alive bool `json:"alive"`
-	// Opened, Closed, Open and Forgotten as in Audit.
+	// Opened, Closed, Open and Forgotten have the same meaning as in Audit.
 	Opened    uint64 `json:"opened"`
 	Closed    uint64 `json:"closed"`
 	Open      uint64 `json:"open"`
 	Forgotten uint64 `json:"forgotten"`
-	// Causes are how many were closed with each.
+	// Causes counts the closed connections by cause.
 	Causes map[string]uint64 `json:"causes"`
 	// First and Last are the times of the oldest and the newest record.
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
-	// Trimmed is true when the journal's limits took its begin.
+	// Trimmed is true if the account's earliest records have expired from the journal.
 	Trimmed bool `json:"trimmed"`
-	// Faults are records that cannot be.
+	// Faults lists the inconsistent records.
 	Faults []string `json:"faults,omitempty"`
 }

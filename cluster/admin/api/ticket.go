@@ -2,32 +2,34 @@ package api
 
 import "time"
 
-// What a key of TLS session tickets is used for.
+// The possible uses of a TLS session ticket key.
 const (
-	TicketSeals = "seals" // new tickets, and opens its own
-	TicketNext  = "next"  // seals as soon as all nodes have it
-	TicketOpens = "opens" // tickets that it sealed before
+	TicketSeals = "seals" // encrypts new tickets and decrypts its own tickets
+	TicketNext  = "next"  // will encrypt new tickets once all nodes have it
+	TicketOpens = "opens" // only decrypts tickets that it encrypted earlier
 )
 
-// TicketKeys are those of TLS session tickets, with which clients resume at any node.
+// TicketKeys lists the shared TLS session ticket keys, which let clients resume a TLS
+// session on any node.
 type TicketKeys struct {
-	// Generation counts the changes; 0 is before the first.
+	// Generation is the number of times that the keys have changed.
 	Generation uint64 `json:"generation"`
-	// Keys begins with the one that seals new tickets.
+	// Keys starts with the key that encrypts new tickets.
 	Keys []TicketKey `json:"keys"`
-	// Behind are the nodes that do not go by these keys yet, as far as the node that
-	// answered has heard.
+	// Behind lists the nodes that are not yet using these keys, according to the responding
+	// node.
 	Behind []string `json:"behind"`
-	// Source is the node that answered.
+	// Source identifies the responding node.
 	Source Source `json:"source"`
 }
 
-// TicketKey is one of them, without its secret.
+// TicketKey describes a TLS session ticket key without revealing the key material.
 type TicketKey struct {
-	// ID names it.
+	// ID identifies the key.
 	ID string `json:"id"`
-	// Use is seals for new tickets, next before that, and opens for older tickets.
+	// Use is "seals" for the key that encrypts new tickets, "next" for its successor, and
+	// "opens" for a key that only decrypts older tickets.
 	Use string `json:"use"`
-	// Made is when.
+	// Made is when the key was created.
 	Made time.Time `json:"made"`
 }

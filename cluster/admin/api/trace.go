@@ -2,72 +2,80 @@ package api
 
 import "time"
 
-// TraceQuery selects what is followed: a user, a session or a channel of a tenant. Of User,
-// Session and Channel one is set.
+// TraceQuery selects the user, session or channel to trace within a tenant. Exactly one of
+// User, Session and Channel must be set.
 type TraceQuery struct{ Tenant, User, Session, Channel string }
 
-// TraceEvent is one event of /v1/trace.
+// TraceEvent is one event from /v1/trace.
 type TraceEvent struct {
-	// Time is by the clock of the node.
+	// Time is the time of the event, according to the node's clock.
 	Time time.Time `json:"time"`
-	// Node is where it happened; absent in what is about several nodes.
+	// Node is the node on which the event occurred. It is absent if the event concerns
+	// several nodes.
 	Node string `json:"node,omitempty"`
-	// What happened: following, which comes first and when a node comes or goes; omitted, for
-	// events that are left out; or client accepted, token refused, command refused,
-	// subscribed, unsubscribed, left (with its connection), published, delivered, not delivered, connection closed.
+	// What is the event type. A "following" event is sent first, and again whenever a node
+	// joins or leaves the trace. An "omitted" event reports dropped events. The other types
+	// are "client accepted", "token refused", "command refused", "subscribed",
+	// "unsubscribed", "left" (unsubscribed because the connection ended), "published",
+	// "delivered", "not delivered" and "connection closed".
 	What string `json:"what"`
-	// Session and User are those of the client, where it is about one.
+	// Session and User identify the client, if the event concerns one.
 	Session string `json:"session,omitempty"`
 	User    string `json:"user,omitempty"`
-	// Channel is absent where it is about none.
+	// Channel is the channel that the event concerns, if any.
 	Channel string `json:"channel,omitempty"`
-	// Seq is the number of a publication to a channel with history.
+	// Seq is the publication's sequence number, if the channel has history.
 	Seq uint64 `json:"seq,omitempty"`
-	// Reached is how many connections a publication was queued to, and Missed how many did
-	// not get it: they read too slowly, or were about to end.
+	// Reached is the number of connections for which the publication was queued. Missed is
+	// the number of connections that did not get it because they were too slow or were
+	// closing.
 	Reached int `json:"reached,omitempty"`
 	Missed  int `json:"missed,omitempty"`
-	// Detail is for people.
+	// Detail is additional human-readable information.
 	Detail string `json:"detail,omitempty"`
 }
 
-// MessageTrace is what became of one publication to a channel with history.
+// MessageTrace is the delivery status of one publication on a channel with history.
 type MessageTrace struct {
-	// Tenant and Channel name the channel, Seq the publication there.
+	// Tenant, Channel and Seq identify the publication.
 	Tenant  string `json:"tenant"`
 	Channel string `json:"channel"`
 	Seq     uint64 `json:"seq"`
-	// Stored is when the stream accepted it, and Stream which one did.
+	// Stored is when the publication was stored. Stream is the name of the JetStream stream
+	// that holds it.
 	Stored time.Time `json:"stored"`
 	Stream string    `json:"stream"`
-	// Bytes is its length; Sender the user that published it, absent for an application, for an
-	// anonymous client, and where the channel's rule does not have sender.
+	// Bytes is the size of the payload. Sender is the publishing user. Sender is absent if
+	// the publisher was a backend or an anonymous client, or if the channel rule does not
+	// enable sender.
 	Bytes  int    `json:"bytes"`
 	Sender string `json:"sender,omitempty"`
-	// MessageID is its Nats-Msg-Id, absent without one.
+	// MessageID is the publication's Nats-Msg-Id, if it has one.
 	MessageID string `json:"message_id,omitempty"`
-	// Nodes are those that answered, by id.
+	// Nodes lists the nodes that responded, sorted by ID.
 	Nodes []MessageNode `json:"nodes"`
-	// Unanswered are nodes that did not answer in time.
+	// Unanswered lists the nodes that did not respond in time.
 	Unanswered []string `json:"unanswered,omitempty"`
-	// Notes are sentences on what cannot be known afterwards.
+	// Notes explains which details can no longer be determined.
 	Notes []string `json:"notes"`
 }
 
-// MessageNode is what one node did with a publication.
+// MessageNode is the delivery status of a publication on one node.
 type MessageNode struct {
-	// Node is its id.
+	// Node is the node ID.
 	Node string `json:"node"`
-	// State is delivered; forgotten, as the node has read it, and remembers no more; late,
-	// as it has not read so far; or idle, as it has no subscriber now.
+	// State is "delivered", "forgotten" (the node read the publication but no longer has
+	// the details), "late" (the node has not read it yet) or "idle" (the node currently has
+	// no subscribers).
 	State string `json:"state" enum:"delivered,forgotten,late,idle"`
-	// Subscribers are its connections that are subscribed now.
+	// Subscribers is the current number of subscribed connections on the node.
 	Subscribers uint64 `json:"subscribers"`
-	// Reached is how many connections it was queued to when it came, and Missed how many did
-	// not get it: they read too slowly, or were about to end. Only where State is delivered.
+	// Reached is the number of connections for which the publication was queued. Missed is
+	// the number of connections that did not get it because they were too slow or were
+	// closing. Both are set only in the "delivered" state.
 	Reached int `json:"reached"`
 	Missed  int `json:"missed"`
-	// Filtered is how many connections did not want it, as its tags do not fit the filter of
-	// their subscription. Only where State is delivered.
+	// Filtered is the number of connections whose subscription filter did not match the
+	// publication's tags. It is set only in the "delivered" state.
 	Filtered int `json:"filtered"`
 }

@@ -2,45 +2,46 @@ package api
 
 import "time"
 
-// Webhooks are the receivers of events, in the order of the configuration.
+// Webhooks lists the webhooks in configuration order.
 type Webhooks struct {
-	// Webhooks has one for each.
+	// Webhooks has one entry for each configured webhook.
 	Webhooks []Webhook `json:"webhooks"`
 }
 
-// Webhook is how a receiver of events is, as the node that sends saved it last.
+// Webhook is the delivery status of a webhook, as last saved by the sending node.
 type Webhook struct {
-	// Name is that of the configuration.
+	// Name is the webhook's name in the configuration.
 	Name string `json:"name"`
-	// URL is where events go, without a query and a password.
+	// URL is the receiver's URL, with any query and password removed.
 	URL string `json:"url"`
-	// Node sends; empty while none has yet.
+	// Node is the node that sends the events. It is empty if no node has started sending.
 	Node string `json:"node,omitempty"`
-	// Saved is when it was as below.
+	// Saved is when this status was saved.
 	Saved *time.Time `json:"saved,omitempty"`
-	// Waiting is how many events wait to be sent, of those that were read: at most
-	// 10000. The journal has the others.
+	// Waiting is the number of events queued for delivery, up to 10,000. Further events
+	// remain in the session journal.
 	Waiting int `json:"waiting"`
-	// Oldest is when the oldest of them happened; absent when none waits.
+	// Oldest is the time of the oldest queued event. It is absent if the queue is empty.
 	Oldest *time.Time `json:"oldest,omitempty"`
-	// Down is the reason why the receiver accepts no events. It is absent if the receiver is up.
+	// Down explains why the receiver is not accepting any events. It is absent if the
+	// receiver is up.
 	Down string `json:"down,omitempty"`
 	// DownSince is when the requests began to fail.
 	DownSince *time.Time `json:"down_since,omitempty"`
-	// Failing names the users whose events the receiver rejects, and the reason. It is absent
-	// if there are none, or if the receiver is down.
+	// Failing names the users whose events the receiver rejects, and gives the reason. It
+	// is absent if there are none, or if the receiver is down.
 	Failing string `json:"failing,omitempty"`
-	// Backlogs is the number of failing sessions, users and tenants that have more events in
-	// the journal than Waiting counts.
+	// Backlogs is the number of failing sessions, users and tenants that have further
+	// events in the journal. Those events are not included in Waiting.
 	Backlogs int `json:"backlogs,omitempty"`
-	// Dead is how many events were given up. A replay sends them again.
+	// Dead is the number of events whose delivery was abandoned. A replay resends them.
 	Dead int `json:"dead"`
-	// Replaying is how many of those that were given up are sent again now.
+	// Replaying is the number of abandoned events that are currently being resent.
 	Replaying int `json:"replaying"`
 }
 
-// Replayed is what a replay does.
+// Replayed is the response to a webhook replay.
 type Replayed struct {
-	// Events is how many are sent again.
+	// Events is the number of events that will be resent.
 	Events int `json:"events"`
 }

@@ -7,15 +7,16 @@ const (
 	ZoneLossUnknown     = "unknown"
 )
 
-// Zone is a failure domain, and the predicted result of losing it.
+// Zone describes a failure domain and predicts the effect of losing it.
 type Zone struct {
-	// Name is the value of cluster.zone on its nodes.
+	// Name is the value of cluster.zone on the zone's nodes.
 	Name string `json:"name"`
-	// Nodes are the ids of its nodes, sorted.
+	// Nodes lists the IDs of the zone's nodes in sorted order.
 	Nodes []string `json:"nodes"`
-	// Loss is survived if the Raft voters, the JetStream servers and every stream
-	// would keep a majority without this zone and the nodes that are down now.
+	// Loss is "survived" if the Raft voters, the JetStream servers and every stream would
+	// keep a majority without this zone. Nodes that are currently down count as lost too.
 	Loss string `json:"loss" enum:"survived,not_survived,unknown"`
-	// Reasons explain why the loss is not survived, or why the result is unknown.
+	// Reasons explains why the cluster would not survive the loss, or why the result is
+	// unknown.
 	Reasons []string `json:"reasons,omitempty"`
 }

@@ -1,11 +1,6 @@
-// Package checkup says what is wrong with a cluster, for hawser doctor and the console. It is
-// a function of the admin endpoint's answers, so the command also works with older nodes.
+// Package checkup diagnoses a cluster for hawser doctor and the console. It works only with
+// responses from the admin API, so the command can also diagnose older nodes.
 //
-// # Goroutines
-//
-// None.
-//
-// # What it refuses to do
-//
-// It asks no node, and mends nothing. Each finding names the section of the RUNBOOK that does.
+// The package sends no requests, starts no goroutines and repairs nothing. Each finding
+// refers to the runbook section that explains the fix.
 package checkup

@@ -7,8 +7,9 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// causalOrder lists the sections of the RUNBOOK so that a finding can be the effect of those in
-// earlier rows only. Sections that are not listed are local causes, and rank with "".
+// causalOrder ranks the runbook sections so that causes come before their effects. A
+// finding can be caused only by findings in earlier rows. Unlisted sections describe local
+// causes and rank with the "" row.
 var causalOrder = [][]string{
 	{"disk-full"},
 	{"a-node-was-evicted"},
@@ -22,8 +23,8 @@ var causalOrder = [][]string{
 	{"clients-are-lost"},
 }
 
-// Sort puts causes before their effects. Within a rank, findings of a node precede those of the
-// whole cluster, and otherwise keep their order.
+// Sort orders findings so that causes come before their effects. Within a rank, node
+// findings come before cluster-wide findings. The sort is stable.
 func Sort(all []api.Finding) {
 	slices.SortStableFunc(all, func(a, b api.Finding) int { return cmp.Compare(rank(a), rank(b)) })
 }

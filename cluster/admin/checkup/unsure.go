@@ -6,17 +6,18 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// UnsureRunbook is the section of a trouble that may or may not be a fault. The admin endpoint
-// lists such a trouble in api.NodeStatus.Unsure, so that older commands do not take it for a fault.
+// UnsureRunbook is the runbook anchor for inconclusive observations. The admin API lists
+// these in api.NodeStatus.Unsure, so that older versions of the command line do not treat
+// them as problems.
 const UnsureRunbook = "the-doctor-is-unsure"
 
-// Unsure returns the observations of running nodes that may or may not be faults.
+// Unsure returns the inconclusive observations about running nodes.
 func (s State) Unsure() (all []api.Finding) {
 	for _, n := range s.Nodes.Nodes {
 		if n.Status == nil || n.State == "down" || n.State == "left" {
 			continue
 		}
-		for _, t := range slices.Concat(n.Status.Unsure, n.Status.Troubles) { // an older leader lists them as troubles
+		for _, t := range slices.Concat(n.Status.Unsure, n.Status.Troubles) { // an older leader lists them under Troubles
 			if t.Runbook == UnsureRunbook {
 				all = append(all, api.Finding{Where: n.ID, What: t.What, Runbook: t.Runbook})
 			}
@@ -25,8 +26,9 @@ func (s State) Unsure() (all []api.Finding) {
 	return append(all, s.findMissingServers()...)
 }
 
-// findMissingServers returns the active nodes whose NATS server is not in JetStream's group. A
-// node may use the server of another node, so it reports them only as a possible cause of a fault.
+// findMissingServers reports active nodes whose NATS server is not a member of JetStream. A
+// node may legitimately use another node's server, so this is reported only as a possible
+// cause of reduced fault tolerance.
 func (s State) findMissingServers() (all []api.Finding) {
 	nats := s.Cluster.NATS
 	if nats == nil || nats.Leader == "" || !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Runbook == "what-survives" }) {
@@ -35,7 +37,7 @@ func (s State) findMissingServers() (all []api.Finding) {
 	for _, n := range s.Nodes.Nodes {
 		if n.State == "active" && !slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == n.ID }) {
 			all = append(all, api.Finding{Where: n.ID, Runbook: UnsureRunbook,
-				What: "its NATS server is not a member of JetStream; if a node with this id was removed, NATS may ignore it for up to five minutes"})
+				What: "the node's NATS server is not a member of JetStream; if a node with this ID was recently removed, NATS may ignore it for up to five minutes"})
 		}
 	}
 	return all

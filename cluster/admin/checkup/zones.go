@@ -8,14 +8,15 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// checkZones reports each zone whose loss the cluster would not survive. A cluster in a single
-// zone, or with fewer than three nodes, is not meant to survive that.
+// checkZones reports each zone whose loss the cluster would not survive. It skips clusters
+// with a single zone or fewer than three nodes, because they are not expected to survive a
+// zone failure.
 func (s State) checkZones(all *findings) {
 	if len(s.Cluster.Zones) < 2 || len(s.Nodes.Nodes) < 3 {
 		return
 	}
 	if survives := s.Cluster.Survives; survives != nil && *survives == 0 {
-		return // the finding that no node may fail covers every zone
+		return // checkCluster already reports that no failure can be tolerated
 	}
 	for _, z := range s.Cluster.Zones {
 		if z.Loss == api.ZoneLossNotSurvived {
@@ -24,7 +25,8 @@ func (s State) checkZones(all *findings) {
 	}
 }
 
-// ZoneReasons joins the first reasons of a zone, of which there may be one for each stream.
+// ZoneReasons joins a zone's reasons into one string. It includes only the first four,
+// because there may be one reason for every stream.
 func ZoneReasons(z api.Zone) string {
 	const shown = 4
 	if len(z.Reasons) <= shown {
@@ -33,8 +35,8 @@ func ZoneReasons(z api.Zone) string {
 	return fmt.Sprintf("%s; and %d more", strings.Join(z.Reasons[:shown], "; "), len(z.Reasons)-shown)
 }
 
-// ZoneLoss says in a few words whether the loss of any one zone is survived. It returns an empty
-// string if there are no zones.
+// ZoneLoss returns a short summary of whether the cluster would survive the loss of any
+// single zone. It returns an empty string if there are no zones.
 func ZoneLoss(zones []api.Zone) string {
 	var fatal []string
 	for _, z := range zones {

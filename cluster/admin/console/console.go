@@ -7,17 +7,17 @@ import (
 	"hawser/proto/page"
 )
 
-// policy allows what the page needs and nothing else: its own files, and
-// requests to its own origin.
+// policy is the Content-Security-Policy. It allows only the console's own files and
+// same-origin requests.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
 //go:embed assets
 var assets embed.FS
 
-// Handler serves the page at / and its files beside it; any other path is 404.
-// It asks for no token: the page has no secret, and sends one with each of its
-// requests. It is safe for concurrent use.
+// Handler returns a handler that serves the console at / along with its assets. Other paths
+// return 404. The handler requires no token, because the files contain no secrets. It is
+// safe for concurrent use.
 func Handler() http.Handler {
 	files := page.Load(assets, "assets")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -30,8 +30,8 @@ func Handler() http.Handler {
 	})
 }
 
-// Runbook serves the Markdown text of the runbook, of which the page shows the section for a
-// finding. Like the page, it needs no token.
+// Runbook returns a handler that serves the runbook's Markdown text, so that the console
+// can display the section for a finding. It requires no token.
 func Runbook(text string) http.Handler {
 	f := page.NewFile("runbook.md", []byte(text))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.Serve(w, r, policy) })

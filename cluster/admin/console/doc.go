@@ -1,22 +1,18 @@
-// Package console is the operators' web pages: whether all is well, the topology and curves
-// of what the cluster carries; channels with their publications; sessions with their timeline;
-// and the ring with drains, rebalances and explanations. It is static files without a build
-// step or a dependency. Every action goes through the admin API with the operator's own token,
-// which the page keeps until its tab is closed.
+// Package console serves the web console for operators. The console shows cluster health,
+// the topology, traffic charts, channels, sessions and the placement ring. It can also
+// start drains and rebalances.
 //
-// # Vocabulary
+// The console consists of static files with no build step and no dependencies. Each tab is
+// a section of assets/index.html, backed by JavaScript modules in the same directory. The
+// package starts no goroutines.
 //
-//   - Page: one of the parts of assets/index.html that the tabs show. Each has a script.
-//   - Policy: the Content-Security-Policy, which lets the page load its own files, connect to
-//     its own origin, and nothing else.
+// # Security
 //
-// # Goroutines
+// The files contain no secrets. All data and actions go through the admin API with the
+// operator's own token, which the browser keeps until the tab is closed. The
+// Content-Security-Policy allows the page to load only its own files and to connect only to
+// its own origin.
 //
-// None.
-//
-// # What it refuses to do
-//
-// It shows no data that the API does not, holds no secret, and inserts data as text, never as
-// HTML. Invisible and bidirectional control characters are shown as escapes, so that a user id
-// cannot pose as another.
+// Data is always inserted as text, never as HTML. Invisible and bidirectional control
+// characters are shown as escapes, so that one user ID cannot impersonate another.
 package console

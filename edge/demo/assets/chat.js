@@ -15,7 +15,7 @@ function guest() {
 /** The author, the text, the time, and whether it came from outside the chat. */
 function parse(data) {
   if (typeof data === "object" && data !== null && typeof data.text === "string") {
-    return { from: String(data.from ?? "someone"), text: data.text, at: Number(data.at), outside: false };
+    return { from: String(data.from ?? "anonymous"), text: data.text, at: Number(data.at), outside: false };
   }
   return { from: "NATS", text: show(data), outside: true };
 }
@@ -59,7 +59,7 @@ export function startChat(client, channels) {
 
   function enter() {
     const valid = CHANNEL.test(room.value);
-    note("chat-note", valid ? "" : "A room is letters, digits, _ and -, with dots between.", true);
+    note("chat-note", valid ? "" : "Room names can contain letters, digits, _ and -, with dots as separators.", true);
     room.toggleAttribute("aria-invalid", !valid);
     if (!valid) return;
     localStorage.setItem("room", room.value);

@@ -12,7 +12,7 @@ const words = {
   connected: "Connected",
   suspended: "Reconnecting",
   closed: "Disconnected",
-  failed: "Stopped",
+  failed: "Connection failed",
 };
 
 let countdown = 0; // interval that counts to the next try

@@ -17,8 +17,8 @@ function start() {
   client = new Hawser({ url: `/ws/${tenant}`, token, clientName: "hawser-demo" });
   watchConnection(client);
   client.on("state", ({ state, error }) => log(state, { data: error?.message, tone: tones[state] }));
-  client.on("connect", (session) => log(session.resumed ? "session resumed" : "session", { data: session.id }));
-  client.on("direct", (data) => log("direct", { data }));
+  client.on("connect", (session) => log(session.resumed ? "session resumed" : "session started", { data: session.id }));
+  client.on("direct", (data) => log("direct message", { data }));
   client.on("connect", () => commands());
   for (const [channel, entry] of subscriptions) entry.subscription = open(channel, entry);
   client.connect();
@@ -137,7 +137,7 @@ async function publish(event) {
   try {
     data = JSON.parse($("data").value || "null");
   } catch (error) {
-    return note("publish-note", `Not JSON: ${error.message}`, true);
+    return note("publish-note", `Invalid JSON: ${error.message}`, true);
   }
   note("publish-note", "Publishing…");
   try {
@@ -154,7 +154,7 @@ async function copy(id) {
     note("copy-note", "Copied.");
   } catch {
     getSelection().selectAllChildren($(id)); // no clipboard without TLS but on localhost
-    note("copy-note", "Selected: press Ctrl+C.");
+    note("copy-note", "Press Ctrl+C to copy the selected command.");
   }
 }
 

@@ -36,7 +36,7 @@ async function send(method, path, options) {
   try {
     response = await fetch(path, { method, cache: "no-store", ...options });
   } catch {
-    throw new Failure("offline", "This node does not answer.", true);
+    throw new Failure("offline", "This node is not responding.", true);
   }
   if (!response.ok) throw await failure(response);
   return response.json();

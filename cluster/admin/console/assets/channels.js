@@ -6,7 +6,7 @@ import { address, paced } from "./pages.js";
 
 let path = ""; // of the open channel in the API; "" for none
 
-const access = { allow: "every client", token: "clients whose token grants it", app: "clients that the application allows", refuse: "no client" };
+const access = { allow: "all clients", token: "clients with a token grant", app: "clients approved by the backend", refuse: "no clients" };
 
 /** Rows of a definition list. Without a value there is no row. */
 export function facts(target, rows) {
@@ -21,10 +21,10 @@ function show(c) {
   const kept = c.history;
   facts($("channel-facts"), {
     Subscribers: number(c.subscribers),
-    "Publish to": c.subject,
-    "May subscribe": c.rule ? access[c.rule.subscribe] ?? c.rule.subscribe : undefined,
-    "May publish": c.rule ? access[c.rule.publish] ?? c.rule.publish : undefined,
-    History: kept ? `${number(kept.messages)} publications${kept.messages ? `, ${kept.first_seq} to ${kept.last_seq}` : ""}` : c.rule ? "none (at-most-once delivery)" : undefined,
+    "NATS subject": c.subject,
+    "Who can subscribe": c.rule ? access[c.rule.subscribe] ?? c.rule.subscribe : undefined,
+    "Who can publish": c.rule ? access[c.rule.publish] ?? c.rule.publish : undefined,
+    History: kept ? `${number(kept.messages)} publications${kept.messages ? `, sequence ${kept.first_seq} to ${kept.last_seq}` : ""}` : c.rule ? "none (at-most-once delivery)" : undefined,
     Rule: c.rule ? c.rule.pattern : "none",
   });
   reconcile($("channel-notes"), c.notes, (n) => n, (n) => element("li", { text: n }), () => {});
@@ -34,7 +34,7 @@ function show(c) {
   });
 }
 
-const message = (m) => line(m.time, ...(m.omitted ? [element("small", { text: `${m.omitted} omitted because they arrived too fast. ` })] : []),
+const message = (m) => line(m.time, ...(m.omitted ? [element("small", { text: `${m.omitted} skipped because they arrived too fast. ` })] : []),
   ...(m.seq ? [element("b", { text: `#${m.seq} ` })] : []), ...(m.sender ? [element("b", { text: `${m.sender}: ` })] : []),
   element("code", { text: m.text ?? (m.bytes ? `${bytes(m.bytes)} of binary data` : "") }));
 
@@ -61,7 +61,7 @@ async function readMessages(history) {
 const refreshBusiest = paced(5000, async () => {
   const { channels } = await get("/v1/channels?limit=20");
   $("busiest-table").hidden = channels.length === 0 || Boolean(path);
-  put($("busiest-text"), channels.length === 0 ? "No channel has subscribers. You can still open a channel by name, to watch it or to publish." : "The busiest channels. Open one to see its publications, and to publish.");
+  put($("busiest-text"), channels.length === 0 ? "No channels have subscribers. You can still open a channel by name to watch it or publish to it." : "These are the busiest channels. Open one to view its publications or publish a message.");
   reconcile($("busiest"), channels, (c) => `${c.tenant} ${c.channel}`, (c) => {
     const link = element("a", { class: "mono", name: c.channel });
     link.href = address("channels", c.tenant, c.channel);

@@ -102,7 +102,7 @@ export function chart({ id, title, note = "", format, least = 1, stacked = false
     put(middle, format(scale / 2));
     put(from, times.length ? clock(times[0], shown.day) : "");
     const last = series.map((s) => `${s.name} ${s.values.at(-1) == null ? "unknown" : format(s.values.at(-1))}`).join(", ");
-    drawing.setAttribute("aria-label", `${title}: ${last || "nothing yet"}`);
+    drawing.setAttribute("aria-label", `${title}: ${last || "no data yet"}`);
   };
 
   return {

@@ -113,7 +113,7 @@ function makeVoter(server) {
   const button = element("button", { text: "Make leader", testid: `lead-${server.id}` });
   button.type = "button";
   button.setAttribute("aria-label", `Make ${server.id} the leader`);
-  button.addEventListener("click", () => run(`Leadership to ${server.id}`, () => change("POST", "/v1/raft/transfer-leadership", { to: server.id })));
+  button.addEventListener("click", () => run(`Transfer leadership to ${server.id}`, () => change("POST", "/v1/raft/transfer-leadership", { to: server.id })));
   return element("tr", {}, name, element("td"), element("td"), element("td", { class: "actions" }, button));
 }
 
@@ -123,7 +123,7 @@ function showVoters(group) {
     put(row.children[2], s.healthy ? "yes" : "no");
     row.children[3].firstChild.hidden = s.leader || !s.voter;
   });
-  put($("quorum"), `${group.quorum} of ${group.servers.filter((s) => s.voter).length} voters must be up for changes.`);
+  put($("quorum"), `${group.quorum} of ${group.servers.filter((s) => s.voter).length} voters must be up to make changes.`);
 }
 
 /** Runs a change and says how it went. */
@@ -139,11 +139,11 @@ async function run(what, act) {
 
 const sentences = {
   ring: (d) => `Ring version ${d.version}: ${percent(d.moved_percent)} of the keys moved`,
-  node: (d) => `${d.id} is ${d.state}, weight ${d.weight}, health ${d.health_permille / 10} %${d.reason ? ` (${d.reason})` : ""}`,
+  node: (d) => `${d.id}: ${d.state}, weight ${d.weight}, health ${d.health_permille / 10}%${d.reason ? ` (${d.reason})` : ""}`,
   node_removed: (d) => `${d.id} was removed`,
   frozen: (d) => (d.frozen ? `The ring is frozen${d.reason ? `: ${d.reason}` : ""}` : "The ring is no longer frozen"),
   rebalance: (d) => `Rebalance ${d.state}: ${number(d.moved)} of ${number(d.sessions)} sessions moved`,
-  leader: (d) => (d.leader ? `${d.leader} is the leader` : "No leader"),
+  leader: (d) => (d.leader ? `${d.leader} is the leader` : "The cluster has no leader"),
   health: (d) => `${d.node || "cluster"}: ${d.what}${d.reason ? ` (${d.reason})` : ""}`,
 };
 
@@ -156,7 +156,7 @@ function onEvent(event) {
   refresh();
 }
 
-const states = { connected: "Live", connecting: "Reconnecting…", refused: "Not allowed" };
+const states = { connected: "Live", connecting: "Reconnecting…", refused: "Access denied" };
 
 function onState(state) {
   document.documentElement.dataset.live = state;

@@ -74,7 +74,7 @@ export function bytes(n) {
 }
 
 /** A share with one digit. */
-export const percent = (n) => `${n.toFixed(1)} %`;
+export const percent = (n) => `${n.toFixed(1)}%`;
 
 /** The time of day. */
 export const clock = (time) => normalizeTime(new Date(time).toLocaleTimeString([], { hour12: false }));

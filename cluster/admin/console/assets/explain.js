@@ -3,7 +3,7 @@ import { get } from "./api.js";
 import { $, element, percent, put } from "./dom.js";
 
 function candidate(c) {
-  const figures = `${c.state}, weight ${c.weight}, health ${c.health_permille / 10} %, ${percent(c.share_ppm / 1e4)} of the ring, ${c.sessions} sessions`;
+  const figures = `${c.state}, weight ${c.weight}, health ${c.health_permille / 10}%, ${percent(c.share_ppm / 1e4)} of the ring, ${c.sessions} sessions`;
   return element("li", { class: c.chosen ? "chosen" : "" }, element("strong", { class: "mono", text: c.node }), element("span", { text: ` ${c.verdict}` }), element("small", { text: figures }));
 }
 

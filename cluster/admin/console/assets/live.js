@@ -34,7 +34,7 @@ export function toggle(button, path, onEvent) {
     $(button).setAttribute("aria-pressed", "true");
     stop = listen(path(), onEvent, (error) => {
       end();
-      notice(error ? error.message : "The node has ended the stream.", true);
+      notice(error ? error.message : "The node closed the event stream.", true);
     });
   };
   $(button).addEventListener("click", () => (stop ? end() : begin()));

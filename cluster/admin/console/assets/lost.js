@@ -22,8 +22,8 @@ export const refreshLost = paced(30_000, async () => {
   });
   const grouped = lost.groups.reduce((sum, g) => sum + g.count, 0);
   const isolated = lost.compared - grouped;
-  const rest = isolated > 0 ? ` Isolated losses, which are in no group: ${number(isolated)}.` : "";
-  put($("lost-text"), lost.lost === 0 ? "No connection was lost." : `${count(lost.lost, "connection")} lost in this period.${rest}`);
+  const rest = isolated > 0 ? ` Not part of any group: ${number(isolated)}.` : "";
+  put($("lost-text"), lost.lost === 0 ? "No connections were lost in this period." : `${count(lost.lost, "connection")} lost in this period.${rest}`);
 });
 
 /** Wires the choice of the time. */

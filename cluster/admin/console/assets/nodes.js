@@ -34,7 +34,7 @@ function makeRow(node) {
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     row.edited = false;
-    act(`Weight of ${node.id}`, () => change("PUT", path(node.id, "/weight"), { weight: weight.valueAsNumber }, row.node.modify_index));
+    act(`Set weight of ${node.id}`, () => change("PUT", path(node.id, "/weight"), { weight: weight.valueAsNumber }, row.node.modify_index));
     weight.blur();
   });
   drain.addEventListener("click", () => (row.node.state === "draining" ? act(`Undrain ${node.id}`, () => change("POST", path(node.id, "/undrain"))) : openDrain(row.node)));
@@ -53,8 +53,8 @@ function updateRow(row, node) {
   const input = weight.querySelector("input");
   if (!row.edited && document.activeElement !== input) input.value = String(node.weight); // what was typed stays until it is set
   const status = node.status;
-  const cells = [`${node.health_permille / 10} %`, percent(node.share_percent), status ? number(status.sessions) : "–", status ? String(status.version) : "–",
-    status ? `${Math.round(status.cpu_permille / 10)} %` : "–", status ? `${(status.heartbeat_age_ms / 1000).toFixed(1)} s` : "–"];
+  const cells = [`${node.health_permille / 10}%`, percent(node.share_percent), status ? number(status.sessions) : "–", status ? String(status.version) : "–",
+    status ? `${Math.round(status.cpu_permille / 10)}%` : "–", status ? `${(status.heartbeat_age_ms / 1000).toFixed(1)} s` : "–"];
   cells.forEach((text, i) => put(rest[i], text));
   const drain = row.querySelector(".actions button");
   put(drain, node.state === "draining" ? "Undrain" : "Drain");
@@ -67,10 +67,10 @@ function showProgress(target, node) {
   target.hidden = node.state !== "draining";
   if (target.hidden) return;
   const [bar, text] = target.children;
-  bar.setAttribute("aria-label", `Drain of ${node.id}`);
+  bar.setAttribute("aria-label", `Drain progress of ${node.id}`);
   bar.max = 100;
   bar.value = node.progress?.percent ?? 0;
-  put(text, node.progress?.known ? `${number(node.progress.pending)} left, ${duration(node.progress.eta_seconds)}` : "starting");
+  put(text, node.progress?.known ? `${number(node.progress.pending)} remaining, about ${duration(node.progress.eta_seconds)}` : "starting");
 }
 
 /** Shows the nodes; each may have the progress of its drain. */
@@ -85,7 +85,7 @@ async function openDrain(node) {
   $("drain-dialog").showModal();
   try {
     const tried = await change("POST", path(node.id, "/drain?dry_run=1"));
-    put($("drain-effect"), `${percent(tried.effect.moved_percent)} of all keys go to other nodes.`);
+    put($("drain-effect"), `${percent(tried.effect.moved_percent)} of the ring will move to other nodes.`);
   } catch (error) {
     put($("drain-effect"), error.message);
   }

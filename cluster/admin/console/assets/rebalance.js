@@ -11,8 +11,8 @@ async function makePlan() {
   } catch (error) {
     return forget(error.message, true);
   }
-  if (plan.sessions === 0) return forget("Every node is within 5 percent of its share: nothing to move.");
-  put($("plan-text"), `${number(plan.sessions)} sessions move in about ${duration(plan.eta_seconds)}. Clients with an SDK do not notice.`);
+  if (plan.sessions === 0) return forget("Every node is within 5% of its target, so there is nothing to move.");
+  put($("plan-text"), `${number(plan.sessions)} sessions will move in about ${duration(plan.eta_seconds)}. Clients that use an SDK move without interruption.`);
   $("plan-nodes").replaceChildren(...plan.nodes.map((n) => element("tr", {}, element("th", { class: "mono", text: n.node }),
     ...[n.share, n.before, n.after].map((v) => element("td", { class: "number", text: number(v) })))));
   $("plan-table").hidden = $("apply").hidden = false;
@@ -45,9 +45,9 @@ async function apply() {
 export function showRebalance(rebalance) {
   $("rebalance").hidden = !rebalance;
   if (!rebalance) return;
-  const rest = rebalance.state === "running" ? `, ${duration(rebalance.eta_seconds)} left` : "";
+  const rest = rebalance.state === "running" ? `, ${duration(rebalance.eta_seconds)} remaining` : "";
   const result = rebalance.shortfall
-    ? `${number(rebalance.moved)} sessions moved, but the shares were not reached: ${rebalance.shortfall}`
+    ? `${number(rebalance.moved)} sessions moved, but the targets were not reached: ${rebalance.shortfall}`
     : `${number(rebalance.moved)} of ${number(rebalance.sessions)} sessions moved${rest}`;
   put($("rebalance-text"), `${rebalance.state}: ${result}`);
   $("rebalance-progress").hidden = Boolean(rebalance.shortfall);

@@ -56,7 +56,7 @@ async function readSection(anchor) {
   const text = await fetch("runbook.md").then((response) => (response.ok ? response.text() : "")).catch(() => "");
   const sections = text.split(/^#{2,} (.+)$/m);
   const at = sections.findIndex((part, i) => i % 2 === 1 && anchorOf(part) === anchor);
-  if (at < 0) return { title: "Runbook", blocks: [element("p", { text: `This node cannot provide the section. See deploy/RUNBOOK.md#${anchor} in the release.` })] };
+  if (at < 0) return { title: "Runbook", blocks: [element("p", { text: `This section is not available on this node. See deploy/RUNBOOK.md#${anchor} in the hawser release.` })] };
   return { title: sections[at], blocks: renderBlocks(sections[at + 1]) };
 }
 

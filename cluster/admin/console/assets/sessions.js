@@ -24,15 +24,15 @@ async function search() {
     return;
   }
   if (id) {
-    put($("search-text"), "A session id is unique only within its tenant. Enter the tenant, too.");
+    put($("search-text"), "Enter a tenant as well. Session IDs are unique only within a tenant.");
     return;
   }
   const query = new URLSearchParams({ limit: "100" });
   for (const [name, value] of [["tenant", tenant], ["user", $("search-user").value.trim()]]) if (value) query.set(name, value);
   const page = await get(`/v1/sessions?${query}`);
   $("found-table").hidden = page.sessions.length === 0;
-  const missing = page.unanswered?.length ? ` No answer from ${page.unanswered.join(", ")}.` : "";
-  put($("search-text"), `${page.sessions.length === 0 ? "No connected session matches." : page.next ? `The first ${page.sessions.length}: search to find others.` : `${number(page.sessions.length)} found.`}${missing}`);
+  const missing = page.unanswered?.length ? ` No response from ${page.unanswered.join(", ")}.` : "";
+  put($("search-text"), `${page.sessions.length === 0 ? "No connected sessions match your search." : page.next ? `Showing the first ${page.sessions.length} sessions. Search to narrow the list.` : `Sessions found: ${number(page.sessions.length)}.`}${missing}`);
   reconcile($("found"), page.sessions, (s) => `${s.tenant} ${s.session}`, (s) => {
     const link = element("a", { class: "mono", text: s.session });
     link.href = address("sessions", s.tenant, s.session);
@@ -56,17 +56,17 @@ export async function refreshSession() {
     facts($("session-facts"), {
       User: s.user || "anonymous",
       Node: s.node,
-      Connected: day(s.opened),
+      "Connected since": day(s.opened),
       Channels: s.state?.channels.join(", ") || "none",
       "Catching up": s.state?.catching_up?.join(", "),
       "Send queue": s.state ? bytes(s.state.outbox_bytes) : undefined,
-      "Not delivered": s.state ? `${number(s.state.dropped)} publications` : undefined,
+      "Dropped": s.state ? `${number(s.state.dropped)} publications` : undefined,
     });
   } catch (error) {
     if (error.reason !== "not_found") throw error;
     if (open !== asked) return;
     $("kick").hidden = true;
-    facts($("session-facts"), { Connected: "not now" });
+    facts($("session-facts"), { Status: "disconnected" });
   }
 }
 
@@ -94,7 +94,7 @@ export function initSessions() {
   $("kick").addEventListener("click", async () => {
     try {
       const kicked = await change("POST", path("/kick"), { reason: "console" });
-      notice(kicked.node ? `Closed on ${kicked.node}; no node resumes the session.` : "It had no connection; no node resumes it.");
+      notice(kicked.node ? `The session was disconnected from ${kicked.node} and cannot be resumed.` : "The session was not connected. It can no longer be resumed.");
     } catch (error) {
       notice(error.message, true);
     }

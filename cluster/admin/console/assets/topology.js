@@ -7,7 +7,7 @@ import { escapeInvisible } from "./text.js";
 const MOST = 12; // nodes that are drawn one by one
 const columns = { clients: "left", balancer: "left", node: "nodes", nats: "right", application: "right" };
 const worst = { failed: 0, warning: 1, ok: 2 };
-const words = { failed: "not working", warning: "needs attention", ok: "ok" };
+const words = { failed: "failed", warning: "needs attention", ok: "healthy" };
 
 let links = [];
 

@@ -16,12 +16,12 @@ const charts = {
   connections: chart({ id: "connections", title: "Connections", format: (v) => number(Math.round(v)), least: 10 }),
   messages: chart({ id: "messages", title: "Messages per second", format: rate, least: 10 }),
   bytes: chart({ id: "bytes", title: "Bytes per second", format: (v) => bytes(v), least: 1000 }),
-  closes: chart({ id: "closes", title: "Closed per second, by cause", format: rate, stacked: true }),
-  latency: chart({ id: "latency", title: "NATS round trip", note: "From the nodes through NATS and back, once a second", format: (v) => `${v < 10 ? v.toFixed(1) : Math.round(v)} ms`, least: 5 }),
-  trouble: chart({ id: "trouble", title: "Trouble per second", note: "Connection attempts that were rejected, at the handshake or at authentication, and publications that were dropped because clients read too slowly", format: rate }),
-  publications: chart({ id: "publications", title: "Publications per second", note: "Accepted by the application API, and received from NATS from any publisher (once for each node that has a subscriber)", format: rate }),
-  api: chart({ id: "api", title: "API calls per second", note: "Calls from applications by HTTP, gRPC and NATS, and the calls that failed", format: rate }),
-  hooks: chart({ id: "hooks", title: "Hook calls per second", note: "Calls to the application's hooks, and the calls that got no valid response", format: rate }),
+  closes: chart({ id: "closes", title: "Disconnects per second, by cause", format: rate, stacked: true }),
+  latency: chart({ id: "latency", title: "NATS round-trip time", note: "Time for a message to travel from a node through NATS and back, measured once per second", format: (v) => `${v < 10 ? v.toFixed(1) : Math.round(v)} ms`, least: 5 }),
+  trouble: chart({ id: "trouble", title: "Rejections and drops per second", note: "Connections rejected during the handshake or authentication, and publications dropped because clients read too slowly", format: rate }),
+  publications: chart({ id: "publications", title: "Publications per second", note: "Publications accepted by the application API, and publications received from NATS (counted once per node with a subscriber)", format: rate }),
+  api: chart({ id: "api", title: "API calls per second", note: "Total and failed calls to the application API over HTTP, gRPC and NATS", format: rate }),
+  hooks: chart({ id: "hooks", title: "Hook calls per second", note: "Hook requests sent to the backend, and requests that got no valid response", format: rate }),
 };
 
 /** The causes with which a connection attempt is rejected after its handshake. */
@@ -75,8 +75,8 @@ function show(length) {
   charts.messages.show(times, [each("to clients", "main", "delivered"), each("from clients", "second", "received")], day);
   charts.bytes.show(times, [each("to clients", "main", "written_bytes"), each("from clients", "second", "received_bytes")], day);
   charts.latency.show(times, [line("mean", "main", (s) => s.latency_ms ?? null)], day);
-  charts.trouble.show(times, [line("turned away", "warn", (s) => (s.refused + closedBy(s, rejections)) / length), each("not delivered", "bad", "dropped")], day);
-  charts.publications.show(times, [each("through the API", "main", "api_publications"), each("from NATS", "second", "nats_messages")], day);
+  charts.trouble.show(times, [line("rejected connections", "warn", (s) => (s.refused + closedBy(s, rejections)) / length), each("dropped publications", "bad", "dropped")], day);
+  charts.publications.show(times, [each("from the API", "main", "api_publications"), each("from NATS", "second", "nats_messages")], day);
   charts.api.show(times, [each("calls", "main", "api_calls"), each("failed", "bad", "api_errors")], day);
   charts.hooks.show(times, [each("calls", "main", "hook_calls"), each("failed", "bad", "hook_errors")], day);
   const causes = causesOf(list);

@@ -22,10 +22,10 @@ export async function refreshVerdict() {
   put($("cluster-id"), cluster.cluster_id);
   put($("source"), `${cluster.source.node} (${cluster.source.consistency})`);
   const faults = checkup.findings;
-  const found = [...faults, ...(checkup.unsure ?? []).map((f) => ({ ...f, what: `Unsure: ${f.what}` }))];
+  const found = [...faults, ...(checkup.unsure ?? []).map((f) => ({ ...f, what: `Inconclusive: ${f.what}` }))];
   const state = found.some((f) => urgent.has(f.runbook)) ? "failed" : faults.length ? "warning" : found.length ? "unknown" : "ok";
   $("verdict").dataset.state = state;
-  put($("verdict-text"), state === "ok" ? "All is well" : state === "unknown" ? "No fault was found, but some checks are inconclusive" : `${faults.length} ${faults.length === 1 ? "thing needs" : "things need"} a look`);
+  put($("verdict-text"), state === "ok" ? "The cluster is healthy" : state === "unknown" ? "No problems found, but some checks are inconclusive" : `${faults.length} ${faults.length === 1 ? "problem needs" : "problems need"} attention`);
   const all = Object.values(cluster.nodes).reduce((sum, n) => sum + n, 0);
   const spare = cluster.survives === undefined || all < 2 ? "" : ` The cluster ${cluster.survives ? `can survive the loss of ${count(cluster.survives, "node")}` : "cannot survive the loss of a node"}.`;
   put($("verdict-figures"), `${cluster.nodes.active ?? 0} of ${all} nodes active, ${count(cluster.sessions, "session")}.${spare}`);
@@ -41,7 +41,7 @@ export async function refreshVerdict() {
 /** Says that the state is not known: an old "all is well" must not stay. */
 export function forgetVerdict(why) {
   $("verdict").dataset.state = "unknown";
-  put($("verdict-text"), "The state of the cluster is unknown");
+  put($("verdict-text"), "Cluster health is unknown");
   put($("verdict-figures"), why);
   $("findings").replaceChildren();
 }
