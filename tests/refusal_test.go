@@ -64,7 +64,7 @@ func refuseNode(c *harness.Cluster, t *testing.T, why string, args ...string) {
 	h.AwaitServing()
 	var said string
 	if !testkit.Poll(func() bool {
-		line := h.Log.Find("not yet in the cluster, trying on")
+		line := h.Log.Find("not in the cluster yet; retrying")
 		said, _ = line["err"].(string)
 		return strings.Contains(said, why)
 	}) {
@@ -78,13 +78,13 @@ func refuseNode(c *harness.Cluster, t *testing.T, why string, args ...string) {
 
 // refuseTwin: a second machine with the id of one that is there.
 func refuseTwin(t *testing.T, c *harness.Cluster) {
-	refuseNode(c, t, "node n2 is a member", "--node.id=n2", "--cluster.join_token="+c.Secret)
+	refuseNode(c, t, "node n2 is already a member", "--node.id=n2", "--cluster.join_token="+c.Secret)
 }
 
 // refuseStranger: a node of a cluster with another name, and an operator who
 // means another cluster.
 func refuseStranger(t *testing.T, c *harness.Cluster) {
-	refuseNode(c, t, `of cluster "other"`, "--node.id=n9", "--cluster.name=other", "--cluster.join_token="+c.Secret)
+	refuseNode(c, t, `configured for cluster "other"`, "--node.id=n9", "--cluster.name=other", "--cluster.join_token="+c.Secret)
 	a := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + c.Nodes[0].Process.Admin}, HTTP: harness.Web, ClusterID: "0123456789abcdef"})
 	_, err := a.SetWeight(testkit.Context(t), "n1", 50)
 	wantReason(t, err, api.ReasonRefused)
@@ -99,7 +99,7 @@ func refuseExpiredToken(t *testing.T, c *harness.Cluster) {
 	}
 	testkit.Eventually(t, "the token has expired", func() bool { return time.Now().After(token.Token.Expires) })
 	refuseNode(c, t, "expired", "--node.id=n9", "--cluster.join_token="+token.Secret)
-	refuseNode(c, t, "no such join token", "--node.id=n9", "--cluster.join_token=nobody.knows-this-one")
+	refuseNode(c, t, "invalid join token", "--node.id=n9", "--cluster.join_token=nobody.knows-this-one")
 }
 
 // refuseValues: out of range, out of date, not there.

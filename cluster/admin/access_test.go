@@ -79,7 +79,7 @@ func TestTokensFile(t *testing.T) {
 	wantReason(t, g.ask("n1", "GET", "/v1/nodes", nil, bearer("secret")...), api.ReasonUnauthorized)
 	for _, bad := range []string{"bob viewer", "bob king " + tokenSum("x"), "bob viewer abc", "bob viewer abc def"} {
 		write(bad)
-		if err := g.servers["n1"].Reload(kept); err == nil || !strings.Contains(err.Error(), "want") {
+		if err := g.servers["n1"].Reload(kept); err == nil || !strings.Contains(err.Error(), "must be") && !strings.Contains(err.Error(), "expected") {
 			t.Errorf("%q: got %v, want an error that says what to write", bad, err)
 		}
 	}
@@ -261,7 +261,7 @@ func TestConfig(t *testing.T) {
 		"role":            func(c *admin.Config) { c.Tokens = []access.Token{{Name: "a", SHA256: tokenSum("a")}} },
 		"SHA256":          func(c *admin.Config) { c.Tokens = []access.Token{{Name: "a", Role: 1, SHA256: "12"}} },
 		"Certificates":    func(c *admin.Config) { c.Certificates = []access.Certificate{{Match: "X:y", Role: 1}} },
-		"no role":         func(c *admin.Config) { c.Certificates = []access.Certificate{{Match: "CN:y"}} },
+		"role for match":  func(c *admin.Config) { c.Certificates = []access.Certificate{{Match: "CN:y"}} },
 		"Origins":         func(c *admin.Config) { c.Origins = []string{"example.org"} },
 		"MaxBodyBytes":    func(c *admin.Config) { c.MaxBodyBytes = 1 },
 		"MaxRestoreBytes": func(c *admin.Config) { c.MaxRestoreBytes = 0 },
@@ -274,7 +274,7 @@ func TestConfig(t *testing.T) {
 	} {
 		c := good()
 		change(&c)
-		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "want") && !strings.Contains(err.Error(), "configure") {
+		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "must") && !strings.Contains(err.Error(), "configure") {
 			t.Errorf("%s: got %v, want an error that names it and what is wanted", name, err)
 		}
 	}

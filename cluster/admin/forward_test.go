@@ -76,7 +76,7 @@ func TestVanishedLeader(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, d *admin.Deps) { c.Timeout, d.Forward = time.Second, vanished{} }, "n1", "n2")
 	a := g.ask("n2", "POST", "/v1/freeze", nil)
 	wantReason(t, a, api.ReasonForwardFailed)
-	if !strings.Contains(string(a.body), "may have done it or not") {
+	if !strings.Contains(string(a.body), "may or may not have been executed") {
 		t.Errorf("got %s", a.body)
 	}
 }

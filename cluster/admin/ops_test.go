@@ -225,7 +225,7 @@ func TestSimulateBounded(t *testing.T) {
 		changes = append(changes, api.Change{Op: "add", Node: id, Weight: weight(10_000)})
 	}
 	refused := wantReason(t, g.ask("n1", "POST", "/v1/ring/simulate", api.Simulate{Changes: changes}), api.ReasonInvalid)
-	if !strings.Contains(refused.Message, "at most 4000000") {
+	if !strings.Contains(refused.Message, "the limit is 4000000") {
 		t.Errorf("got %q, want the bound", refused.Message)
 	}
 	count := 100

@@ -131,7 +131,7 @@ func TestConsoleOverview(t *testing.T) {
 	}
 	f.SetTroubles("n2", &clusterv1.Trouble{What: "its disk is full", Runbook: "disk-full"})
 	tab.Wait(id("verdict-text"), "1 problem needs attention")
-	tab.Wait(id("findings"), "Runbook: Disk full")
+	tab.Wait(id("findings")+` a[href="#runbook/disk-full"]`, "Open the runbook")
 	tab.Click(id("findings") + " a")
 	tab.Wait(id("runbook-title"), "Disk full")
 	tab.Wait(id("runbook-text")+" code", "HawserDisk")

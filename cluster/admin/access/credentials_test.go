@@ -39,7 +39,7 @@ func TestParseCertificate(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", "ann", "CN:ann", "ann:viewer", "CN::viewer", "X:ann:viewer", "CN:ann:king"} {
-		if _, err := access.ParseCertificate(bad); err == nil || !strings.Contains(err.Error(), "want") {
+		if _, err := access.ParseCertificate(bad); err == nil || !strings.Contains(err.Error(), "must") {
 			t.Errorf("%q: got %v, want an error that says what to write", bad, err)
 		}
 	}

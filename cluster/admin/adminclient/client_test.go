@@ -169,7 +169,7 @@ func TestErrors(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	for _, urls := range [][]string{nil, {"n1:8090"}, {"ftp://n1"}, {"http://"}} {
-		if _, err := adminclient.New(adminclient.Config{URLs: urls}); err == nil || !strings.Contains(err.Error(), "want") {
+		if _, err := adminclient.New(adminclient.Config{URLs: urls}); err == nil || !strings.Contains(err.Error(), "must") {
 			t.Errorf("%q: got %v, want an error that says what is wanted", urls, err)
 		}
 	}
@@ -227,7 +227,7 @@ func TestGivesUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "2 tries") {
+	if _, err := c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "2 attempts") {
 		t.Errorf("got %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -253,7 +253,7 @@ func TestUntrusted(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = client.Cluster(t.Context())
-		if err == nil || strings.Contains(err.Error(), "2 tries") != c.again || !c.again && !strings.Contains(err.Error(), "certificate") {
+		if err == nil || strings.Contains(err.Error(), "2 attempts") != c.again || !c.again && !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%d addresses: got %v, want a second try: %v", len(c.urls), err, c.again)
 		}
 	}

@@ -118,12 +118,12 @@ func CopiesOn(s api.NATSStream) string {
 
 // checkReleases reports each release that causes client jitter, once per release.
 func (s State) checkReleases(all *findings) {
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, n := range s.Nodes.Nodes {
-		if n.Status == nil || n.Status.ReleaseJitter == "" || told[n.Status.Release] {
+		if n.Status == nil || n.Status.ReleaseJitter == "" || reported[n.Status.Release] {
 			continue
 		}
-		told[n.Status.Release] = true
+		reported[n.Status.Release] = true
 		all.add(wholeCluster, ReleaseRunbook, "%s", n.Status.ReleaseJitter)
 	}
 }

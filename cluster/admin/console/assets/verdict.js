@@ -9,9 +9,6 @@ export let sessions = Infinity;
 /** Sections of the RUNBOOK for what clients notice now. Other findings can wait for an hour. */
 const urgent = new Set(["lost-quorum", "nats-loss", "a-node-was-evicted", "a-node-does-not-answer", "a-node-is-not-ready", "disk-full", "the-application-does-not-decide", "a-port-is-unreachable"]);
 
-/** a-node-is-not-ready is "A node is not ready". */
-const title = (anchor) => `${anchor[0].toUpperCase()}${anchor.slice(1).replaceAll("-", " ")}`.replace(/\b(nats|api)\b/gi, (word) => word.toUpperCase());
-
 function makeFinding() {
   return element("li", {}, element("b", { class: "mono" }), element("span"), element("a"));
 }
@@ -33,7 +30,7 @@ export async function refreshVerdict() {
   reconcile($("findings"), found.slice(0, 20), (f) => `${f.where} ${f.runbook} ${f.what}`, makeFinding, (item, f) => {
     put(item.children[0], f.where);
     put(item.children[1], f.what);
-    put(item.children[2], `Runbook: ${title(f.runbook)}`);
+    put(item.children[2], "Open the runbook");
     item.children[2].href = address("runbook", f.runbook);
   });
 }

@@ -21,7 +21,7 @@ func TestTrace(t *testing.T) {
 		{"trace message acme news 7", command.ExitOK, "  delivered  "},
 		{"trace message acme news order-9", command.ExitOK, "order-9"},
 		{"trace message acme news 0", command.ExitUsage, "start at 1"},
-		{"trace channel other news", command.ExitFailed, "there is no tenant other"},
+		{"trace channel other news", command.ExitFailed, "tenant other not found"},
 	} {
 		if r := f.Run(strings.Fields(tt.words)...); r.Code != tt.code || !strings.Contains(r.Stdout+r.Stderr, tt.want) {
 			t.Errorf("%s: got %+v, want %d and %q", tt.words, r, tt.code, tt.want)

@@ -24,6 +24,11 @@ var commandWording = strings.NewReplacer(
 	"make another with another Idempotency-Key", "create another one",
 	"ask again, or with consistency=stale", "run the command again",
 	"; reads with consistency=stale work", "; commands that only read still work",
+	"retry with the same Idempotency-Key", "check the result before you run the command again",
+	"Retry with the same Idempotency-Key", "Check the result before you run the command again",
+	"create a new one with a different Idempotency-Key", "create a new one",
+	"retry, or use consistency=stale", "run the command again",
+	"reads with consistency=stale still work", "read-only commands still work",
 )
 
 // advise converts a node's error response to an error that suggests what to do next.

@@ -23,6 +23,7 @@ func TestAdviceNamesCommands(t *testing.T) {
 		{api.ReasonNotFound, `"n9" is not a voter: see /v1/raft/servers`, "see hawser raft servers"},
 		{api.ReasonUnauthorized, "no such join token: make a new one with POST /v1/tokens", "with hawser token join"},
 		{api.ReasonUnknownOutcome, "it may have happened: repeat it with the same Idempotency-Key", "check the result"},
+		{api.ReasonUnknownOutcome, "request timed out; retry with the same Idempotency-Key", "check the result"},
 	} {
 		got := advise(api.Errorf(c.reason, "%s", c.message)).Error()
 		if !strings.Contains(got, c.want) || strings.Contains(got, "/v1/") || strings.Contains(got, "Idempotency-Key") {
