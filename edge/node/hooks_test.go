@@ -192,7 +192,7 @@ func TestNATSHookWithoutResponders(t *testing.T) {
 	if _, err := connectAnonymously(t, n).Subscribe(t.Context(), "doc", func(context.Context, client.Publication) {}); err != nil {
 		t.Errorf("got %v, want the outage to approve the subscription", err)
 	}
-	if got, want := fmt.Sprint(n.troubles(time.Now(), nil)), "hook requests are failing: subscribe hook: no service answers shop.hooks.subscribe"; !strings.Contains(got, want) {
+	if got, want := fmt.Sprint(n.troubles(time.Now(), nil)), "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"; !strings.Contains(got, want) {
 		t.Errorf("got the troubles %s, want %q", got, want)
 	}
 	for _, full := range []error{status.ErrRequestsFull, status.ErrPublishFull} {
@@ -214,7 +214,7 @@ func TestApprovedPublicationNeedsADestination(t *testing.T) {
 	if err := c.Publish(t.Context(), "orders", []byte("tea")); err != nil {
 		t.Errorf("to the hook: %v", err)
 	}
-	if err := c.Publish(t.Context(), "room", []byte("hello")); err == nil || !strings.Contains(err.Error(), "no application is subscribed") {
+	if err := c.Publish(t.Context(), "room", []byte("hello")); err == nil || !strings.Contains(err.Error(), "no backend is subscribed") {
 		t.Errorf("to NATS without a subscriber: got %v", err)
 	}
 }
