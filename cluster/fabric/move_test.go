@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 )
@@ -35,7 +36,7 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	publishNext()
 	epoch := f.Streams()[0].Epoch
 
-	var before, after Placement
+	var before, after embedded.Placement
 	var err error
 	if !pollFor(time.Minute, func() bool {
 		before, err = f.Placement(t.Context(), stream)
@@ -50,8 +51,8 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	}) || slices.Contains(after.Servers, before.Leader) {
 		t.Fatalf("got %+v, %v; want the replica of %s on N4", after, err, before.Leader)
 	}
-	if err := f.MoveReplica(t.Context(), stream, "N4", "untagged"); !errors.Is(err, ErrMoveRejected) {
-		t.Errorf("move to a server without a tag: got %v, want %v", err, ErrMoveRejected)
+	if err := f.MoveReplica(t.Context(), stream, "N4", "untagged"); !errors.Is(err, embedded.ErrMoveRejected) {
+		t.Errorf("move to a server without a tag: got %v, want %v", err, embedded.ErrMoveRejected)
 	}
 
 	// The epoch contains the creation time, which the new replica reports only as the leader.
