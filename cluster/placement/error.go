@@ -27,7 +27,7 @@ var (
 	// changed.
 	ErrHasState = errors.New("placement: this node already has a Raft log; to start over, stop the node and move its raft directory away")
 	// ErrNoState is returned by Recover and Inspect if the directory contains no Raft log.
-	ErrNoState = errors.New("placement: no Raft log found; specify the raft directory of a voter")
+	ErrNoState = errors.New("placement: no Raft log found")
 	// ErrLocked is returned if another process has the Raft log open.
 	ErrLocked = errors.New("placement: the Raft log is in use; stop the node first")
 	// ErrOtherCluster is returned for a log, snapshot, ring or connection that belongs to a

@@ -27,7 +27,7 @@ type offlineDir struct {
 func readDir(dir string) (*offlineDir, error) {
 	log, err := readStore(filepath.Join(dir, logFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s", ErrNoState, dir)
+		return nil, fmt.Errorf("%w in %s; specify the raft directory of a voter", ErrNoState, dir)
 	}
 	if err != nil {
 		return nil, err

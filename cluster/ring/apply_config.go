@@ -107,7 +107,7 @@ func checkHealthPolicy(p *clusterv1.HealthPolicy) outcome {
 
 func checkRange(what string, got, least, most uint32) outcome {
 	if got < least || got > most {
-		return invalid("invalid %s %d: must be between %d and %d", what, got, least, most)
+		return invalid("%s %d: must be between %d and %d", what, got, least, most)
 	}
 	return done
 }

@@ -157,7 +157,7 @@ func checkTransition(n *clusterv1.Node, to clusterv1.NodeState) outcome {
 	case clusterv1.NodeState_NODE_STATE_LEFT:
 		return done
 	}
-	return invalid("invalid state %d: must be ACTIVE, DOWN or LEFT; use the drain command to start a drain", to)
+	return invalid("state %d: must be ACTIVE, DOWN or LEFT; use the drain command to start a drain", to)
 }
 
 func (ch *change) frozenConflict() outcome {

@@ -30,7 +30,7 @@ func (ch *change) startRebalance(requested *clusterv1.Rebalance) outcome {
 		return conflict("the previous rebalance already used the ID %s; choose a different ID", requested.GetId())
 	}
 	if rate := requested.GetRate(); rate == 0 || rate > MaxRate {
-		return invalid("invalid rate %d: must be between 1 and %d sessions per second", rate, MaxRate)
+		return invalid("rate %d: must be between 1 and %d sessions per second", rate, MaxRate)
 	}
 	plan := clonePlan(requested.GetTransfers())
 	if o := ch.checkPlan(plan); !o.ok() {
@@ -76,7 +76,7 @@ func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 
 func (ch *change) checkTransfer(t *clusterv1.Transfer) outcome {
 	if t.GetSessions() == 0 || t.GetFrom() == t.GetTo() {
-		return invalid("invalid transfer of %d sessions from %s to %s: must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
+		return invalid("transfer of %d sessions from %s to %s: must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
 	}
 	from, to := ch.node(t.GetFrom()), ch.node(t.GetTo())
 	if from == nil {
@@ -102,7 +102,7 @@ func (ch *change) setRebalance(b *clusterv1.SetRebalance) outcome {
 	}
 	to := b.GetState()
 	if to != running && to != paused && to != cancelled {
-		return invalid("invalid state %d: must be RUNNING, PAUSED or CANCELLED; a rebalance finishes automatically when all transfers are complete", to)
+		return invalid("state %d: must be RUNNING, PAUSED or CANCELLED; a rebalance finishes automatically when all transfers are complete", to)
 	}
 	if r.GetState() == to {
 		return unchanged

@@ -375,7 +375,7 @@ func TestConfig(t *testing.T) {
 		"deadband_permille": {DeadbandPermille: 121},
 		"freeze_permille":   {FreezePermille: 1001},
 	} {
-		if r := w.refused(invalidCode, &clusterv1.SetHealthPolicy{Health: p}); !strings.HasPrefix(r.GetMessage(), "invalid "+what) {
+		if r := w.refused(invalidCode, &clusterv1.SetHealthPolicy{Health: p}); !strings.HasPrefix(r.GetMessage(), what) {
 			t.Errorf("got %q, want %s named", r.GetMessage(), what)
 		}
 	}

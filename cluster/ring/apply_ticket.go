@@ -20,7 +20,7 @@ func (ch *change) setTicketKeys(k *clusterv1.TicketKeys) outcome {
 		return conflict("TLS session ticket keys have changed: generation %d cannot be followed by generation %d; read the current keys and retry", have, k.GetGeneration())
 	}
 	if n := len(k.GetKeys()); n == 0 || n > MaxTicketKeys {
-		return invalid("invalid number of TLS session ticket keys %d: must be between 1 and %d", n, MaxTicketKeys)
+		return invalid("number of TLS session ticket keys %d: must be between 1 and %d", n, MaxTicketKeys)
 	}
 	for _, one := range k.GetKeys() {
 		if o := checkID("TLS session ticket key ID", one.GetId()); !o.ok() {

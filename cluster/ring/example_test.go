@@ -44,5 +44,5 @@ func Example() {
 	// n1 gives 86 permille of the ring to n3
 	// n2 gives 94 permille of the ring to n3
 	// The session is on n2, which is draining and will move it to n3.
-	// invalid weight 20000: must be between 0 (no new sessions) and 10000; the default is 100
+	// weight 20000: must be between 0 (no new sessions) and 10000; the default is 100
 }

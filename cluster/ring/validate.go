@@ -27,7 +27,7 @@ func isID(s string) bool {
 
 func checkID(what, s string) outcome {
 	if !isID(s) {
-		return invalid("invalid %s %s: must be 1 to %d letters, digits, underscores or hyphens", what, quote(s), MaxIDBytes)
+		return invalid("%s %s: must be 1 to %d letters, digits, underscores or hyphens", what, quote(s), MaxIDBytes)
 	}
 	return done
 }
@@ -39,7 +39,7 @@ func checkText(what, s string) outcome {
 		return invalid("%s is too long: %d bytes (maximum %d)", what, len(s), MaxTextBytes)
 	}
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return invalid("invalid %s %s: must be UTF-8 without control characters", what, quote(s))
+		return invalid("%s %s: must be UTF-8 without control characters", what, quote(s))
 	}
 	return done
 }
@@ -54,7 +54,7 @@ func checkAddress(what, s string, most int, schemes ...string) outcome {
 		return invalid("%s is too long: %d bytes (maximum %d)", what, len(s), most)
 	}
 	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return invalid("invalid %s %s: must be printable ASCII without spaces", what, quote(s))
+		return invalid("%s %s: must be printable ASCII without spaces", what, quote(s))
 	}
 	if len(schemes) == 0 {
 		return done
@@ -64,17 +64,17 @@ func checkAddress(what, s string, most int, schemes ...string) outcome {
 			return done
 		}
 	}
-	return invalid("invalid %s %s: must have the form %shost:port", what, quote(s), strings.Join(schemes, "host:port or "))
+	return invalid("%s %s: must have the form %shost:port", what, quote(s), strings.Join(schemes, "host:port or "))
 }
 
 // checkPinKey checks that key has the form tenant/session.
 func checkPinKey(key string) outcome {
 	tenant, session, _ := strings.Cut(key, "/")
 	if len(key) > MaxKeyBytes || tenant == "" || session == "" {
-		return invalid("invalid pin key %s: must have the form tenant/session and be at most %d bytes long", quote(key), MaxKeyBytes)
+		return invalid("pin key %s: must have the form tenant/session and be at most %d bytes long", quote(key), MaxKeyBytes)
 	}
 	if !utf8.ValidString(key) || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return invalid("invalid pin key %s: must be UTF-8 without control characters", quote(key))
+		return invalid("pin key %s: must be UTF-8 without control characters", quote(key))
 	}
 	return done
 }
@@ -107,7 +107,7 @@ func checkNode(n *clusterv1.Node) outcome {
 
 func checkWeight(weight uint32) outcome {
 	if weight > MaxWeight {
-		return invalid("invalid weight %d: must be between 0 (no new sessions) and %d; the default is %d", weight, MaxWeight, NominalWeight)
+		return invalid("weight %d: must be between 0 (no new sessions) and %d; the default is %d", weight, MaxWeight, NominalWeight)
 	}
 	return done
 }
@@ -119,5 +119,5 @@ func checkHealth(permille uint32) outcome {
 	case 0, 250, 500, 750, HealthyPermille:
 		return done
 	}
-	return invalid("invalid health %d: must be 0, 250, 500, 750 or 1000 permille", permille)
+	return invalid("health %d: must be 0, 250, 500, 750 or 1000 permille", permille)
 }
