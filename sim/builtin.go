@@ -18,18 +18,17 @@ var files embed.FS
 
 const suffix = ".sim"
 
-// Builtin is the text of the scenario of that name; ok is false when there is
-// none.
+// Builtin returns the source of the named built-in scenario, and reports whether it exists.
 func Builtin(name string) (text []byte, ok bool) {
 	text, err := files.ReadFile("testdata/" + name + suffix)
 	return text, err == nil
 }
 
-// Builtins are the names of all, sorted.
+// Builtins returns the sorted names of the built-in scenarios.
 func Builtins() []string {
 	entries, err := files.ReadDir("testdata")
 	if err != nil {
-		panic(err) // they are compiled in
+		panic(err) // embedded files are always readable
 	}
 	var names []string
 	for _, e := range entries {
@@ -38,8 +37,9 @@ func Builtins() []string {
 	return names
 }
 
-// Rules know the invariants and the figures. set judges a key of hawser.yml by
-// all that the file sets; nil takes any.
+// Rules returns parser rules that validate invariant IDs and metric names. The set function
+// validates one hawser.yml key, given all keys that the scenario sets. If set is nil, any
+// key is accepted.
 func Rules(set func(key string, all map[string]string) error) scenario.Rules {
 	return scenario.Rules{Set: set, Invariant: checkInvariant, Figure: unitOf}
 }
@@ -52,7 +52,7 @@ func checkInvariant(id string) error {
 	if slices.Contains(ids, id) {
 		return nil
 	}
-	return fmt.Errorf("no invariant %s: want %s", id, strings.Join(ids, ", "))
+	return fmt.Errorf("unknown invariant %s; valid invariants are %s", id, strings.Join(ids, ", "))
 }
 
 func unitOf(figure string) (unit string, err error) {
@@ -62,5 +62,5 @@ func unitOf(figure string) (unit string, err error) {
 			return f.Unit, nil
 		}
 	}
-	return "", fmt.Errorf("no figure %q%s", figure, spell.OneOf(figure, names))
+	return "", fmt.Errorf("unknown metric %q%s", figure, spell.OneOf(figure, names))
 }

@@ -1,32 +1,23 @@
-// Package sim holds the simulators: what rehearses a disaster before it
-// happens. DESIGN.md has the tiers and their reasons. This package itself plays
-// one scenario with one seed, whatever the tier, and has it judged.
+// Package sim runs one simulator scenario with one seed and checks the result. Its
+// subpackages implement the scenario language, the simulator tiers and the reports. See
+// deploy/manual/operate/simulator.md for usage and DESIGN.md for the design.
 //
-// # Vocabulary
+// A [Simulation] combines a scenario, a seed and the [Runner] of a tier. [Builtin] returns
+// the scenarios in testdata, which are compiled into the binary.
 //
-//   - Rehearsal: one scenario, one seed, one tier. Runner: how a tier plays it.
-//   - Builtin: a scenario that comes with the program, from testdata.
-//   - Fleet: a model of the whole cluster with counts instead of connections,
-//     for days of virtual time. Package fleet.
-//   - Modelled: said of each number of a fleet. It comes from arithmetic and
-//     calibrated costs, and not from sockets.
+// # Subpackages
 //
-// # Packages
+//   - model is tier S0, which runs the production logic on one goroutine in virtual time.
+//   - stack is tier S1, which runs complete nodes over a simulated network.
+//   - fleet is tier S2, which models millions of connections as counts. Its results are
+//     computed from calibrated costs, not measured.
+//   - chaos is tier S3, which runs real processes.
+//   - scenario parses and shrinks scenario files, and fault schedules and injects their
+//     faults.
+//   - driver and clients provide the operations, monitoring and clients for S1 and S3.
+//   - event records a run, check verifies the invariants, and report formats the results.
+//   - mutant verifies that the checkers detect deliberately introduced bugs.
 //
-//   - scenario, fault: the language, and what is done when.
-//   - model, stack, fleet, chaos: the tiers S0, S1, S2 and S3.
-//   - driver, clients: the operations, monitoring and users of S1 and S3.
-//   - network, det: the simulated TCP of S1, and its exact replay.
-//   - event, check, report: what was seen, the verdict, the figures.
-//   - shrink, mutant: smaller scenarios that still fail, and proof that checkers can
-//     fail.
-//
-// # Goroutines
-//
-// None here. Events come from those of the tier, one at a time.
-//
-// # What it refuses to do
-//
-// It reads no clock, file or environment, and draws no number but from the
-// seed it is given.
+// This package starts no goroutines and does not read the clock, files or the environment.
+// All randomness is derived from the seed.
 package sim

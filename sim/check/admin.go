@@ -7,62 +7,62 @@ import (
 	"hawser/sim/event"
 )
 
-// admin is I9. The ring's version is one register that only grows, and each
-// change has a number of its own. Such a history is linearizable exactly if no
-// answer is older than one that had come before the question, so that no search
-// through orders is needed.
+// admin checks I9: admin operations are linearizable. The ring version is a single
+// increasing register, and each change creates a unique version. The history is therefore
+// linearizable if no response is older than a response that completed before the request.
+// No search through possible orderings is needed.
 type admin struct {
-	*stage
+	*runState
 	*verdict
-	asked  map[string]question // by operation
-	newest answer
-	made   map[uint64]string // operation, by the version it made
+	pending  map[string]adminRequest // pending requests by operation ID
+	newest   adminResponse
+	creators map[uint64]string // operation IDs by the ring version they created
 }
 
-// question is one that has no answer yet.
-type question struct {
+// adminRequest is an admin request that is awaiting its response.
+type adminRequest struct {
 	text  string
-	floor answer // the newest that had come when it was asked
+	floor adminResponse // the newest response when the request was sent
 }
 
-// answer is a version and the caller that saw it.
-type answer struct {
+// adminResponse records a ring version and the operation that returned it.
+type adminResponse struct {
 	version uint64
 	id      string
 }
 
-func newAdmin(s *stage, v *verdict) Checker {
-	return &admin{stage: s, verdict: v, asked: make(map[string]question), made: make(map[uint64]string)}
+func newAdmin(s *runState, v *verdict) Checker {
+	return &admin{runState: s, verdict: v, pending: make(map[string]adminRequest), creators: make(map[uint64]string)}
 }
 
 func (c *admin) Take(e *event.Event) {
 	switch e.Kind {
 	case event.AdminInvoked:
-		c.asked[e.ID] = question{e.Text, c.newest}
+		c.pending[e.ID] = adminRequest{e.Text, c.newest}
 	case event.AdminAnswered:
-		q, known := c.asked[e.ID]
-		delete(c.asked, e.ID)
+		q, known := c.pending[e.ID]
+		delete(c.pending, e.ID)
 		if !known || !e.OK || e.Seq == 0 || strings.Contains(q.text, "stale") {
 			return
 		}
-		c.judged(1)
-		c.judge(e, q)
+		c.countChecks(1)
+		c.checkResponse(e, q)
 		if e.Seq > c.newest.version {
-			c.newest = answer{e.Seq, e.ID}
+			c.newest = adminResponse{e.Seq, e.ID}
 		}
 	}
 }
 
-func (c *admin) judge(e *event.Event, q question) {
+func (c *admin) checkResponse(e *event.Event, q adminRequest) {
 	reads := strings.HasPrefix(q.text, "read")
 	switch {
 	case e.Seq < q.floor.version, !reads && e.Seq == q.floor.version:
-		c.breach("%s (%s) was answered with ring %d, and %s had seen ring %d before it was asked", e.ID, q.text, e.Seq, q.floor.id, q.floor.version)
+		c.violate("%s (%s) returned ring version %d, but %s had returned version %d before the request was sent", e.ID, q.text, e.Seq, q.floor.id, q.floor.version)
 	case reads:
-	case c.made[e.Seq] != "":
-		c.breach("%s (%s) made ring %d, and so did %s", e.ID, q.text, e.Seq, c.made[e.Seq])
+	case c.creators[e.Seq] != "":
+		c.violate("%s (%s) created ring version %d, which %s also created", e.ID, q.text, e.Seq, c.creators[e.Seq])
 	default:
-		c.made[e.Seq] = e.ID
+		c.creators[e.Seq] = e.ID
 	}
 }
 

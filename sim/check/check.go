@@ -11,76 +11,79 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Checker judges one invariant.
+// A Checker verifies one invariant.
 type Checker interface {
-	// Take judges an event. The stage is as after it. e must not be kept.
+	// Take checks an event after it has been applied to the shared run state. It must not
+	// retain e.
 	Take(e *event.Event)
-	// Finish judges what had time until at, when the run is over.
+	// Finish is called when the run ends. It checks the conditions whose deadlines expired
+	// by the given time.
 	Finish(at time.Duration)
 }
 
-// clocked is a Checker of what must be true by some time.
+// clocked is implemented by checkers that enforce deadlines.
 type clocked interface {
-	// Pass lets the time up to at go by, with the stage as it was: the event of at
-	// comes next.
-	Pass(at time.Duration)
+	// Advance checks the deadlines that expire up to the given time. It is called before
+	// the event at that time is applied to the run state.
+	Advance(at time.Duration)
 }
 
-// Invariant is one row of Invariants.
+// Invariant describes a property that the simulator checks.
 type Invariant struct {
-	ID      string // "I2"
-	Title   string // a few words, for tables
-	Promise string // of DESIGN §2 that it proves, "P1"; "" for none alone
-	Explain string // exactly what is judged
+	ID      string // for example "I2"
+	Title   string // short description for tables
+	Promise string // ID of the related guarantee, such as "P1"; may be empty
+	Explain string // precise statement of the check
 
-	arm func(*stage, *verdict) Checker
+	newChecker func(*runState, *verdict) Checker
 }
 
-// stage is what all checkers see: the moment, the publications and readers, and
-// what the scenario says of them.
-type stage struct {
+// runState is the state shared by all checkers: the cluster, the publications, the
+// subscribers and the scenario.
+type runState struct {
 	*event.State
 	scenario *scenario.Scenario
-	step     uint64 // of the event now judged
+	step     uint64 // number of the current event
 	ledger   *ledger
 	journal  *journal
-	hostile  map[string]bool // clients, by name
+	hostile  map[string]bool // names of the hostile clients
 	times    Times
 
-	muffled      bool          // events of the journal may get lost now
-	everMuffled  bool          // they might have before
-	muffledUntil time.Duration // for the last time
+	journalFault      bool          // an active fault may drop journal events
+	hadJournalFault   bool          // such a fault has occurred during the run
+	journalFaultUntil time.Duration // when such a fault was last active
 
-	doubts  []doubt // in the order in which they came
-	audited bool    // the journal itself says that its books are exact
+	suspicions []suspicion // in the order in which they were recorded
+	audited    bool        // the journal's final audit found no discrepancy
 }
 
-// doubt is a breach, unless the events lied: those of the journal come once at
-// most, and its own audit at the end of a run knows better.
-type doubt struct {
+// suspicion is a violation that a lost journal event could also explain, because those
+// events are delivered at most once. It is discarded if the journal's final audit finds no
+// discrepancy.
+type suspicion struct {
 	verdict *verdict
 	broken  report.Broken
 }
 
-// Set is all checkers of one run. It is a sink of event.Log.
+// Set holds the checkers of one run. It is a sink for an [event.Log].
 type Set struct {
-	stage    *stage
+	runState *runState
 	checkers []Checker
-	clocked  []clocked // of them
+	clocked  []clocked // the checkers that enforce deadlines
 	verdicts []*verdict
 }
 
-// All arms every invariant for a run of s, whose nodes have the default times
-// but for what s sets.
+// All returns checkers for every invariant in a run of s. It uses the default timeouts
+// unless s overrides them.
 func All(s *scenario.Scenario) *Set { return Of(s, DefaultTimes()) }
 
-// Of is All for nodes with other times.
+// Of is like [All], but uses t instead of the default timeouts.
 func Of(s *scenario.Scenario, t Times) *Set {
-	set := &Set{stage: newStage(s, t.in(s))}
+	set := &Set{runState: newRunState(s, t.in(s))}
 	for _, row := range Invariants {
-		v := &verdict{stage: set.stage, Check: report.Check{ID: row.ID, Title: row.Title}}
+		v := &verdict{runState: set.runState, Check: report.Check{ID: row.ID, Title: row.Title}}
 		set.verdicts = append(set.verdicts, v)
-		c := row.arm(set.stage, v)
+		c := row.newChecker(set.runState, v)
 		set.checkers = append(set.checkers, c)
 		if c, ok := c.(clocked); ok {
 			set.clocked = append(set.clocked, c)
@@ -89,10 +92,10 @@ func Of(s *scenario.Scenario, t Times) *Set {
 	return set
 }
 
-// newStage reads from the scenario which clients are hostile: they are numbered in the
-// order of its crowds.
-func newStage(s *scenario.Scenario, t Times) *stage {
-	st := &stage{State: event.NewState(), scenario: s, hostile: make(map[string]bool), times: t}
+// newRunState returns the initial state for a run of s. It identifies hostile clients by
+// number, which follows the order of the scenario's client groups.
+func newRunState(s *scenario.Scenario, t Times) *runState {
+	st := &runState{State: event.NewState(), scenario: s, hostile: make(map[string]bool), times: t}
 	st.ledger, st.journal = newLedger(st), newJournal(st)
 	n := 0
 	for _, crowd := range s.Clients {
@@ -107,31 +110,31 @@ func newStage(s *scenario.Scenario, t Times) *stage {
 	return st
 }
 
-// Take judges an event.
+// Take passes an event to every checker.
 func (s *Set) Take(e *event.Event) {
-	if e.At > s.stage.Now {
+	if e.At > s.runState.Now {
 		for _, c := range s.clocked {
-			c.Pass(e.At)
+			c.Advance(e.At)
 		}
 	}
-	s.stage.step = e.Step
-	s.stage.State.Take(e)
-	s.stage.listen(e)
-	s.stage.audited = s.stage.audited || e.Kind == event.Accounts && e.Node == "journal" && e.Size == 0
-	s.stage.ledger.take(e)
-	s.stage.journal.take(e)
+	s.runState.step = e.Step
+	s.runState.State.Take(e)
+	s.runState.trackJournalFaults(e)
+	s.runState.audited = s.runState.audited || e.Kind == event.Accounts && e.Node == "journal" && e.Size == 0
+	s.runState.ledger.observe(e)
+	s.runState.journal.observe(e)
 	for _, c := range s.checkers {
 		c.Take(e)
 	}
 }
 
-// Finish judges what had to come true until at, and returns all verdicts in the
-// order of Invariants. No event may follow.
+// Finish checks the deadlines that expired by the given time and returns the results in the
+// order of [Invariants]. No events may be added afterward.
 func (s *Set) Finish(at time.Duration) []report.Check {
-	s.stage.Now = at
-	for _, d := range s.stage.doubts {
-		if !s.stage.audited {
-			d.verdict.note(d.broken)
+	s.runState.Now = at
+	for _, d := range s.runState.suspicions {
+		if !s.runState.audited {
+			d.verdict.record(d.broken)
 		}
 	}
 	checks := make([]report.Check, len(s.verdicts))
@@ -142,8 +145,8 @@ func (s *Set) Finish(at time.Duration) []report.Check {
 	return checks
 }
 
-// Broken reports whether an invariant is broken already: nothing that follows
-// can mend it, so a run may end early.
+// Broken reports whether any invariant has been violated. A violation is final, so the
+// caller may stop the run early.
 func (s *Set) Broken() bool {
 	for _, v := range s.verdicts {
 		if v.Count > 0 {
@@ -153,84 +156,86 @@ func (s *Set) Broken() bool {
 	return false
 }
 
-// disturbed reports whether a fault may have been felt at node since so long
-// ago, or the node itself came, went or slept. Planned work does not count.
-func (s *stage) disturbed(node string, since time.Duration) bool {
+// disturbed reports whether an unplanned fault affected the node within the given duration,
+// or the node started, stopped, paused or resumed in that time.
+func (s *runState) disturbed(node string, since time.Duration) bool {
 	return s.Faults.Felt(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
 }
 
-// natsHangs is how late a link of NATS that was cut, and lives, may bring what was
-// sent before.
+// natsHangs is how long after a cut a surviving NATS connection may still deliver old
+// messages.
 const natsHangs = 30 * time.Second
 
-// hangs reports whether the node of a client may still be given what is old. A
-// client that came there from elsewhere had it before, and without history
-// nothing tells.
-func (s *stage) hangs(client string) bool {
+// mayReceiveStale reports whether the client's node may still receive delayed messages from
+// NATS. A client that came from another node may have seen them already, and a channel
+// without history cannot filter duplicates.
+func (s *runState) mayReceiveStale(client string) bool {
 	return s.Faults.Felt(s.Client(client).Node, "", natsHangs)&event.Unplanned != 0
 }
 
-// deaf reports whether events of the journal may have been lost since so long
-// ago: they come by NATS, once at most. What only clients feel does not count.
-func (s *stage) deaf(since time.Duration) bool {
-	return s.muffled || s.everMuffled && s.muffledUntil+natsBack >= s.Now-since
+// journalEventsLost reports whether journal events may have been lost within the given
+// duration. NATS delivers these events at most once. Faults that affect only clients are
+// ignored.
+func (s *runState) journalEventsLost(since time.Duration) bool {
+	return s.journalFault || s.hadJournalFault && s.journalFaultUntil+natsBack >= s.Now-since
 }
 
-// natsBack is how long after a fault events may still get lost, as all nodes and
-// applications have to connect again.
+// natsBack is how long after a fault events may still be lost while nodes and applications
+// reconnect to NATS.
 const natsBack = 10 * time.Second
 
-// listen notes when the way of the journal's events breaks, and when it is whole
-// again.
-func (s *stage) listen(e *event.Event) {
+// trackJournalFaults records whether an active fault can drop journal events.
+func (s *runState) trackJournalFaults(e *event.Event) {
 	if e.Kind != event.FaultBegan && e.Kind != event.FaultEnded && e.Kind != event.HealedAll {
 		return
 	}
-	if s.muffled {
-		s.muffledUntil = s.Now
+	if s.journalFault {
+		s.journalFaultUntil = s.Now
 	}
-	s.muffled = slices.ContainsFunc(s.Faults.Spans(), func(f *event.Span) bool {
+	s.journalFault = slices.ContainsFunc(s.Faults.Spans(), func(f *event.Span) bool {
 		return f.On && event.ClassOf(f.Code)&(event.ByNATS|event.ByNetwork) != 0 &&
 			slices.ContainsFunc(s.Nodes, func(n *event.Node) bool { return f.Hits(n.ID, "") })
 	})
-	s.everMuffled = s.everMuffled || s.muffled
+	s.hadJournalFault = s.hadJournalFault || s.journalFault
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// maxBroken is how many breaches of one invariant have a sentence; all are counted.
+// maxBroken is the number of violations per invariant that are reported in detail. All
+// violations are counted.
 const maxBroken = 5
 
-// verdict is what a checker writes down.
+// verdict accumulates the result of one checker.
 type verdict struct {
 	report.Check
-	stage *stage
-	early bool // what is judged may still come true: it is no breach, nor a test that was passed
+	runState *runState
+	early    bool // the deadline has not expired, so a failed check is not counted at all
 }
 
-// judged counts tests that were passed, or not.
-func (v *verdict) judged(n int) { v.Judged += uint64(n) }
+// countChecks adds n to the number of evaluations, whether they passed or failed.
+func (v *verdict) countChecks(n int) { v.Judged += uint64(n) }
 
-// breach notes one, of the event that is being judged. The text is one sentence: which
-// client or node, where, what was expected and what was seen.
-func (v *verdict) breach(format string, args ...any) {
+// violate records a violation at the current event. The message should be one sentence that
+// names the client or node and states the expected and observed behavior.
+func (v *verdict) violate(format string, args ...any) {
 	if v.early {
 		v.Judged--
 		return
 	}
-	v.note(v.broken(format, args...))
+	v.record(v.broken(format, args...))
 }
 
-// doubt is breach for accounts of which no event says that they were opened, or closed.
-func (v *verdict) doubt(format string, args ...any) {
-	v.stage.doubts = append(v.stage.doubts, doubt{v, v.broken(format, args...)})
+// suspect records a violation that a missing journal event could also explain. See the
+// suspicion type.
+func (v *verdict) suspect(format string, args ...any) {
+	v.runState.suspicions = append(v.runState.suspicions, suspicion{v, v.broken(format, args...)})
 }
 
 func (v *verdict) broken(format string, args ...any) report.Broken {
-	return report.Broken{At: v.stage.Now, Step: v.stage.step, Text: fmt.Sprintf(format, args...)}
+	return report.Broken{At: v.runState.Now, Step: v.runState.step, Text: fmt.Sprintf(format, args...)}
 }
 
-func (v *verdict) note(b report.Broken) {
+func (v *verdict) record(b report.Broken) {
 	v.Count++
 	if len(v.Check.Broken) < maxBroken {
 		v.Check.Broken = append(v.Check.Broken, b)

@@ -7,18 +7,18 @@ import (
 	"hawser/sim/event"
 )
 
-// converges is L1.
+// converges checks L1: the ring converges and a leader exists.
 type converges struct {
-	*stage
+	*runState
 	*verdict
-	newest uint64        // version of the ring
-	since  time.Duration // when the first node had it
-	done   bool          // newest was judged
-	led    bool          // that there is a leader was judged
-	vacant bool          // that there is none was
+	newest uint64        // latest ring version
+	since  time.Duration // when the first node installed it
+	done   bool          // the latest version has been checked
+	led    bool          // the presence of a leader has been counted
+	vacant bool          // the current lack of a leader has been reported
 }
 
-func newConverges(s *stage, v *verdict) Checker { return &converges{stage: s, verdict: v} }
+func newConverges(s *runState, v *verdict) Checker { return &converges{runState: s, verdict: v} }
 
 func (c *converges) Take(e *event.Event) {
 	if e.Kind == event.RingSeen && e.Seq > c.newest {
@@ -26,43 +26,43 @@ func (c *converges) Take(e *event.Event) {
 	}
 }
 
-// Pass implements clocked.
-func (c *converges) Pass(at time.Duration) {
+// Advance implements clocked.
+func (c *converges) Advance(at time.Duration) {
 	if !c.Settled.Yes && c.Healed.Yes {
-		c.lead(at)
-		c.follow(at)
+		c.checkLeader(at)
+		c.checkRing(at)
 	}
 }
 
-// follow judges the newest ring when its time is up. One that is replaced
-// before that is not.
-func (c *converges) follow(at time.Duration) {
-	if c.done || c.newest == 0 || at < max(c.since, c.Healed.At)+c.times.elected() {
+// checkRing verifies that all nodes have the latest ring once its deadline expires. A
+// version that is superseded before its deadline is not checked.
+func (c *converges) checkRing(at time.Duration) {
+	if c.done || c.newest == 0 || at < max(c.since, c.Healed.At)+c.times.electionLimit() {
 		return
 	}
 	c.done = true
-	c.judged(1)
+	c.countChecks(1)
 	if behind := c.Behind(c.newest); len(behind) > 0 {
-		c.breach("%s: want ring %d, which is there since %.3fs, and got ring %d", strings.Join(behind, ", "), c.newest, c.since.Seconds(), c.Node(behind[0]).Version)
+		c.violate("%s: expected ring version %d (available since %.3fs), found version %d", strings.Join(behind, ", "), c.newest, c.since.Seconds(), c.Node(behind[0]).Version)
 	}
 }
 
-// lead judges whether there is a leader when an election has had its time: after the
-// last fault, and whenever there is none later.
-func (c *converges) lead(at time.Duration) {
-	if c.Leader == "" || at < max(c.Vacant.At, c.Healed.At)+c.times.elected() {
-		return // "": the tier reports no leaders
+// checkLeader verifies that a leader exists once the election deadline expires. It checks
+// after the last fault and after each later loss of the leader.
+func (c *converges) checkLeader(at time.Duration) {
+	if c.Leader == "" || at < max(c.Vacant.At, c.Healed.At)+c.times.electionLimit() {
+		return // an empty Leader means that the tier does not report leaders
 	}
 	switch {
 	case !c.Vacant.Yes && !c.led:
 		c.led = true
-		c.judged(1)
+		c.countChecks(1)
 	case c.Vacant.Yes && !c.vacant:
-		c.judged(1)
-		c.breach("nobody leads the voters since %.3fs, when %s did, in term %d", c.Vacant.At.Seconds(), c.Leader, c.Term)
+		c.countChecks(1)
+		c.violate("the cluster has had no leader since %.3fs; the last leader was %s in term %d", c.Vacant.At.Seconds(), c.Leader, c.Term)
 	}
 	c.vacant = c.Vacant.Yes
 }
 
 // Finish implements Checker.
-func (c *converges) Finish(at time.Duration) { c.Pass(at) }
+func (c *converges) Finish(at time.Duration) { c.Advance(at) }

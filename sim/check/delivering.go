@@ -7,85 +7,86 @@ import (
 	"hawser/sim/event"
 )
 
-// redWithin is how long a node that does not deliver may look as if it did: 5 s by P6,
-// and 2 s for the monitoring.
+// redWithin is how long a node that cannot deliver may keep reporting that it is ready.
+// Guarantee P6 allows 5 s, and the simulator's monitoring adds 2 s.
 const redWithin = 7 * time.Second
 
-// delivering is I15.
+// delivering checks I15: a node without NATS reports that it is not ready.
 type delivering struct {
-	*stage
+	*runState
 	*verdict
-	cuts []*event.Span   // of NATS, not yet judged
-	told map[string]word // the last to each client
+	cuts    []*event.Span           // NATS outages that have not been checked yet
+	notices map[string]healthNotice // the last notification that each client received
 }
 
-// word is what a node says of itself.
-type word struct {
+// healthNotice is a degraded or recovered notification from a node to a client.
+type healthNotice struct {
 	degraded bool
 	node     string
 	at       time.Duration
 }
 
-func newDelivering(s *stage, v *verdict) Checker {
-	return &delivering{stage: s, verdict: v, told: make(map[string]word)}
+func newDelivering(s *runState, v *verdict) Checker {
+	return &delivering{runState: s, verdict: v, notices: make(map[string]healthNotice)}
 }
 
 func (c *delivering) Take(e *event.Event) {
 	if e.Kind == event.DegradedTold {
-		c.told[e.Client] = word{e.OK, e.Node, e.At}
+		c.notices[e.Client] = healthNotice{e.OK, e.Node, e.At}
 	}
 	if e.Kind != event.FaultBegan || event.ClassOf(e.Fault) != event.ByNATS || strings.Contains(e.ID, ".") {
-		return // not of NATS, or a part of what is
+		return // not a NATS fault, or only a part of a composite fault
 	}
-	// F50: NATS is away. F51: a node is cut off from it. The others leave
-	// something that delivers.
+	// Only F50 (NATS is down) and F51 (a node is cut off from NATS) stop delivery
+	// completely.
 	if spans := c.Faults.Spans(); e.Fault == "F50" || e.Fault == "F51" && e.Node != "" {
 		c.cuts = append(c.cuts, spans[len(spans)-1])
 	}
 }
 
-// Pass implements clocked.
-func (c *delivering) Pass(at time.Duration) {
+// Advance implements clocked.
+func (c *delivering) Advance(at time.Duration) {
 	for len(c.cuts) > 0 && at > c.cuts[0].Began+redWithin {
 		cut := c.cuts[0]
 		c.cuts = c.cuts[1:]
 		if !cut.On {
-			continue // it was over sooner
+			continue // the outage ended before the deadline
 		}
 		for _, n := range c.Nodes {
 			if !n.Up || n.Paused || n.Changed > cut.Began || !cut.Hits(n.ID, "") {
 				continue
 			}
-			c.judged(1)
+			c.countChecks(1)
 			if !n.Red {
-				c.breach("%s is ready %s after %s began", n.ID, redWithin, cut.Text)
+				c.violate("%s still reports ready %s after %q began", n.ID, redWithin, cut.Text)
 			}
-			c.clients(n.ID, cut)
+			c.checkClients(n.ID, cut)
 		}
 	}
 }
 
-// clients judges whether those whose connection a cut has left alone know of it.
-func (c *delivering) clients(node string, cut *event.Span) {
-	dead := c.times.missed() + redWithin // that long a client may sit on a path that carries nothing
+// checkClients verifies that the clients that stayed connected to the node were notified of
+// the NATS outage.
+func (c *delivering) checkClients(node string, cut *event.Span) {
+	dead := c.times.detectionLimit() + redWithin // how long a dead network path can go undetected
 	if c.Faults.Felt("", "", dead)&event.ByNetwork != 0 {
-		return // the way may lead over any node: one relays to the next
+		return // a relayed connection can be affected by a network fault on any node
 	}
 	for _, name := range sortedKeys(c.Clients()) {
 		who := c.Client(name)
 		if who.Node != node || !who.Online || who.Since > cut.Began || who.Cut.Yes || c.hostile[name] {
 			continue
 		}
-		last := c.told[name]
+		last := c.notices[name]
 		if last.node != node && last.at > who.Since {
-			continue // it has moved on: the next node speaks before the last socket ends
+			continue // the client is moving and has already heard from its new node
 		}
-		c.judged(1)
+		c.countChecks(1)
 		if !last.degraded {
-			c.breach("%s on %s was not told %s after %s began", name, node, redWithin, cut.Text)
+			c.violate("%s on %s had no degraded notification %s after %q began", name, node, redWithin, cut.Text)
 		}
 	}
 }
 
 // Finish implements Checker.
-func (c *delivering) Finish(at time.Duration) { c.Pass(at) }
+func (c *delivering) Finish(at time.Duration) { c.Advance(at) }

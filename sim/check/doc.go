@@ -1,59 +1,60 @@
-// Package check judges a run by its events alone: one checker for each promise
-// of hawser. A checker knows nothing of the code that it judges.
+// Package check verifies hawser's guarantees against the events of a simulator run. Each
+// invariant has one checker. Checkers see only events, never the internal state of the code
+// under test.
 //
-// # Vocabulary
+// [Invariants] lists the invariants. Their IDs are stable, and the first letter gives the
+// category:
 //
-//   - Invariant: what must hold, with an id for ever: I of safety, which holds
-//     at each moment; L of liveness, which must come true within a time once no
-//     fault is left; R of what a run may leave behind.
-//   - Breach: an event, or a silence, after which it does not hold.
-//   - Judged: how often an invariant was put to the test. 0 proves nothing.
-//   - Reader: one client on one channel, and how far it has read.
-//   - Excused: what a fault explains, and is no breach.
+//   - I is a safety invariant, which must hold at all times.
+//   - L is a liveness invariant, which must become true within a deadline after the last
+//     fault.
+//   - R is a resource invariant, which is checked at the end of the run.
 //
-// # Times
+// The result for each invariant counts its violations and how often it was evaluated. An
+// invariant that was never evaluated proves nothing. Behavior that an injected fault
+// explains is not a violation.
 //
-// Invariants has the times of the default configuration. They follow that of the run:
+// # Deadlines
+//
+// The descriptions in [Invariants] give the deadlines for the default configuration. Each
+// run derives them from its own configuration:
 //
 //	I5   cluster.move_within + 5 s
-//	I14  edge.ping_interval + edge.pong_timeout + 25 s, at least a minute
+//	I14  edge.ping_interval + edge.pong_timeout + 25 s, at least 1 minute
 //	L1   10 × cluster.leader_timeout, at least 5 s
 //	L2   edge.ping_interval + edge.pong_timeout + 10 s, at least 30 s
 //	L4   edge.ping_interval + edge.pong_timeout + edge.close_timeout + 2 s
-//	L5   25 s + the time of L1
-//	L6   node.drain_timeout + edge.close_timeout + the time of L1
+//	L5   25 s + the L1 deadline
+//	L6   node.drain_timeout + edge.close_timeout + the L1 deadline
 //
-// # How delivery is judged
+// # Delivery checks
 //
-// Many channels share the numbers of a stream. So the next publication of a channel is
-// the next that is known to be in it: it was acked, or a client got it. When an ack
-// comes late, and a reader has gone past its number, the publication is lost. I1 is
-// judged at each later delivery, when a client ends with nothing broken, and when all
-// is settled.
+// Many channels share one JetStream stream, so a channel's sequence numbers are not
+// consecutive. The checkers consider a publication stored once it has been acknowledged or
+// delivered to any client. If an acknowledgment arrives after a subscriber has passed its
+// sequence number, the publication counts as lost. I1 is evaluated on each later delivery,
+// when a client exits while no fault is active, and at the end of the settle period.
 //
-// # What is not judged
+// # Exclusions
 //
-//   - what may still come true when a run ends before the time of L1, L2 or L5;
-//   - publications that never came to a reader, when there was a fault within the time
-//     of L2 before;
-//   - publications that were acked in the last 5 s;
-//   - on channels without history: the order while a client changes its connection, and
-//     what comes late or twice from a node whose NATS had been cut;
-//   - the journal's records of clients that leave at the very end, and missing records
-//     after any path or NATS was broken: NATS delivers them at most once;
-//   - whether two nodes believe that they own a session: only their acts can be seen.
+// The following are not checked:
 //
-// # Goroutines
+//   - liveness conditions, if the run ends before the L1, L2 or L5 deadline
+//   - undelivered publications, if a fault occurred within the preceding L2 deadline
+//   - publications acknowledged in the last 5 s
+//   - on channels without history, ordering while a client changes connections, and late or
+//     duplicate publications from a node that was cut off from NATS
+//   - journal records of clients that exit at the very end of the run
+//   - missing journal records after a network or NATS fault, because NATS delivers them at
+//     most once
+//   - two nodes that both consider themselves a session's owner, unless clients can observe
+//     it
 //
-// None. A Set belongs to one event.Log.
+// # Limits
 //
-// # Queues and their overflows
+// A [Set] retains the last 4096 publications of each channel and the last 65536
+// publications of the run. Older publications are checked only for order.
 //
-// A Set keeps what may still be judged: the last 4096 publications of each
-// channel and the last 65536 of the run. What is older when it is delivered is
-// judged by its order only.
-//
-// # What it refuses to do
-//
-// It does not guess: what events cannot show is not judged, and Judged says so.
+// The package starts no goroutines. A Set must receive its events from a single
+// [event.Log].
 package check

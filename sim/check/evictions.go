@@ -6,38 +6,38 @@ import (
 	"hawser/sim/event"
 )
 
-// Limits of evictions.
+// Eviction limits.
 const (
-	recoveredAfter = 30 * time.Second // a node that was in trouble may be taken for dead until then
-	fewEvictions   = 2                // are allowed in any cluster; beyond it a third of the nodes
+	recoveredAfter = 30 * time.Second // how long after a fault a node may still be evicted
+	fewEvictions   = 2                // always allowed; a larger cluster may evict a third of its nodes
 )
 
-// evictions is I13.
+// evictions checks I13: healthy nodes are not evicted.
 type evictions struct {
-	*stage
+	*runState
 	*verdict
-	told map[eviction]bool
-	last map[string]time.Duration // by node
+	reported map[eviction]bool
+	last     map[string]time.Duration // time of each node's last eviction
 }
 
-// eviction is one node's, which each other node reports.
+// eviction identifies an eviction, so that reports from several nodes are counted once.
 type eviction struct {
 	node        string
 	incarnation int64
 }
 
-func newEvictions(s *stage, v *verdict) Checker {
+func newEvictions(s *runState, v *verdict) Checker {
 	return &evictions{s, v, make(map[eviction]bool), make(map[string]time.Duration)}
 }
 
 func (c *evictions) Take(e *event.Event) {
-	if e.Kind != event.NodeEvicted || c.told[eviction{e.Session, e.N}] || c.Settled.Yes {
+	if e.Kind != event.NodeEvicted || c.reported[eviction{e.Session, e.N}] || c.Settled.Yes {
 		return
 	}
-	c.told[eviction{e.Session, e.N}] = true
-	c.judged(1)
+	c.reported[eviction{e.Session, e.N}] = true
+	c.countChecks(1)
 	if n := c.Node(e.Session); n.Up && !n.Paused && !c.disturbed(n.ID, recoveredAfter) {
-		c.breach("%s says that %s is down, which has been up and undisturbed for %s", e.Node, n.ID, (e.At - n.Changed).Round(time.Millisecond))
+		c.violate("%s reports %s as down, although it has been running without faults for %s", e.Node, n.ID, (e.At - n.Changed).Round(time.Millisecond))
 	}
 	c.last[e.Session] = e.At
 	recent := 0
@@ -47,9 +47,9 @@ func (c *evictions) Take(e *event.Event) {
 		}
 	}
 	if limit := max(fewEvictions, len(c.Nodes)/3); recent > limit {
-		c.breach("%d of %d nodes were evicted within %s: want at most %d", recent, len(c.Nodes), recoveredAfter, limit)
+		c.violate("%d of %d nodes were evicted within %s; the limit is %d", recent, len(c.Nodes), recoveredAfter, limit)
 	}
 }
 
 // Finish implements Checker.
-func (c *evictions) Finish(time.Duration) { c.judged(1) }
+func (c *evictions) Finish(time.Duration) { c.countChecks(1) }

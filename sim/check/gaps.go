@@ -6,57 +6,57 @@ import (
 	"hawser/sim/event"
 )
 
-// silent is I2.
+// silent checks I2: every gap is reported.
 type silent struct {
-	*stage
+	*runState
 	*verdict
 }
 
-func newSilent(s *stage, v *verdict) Checker { return &silent{s, v} }
+func newSilent(s *runState, v *verdict) Checker { return &silent{s, v} }
 
 func (c *silent) Take(e *event.Event) {
 	l := c.ledger
 	if l.leapt != nil && !c.hostile[l.leapt.client] {
-		c.breach("%s on %s went from seq %d to %d and was told of no gap, and %s is at %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
+		c.violate("%s on %s skipped from seq %d to %d without a gap notification and missed %s at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
 	}
-	h := &l.heard
+	h := &l.delivery
 	if e.Kind != event.Delivered || !h.known || e.Seq == 0 || c.hostile[e.Client] {
 		return
 	}
-	c.judged(1)
+	c.countChecks(1)
 	switch {
 	case h.jumped:
-		c.breach("%s on %s got %s of epoch %q after %s, and was not told that the stream is another one", e.Client, e.Channel, e.ID, e.Epoch, h.before)
+		c.violate("%s on %s received %s from epoch %q after %s without being notified of the epoch change", e.Client, e.Channel, e.ID, e.Epoch, h.before)
 	case h.missed != nil:
-		c.breach("%s on %s got %s as %d after %s, and was told of no gap, and %s is at %d", e.Client, e.Channel, e.ID, e.Seq, h.before, h.missed.id, h.missed.seq)
+		c.violate("%s on %s received %s at seq %d after %s without a gap notification and missed %s at seq %d", e.Client, e.Channel, e.ID, e.Seq, h.before, h.missed.id, h.missed.seq)
 	}
 }
 
 // Finish implements Checker.
 func (*silent) Finish(time.Duration) {}
 
-// purgeStream is the fault that empties streams: then a position cannot be proven,
-// though nothing came after it.
+// purgeStream is the ID of the fault that purges history. After a purge, the server cannot
+// verify a client's position even if the client has missed nothing.
 const purgeStream = "F55"
 
-// needless is I16. It asks for little, so that it holds whatever a stream keeps:
-// the last publication of a channel is the last to be dropped.
+// needless checks I16: no gap is reported to a client that is up to date. This holds for
+// any retention setting, because a channel's latest publication is the last to be removed.
 type needless struct {
-	*stage
+	*runState
 	*verdict
 	purged bool
 }
 
-func newNeedless(s *stage, v *verdict) Checker { return &needless{stage: s, verdict: v} }
+func newNeedless(s *runState, v *verdict) Checker { return &needless{runState: s, verdict: v} }
 
 func (c *needless) Take(e *event.Event) {
 	c.purged = c.purged || e.Kind == event.FaultBegan && e.Fault == purgeStream
 	if e.Epoch == "" || c.purged || c.hostile[e.Client] || e.Kind != event.Gap && (e.Kind != event.Subscribed || !e.OK) {
 		return
 	}
-	c.judged(1)
-	if stood := c.ledger.stood; e.Kind == event.Gap && stood.epoch == e.Epoch && !c.ledger.goesOn(e.Channel, stood) {
-		c.breach("%s on %s was told of a gap up to seq %d, and had all up to %s, which is the end", e.Client, e.Channel, e.Seq, stood)
+	c.countChecks(1)
+	if stood := c.ledger.stood; e.Kind == event.Gap && stood.epoch == e.Epoch && !c.ledger.hasLater(e.Channel, stood) {
+		c.violate("%s on %s was notified of a gap up to seq %d, but had received every publication through the latest at %s", e.Client, e.Channel, e.Seq, stood)
 	}
 }
 

@@ -6,43 +6,44 @@ import (
 	"hawser/sim/event"
 )
 
-// halfOpen is L4.
+// halfOpen checks L4: half-open connections are closed.
 type halfOpen struct {
-	*stage
+	*runState
 	*verdict
 }
 
-func newHalfOpen(s *stage, v *verdict) Checker { return &halfOpen{s, v} }
+func newHalfOpen(s *runState, v *verdict) Checker { return &halfOpen{s, v} }
 
 func (c *halfOpen) Take(e *event.Event) {
 	switch {
 	case e.Kind == event.JournalClosed && c.journal.closed != nil:
-		c.judge(c.journal.closed, "closed", c.breach)
+		c.checkConnection(c.journal.closed, "closed", c.violate)
 	case e.Kind == event.Settled:
 		for _, a := range c.journal.all() {
-			c.judge(a, "has open", c.doubt)
+			c.checkConnection(a, "still holds", c.suspect)
 		}
 	}
 }
 
-// sweeps is how late a node may see that a time is over: two ticks of the sweep,
-// for the ping and for the pong.
+// sweeps is the maximum delay in detecting a timeout: one sweep interval for the ping and
+// one for the pong.
 const sweeps = 2 * time.Second
 
-// judge checks how long a connection of a live node has had no client at the other end.
-func (c *halfOpen) judge(a *account, did string, tell func(string, ...any)) {
+// checkConnection verifies that a running node did not keep a connection too long after its
+// client disappeared.
+func (c *halfOpen) checkConnection(a *account, did string, record func(string, ...any)) {
 	since, why, gone := c.journal.gone(a)
 	if n := c.Node(a.node); !gone || !n.Up || n.Incarnation != a.incarnation || c.hostile[c.journal.owners[a.session]] {
 		return
 	}
-	c.judged(1)
-	limit := c.times.missed() + c.times.Close + sweeps
-	heard := !c.deaf(c.Now - a.opened) // else a later generation may have been missed
+	c.countChecks(1)
+	limit := c.times.detectionLimit() + c.times.Close + sweeps
+	heard := !c.journalEventsLost(c.Now - a.opened) // otherwise the events of a later generation may be missing
 	if c.Healed.Yes {
 		since = max(since, c.Healed.At)
 	}
 	if after := c.Now - since; after > limit && !c.disturbed(a.node, after) && heard {
-		tell("%s %s generation %d of session %s %s after %s: want at most %s", a.node, did, a.generation, a.session, after.Round(time.Millisecond), why, limit)
+		record("%s %s generation %d of session %s %s after %s; the limit is %s", a.node, did, a.generation, a.session, after.Round(time.Millisecond), why, limit)
 	}
 }
 

@@ -7,42 +7,43 @@ import (
 	"hawser/sim/event"
 )
 
-// account is one connection in the journal.
+// account is an open connection in the session journal.
 type account struct {
 	session     string
 	node        string
-	incarnation int64 // of the node, when the account was opened
+	incarnation int64 // incarnation of the node when the connection opened
 	generation  int64
 	opened      time.Duration
 }
 
-// ending is what is kept of one that was closed.
-type ending struct {
+// closedAccount identifies a connection that the journal has closed.
+type closedAccount struct {
 	node       string
 	generation int64
 }
 
-// maxPast is how many of them are kept for a session.
+// maxPast is the number of closed connections retained per session.
 const maxPast = 8
 
-// journal has the accounts that are open, and the clients of the sessions.
+// journal tracks the open connections in the session journal and the client that owns each
+// session.
 type journal struct {
-	stage  *stage
-	open   map[string][]*account // by session, as they came
-	past   map[string][]ending   // the last few that were closed, by session
-	owners map[string]string     // client, by session: the last that connected with it
+	runState *runState
+	open     map[string][]*account      // by session, oldest first
+	past     map[string][]closedAccount // recently closed connections by session
+	owners   map[string]string          // the client that most recently connected to each session
 
-	// Of the event now judged.
-	closed *account // by a JournalClosed
-	double bool     // the account was open already, or not open
-	twice  bool     // it was closed before
+	// These fields describe the current event.
+	closed *account // the connection that a JournalClosed event closed
+	double bool     // the event opened an open connection or closed an unknown one
+	twice  bool     // the connection had already been closed
 }
 
-func newJournal(s *stage) *journal {
-	return &journal{stage: s, open: make(map[string][]*account), past: make(map[string][]ending), owners: make(map[string]string)}
+func newJournal(s *runState) *journal {
+	return &journal{runState: s, open: make(map[string][]*account), past: make(map[string][]closedAccount), owners: make(map[string]string)}
 }
 
-func (j *journal) take(e *event.Event) {
+func (j *journal) observe(e *event.Event) {
 	j.closed, j.double, j.twice = nil, false, false
 	switch e.Kind {
 	case event.Connected, event.Moved:
@@ -52,7 +53,7 @@ func (j *journal) take(e *event.Event) {
 	case event.JournalOpened:
 		j.begin(e)
 	case event.JournalClosed:
-		end := ending{e.Node, e.N}
+		end := closedAccount{e.Node, e.N}
 		if j.twice = slices.Contains(j.past[e.Session], end); !j.twice {
 			j.past[e.Session] = append(j.past[e.Session], end)
 			if past := j.past[e.Session]; len(past) > maxPast {
@@ -65,7 +66,7 @@ func (j *journal) take(e *event.Event) {
 			j.double = true
 			return
 		}
-		j.twice = false // a restored connection has two accounts
+		j.twice = false // a restored connection is opened and closed twice
 		j.closed = all[i]
 		if all = slices.Delete(all, i, i+1); len(all) == 0 {
 			delete(j.open, e.Session)
@@ -76,9 +77,9 @@ func (j *journal) take(e *event.Event) {
 }
 
 func (j *journal) begin(e *event.Event) {
-	// A client that resumes twice with one token gets one generation twice.
-	j.past[e.Session] = slices.DeleteFunc(j.past[e.Session], func(past ending) bool { return past == ending{e.Node, e.N} })
-	a := &account{session: e.Session, node: e.Node, incarnation: j.stage.Node(e.Node).Incarnation, generation: e.N, opened: e.At}
+	// A client that resumes twice with the same token receives the same generation twice.
+	j.past[e.Session] = slices.DeleteFunc(j.past[e.Session], func(past closedAccount) bool { return past == closedAccount{e.Node, e.N} })
+	a := &account{session: e.Session, node: e.Node, incarnation: j.runState.Node(e.Node).Incarnation, generation: e.N, opened: e.At}
 	for _, other := range j.open[e.Session] {
 		if other.node == a.node && other.generation == a.generation && !e.OK {
 			j.double = true
@@ -88,19 +89,19 @@ func (j *journal) begin(e *event.Event) {
 	j.open[e.Session] = append(j.open[e.Session], a)
 }
 
-// ended reports whether the process that had a has ended, and events of a maybe with
-// it: they are sent after the journal has the record.
+// ended reports whether the process that owned a has stopped. If so, its last events may be
+// missing, because a node publishes them after writing the journal record.
 func (j *journal) ended(a *account) bool {
-	n := j.stage.Node(a.node)
+	n := j.runState.Node(a.node)
 	return !n.Up || n.Incarnation != a.incarnation
 }
 
-// gone returns since when a has no client at the other end: its node's process has
-// ended, or its client is somewhere else or nowhere. false: there is one.
+// gone reports whether a no longer has a client, and if so, since when and why. Either its
+// node has stopped, or its client has disconnected or changed sessions.
 func (j *journal) gone(a *account) (since time.Duration, why string, yes bool) {
-	s := j.stage
+	s := j.runState
 	if j.ended(a) {
-		return s.Node(a.node).Changed, "its node ended", true
+		return s.Node(a.node).Changed, "its node stopped", true
 	}
 	owner, known := j.owners[a.session]
 	if !known {
@@ -108,14 +109,14 @@ func (j *journal) gone(a *account) (since time.Duration, why string, yes bool) {
 	}
 	switch c := s.Client(owner); {
 	case !c.Online && c.Ended, !c.Online && c.Session == a.session:
-		return c.Changed, "its client was gone", true
+		return c.Changed, "its client disconnected", true
 	case c.Session != a.session:
-		return c.Changed, "its client had another session", true
+		return c.Changed, "its client switched to another session", true
 	}
 	return 0, "", false
 }
 
-// all are the open accounts, in order.
+// all returns the open connections, sorted by session.
 func (j *journal) all() (accounts []*account) {
 	for _, session := range sortedKeys(j.open) {
 		accounts = append(accounts, j.open[session]...)

@@ -6,18 +6,18 @@ import (
 	"hawser/sim/event"
 )
 
-// leaks is R1.
+// leaks checks R1: no resources leak.
 type leaks struct{ *verdict }
 
-func newLeaks(_ *stage, v *verdict) Checker { return &leaks{v} }
+func newLeaks(_ *runState, v *verdict) Checker { return &leaks{v} }
 
 func (c *leaks) Take(e *event.Event) {
 	if e.Kind != event.Left {
 		return
 	}
-	c.judged(1)
+	c.countChecks(1)
 	if e.N > 0 {
-		c.breach("%d more %s are there at the end than at the beginning", e.N, e.Text)
+		c.violate("%d more %s exist at the end of the run than at the start", e.N, e.Text)
 	}
 }
 

@@ -8,87 +8,87 @@ import (
 	"hawser/sim/event"
 )
 
-// Bounds of the ledger.
+// Retention limits of the ledger.
 const (
-	maxStored = 4096    // publications of one channel and epoch
-	maxPosted = 1 << 16 // publications of the run, by id
-	maxHoles  = 16      // of one reader
-	maxRecent = 16      // publications without history of one reader
+	maxStored = 4096    // publications per channel and epoch
+	maxPosted = 1 << 16 // publications per run, indexed by ID
+	maxHoles  = 16      // missed ranges per reader
+	maxRecent = 16      // publications per reader on a channel without history
 )
 
-// place is a position in a stream. Many channels share one, so that the next
-// publication of a channel may have any higher seq.
-type place struct {
+// position is a location in a JetStream stream. Many channels share a stream, so a
+// channel's next publication may have any higher sequence number.
+type position struct {
 	epoch string
 	seq   uint64
 }
 
-func (p place) String() string {
+func (p position) String() string {
 	if p.epoch == "" {
 		return fmt.Sprintf("seq %d", p.seq)
 	}
 	return fmt.Sprintf("%s:%d", p.epoch, p.seq)
 }
 
-// posted is one publication as its publisher knows it.
+// posted is the publisher's record of a publication.
 type posted struct {
 	id, channel, by string
-	number          uint64 // counts all of the run
+	number          uint64 // order of publication within the run
 	sent            time.Duration
-	after           place // the last place of the channel that had been acked when it was sent
+	after           position // the channel's last acknowledged position at the time of sending
 }
 
-// stored is one that is known to be in a stream: it was acked, or delivered to some
-// client.
+// stored is a publication that is known to be stored, because it was acknowledged or
+// delivered to a client.
 type stored struct {
 	seq   uint64
 	id    string
-	acked time.Duration // 0: not, as far as is known
-	leap  leap          // the longest by which a reader came here
+	acked time.Duration // time of the acknowledgment; 0 if none was observed
+	leap  leap          // the longest jump by which a reader reached this publication
 }
 
-// leap is one step of a reader, from one publication to the next it got.
+// leap is a reader's jump from one received publication to the next.
 type leap struct {
 	from   uint64
-	client string // "" for none
+	client string // empty if no reader has made a jump
 }
 
-// stream is what is known of one channel in one epoch, in the order of
-// seq.
+// stream holds the known publications of one channel in one epoch, sorted by sequence
+// number.
 type stream struct {
-	all     []stored
-	trimmed uint64 // what is at or below was forgotten
-	heard   bool   // some client got a publication of it
+	all       []stored
+	trimmed   uint64 // entries up to this sequence number have been discarded
+	delivered bool   // at least one publication was delivered to a client
 }
 
-// ledger has all publications and readers, and says what each event of them
-// comes to. Checkers of delivery read that.
+// ledger tracks all publications and readers. It classifies each event for the delivery
+// checkers.
 type ledger struct {
-	stage   *stage
-	posts   map[string]*posted
-	order   []string // of posts; a ring once it is full
-	next    int
-	number  uint64
-	streams map[string]map[string]*stream // by channel, by epoch
-	last    map[string]place              // highest acked, by channel
-	readers map[string]map[string]*reader // by client, by channel
-	shifted map[string]time.Duration      // by client: when a connection of it came or went
+	runState *runState
+	posts    map[string]*posted
+	order    []string // publication IDs; used as a ring buffer once full
+	next     int
+	number   uint64
+	streams  map[string]map[string]*stream // by channel and epoch
+	last     map[string]position           // highest acknowledged position by channel
+	readers  map[string]map[string]*reader // by client and channel
+	shifted  map[string]time.Duration      // when each client last opened or closed a connection
 
-	// Of the event now judged.
-	heard  heard
-	leapt  *leap // a reader had gone past the publication of an Acked or Delivered before it was known
-	leapTo uint64
-	left   map[string]*reader // of a ClientEnded, by channel
-	stood  place              // where the reader of a Gap was before; zero if that is not known
+	// These fields describe the current event.
+	delivery delivery
+	leapt    *leap // set if a reader had already skipped this newly observed publication
+	leapTo   uint64
+	left     map[string]*reader // for ClientEnded: the client's readers by channel
+	stood    position           // for Gap: the reader's previous position, or zero if unknown
 }
 
-func newLedger(s *stage) *ledger {
-	return &ledger{stage: s, posts: make(map[string]*posted), streams: make(map[string]map[string]*stream),
-		last: make(map[string]place), readers: make(map[string]map[string]*reader), shifted: make(map[string]time.Duration)}
+func newLedger(s *runState) *ledger {
+	return &ledger{runState: s, posts: make(map[string]*posted), streams: make(map[string]map[string]*stream),
+		last: make(map[string]position), readers: make(map[string]map[string]*reader), shifted: make(map[string]time.Duration)}
 }
 
-func (l *ledger) take(e *event.Event) {
-	l.heard, l.leapt, l.left, l.stood = heard{}, nil, nil, place{}
+func (l *ledger) observe(e *event.Event) {
+	l.delivery, l.leapt, l.left, l.stood = delivery{}, nil, nil, position{}
 	switch e.Kind {
 	case event.Published:
 		l.post(e)
@@ -112,15 +112,15 @@ func (l *ledger) take(e *event.Event) {
 	}
 }
 
-// goesOn reports whether a channel is known to have something after a place.
-func (l *ledger) goesOn(channel string, after place) bool {
+// hasLater reports whether the channel has a known publication after the given position.
+func (l *ledger) hasLater(channel string, after position) bool {
 	s := l.streams[channel][after.epoch]
 	return s != nil && len(s.all) > 0 && s.all[len(s.all)-1].seq > after.seq
 }
 
 func (l *ledger) post(e *event.Event) {
 	if l.posts[e.ID] != nil || e.ID == "" {
-		return // sent again
+		return // a retry
 	}
 	l.number++
 	l.posts[e.ID] = &posted{e.ID, e.Channel, e.Client, l.number, e.At, l.last[e.Channel]}
@@ -136,20 +136,20 @@ func (l *ledger) post(e *event.Event) {
 func (l *ledger) ack(e *event.Event) {
 	channel := l.channelOf(e)
 	if e.Epoch == "" && l.last[channel].epoch != "" {
-		return // the publisher could not tell of which stream
+		return // the acknowledgment does not identify the epoch
 	}
 	s, _, _ := l.store(channel, e)
 	if s != nil && s.acked == 0 {
 		s.acked = e.At
 	}
 	if last := l.last[channel]; last.epoch != e.Epoch || last.seq < e.Seq {
-		l.last[channel] = place{e.Epoch, e.Seq}
+		l.last[channel] = position{e.Epoch, e.Seq}
 	}
 }
 
-// store notes that the stream has a publication, and finds the readers that had gone
-// past it. before is the one in front of it; fresh is true when it was not known. s is
-// nil for one that is too old to judge.
+// store records a stored publication and detects readers that have already skipped it. It
+// returns the entry, its predecessor, and whether the entry is new. The entry is nil if the
+// publication is too old to check.
 func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh bool) {
 	byEpoch := l.streams[channel]
 	if byEpoch == nil {
@@ -161,7 +161,7 @@ func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh
 		t = new(stream)
 		byEpoch[e.Epoch] = t
 	}
-	t.heard = t.heard || e.Kind == event.Delivered
+	t.delivered = t.delivered || e.Kind == event.Delivered
 	if e.Seq <= t.trimmed {
 		return nil, nil, false
 	}
@@ -191,7 +191,8 @@ func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh
 	return &t.all[i], before, !found
 }
 
-// find is a binary search that begins where most are: at the end.
+// find searches for seq. It checks the end of the list first, because most publications are
+// new.
 func (t *stream) find(seq uint64) (int, bool) {
 	if n := len(t.all); n == 0 || t.all[n-1].seq < seq {
 		return n, false
@@ -207,7 +208,8 @@ func (t *stream) find(seq uint64) (int, bool) {
 	})
 }
 
-// channelOf is an event's channel, also where an acknowledgement has none.
+// channelOf returns the channel of an event. If an acknowledgment omits the channel, it is
+// looked up by publication ID.
 func (l *ledger) channelOf(e *event.Event) string {
 	if p := l.posts[e.ID]; e.Channel == "" && p != nil {
 		return p.channel

@@ -6,25 +6,25 @@ import (
 	"hawser/sim/event"
 )
 
-// fenceWithin is how long two connections may speak for one session when nodes
+// fenceWithin is how long two connections may both serve one session while their nodes can
 // reach each other.
 const fenceWithin = 5 * time.Second
 
-// owner is I5.
+// owner checks I5: each session has one owner.
 type owner struct {
-	*stage
+	*runState
 	*verdict
 	taken map[string]takeover // by session
 }
 
-// takeover is when a client took a session over from another one.
+// takeover records when a client took over a session from another client.
 type takeover struct {
 	by string
 	at time.Duration
 }
 
-func newOwner(s *stage, v *verdict) Checker {
-	return &owner{stage: s, verdict: v, taken: make(map[string]takeover)}
+func newOwner(s *runState, v *verdict) Checker {
+	return &owner{runState: s, verdict: v, taken: make(map[string]takeover)}
 }
 
 func (c *owner) Take(e *event.Event) {
@@ -34,50 +34,51 @@ func (c *owner) Take(e *event.Event) {
 			c.taken[e.Session] = takeover{e.Client, e.At}
 		}
 	case event.Delivered:
-		c.delivered(e)
+		c.checkDelivery(e)
 	case event.JournalClosed:
 		if a := c.journal.closed; a != nil {
-			c.lingered(a, c.journal.open[a.session], c.breach)
+			c.checkOverlap(a, c.journal.open[a.session], c.violate)
 		}
 	case event.Settled:
 		for _, session := range sortedKeys(c.journal.open) {
 			for i, a := range c.journal.open[session] {
-				c.lingered(a, c.journal.open[session][:i], c.doubt)
+				c.checkOverlap(a, c.journal.open[session][:i], c.suspect)
 			}
 		}
 	}
 }
 
-// delivered judges a client that gets something new.
-func (c *owner) delivered(e *event.Event) {
+// checkDelivery verifies that a client does not receive new publications after losing its
+// session.
+func (c *owner) checkDelivery(e *event.Event) {
 	who := c.Client(e.Client)
 	t := c.taken[who.Session]
-	post := c.ledger.heard.post
+	post := c.ledger.delivery.post
 	if t.by == "" || t.by == e.Client || post == nil {
 		return
 	}
-	c.judged(1)
+	c.countChecks(1)
 	if post.sent > t.at+fenceWithin && !c.disturbed(who.Node, e.At-t.at) {
-		c.breach("%s on %s got %s at %s for session %s, which %s had taken over %s before", e.Client, e.Channel, e.ID, who.Node, who.Session, t.by,
+		c.violate("%s on %s received %s from %s for session %s, which %s had taken over %s earlier", e.Client, e.Channel, e.ID, who.Node, who.Session, t.by,
 			(e.At - t.at).Round(time.Millisecond))
 	}
 }
 
-// lingered judges how long a connection was there beside others of its session,
-// whichever is to stay. A client that moves has both until it has changed over.
-func (c *owner) lingered(a *account, others []*account, tell func(string, ...any)) {
+// checkOverlap verifies that a did not coexist for too long with other connections of its
+// session. A client legitimately has two connections during a move.
+func (c *owner) checkOverlap(a *account, others []*account, record func(string, ...any)) {
 	for _, older := range others {
 		newer := a
 		if older.opened > newer.opened {
 			older, newer = newer, older
 		}
-		c.judged(1)
+		c.countChecks(1)
 		since, most := c.Now-newer.opened, c.times.MoveWithin+fenceWithin
-		if since > most && !c.disturbed(older.node, since+most) && !c.disturbed(newer.node, since+most) && !c.deaf(c.Now-older.opened) {
+		if since > most && !c.disturbed(older.node, since+most) && !c.disturbed(newer.node, since+most) && !c.journalEventsLost(c.Now-older.opened) {
 			if older != a && c.journal.ended(older) {
-				tell = c.doubt
+				record = c.suspect
 			}
-			tell("%s had generation %d of session %s for %s after a newer connection, want at most %s", older.node, older.generation, older.session,
+			record("%s kept generation %d of session %s for %s after a newer connection opened; the limit is %s", older.node, older.generation, older.session,
 				since.Round(time.Millisecond), most)
 		}
 	}

@@ -6,30 +6,30 @@ import (
 	"hawser/sim/event"
 )
 
-// panics is I12. It is judged by each node that ends, and by the end of the
-// run.
+// panics checks I12: nodes do not panic or exit unexpectedly. It is evaluated whenever a
+// node stops and at the end of the run.
 type panics struct {
-	*stage
+	*runState
 	*verdict
 }
 
-func newPanics(s *stage, v *verdict) Checker { return &panics{s, v} }
+func newPanics(s *runState, v *verdict) Checker { return &panics{s, v} }
 
 func (c *panics) Take(e *event.Event) {
 	switch e.Kind {
 	case event.NodePanicked:
-		c.judged(1)
-		c.breach("%s panicked: %s", e.Node, e.Text)
+		c.countChecks(1)
+		c.violate("%s panicked: %s", e.Node, e.Text)
 	case event.NodeStopped:
 		if c.Settled.Yes {
-			return // all are being stopped
+			return // the simulator is shutting down all nodes
 		}
-		c.judged(1)
+		c.countChecks(1)
 		if !e.OK && c.Faults.Felt(e.Node, "", time.Minute)&event.Unplanned == 0 {
-			c.breach("%s ended with an error: %s", e.Node, e.Text)
+			c.violate("%s exited with an error: %s", e.Node, e.Text)
 		}
 	}
 }
 
 // Finish implements Checker.
-func (c *panics) Finish(time.Duration) { c.judged(1) }
+func (c *panics) Finish(time.Duration) { c.countChecks(1) }

@@ -8,30 +8,31 @@ import (
 	"hawser/sim/event"
 )
 
-// bareWithin is how long a client that is connected, as its application sees it, may
-// have no socket: it opens the next one before it gives up the last, or at once.
-const bareWithin = 5 * time.Second
+// socketlessLimit is how long a client may have no socket while it appears connected to its
+// application. The SDK opens a new socket before, or immediately after, it closes the old
+// one.
+const socketlessLimit = 5 * time.Second
 
-// planned is I14.
+// planned checks I14: planned work does not disconnect clients.
 type planned struct {
-	*stage
+	*runState
 	*verdict
-	after time.Duration // how long a fault explains a disconnect
-	lossy bool          // the links lose segments by themselves
+	after time.Duration // how long after a fault a disconnect is excused
+	lossy bool          // the scenario's links lose segments even without a fault
 
-	sockets map[string]int           // open ones, by client
-	bare    []bare                   // not yet judged
-	since   map[string]time.Duration // by client: when its last socket ended
+	sockets    map[string]int           // number of open sockets by client
+	socketless []socketless             // not checked yet
+	since      map[string]time.Duration // when each client's last socket closed
 }
 
-// bare is a client whose last socket has ended.
-type bare struct {
+// socketless records that a client's last socket has closed.
+type socketless struct {
 	client string
 	at     time.Duration
 }
 
-func newPlanned(s *stage, v *verdict) Checker {
-	return &planned{stage: s, verdict: v, after: max(time.Minute, s.times.missed()+25*time.Second), lossy: s.scenario.Lossy(),
+func newPlanned(s *runState, v *verdict) Checker {
+	return &planned{runState: s, verdict: v, after: max(time.Minute, s.times.detectionLimit()+25*time.Second), lossy: s.scenario.Lossy(),
 		sockets: make(map[string]int), since: make(map[string]time.Duration)}
 }
 
@@ -42,45 +43,46 @@ func (c *planned) Take(e *event.Event) {
 	case event.SocketClosed:
 		if c.sockets[e.Client]--; c.sockets[e.Client] == 0 && c.Client(e.Client).Online {
 			c.since[e.Client] = e.At
-			c.bare = append(c.bare, bare{e.Client, e.At})
+			c.socketless = append(c.socketless, socketless{e.Client, e.At})
 		}
 	case event.Moved:
-		c.judged(1)
+		c.countChecks(1)
 	case event.Disconnected:
 		row := cause.Of(cause.Code(e.Code))
 		if c.excused(e.Client) || row.Who == cause.Client || c.lossy && row.Who == cause.Network {
 			return
 		}
-		c.judged(1)
-		c.breach("%s was disconnected from %s with %s, and all that happened was %s", e.Client, e.Node, row.Name, c.work())
+		c.countChecks(1)
+		c.violate("%s was disconnected from %s with cause %s although no fault was active (planned work: %s)", e.Client, e.Node, row.Name, c.work())
 	}
 }
 
-// excused reports whether something unplanned may be felt by a client.
+// excused reports whether a disconnect of the client is acceptable, for example because of
+// a recent unplanned fault.
 func (c *planned) excused(client string) bool {
 	return c.Settled.Yes || c.hostile[client] || c.Faults.Felt("", "", c.after)&event.Unplanned != 0
 }
 
-// Pass implements clocked.
-func (c *planned) Pass(at time.Duration) {
-	for len(c.bare) > 0 && at > c.bare[0].at+bareWithin {
-		b := c.bare[0]
-		c.bare = c.bare[1:]
+// Advance implements clocked.
+func (c *planned) Advance(at time.Duration) {
+	for len(c.socketless) > 0 && at > c.socketless[0].at+socketlessLimit {
+		b := c.socketless[0]
+		c.socketless = c.socketless[1:]
 		if c.sockets[b.client] > 0 || c.since[b.client] != b.at || !c.Client(b.client).Online || c.excused(b.client) {
 			continue
 		}
-		c.breach("%s has no socket since %.3fs, its application was told nothing, and all that happened was %s", b.client, b.at.Seconds(), c.work())
+		c.violate("%s has had no socket since %.3fs without notifying its application, although no fault was active (planned work: %s)", b.client, b.at.Seconds(), c.work())
 	}
 }
 
-// work is the planned work of that time, in words.
+// work describes the most recent planned work.
 func (c *planned) work() string {
 	for _, s := range slices.Backward(c.Faults.Spans()) {
 		if s.On || c.Now-s.Ended < c.after {
 			return s.Code + " " + s.Text
 		}
 	}
-	return "nothing"
+	return "none"
 }
 
 // Finish implements Checker.

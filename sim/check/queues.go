@@ -6,21 +6,21 @@ import (
 	"hawser/sim/event"
 )
 
-// queues is I11.
+// queues checks I11: queues stay within their limits.
 type queues struct{ *verdict }
 
-func newQueues(_ *stage, v *verdict) Checker { return &queues{v} }
+func newQueues(_ *runState, v *verdict) Checker { return &queues{v} }
 
 func (c *queues) Take(e *event.Event) {
 	if e.Kind != event.Queue {
 		return
 	}
-	c.judged(1)
+	c.countChecks(1)
 	switch {
 	case e.Size <= 0:
-		c.breach("%s has no limit for %s", e.Node, e.Text)
+		c.violate("%s has no limit for %s", e.Node, e.Text)
 	case e.N > e.Size:
-		c.breach("%s has %d in %s, and the limit is %d", e.Node, e.N, e.Text, e.Size)
+		c.violate("%s has %d in %s, which exceeds the limit of %d", e.Node, e.N, e.Text, e.Size)
 	}
 }
 

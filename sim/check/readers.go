@@ -7,34 +7,34 @@ import (
 	"hawser/sim/event"
 )
 
-// reader is one client on one channel.
+// reader tracks the progress of one client on one channel.
 type reader struct {
 	client, channel string
 	subscribed      bool
 	since           time.Duration
-	at              place     // of the last publication that it got, or that was reported as lost
-	known           bool      // at is
-	first           uint64    // it began after this seq
-	begun           bool      // it got something since then
-	holes           []hole    // of at.epoch, the newest last
-	recent          []*posted // without history, the newest last
-	stood           place     // before the server said that it is not recovered; a Gap follows
+	at              position  // position of the last publication received or reported lost
+	known           bool      // the position is known
+	first           uint64    // the subscription started after this sequence number
+	begun           bool      // the reader has advanced since it subscribed
+	holes           []hole    // missed ranges in the current epoch, oldest first
+	recent          []*posted // recent publications on a channel without history, oldest first
+	stood           position  // position before a failed recovery; a Gap event follows
 }
 
-// hole is what a reader did not get: after from, up to to.
+// hole is a range of sequence numbers (from, to] that a reader did not receive.
 type hole struct{ from, to uint64 }
 
-// heard is what a Delivered comes to.
-type heard struct {
+// delivery is the ledger's classification of a Delivered event.
+type delivery struct {
 	reader *reader
-	before place // where the reader stood, if known
+	before position // the reader's previous position, if known
 	known  bool
-	jumped bool    // the epoch changed without a report
-	again  bool    // it had it before
-	late   bool    // it had gone past it without
-	missed *stored // the last publication that was left out, if any
-	post   *posted // if known
-	other  string  // id that has the same place
+	jumped bool    // the epoch changed without a notification
+	again  bool    // the publication is a duplicate
+	late   bool    // the publication arrived out of order
+	missed *stored // the last publication that was skipped, if any
+	post   *posted // the publisher's record, if known
+	other  string  // ID of a different publication at the same position
 }
 
 func (l *ledger) reader(e *event.Event) *reader {
@@ -61,24 +61,24 @@ func (l *ledger) subscribe(e *event.Event) {
 	}
 	switch {
 	case !e.OK && e.Epoch == "" && e.Seq == 0:
-		r.known, r.holes = false, nil // the gap was reported without the position where it goes on
+		r.known, r.holes = false, nil // the gap notification did not include the new position
 	case !r.known:
-		r.at, r.known, r.first = place{e.Epoch, e.Seq}, true, e.Seq
+		r.at, r.known, r.first = position{e.Epoch, e.Seq}, true, e.Seq
 	case !e.OK:
-		r.skip(place{e.Epoch, e.Seq})
+		r.skip(position{e.Epoch, e.Seq})
 	}
 }
 
 func (l *ledger) gap(e *event.Event) {
 	r := l.reader(e)
-	if l.stood, r.stood = r.stood, (place{}); l.stood == (place{}) && r.known {
+	if l.stood, r.stood = r.stood, (position{}); l.stood == (position{}) && r.known {
 		l.stood = r.at
 	}
-	r.skip(place{e.Epoch, e.Seq})
+	r.skip(position{e.Epoch, e.Seq})
 }
 
-// skip takes the word that all up to p is lost to the reader.
-func (r *reader) skip(p place) {
+// skip advances the reader to p after a reported gap.
+func (r *reader) skip(p position) {
 	switch {
 	case !r.known || p.epoch != r.at.epoch:
 		r.holes, r.first = nil, p.seq
@@ -97,20 +97,20 @@ func (r *reader) hole(from, to uint64) {
 	r.holes = append(r.holes, hole{from, to})
 }
 
-// had reports whether the reader, which is past seq, got it.
-func (r *reader) had(seq uint64) bool {
+// received reports whether the reader received seq. The reader must already be past seq.
+func (r *reader) received(seq uint64) bool {
 	return seq > r.first && !slices.ContainsFunc(r.holes, func(h hole) bool { return h.from < seq && seq <= h.to })
 }
 
 func (l *ledger) deliver(e *event.Event) {
 	r := l.reader(e)
-	l.heard = heard{reader: r, before: r.at, known: r.known, post: l.posts[e.ID]}
-	h := &l.heard
+	l.delivery = delivery{reader: r, before: r.at, known: r.known, post: l.posts[e.ID]}
+	h := &l.delivery
 	if e.Seq == 0 {
-		if l.shifts(e.Client) || h.post != nil && l.shifts(h.post.by) {
+		if l.changingConnection(e.Client) || h.post != nil && l.changingConnection(h.post.by) {
 			r.recent = r.recent[:0]
 		}
-		h.take(r)
+		h.compareRecent(r)
 		return
 	}
 	s, before, fresh := l.store(e.Channel, e)
@@ -119,18 +119,19 @@ func (l *ledger) deliver(e *event.Event) {
 	}
 	switch {
 	case !r.known:
-		r.at, r.known, r.begun, r.first = place{e.Epoch, e.Seq}, true, true, e.Seq-1
+		r.at, r.known, r.begun, r.first = position{e.Epoch, e.Seq}, true, true, e.Seq-1
 		return
 	case r.at.epoch != e.Epoch:
 		h.jumped = true
-		r.at, r.begun, r.first, r.holes = place{e.Epoch, e.Seq}, true, e.Seq-1, nil
+		r.at, r.begun, r.first, r.holes = position{e.Epoch, e.Seq}, true, e.Seq-1, nil
 		return
 	case e.Seq == r.at.seq && !r.begun:
-		// It was on its way to the application when that asked where it stands.
+		// The publication was already being delivered when the application read its
+		// starting position.
 		r.begun = true
 		return
 	case e.Seq <= r.at.seq:
-		h.again = !fresh && r.had(e.Seq)
+		h.again = !fresh && r.received(e.Seq)
 		h.late = !h.again
 		return
 	}
@@ -144,15 +145,16 @@ func (l *ledger) deliver(e *event.Event) {
 	r.at.seq, r.begun = e.Seq, true
 }
 
-// shifts reports whether a client may be changing from one connection to
-// another: what has no history may then come by both, or overtake itself.
-func (l *ledger) shifts(client string) bool {
+// changingConnection reports whether the client may be switching connections. Publications
+// without history can be duplicated or reordered during a switch.
+func (l *ledger) changingConnection(client string) bool {
 	at, ever := l.shifted[client]
-	return ever && l.stage.Now-at < l.stage.times.MoveWithin
+	return ever && l.runState.Now-at < l.runState.times.MoveWithin
 }
 
-// take judges a publication without history by the last few.
-func (h *heard) take(r *reader) {
+// compareRecent detects a duplicate or reordered publication on a channel without history
+// by comparing it with the reader's recent publications.
+func (h *delivery) compareRecent(r *reader) {
 	if h.post == nil {
 		return
 	}
@@ -168,7 +170,7 @@ func (h *heard) take(r *reader) {
 	r.recent = append(r.recent, h.post)
 }
 
-// all are the readers, in order.
+// all returns all readers, sorted by client and channel.
 func (l *ledger) all() (readers []*reader) {
 	for _, client := range sortedKeys(l.readers) {
 		for _, channel := range sortedKeys(l.readers[client]) {
@@ -178,24 +180,24 @@ func (l *ledger) all() (readers []*reader) {
 	return readers
 }
 
-// debt is a publication that a reader must have.
-type debt struct {
-	place
+// duePublication is a publication that a reader must have received.
+type duePublication struct {
+	position
 	id    string
 	acked time.Duration
 }
 
-// due is the last publication that was acked while r was subscribed, and not
-// after until.
-func (l *ledger) due(r *reader, until time.Duration) (d debt, ok bool) {
+// due returns the last publication that was acknowledged while r was subscribed and no
+// later than until.
+func (l *ledger) due(r *reader, until time.Duration) (d duePublication, ok bool) {
 	epoch := l.last[r.channel].epoch
 	t := l.streams[r.channel][epoch]
-	if t == nil || !r.known || !t.heard {
+	if t == nil || !r.known || !t.delivered {
 		return d, false
 	}
 	for _, s := range slices.Backward(t.all) {
 		if s.acked > 0 && s.acked <= until {
-			return debt{place{epoch, s.seq}, s.id, s.acked}, s.acked > r.since
+			return duePublication{position{epoch, s.seq}, s.id, s.acked}, s.acked > r.since
 		}
 	}
 	return d, false

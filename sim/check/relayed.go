@@ -7,27 +7,27 @@ import (
 	"hawser/sim/event"
 )
 
-// relayed is I17.
+// relayed checks I17: few clients remain relayed.
 type relayed struct {
-	*stage
+	*runState
 	*verdict
-	changed time.Duration // the last fault, work or new ring
+	changed time.Duration // time of the last fault, planned operation or ring change
 }
 
-func newRelayed(s *stage, v *verdict) Checker { return &relayed{stage: s, verdict: v} }
+func newRelayed(s *runState, v *verdict) Checker { return &relayed{runState: s, verdict: v} }
 
 func (c *relayed) Take(e *event.Event) {
 	switch e.Kind {
 	case event.FaultBegan, event.FaultEnded, event.NodeStarted, event.NodeStopped, event.NodeCrashed, event.RingSeen:
 		c.changed = e.At
 	case event.Settled:
-		if e.At >= c.changed+time.Minute && !c.weighs() {
-			c.judge()
+		if e.At >= c.changed+time.Minute && !c.weightsChanged() {
+			c.checkRelays()
 		}
 	}
 }
 
-func (c *relayed) judge() {
+func (c *relayed) checkRelays() {
 	const part = 50
 	online, away := 0, 0
 	for _, client := range c.Clients() {
@@ -39,14 +39,14 @@ func (c *relayed) judge() {
 			away++
 		}
 	}
-	c.judged(online)
+	c.countChecks(online)
 	if away > online/part+1 {
-		c.breach("%d of %d clients are served through another node", away, online)
+		c.violate("%d of %d clients are still relayed through another node", away, online)
 	}
 }
 
-// weighs reports whether nodes were given different weights.
-func (c *relayed) weighs() bool {
+// weightsChanged reports whether a recent step may have given the nodes different weights.
+func (c *relayed) weightsChanged() bool {
 	return slices.ContainsFunc(c.Faults.Spans(), func(s *event.Span) bool { return s.Code == "F83" })
 }
 

@@ -6,42 +6,42 @@ import (
 	"hawser/sim/event"
 )
 
-// ring is I6.
+// ring checks I6: ring versions are consistent and never decrease.
 type ring struct {
-	*stage
+	*runState
 	*verdict
-	versions map[string]uint64 // by node, since it started
-	hashes   map[uint64]sight  // by version
-	leaders  map[uint64]string // by term
+	versions map[string]uint64   // each node's latest version since it started
+	hashes   map[uint64]ringHash // by version
+	leaders  map[uint64]string   // by term
 }
 
-// sight is a hash and the first node that had it.
-type sight struct{ hash, node string }
+// ringHash records a ring hash and the first node that reported it.
+type ringHash struct{ hash, node string }
 
-func newRing(s *stage, v *verdict) Checker {
-	return &ring{s, v, make(map[string]uint64), make(map[uint64]sight), make(map[uint64]string)}
+func newRing(s *runState, v *verdict) Checker {
+	return &ring{s, v, make(map[string]uint64), make(map[uint64]ringHash), make(map[uint64]string)}
 }
 
 func (c *ring) Take(e *event.Event) {
 	switch e.Kind {
 	case event.NodeStarted:
-		delete(c.versions, e.Node) // a new one begins with what its disk has
+		delete(c.versions, e.Node) // a restarted node begins with the version on its disk
 	case event.RingSeen:
-		c.judged(1)
+		c.countChecks(1)
 		if before := c.versions[e.Node]; e.Seq < before {
-			c.breach("%s follows ring %d after ring %d", e.Node, e.Seq, before)
+			c.violate("%s installed ring version %d after version %d", e.Node, e.Seq, before)
 		}
 		c.versions[e.Node] = e.Seq
 		first, known := c.hashes[e.Seq]
 		if !known {
-			c.hashes[e.Seq] = sight{e.ID, e.Node}
+			c.hashes[e.Seq] = ringHash{e.ID, e.Node}
 		} else if first.hash != e.ID {
-			c.breach("%s has ring %d with hash %s, and %s has it with %s", e.Node, e.Seq, e.ID, first.node, first.hash)
+			c.violate("%s has ring version %d with hash %s, but %s has that version with hash %s", e.Node, e.Seq, e.ID, first.node, first.hash)
 		}
 	case event.LeaderSeen:
-		c.judged(1)
+		c.countChecks(1)
 		if first, known := c.leaders[e.Seq]; known && first != e.Node {
-			c.breach("%s leads in term %d, and so does %s", e.Node, e.Seq, first)
+			c.violate("%s is the leader in term %d, but so is %s", e.Node, e.Seq, first)
 		}
 		c.leaders[e.Seq] = e.Node
 	}

@@ -6,33 +6,33 @@ import (
 	"hawser/sim/event"
 )
 
-// once judges a thing that must be true some time after the last fault: then,
-// or when the scenario has settled, if that is earlier. What is not true yet may
-// still become so in that case, and breaks nothing.
+// once runs a check a fixed time after the last fault, or at the end of the settle period
+// if that comes first. In the latter case the deadline has not expired, so a failed check
+// is not a violation.
 type once struct {
 	verdict *verdict
 	within  time.Duration
-	judge   func()
+	check   func()
 	done    bool
 }
 
 // Take implements Checker.
 func (o *once) Take(e *event.Event) {
-	if s := o.verdict.stage; e.Kind == event.Settled && !o.done && s.Healed.Yes {
+	if s := o.verdict.runState; e.Kind == event.Settled && !o.done && s.Healed.Yes {
 		o.done = true
 		o.verdict.early = e.At < s.Healed.At+o.within
-		o.judge()
+		o.check()
 		o.verdict.early = false
 	}
 }
 
-// Finish implements Checker, for runs that end without a word.
-func (o *once) Finish(at time.Duration) { o.Pass(at) }
+// Finish implements Checker. It covers runs that end without a Settled event.
+func (o *once) Finish(at time.Duration) { o.Advance(at) }
 
-// Pass implements clocked.
-func (o *once) Pass(at time.Duration) {
-	if s := o.verdict.stage; !o.done && s.Healed.Yes && at > s.Healed.At+o.within {
+// Advance implements clocked.
+func (o *once) Advance(at time.Duration) {
+	if s := o.verdict.runState; !o.done && s.Healed.Yes && at > s.Healed.At+o.within {
 		o.done = true
-		o.judge()
+		o.check()
 	}
 }

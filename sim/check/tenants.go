@@ -7,14 +7,14 @@ import (
 	"hawser/sim/event"
 )
 
-// tenants is I10.
+// tenants checks I10: tenants are isolated.
 type tenants struct {
-	*stage
+	*runState
 	*verdict
-	homes map[string]string // tenant, by client: of its first subscription
+	homes map[string]string // each client's tenant, taken from its first subscription
 }
 
-func newTenants(s *stage, v *verdict) Checker {
+func newTenants(s *runState, v *verdict) Checker {
 	return &tenants{s, v, make(map[string]string)}
 }
 
@@ -26,11 +26,11 @@ func (c *tenants) Take(e *event.Event) {
 			c.homes[e.Client] = tenant
 		}
 	case event.Delivered:
-		c.judged(1)
+		c.countChecks(1)
 		if home := c.homes[e.Client]; home != "" && home != tenant {
-			c.breach("%s of tenant %s got %s of %s", e.Client, home, e.ID, e.Channel)
-		} else if p := c.ledger.heard.post; p != nil && p.channel != e.Channel {
-			c.breach("%s on %s got %s, which was sent to %s", e.Client, e.Channel, e.ID, p.channel)
+			c.violate("%s in tenant %s received %s from %s", e.Client, home, e.ID, e.Channel)
+		} else if p := c.ledger.delivery.post; p != nil && p.channel != e.Channel {
+			c.violate("%s on %s received %s, which was published to %s", e.Client, e.Channel, e.ID, p.channel)
 		}
 	}
 }

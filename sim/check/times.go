@@ -6,7 +6,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Times are the nodes' settings that promises depend on.
+// Times holds the node settings that determine the checkers' deadlines.
 type Times struct {
 	Ping, Pong, Close time.Duration // edge.ping_interval, edge.pong_timeout, edge.close_timeout
 	Drain             time.Duration // node.drain_timeout
@@ -14,13 +14,13 @@ type Times struct {
 	MoveWithin        time.Duration // cluster.move_within
 }
 
-// DefaultTimes are those of deploy/hawser.yml.
+// DefaultTimes returns the default settings from deploy/hawser.yml.
 func DefaultTimes() Times {
 	return Times{Ping: 25 * time.Second, Pong: 10 * time.Second, Close: 5 * time.Second, Drain: 30 * time.Second,
 		Leader: 500 * time.Millisecond, MoveWithin: 10 * time.Second}
 }
 
-// in are the times of nodes that have t, but for what the scenario sets.
+// in returns t with the scenario's set statements applied.
 func (t Times) in(s *scenario.Scenario) Times {
 	for key, field := range map[string]*time.Duration{"edge.ping_interval": &t.Ping, "edge.pong_timeout": &t.Pong, "edge.close_timeout": &t.Close,
 		"node.drain_timeout": &t.Drain, "cluster.leader_timeout": &t.Leader, "cluster.move_within": &t.MoveWithin} {
@@ -31,14 +31,15 @@ func (t Times) in(s *scenario.Scenario) Times {
 	return t
 }
 
-// elected is how long an election may take, and all that waits for one: ten
-// leader timeouts, and 5 s at least.
-func (t Times) elected() time.Duration { return max(5*time.Second, 10*t.Leader) }
+// electionLimit returns the time allowed for a leader election: ten leader timeouts, but at
+// least 5 s.
+func (t Times) electionLimit() time.Duration { return max(5*time.Second, 10*t.Leader) }
 
-// back is how long clients may take to be where they were, and to have what they
-// missed.
-func (t Times) back() time.Duration { return max(backWithin, t.missed()+10*time.Second) }
+// reconnectLimit returns the time allowed for clients to reconnect and receive the
+// publications they missed.
+func (t Times) reconnectLimit() time.Duration {
+	return max(reconnectWithin, t.detectionLimit()+10*time.Second)
+}
 
-// missed is how long a client may sit on a path that carries nothing, and not
-// know it.
-func (t Times) missed() time.Duration { return t.Ping + t.Pong }
+// detectionLimit returns the longest time that a dead connection can go undetected.
+func (t Times) detectionLimit() time.Duration { return t.Ping + t.Pong }

@@ -5,25 +5,24 @@ import (
 	"strings"
 )
 
-// Class is the part of the system that answers for a fault. Classes are bits, so that
-// several fit in one.
+// Class is a bit set that identifies the parts of the system affected by faults.
 type Class uint8
 
-// The classes.
+// Fault classes.
 const (
-	ByNetwork Class = 1 << iota // a path: to clients, between nodes, to NATS
-	ByNode                      // a process, its machine, its disk, its clock
+	ByNetwork Class = 1 << iota // a network path to clients, between nodes or to NATS
+	ByNode                      // a node's process, machine, disk or clock
 	ByCluster                   // Raft and the ring
-	ByNATS                      // its servers and streams
-	ByClient                    // what a client does to itself, or tries on us
-	Planned                     // work that an operator ordered, which no client may notice
+	ByNATS                      // NATS servers and JetStream streams
+	ByClient                    // a faulty or malicious client
+	Planned                     // planned work, which must not disconnect clients
 )
 
-// Unplanned has all classes but Planned.
+// Unplanned contains every class except Planned.
 const Unplanned = ByNetwork | ByNode | ByCluster | ByNATS | ByClient
 
-// ClassOf is the class of an F-id. The ranges are those in which the ids were given
-// out. What has no number in them is ByNode: it excuses the most.
+// ClassOf returns the class of a fault ID. IDs are allocated in ranges by class. A
+// malformed ID is classified as ByNode, which excuses the most behavior.
 func ClassOf(code string) Class {
 	n, err := strconv.Atoi(strings.TrimPrefix(code, "F"))
 	switch {
@@ -33,7 +32,7 @@ func ClassOf(code string) Class {
 		return ByNetwork
 	case n < 40:
 		return ByNode
-	case n == 42: // nodes come and go, as they are told to
+	case n == 42: // a node joins or leaves on request
 		return Planned
 	case n < 50:
 		return ByCluster
@@ -41,7 +40,7 @@ func ClassOf(code string) Class {
 		return ByNATS
 	case n < 80:
 		return ByClient
-	case n == 87: // a node whose heartbeats are late, or an observer that is starved
+	case n == 87: // a node has late heartbeats or slow pings
 		return ByNode
 	}
 	return Planned

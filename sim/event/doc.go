@@ -1,25 +1,17 @@
-// Package event is the record of a run of the simulator: what was done to the
-// cluster, and what clients, applications and operators saw of it. Checkers,
-// traces and reports are made from events alone, so that each tier can be
-// judged by the same rules, and no rule can look inside the code that it judges.
+// Package event defines the events of a simulator run. Events record the injected faults
+// and everything that clients, applications and operators observed. Checkers, traces and
+// reports use only events. The same checks therefore apply to every tier and cannot depend
+// on the internals of the code under test.
 //
-// # Vocabulary
+// A [Log] numbers each [Event] and passes it to its sinks. The comment on each [Kind] lists
+// the fields that it uses. A [State] derives the current nodes, clients and faults from the
+// events so far.
 //
-//   - Event: one thing that happened, at a moment, with a number.
-//   - Kind: what sort of thing. Its comment says which fields it has.
-//   - Sink: takes events. Log: the Sink that numbers them.
-//   - State: the nodes, clients and faults of the present moment, by the events so
-//     far. Checkers and reports read the events alike through it.
-//   - F-id: the number of a sort of fault, "F20", the same in scenario files,
-//     events and reports.
-//   - Class: the part of the system that answers for a fault's consequences.
+// A fault ID such as "F20" identifies a type of fault in events and reports. [ClassOf] maps
+// it to the part of the system that the fault affects. The IDs are listed in
+// deploy/manual/operate/simulator.md.
 //
-// # Goroutines
-//
-// None of its own. Add may be called by any. A State belongs to one sink.
-//
-// # What it refuses to do
-//
-// It judges nothing, and keeps no history but of the faults of the last 16
-// minutes.
+// The package starts no goroutines. [Log.Add] is safe for concurrent use, but each State
+// must be used by a single sink. The only history that a State retains is the last 16
+// minutes of faults.
 package event

@@ -5,98 +5,101 @@ import (
 	"time"
 )
 
-// Kind says what happened. The zero Kind is of no event.
+// Kind identifies the type of an event. The zero Kind is invalid.
 type Kind uint8
 
-// The kinds, in groups by where they are seen. Fields that a kind does not name are
-// zero.
+// Event kinds, grouped by where they are observed. Fields that a kind's comment does not
+// mention are zero.
 const (
 	_ Kind = iota
 
-	// Faults. ID names the fault's instance, Fault its F-id, Node or Client
-	// its target, Text its words as a step of a scenario; N when it began, in ns
-	// since all were connected. The ID of a fault's part has a dot.
+	// Fault events. ID identifies the occurrence, and Fault is its fault ID. Node or Client
+	// is the target, and Text is the step in scenario syntax. N is the start time in
+	// nanoseconds since all clients connected. The ID of a composite fault's part contains
+	// a dot.
 	FaultBegan
 	FaultEnded
-	// HealedAll: no fault is left; what must come true after faults has its time
-	// from here on.
+	// HealedAll marks the end of all faults. Liveness deadlines are measured from this
+	// event.
 	HealedAll
-	// Settled: the time that the scenario gives for that is over.
+	// Settled marks the end of the scenario's recovery period.
 	Settled
 
-	// Nodes. Node names it.
-	NodeStarted // it serves; N is its incarnation
-	NodeCrashed // all that it held in memory is gone
-	NodeStopped // it drained and ended by itself; OK: without an error
+	// Node events. The Node field identifies the node.
+	NodeStarted // the node is serving; N is its incarnation
+	NodeCrashed // the node lost its in-memory state
+	NodeStopped // the node drained and exited; OK means without an error
 	NodePaused
 	NodeResumed
-	NodePanicked // a goroutine of it panicked; Text: the panic
-	RingSeen     // it follows version Seq of the ring, whose hash is ID
-	LeaderSeen   // it leads the voters in term Seq
-	LeaderLost   // it knows no leader
-	Ready        // OK: it is green. Text: why not
-	NodeEvicted  // the ring of Node says that Session (a node id) is down
+	NodePanicked // a goroutine panicked; Text is the panic message
+	RingSeen     // the node installed ring version Seq, whose hash is ID
+	LeaderSeen   // the node is the Raft leader in term Seq
+	LeaderLost   // the node has no known leader
+	Ready        // OK is the node's readiness; Text is the reason if it is not ready
+	NodeEvicted  // the node's ring marks another node as down; Session is that node's ID
 
-	// Clients, as an application sees them through its SDK. Client names it.
-	Dialed       // it opens a socket to Node
-	Connected    // Session at Node; N is the generation; OK: it was resumed
-	Disconnected // the application was told so; Code and Cause of the close
-	SocketClosed // a socket of it ended, whether or not the application was told
-	Moved        // its session went to Node without a disconnect
-	Subscribed   // to Channel; OK: recovered; Epoch and Seq: live follows this position
+	// Client events, as observed through the SDK. The Client field identifies the client.
+	Dialed       // the client is opening a socket to Node
+	Connected    // Session is on Node; N is the generation; OK means that it was resumed
+	Disconnected // the application was notified of a disconnect with Code and Cause
+	SocketClosed // a socket closed, whether or not the application was notified
+	Moved        // the session moved to Node without a disconnect
+	Subscribed   // delivery on Channel starts after Epoch and Seq; OK means recovered
 	Unsubscribed
-	Delivered // ID in Channel; Epoch and Seq: 0 where the channel has no history
-	Gap       // publications of Channel up to Epoch, Seq are reported as lost to it; ID and N: the position it had, if known
+	Delivered // publication ID arrived on Channel; Epoch and Seq are zero without history
+	Gap       // publications on Channel up to Epoch and Seq were reported lost; ID and N are the previous position, if known
 	DegradedTold
-	// ClientEnded: it wants no more.
+	// ClientEnded indicates that the application closed the client.
 	ClientEnded
 
-	// Publishers: applications at NATS, or clients. Client names it.
-	Published // ID to Channel was sent
-	Acked     // ID is stored as Epoch, Seq; both are empty where a client is told
-	Refused   // ID was not stored; Code; Text: why
-	Unknown   // ID may have been stored or not
+	// Publisher events. The Client field identifies the backend application or client.
+	Published // publication ID was sent to Channel
+	Acked     // ID was stored at Epoch and Seq; both are zero if the publisher is a client
+	Refused   // ID was not stored; Code and Text give the reason
+	Unknown   // ID may or may not have been stored
 
-	// The journal, as applications get it in events.
-	JournalOpened // Session at Node; N is the generation; OK: it restores a connection that is or will be closed as node_lost
-	JournalClosed // Cause
+	// Session journal events, as received by backend applications.
+	JournalOpened // Session opened on Node; N is the generation; OK means that it restores a connection closed as node_lost
+	JournalClosed // like JournalOpened, with the close Cause
 
-	// Accounts is what a node counts: N opened, Seq closed, Size open now.
+	// Accounts reports a node's connection counters. N is the number opened, Seq the number
+	// closed, and Size the number currently open.
 	Accounts
-	// Queue is a bounded queue of Node: Text its name, N its length, Size its limit.
+	// Queue reports a bounded queue on Node. Text is its name, N its length, and Size its
+	// limit.
 	Queue
 
-	// Administrators. ID names the operation, Text what it is.
+	// Admin events. ID identifies the operation, and Text describes it.
 	AdminInvoked
-	AdminAnswered // OK; Seq: the ring version it saw or made; Text: the answer
+	AdminAnswered // OK means success; Seq is the ring version read or created; Text is the response
 
-	// Resources of the whole simulation at the end: Text what, N how many more
-	// than at the beginning.
+	// Left reports a resource count at the end of the run. Text names the resource, and N
+	// is the increase since the start.
 	Left
 
-	// Note is for people.
+	// Note is an informational message.
 	Note
 )
 
-// Skipped begins the Text of a Note about a step that was not played, as there
-// was no target. Its words and the reason follow.
+// Skipped is the Text prefix of a Note about a step that was skipped because it had no
+// target. The step and the reason follow the prefix.
 const Skipped = "skipped "
 
-// Event is one thing that was seen from outside of the production code.
+// Event is one observation made from outside the production code.
 type Event struct {
-	At   time.Duration // since the run began, virtual in S0 and S1
-	Step uint64        // 1, 2, … in the order of the log
+	At   time.Duration // time since the run began; virtual in tiers S0 and S1
+	Step uint64        // position in the log, starting at 1
 	Kind Kind
 
 	Node    string
 	Client  string
 	Session string
-	Channel string // with its tenant: "acme/news"
+	Channel string // includes the tenant, as in "acme/news"
 	ID      string
-	Epoch   string // of a stream
+	Epoch   string // history epoch
 	Seq     uint64
-	Fault   string // "F20"
-	Cause   string // of the close table
+	Fault   string // fault ID, such as "F20"
+	Cause   string // close cause name
 	Text    string
 	Code    int
 	N       int64
@@ -104,11 +107,11 @@ type Event struct {
 	OK      bool
 }
 
-// Sink takes events. It must not block, and may be called by any goroutine.
+// A Sink receives events. Add must not block and must be safe for concurrent use.
 type Sink interface{ Add(Event) }
 
-// Log numbers events and hands each to all sinks, one at a time. It keeps
-// none. Any goroutine may call Add.
+// Log numbers events and passes them to its sinks one at a time. It does not retain events.
+// It is safe for concurrent use.
 type Log struct {
 	mu    sync.Mutex
 	now   func() time.Duration // immutable
@@ -116,8 +119,8 @@ type Log struct {
 	step  uint64
 }
 
-// NewLog makes a Log. now gives the time of events that have none. A sink must
-// not call Add, and must not keep the pointer.
+// NewLog returns a Log that uses now to timestamp events that have no time. A sink must not
+// call Add or retain the event pointer.
 func NewLog(now func() time.Duration, sinks ...func(*Event)) *Log {
 	return &Log{now: now, sinks: sinks}
 }

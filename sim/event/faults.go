@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// keep is how long Faults remembers faults that ended: longer than any answer of the
-// cluster to one takes. A client on a dead path notices after 15 minutes with the
-// longest edge.ping_interval and edge.pong_timeout.
-const keep = 16 * time.Minute
+// faultRetention is how long a [Faults] retains a fault after it ends. It exceeds the
+// slowest reaction to a fault. With the maximum edge.ping_interval and edge.pong_timeout, a
+// client detects a dead path after 15 minutes.
+const faultRetention = 16 * time.Minute
 
-// Span is one fault and how long it lasted.
+// Span records one fault and the period during which it was active.
 type Span struct {
-	ID    string // of the instance; "f3.1" is a part of "f3"
-	Code  string // its F-id
-	Text  string // its words, with all targets
+	ID    string // identifies the occurrence; "f3.1" is a part of "f3"
+	Code  string // fault ID
+	Text  string // the step in scenario syntax, with resolved targets
 	Began time.Duration
-	Ended time.Duration // meaningless while On
+	Ended time.Duration // valid only if On is false
 	On    bool
 
-	nodes   []string // on either side
-	clients [][2]int // first and last of each range
+	nodes   []string // targeted nodes on either side
+	clients [][2]int // inclusive ranges of targeted client numbers
 }
 
-// everyone is a range of clients.
+// everyone is the range that includes all clients.
 var everyone = [2]int{0, 1 << 62}
 
-// Hits reports whether the fault may be felt at node or by client: it names one of
-// them, or none at all. Empty arguments stand for any.
+// Hits reports whether the fault may affect the given node or client. A fault without
+// targets affects everything. If both arguments are empty, the result is true.
 func (s *Span) Hits(node, client string) bool {
 	if len(s.nodes) == 0 && len(s.clients) == 0 || node == "" && client == "" {
 		return true
@@ -41,9 +41,9 @@ func (s *Span) Hits(node, client string) bool {
 	return ok && slices.ContainsFunc(s.clients, func(r [2]int) bool { return r[0] <= n && n <= r[1] })
 }
 
-// target reads which nodes or clients are hit from a word of the fault's: "n2", "c5",
-// "c5-c9", "clients". Other words hit none.
-func (s *Span) target(word string) {
+// addTarget adds the nodes or clients named by a word such as "n2", "c5", "c5-c9" or
+// "clients". It ignores other words.
+func (s *Span) addTarget(word string) {
 	first, last, isRange := strings.Cut(word, "-")
 	a, isClient := number(first, 'c')
 	b, isLast := number(last, 'c')
@@ -60,7 +60,7 @@ func (s *Span) target(word string) {
 	}
 }
 
-// number is that of a name: 17 for "c17".
+// number returns the numeric part of a name, such as 17 for "c17".
 func number(name string, letter byte) (int, bool) {
 	if name == "" || name[0] != letter {
 		return 0, false
@@ -69,14 +69,14 @@ func number(name string, letter byte) (int, bool) {
 	return int(n), err == nil
 }
 
-// Faults knows those under way and those that ended in the last 16 minutes.
+// Faults tracks the active faults and the faults that ended in the last 16 minutes.
 type Faults struct {
 	now   time.Duration
 	spans []*Span
 }
 
-// take keeps a fault that begins or ends; other events only tell the time.
-func (f *Faults) take(e *Event) {
+// observe records the start or end of a fault. Other events only advance the clock.
+func (f *Faults) observe(e *Event) {
 	f.now = e.At
 	switch e.Kind {
 	case FaultBegan:
@@ -95,10 +95,10 @@ func (f *Faults) take(e *Event) {
 }
 
 func (f *Faults) begin(e *Event) {
-	f.spans = slices.DeleteFunc(f.spans, func(s *Span) bool { return !s.On && f.now-s.Ended > keep })
+	f.spans = slices.DeleteFunc(f.spans, func(s *Span) bool { return !s.On && f.now-s.Ended > faultRetention })
 	s := &Span{ID: e.ID, Code: e.Fault, Text: e.Text, Began: e.At, On: true}
 	for _, word := range append(strings.Fields(strings.ReplaceAll(e.Text, ",", " ")), e.Node, e.Client) {
-		s.target(word)
+		s.addTarget(word)
 	}
 	f.spans = append(f.spans, s)
 }
@@ -109,8 +109,8 @@ func (s *Span) end(at time.Duration) {
 	}
 }
 
-// Felt is the classes of the faults that may be felt at node or by client now,
-// as they are under way or ended at most after ago.
+// Felt returns the classes of the faults that may affect the given node or client. It
+// considers active faults and faults that ended within the duration after.
 func (f *Faults) Felt(node, client string, after time.Duration) (c Class) {
 	for _, s := range f.spans {
 		if (s.On || f.now-s.Ended <= after) && s.Hits(node, client) {
@@ -120,11 +120,11 @@ func (f *Faults) Felt(node, client string, after time.Duration) (c Class) {
 	return c
 }
 
-// named reports whether a fault that is under way names node.
-func (f *Faults) named(node string) bool {
+// targetsNode reports whether an active fault explicitly targets the node.
+func (f *Faults) targetsNode(node string) bool {
 	return slices.ContainsFunc(f.spans, func(s *Span) bool { return s.On && slices.Contains(s.nodes, node) })
 }
 
-// Spans are the faults that are remembered, in the order in which they began.
-// The caller must not change them.
+// Spans returns the retained faults in order of their start times. The caller must not
+// modify them.
 func (f *Faults) Spans() []*Span { return f.spans }

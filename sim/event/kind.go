@@ -2,50 +2,50 @@ package event
 
 import "fmt"
 
-// kinds has the name of each kind, as traces and reports spell it, and the
-// legend's words for it.
+// kinds holds each kind's name in traces and reports, and its description in the trace
+// legend.
 var kinds = [...]struct{ name, means string }{
 	FaultBegan:    {"fault", "a fault began"},
-	FaultEnded:    {"mended", "it ended"},
-	HealedAll:     {"healed", "no fault is left"},
-	Settled:       {"settled", "the time for what must come true after the faults is over"},
-	NodeStarted:   {"started", "a node serves"},
-	NodeCrashed:   {"crashed", "a node lost all that it had in memory"},
-	NodeStopped:   {"stopped", "a node drained and ended by itself"},
-	NodePaused:    {"paused", "a node does nothing, and does not know it"},
-	NodeResumed:   {"woke", "it goes on"},
-	NodePanicked:  {"panicked", "a goroutine of a node panicked"},
-	RingSeen:      {"ring", "a node follows a version of the ring"},
-	LeaderSeen:    {"leader", "a node leads the voters"},
-	LeaderLost:    {"headless", "a node knows of nobody who leads"},
-	Ready:         {"ready", "a node is green, or says why not"},
-	NodeEvicted:   {"evicted", "the ring of a node says that another one is down"},
-	Dialed:        {"dial", "a client opens a socket"},
-	Connected:     {"connect", "a client is connected"},
-	Disconnected:  {"lost", "an application was told that its client is disconnected"},
-	SocketClosed:  {"socket", "a socket of a client ended"},
-	Moved:         {"moved", "a session went to another node without a disconnect"},
-	Subscribed:    {"join", "a client is subscribed, or is so again"},
-	Unsubscribed:  {"leave", "it is no more"},
-	Delivered:     {"got", "an application behind a client was given a publication"},
-	Gap:           {"gap", "it was told that publications are lost to it"},
-	DegradedTold:  {"degraded", "it was told that publications may be late"},
-	ClientEnded:   {"bye", "a client wants no more"},
+	FaultEnded:    {"mended", "a fault ended"},
+	HealedAll:     {"healed", "all faults have ended"},
+	Settled:       {"settled", "the recovery period is over"},
+	NodeStarted:   {"started", "a node started serving"},
+	NodeCrashed:   {"crashed", "a node crashed and lost its in-memory state"},
+	NodeStopped:   {"stopped", "a node drained and exited"},
+	NodePaused:    {"paused", "a node was suspended"},
+	NodeResumed:   {"woke", "a suspended node resumed"},
+	NodePanicked:  {"panicked", "a goroutine on a node panicked"},
+	RingSeen:      {"ring", "a node installed a ring version"},
+	LeaderSeen:    {"leader", "a node became the Raft leader"},
+	LeaderLost:    {"headless", "a node has no known leader"},
+	Ready:         {"ready", "a node's readiness changed"},
+	NodeEvicted:   {"evicted", "a node's ring marks another node as down"},
+	Dialed:        {"dial", "a client started opening a socket"},
+	Connected:     {"connect", "a client connected"},
+	Disconnected:  {"lost", "a client reported a disconnect to its application"},
+	SocketClosed:  {"socket", "a client's socket closed"},
+	Moved:         {"moved", "a session moved to another node without a disconnect"},
+	Subscribed:    {"join", "a client subscribed or resubscribed"},
+	Unsubscribed:  {"leave", "a client unsubscribed"},
+	Delivered:     {"got", "a client delivered a publication to its application"},
+	Gap:           {"gap", "a client was notified of lost publications"},
+	DegradedTold:  {"degraded", "a client was notified that its node's degraded status changed"},
+	ClientEnded:   {"bye", "an application closed its client"},
 	Published:     {"send", "a publication was sent"},
-	Acked:         {"stored", "it is stored"},
-	Refused:       {"refused", "it was not"},
-	Unknown:       {"unsure", "nobody knows whether it was"},
-	JournalOpened: {"open", "the journal has a connection's open record"},
-	JournalClosed: {"close", "the journal has its close record"},
-	Accounts:      {"accounts", "what a node counts: opened, closed, open"},
-	Queue:         {"queue", "the length and the limit of a queue"},
-	AdminInvoked:  {"ask", "an administrator asks"},
-	AdminAnswered: {"answer", "and is answered"},
-	Left:          {"left", "a resource of which there is more than at the beginning"},
-	Note:          {"note", "for people"},
+	Acked:         {"stored", "a publication was stored"},
+	Refused:       {"refused", "a publication was rejected"},
+	Unknown:       {"unsure", "a publication may or may not have been stored"},
+	JournalOpened: {"open", "the journal recorded that a connection opened"},
+	JournalClosed: {"close", "the journal recorded that a connection closed"},
+	Accounts:      {"accounts", "a node's connection counters: opened, closed and open"},
+	Queue:         {"queue", "the length and limit of a queue"},
+	AdminInvoked:  {"ask", "an admin request was sent"},
+	AdminAnswered: {"answer", "an admin response was received"},
+	Left:          {"left", "the increase in a resource count since the start of the run"},
+	Note:          {"note", "an informational message"},
 }
 
-// String is the kind's name in traces: short, lower case, for ever.
+// String returns the short, lowercase name used in traces. These names never change.
 func (k Kind) String() string {
 	if int(k) < len(kinds) && kinds[k].name != "" {
 		return kinds[k].name
@@ -53,7 +53,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind(%d)", uint8(k))
 }
 
-// Means is the kind's line of a legend.
+// Means returns the kind's description for the trace legend.
 func (k Kind) Means() string {
 	if int(k) < len(kinds) {
 		return kinds[k].means
@@ -61,7 +61,7 @@ func (k Kind) Means() string {
 	return ""
 }
 
-// Kinds are all kinds, in their order.
+// Kinds returns all event kinds in declaration order.
 func Kinds() (all []Kind) {
 	for k := range kinds {
 		if k > 0 {

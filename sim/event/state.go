@@ -4,62 +4,62 @@ import (
 	"time"
 )
 
-// State is the moment after the last event it took.
+// State describes the cluster and its clients after the most recent event.
 type State struct {
 	Now     time.Duration
 	Faults  Faults
-	Nodes   []*Node // all there ever were, as they came
-	Leader  string  // the last leader; "" before the first
-	Term    uint64  // its
-	Vacant  Moment  // Leader has ended or leads no more, and there is none since
-	Online  int     // clients that are connected
-	Healed  Moment  // no fault is left
-	Settled Moment  // the time for what must come true after that is over
+	Nodes   []*Node // every node seen so far, in order of appearance
+	Leader  string  // the most recent leader; empty before the first election
+	Term    uint64  // Raft term of Leader
+	Vacant  Moment  // Leader stopped or stepped down and has not been replaced
+	Online  int     // number of connected clients
+	Healed  Moment  // all faults have ended
+	Settled Moment  // the recovery period is over
 
 	nodes   map[string]*Node
 	clients map[string]*Client
 }
 
-// Moment is when something happened, if it did.
+// Moment records whether and when something happened.
 type Moment struct {
 	At  time.Duration
 	Yes bool
 }
 
-// Node is one of the cluster.
+// Node is the observed state of a cluster node.
 type Node struct {
 	ID          string
 	Up          bool
 	Paused      bool
 	Incarnation int64
-	Changed     time.Duration // when Up, or Paused, became what it is
-	Version     uint64        // of the ring it follows; 0: of none yet
-	Red         bool          // it said that it is not ready
-	RedAt       time.Duration // when Red became what it is
+	Changed     time.Duration // when Up or Paused last changed
+	Version     uint64        // current ring version; 0 before the first ring
+	Red         bool          // the node reports that it is not ready
+	RedAt       time.Duration // when the node's readiness last changed
 }
 
-// Client is one as its application sees it.
+// Client is the state of a client as its application sees it.
 type Client struct {
 	Name       string
-	Node       string // that it is, or was last, connected to
-	Entry      string // that it reached it by
+	Node       string // current or most recent home node
+	Entry      string // the node that accepted the socket
 	Session    string
 	Generation int64
 	Online     bool
-	Ended      bool          // it wants no more
-	Met        bool          // it was connected once
-	Changed    time.Duration // when Online became what it is
-	Since      time.Duration // when it was connected to its node
-	Cut        Moment        // its last socket ended, and none is there since
-	dialed     string        // where its latest socket leads
+	Ended      bool          // the application has closed the client
+	Met        bool          // the client has connected at least once
+	Changed    time.Duration // when Online last changed
+	Since      time.Duration // when the client connected to its current node
+	Cut        Moment        // the last socket closed and has not been replaced
+	dialed     string        // destination of the most recently opened socket
 }
 
-// NewState is the state before the first event.
+// NewState returns the state before the first event.
 func NewState() *State {
 	return &State{nodes: make(map[string]*Node), clients: make(map[string]*Client)}
 }
 
-// Node is the one with that id; it is there from its first mention on.
+// Node returns the node with the given ID, creating it on first use.
 func (s *State) Node(id string) *Node {
 	n := s.nodes[id]
 	if n == nil {
@@ -70,7 +70,7 @@ func (s *State) Node(id string) *Node {
 	return n
 }
 
-// Client is the one with that name, as Node.
+// Client returns the client with the given name, creating it on first use.
 func (s *State) Client(name string) *Client {
 	c := s.clients[name]
 	if c == nil {
@@ -80,31 +80,31 @@ func (s *State) Client(name string) *Client {
 	return c
 }
 
-// Clients are all there ever were, in no order.
+// Clients returns every client seen so far, keyed by name.
 func (s *State) Clients() map[string]*Client { return s.clients }
 
-// Behind are the nodes that could follow the ring's version, and do not yet.
-// One that a fault names, or that is being stopped, need not.
+// Behind returns the running nodes whose ring is older than version. It omits nodes that
+// are paused, have no ring yet, or are the target of an active fault or planned operation.
 func (s *State) Behind(version uint64) (ids []string) {
 	for _, n := range s.Nodes {
-		if n.Up && !n.Paused && n.Version > 0 && n.Version < version && !s.Faults.named(n.ID) {
+		if n.Up && !n.Paused && n.Version > 0 && n.Version < version && !s.Faults.targetsNode(n.ID) {
 			ids = append(ids, n.ID)
 		}
 	}
 	return ids
 }
 
-// Take brings the state to the moment after e.
+// Take applies an event to the state.
 func (s *State) Take(e *Event) {
 	s.Now = e.At
-	s.Faults.take(e)
+	s.Faults.observe(e)
 	switch e.Kind {
 	case HealedAll:
 		s.Healed = Moment{e.At, true}
 	case Settled:
 		s.Settled = Moment{e.At, true}
 	case NodeStarted, NodeCrashed, NodeStopped, NodePaused, NodeResumed, RingSeen, Ready:
-		s.Node(e.Node).take(e)
+		s.Node(e.Node).observe(e)
 		if e.Kind == NodeCrashed || e.Kind == NodeStopped {
 			s.vacate(e)
 		}
@@ -117,7 +117,7 @@ func (s *State) Take(e *Event) {
 	case Dialed, Connected, Disconnected, SocketClosed, Moved, ClientEnded:
 		c := s.Client(e.Client)
 		before := c.Online
-		c.take(e)
+		c.observe(e)
 		if c.Online != before {
 			c.Changed = e.At
 			s.Online += map[bool]int{true: 1, false: -1}[c.Online]
@@ -125,14 +125,14 @@ func (s *State) Take(e *Event) {
 	}
 }
 
-// vacate takes that a node leads no more, if it did.
+// vacate marks the leadership as vacant if the event's node was the leader.
 func (s *State) vacate(e *Event) {
 	if e.Node == s.Leader && !s.Vacant.Yes {
 		s.Vacant = Moment{e.At, true}
 	}
 }
 
-func (n *Node) take(e *Event) {
+func (n *Node) observe(e *Event) {
 	switch e.Kind {
 	case NodeStarted:
 		*n = Node{ID: n.ID, Up: true, Incarnation: e.N, Changed: e.At, RedAt: e.At}
@@ -149,10 +149,10 @@ func (n *Node) take(e *Event) {
 	}
 }
 
-func (c *Client) take(e *Event) {
+func (c *Client) observe(e *Event) {
 	switch e.Kind {
 	case Dialed:
-		if c.Ended { // another one, in the place of the one that left
+		if c.Ended { // a new client is reusing the name
 			*c = Client{Name: c.Name, Changed: c.Changed}
 		}
 		c.dialed = e.Node
@@ -173,11 +173,11 @@ func (c *Client) take(e *Event) {
 		}
 	case SocketClosed:
 		if e.Node == c.Entry {
-			c.Entry = c.dialed // a move that ends a relay leads to the same node
+			c.Entry = c.dialed // a move that ends a relay keeps the same home node
 		} else if e.Node == c.dialed {
 			c.dialed = c.Entry
 		}
-		// When it moved, the end of the socket at the node before means nothing.
+		// After a move, ignore the closure of the socket to the previous node.
 		if !c.Cut.Yes && (e.Node == "" || e.Node == c.Node) {
 			c.Cut = Moment{e.At, true}
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// compose does a verb that is made of others.
+// compose begins a fault that is built from simpler faults.
 func (d *driver) compose(ctx context.Context, r *running) error {
 	f := r.fault
 	switch f.Verb {
@@ -25,26 +25,26 @@ func (d *driver) compose(ctx context.Context, r *running) error {
 	case "deploy":
 		return d.deploy(ctx, r, f.Nodes)
 	}
-	panic("fault: nothing is known of the parts of " + f.Verb)
+	panic("fault: no implementation for composite verb " + f.Verb)
 }
 
-// flap cuts, and comes back when the next cut is due.
+// flap begins one cut and schedules the next.
 func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 	f := r.fault
-	about := func(name string) time.Duration { // from half of it to one and a half
+	about := func(name string) time.Duration { // 0.5 to 1.5 times the argument
 		return time.Duration((0.5 + draws.Float64()) * float64(f.Duration(name))).Round(time.Millisecond)
 	}
 	down, up := about("down"), about("up")
-	d.later(d.now()+down+up, r, func(ctx context.Context) error { return d.flap(ctx, r, draws) })
+	d.schedule(d.now()+down+up, r, func(ctx context.Context) error { return d.flap(ctx, r, draws) })
 	return d.begin(ctx, r.part(d.now(), down, f.Nodes, f.Others), r, nil)
 }
 
-// swizzle cuts nodes off one by one, and has them come back in another order
-// before the fault ends. Without an end, they all come back then.
+// swizzle cuts off nodes one at a time and reconnects them in a different order before the
+// fault ends. If the fault has no duration, all nodes reconnect when the run heals.
 func (d *driver) swizzle(ctx context.Context, r *running) error {
 	f, draws, step := r.fault, newRand(r.fault.Seed), r.fault.Duration("step")
 	ids, _ := d.w.Nodes()
-	back := draws.Perm(len(f.Nodes)) // back[i]: when the i-th to go comes back
+	back := draws.Perm(len(f.Nodes)) // back[i] is the reconnect order of the i-th node to be cut off
 	for i, j := range draws.Perm(len(f.Nodes)) {
 		id, gone := f.Nodes[j], time.Duration(i)*step
 		var lasts time.Duration
@@ -52,14 +52,14 @@ func (d *driver) swizzle(ctx context.Context, r *running) error {
 			lasts = max(returns-gone, step)
 		}
 		others := slices.DeleteFunc(append(slices.Clone(ids), natsEnd, clientsEnd), func(end string) bool { return end == id })
-		d.later(f.At+gone, r, func(ctx context.Context) error {
+		d.schedule(f.At+gone, r, func(ctx context.Context) error {
 			return d.begin(ctx, r.part(d.now(), lasts, []string{id}, others), r, nil)
 		})
 	}
 	return nil
 }
 
-// deploy restarts the first batch of left, and the others after it.
+// deploy restarts the first batch of the remaining nodes and schedules the next batch.
 func (d *driver) deploy(ctx context.Context, r *running, left []string) error {
 	if len(left) == 0 {
 		d.ended(r)
@@ -70,7 +70,7 @@ func (d *driver) deploy(ctx context.Context, r *running, left []string) error {
 		if batch == len(left) {
 			return d.deploy(ctx, r, nil)
 		}
-		d.later(d.now()+r.fault.Duration("gap"), r, func(ctx context.Context) error { return d.deploy(ctx, r, left[batch:]) })
+		d.schedule(d.now()+r.fault.Duration("gap"), r, func(ctx context.Context) error { return d.deploy(ctx, r, left[batch:]) })
 		return nil
 	})
 }

@@ -1,30 +1,24 @@
-// Package fault does to a cluster what a scenario says. All that the file leaves
-// open, when exactly, which nodes, whether at all, it draws from the seed, so that
-// one number repeats a run.
+// Package fault injects a scenario's faults into a simulated cluster. The seed determines
+// every choice that the scenario leaves to chance, such as exact times and targets, so the
+// seed is enough to repeat a run.
 //
-// # Vocabulary
+// [NewSchedule] computes the time of each step before the run. [Drive] executes the
+// schedule against a [World], which each simulator tier implements. When a step is due,
+// Drive resolves targets such as "leader" and passes the resulting [Fault] to the World.
+// [Freeze] converts the faults of a finished run into a scenario without randomness.
 //
-//   - World: a running cluster that can be broken; each tier has one.
-//   - Schedule: the moments at which something is to happen, known before the run.
-//   - Fault: a step with all decided. What depends on the cluster ("leader") is
-//     decided when its moment comes.
-//   - Part: a fault that another is made of: a flap is many cuts. Its ID is that
-//     of the whole, a dot and a number.
-//   - Frozen: a scenario without anything left open, made from the events of a run.
-//   - Swarm: faults by chance, of classes that the seed turns on or off.
+// Some verbs are composed of simpler faults, called parts. For example, a flap is a series
+// of cuts. A part's ID is its parent's ID followed by a dot and a number.
 //
-// # Draws
+// # Randomness
 //
-// Each step has its own stream of numbers, from the seed and the step's words.
-// Another line in the file, or a longer run, changes none of the others.
+// Each step has its own random number generator, seeded from the run's seed and the step's
+// text. Adding a line or extending the run does not change the other steps. Randomly chosen
+// targets never disable a majority of the voters.
 //
-// # Goroutines
+// # Concurrency
 //
-// Drive runs in the caller's. With a World that Overlaps, each operation that is
-// Slow gets one more, which Drive waits for.
-//
-// # What it refuses to do
-//
-// It does not judge. It takes no majority of the voters away by chance: see
-// pick. It reads no clock but the World's.
+// Drive runs on the caller's goroutine and uses only the World's clock. If the World is
+// [Overlapping], each slow operation runs on its own goroutine, and Drive waits for it
+// before returning.
 package fault

@@ -12,9 +12,9 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Drive does a schedule to w, from the moment that all are connected until the
-// scenario has settled, and says so to sink. An error means that the run is
-// void: w could not do something, or ctx has ended. It blocks for the whole run.
+// Drive executes a schedule against w and reports each fault to sink. It must be called
+// once all clients are connected, and blocks until the settle period ends. An error means
+// that the run is inconclusive, because w failed to inject a fault or ctx was canceled.
 func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
 	d := &driver{
@@ -27,10 +27,10 @@ func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) er
 	defer d.slow.Wait()
 	defer cancel()
 	for _, m := range schedule.moments {
-		d.later(m.at, nil, func(ctx context.Context) error { return d.do(ctx, m) })
+		d.schedule(m.at, nil, func(ctx context.Context) error { return d.runStep(ctx, m) })
 	}
 	s := schedule.scenario
-	if err := d.until(ctx, s.HealAt()); err != nil {
+	if err := d.runUntil(ctx, s.HealAt()); err != nil {
 		return err
 	}
 	if err := d.heal(ctx); err != nil {
@@ -45,50 +45,51 @@ func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) er
 	return nil
 }
 
-// driver is one run of Drive. All fields but those below mu are Drive's.
+// driver holds the state of one call to [Drive]. The fields after mu are guarded by mu. The
+// other fields belong to Drive's goroutine.
 type driver struct {
 	w        World
 	sink     event.Sink
 	s        *scenario.Scenario
 	seed     uint64
-	start    time.Duration // of the schedule, by the World's clock
+	start    time.Duration // start of the schedule on the World's clock
 	overlaps bool
 
-	queue  []action   // by time; first come, first served at one moment
-	active []*running // in the order in which they began
-	begun  int        // faults, for their ids
-	joined int        // the number of the last node that came
+	queue  []action   // sorted by time; FIFO for equal times
+	active []*running // sorted by start time
+	begun  int        // number of faults begun, used to assign IDs
+	joined int        // number of the last node that joined
 	equal  map[string]int
 
-	slow sync.WaitGroup // goroutines of operations
+	slow sync.WaitGroup // tracks the goroutines of slow operations
 
 	mu       sync.Mutex
-	finished []func(context.Context) error // what is left to do after operations
-	working  int                           // operations that go on
-	wake     func()                        // ends the sleep
+	finished []func(context.Context) error // completion callbacks of slow operations
+	working  int                           // number of slow operations in progress
+	wake     func()                        // interrupts the current sleep
 }
 
-// action is something to do at a moment.
+// action is a function scheduled for a given time.
 type action struct {
 	at    time.Duration
-	owner *running // when it has ended, the action is void; nil: never
+	owner *running // the action is dropped if this fault has ended; may be nil
 	do    func(context.Context) error
 }
 
-// running is a fault that has begun.
+// running is the state of a fault that has begun.
 type running struct {
 	fault  *Fault
 	verb   *scenario.Verb
-	parent *running // whose part it is
-	parts  int      // that have begun
-	works  bool     // it is an operation that goes on in a goroutine of its own
+	parent *running // the composite fault that this fault is part of
+	parts  int      // number of parts begun
+	works  bool     // a slow operation is in progress on its own goroutine
 	ended  bool
 }
 
 func (d *driver) now() time.Duration { return d.w.Now() - d.start }
 
-// later puts an action behind all that are due by then.
-func (d *driver) later(at time.Duration, owner *running, do func(context.Context) error) {
+// schedule queues an action after all actions that are due at or before the same time.
+func (d *driver) schedule(at time.Duration, owner *running, do func(context.Context) error) {
 	i := len(d.queue)
 	for i > 0 && d.queue[i-1].at > at {
 		i--
@@ -96,8 +97,8 @@ func (d *driver) later(at time.Duration, owner *running, do func(context.Context
 	d.queue = slices.Insert(d.queue, i, action{at, owner, do})
 }
 
-// until does what is due before end, and returns then.
-func (d *driver) until(ctx context.Context, end time.Duration) error {
+// runUntil executes the actions that are due before end and returns at that time.
+func (d *driver) runUntil(ctx context.Context, end time.Duration) error {
 	for {
 		if err := d.finish(ctx); err != nil {
 			return err
@@ -127,7 +128,7 @@ func (d *driver) until(ctx context.Context, end time.Duration) error {
 	}
 }
 
-// heal ends all that lasts, the latest first, and waits for operations.
+// heal ends all active faults in reverse order and waits for slow operations to finish.
 func (d *driver) heal(ctx context.Context) error {
 	d.queue = nil
 	for _, r := range slices.Backward(slices.Clone(d.active)) {
@@ -155,7 +156,8 @@ func (d *driver) heal(ctx context.Context) error {
 	}
 }
 
-// sleep returns when it is at, when an operation is done, or with ctx.
+// sleep blocks until the given time, until a slow operation finishes, or until ctx is
+// canceled.
 func (d *driver) sleep(ctx context.Context, at time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -168,7 +170,8 @@ func (d *driver) sleep(ctx context.Context, at time.Duration) {
 	}
 }
 
-// settle returns when it is at, when a Settling world has settled, or with ctx.
+// settle blocks until the given time, until a [Settling] world has recovered, or until ctx
+// is canceled.
 func (d *driver) settle(ctx context.Context, at time.Duration) {
 	if w, ok := d.w.(Settling); ok && w.Settled() != nil {
 		early, cancel := context.WithCancel(ctx)
@@ -187,7 +190,7 @@ func (d *driver) settle(ctx context.Context, at time.Duration) {
 	d.sleep(ctx, at)
 }
 
-// finish does what is left to do after operations that are done.
+// finish runs the completion callbacks of finished operations.
 func (d *driver) finish(ctx context.Context) error {
 	d.mu.Lock()
 	finished := d.finished
@@ -200,8 +203,8 @@ func (d *driver) finish(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// say adds an event about a fault.
-func (d *driver) say(kind event.Kind, f *Fault, text string) {
+// emit logs an event about a fault.
+func (d *driver) emit(kind event.Kind, f *Fault, text string) {
 	e := event.Event{Kind: kind, ID: f.ID, Fault: f.Code, Text: text, N: int64(f.At)}
 	if len(f.Nodes) == 1 {
 		e.Node = f.Nodes[0]

@@ -11,13 +11,14 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Freeze makes a scenario of what was done in a run of s: events are that run's
-// of kind FaultBegan; others are left out. With the same seed the result does
-// the same again, but leaves nothing open: it can be cut down line by line.
+// Freeze returns a copy of s whose steps are the faults that actually began in a run, with
+// fixed times and targets. It ignores all events except FaultBegan. With the same seed, the
+// frozen scenario injects the same faults, and steps can be removed without affecting the
+// rest.
 func Freeze(s *scenario.Scenario, events []event.Event) (*scenario.Scenario, error) {
 	frozen := *s
 	frozen.Steps, frozen.Random = nil, nil
-	frozen.Tiers = s.Tiers[:1] // a swarm does what others may not be able to
+	frozen.Tiers = s.Tiers[:1] // other tiers may not support the random faults that were chosen
 	for _, e := range events {
 		if e.Kind != event.FaultBegan || strings.Contains(e.ID, ".") {
 			continue

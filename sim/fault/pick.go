@@ -11,30 +11,29 @@ import (
 	"hawser/sim/scenario"
 )
 
-// The words for what is not a node but has links.
+// Names of the link endpoints that are not nodes.
 const (
 	natsEnd    = "nats"
 	clientsEnd = "clients"
 )
 
-// errNobody says why a step finds nothing to hit. It is no error of the run: the
-// step is skipped.
-type errNobody string
+// errNoTarget explains why a step has no target. The step is skipped and the run continues.
+type errNoTarget string
 
-func (e errNobody) Error() string { return string(e) }
+func (e errNoTarget) Error() string { return string(e) }
 
-// picker decides targets, at the moment that a step begins.
+// picker resolves a step's targets at the time the step begins.
 type picker struct {
-	ids    []string // all nodes
-	up     map[string]bool
-	hurt   map[string]bool // by faults that last
-	leader string
-	voters int // the first of ids
-	rand   *rand.Rand
+	ids      []string // all nodes
+	up       map[string]bool
+	disabled map[string]bool // nodes disabled by active faults
+	leader   string
+	voters   int // the first voters entries of ids are voters
+	rand     *rand.Rand
 }
 
-// resolve decides both sides of a step. careful has it spare the majority of the
-// voters whatever the step asks for.
+// resolve chooses the targets on both sides of a step. If careful is set, a count or
+// percentage never disables a majority of the voters.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
 		found, err := p.pick(word, nodes, verb.Hurts, careful)
@@ -61,12 +60,12 @@ func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool)
 		others = append(others, found...)
 	}
 	if len(others) == 0 {
-		return nil, nil, errNobody("there is nobody on the other side")
+		return nil, nil, errNoTarget("the other side of the link is empty")
 	}
 	return p.ordered(nodes), p.ordered(others), nil
 }
 
-// pick is what one word means now, without what is taken.
+// pick resolves one target word, excluding the nodes in taken.
 func (p *picker) pick(word string, taken []string, hurts, careful bool) ([]string, error) {
 	free := slices.DeleteFunc(slices.Clone(p.ids), func(id string) bool { return slices.Contains(taken, id) })
 	switch {
@@ -76,7 +75,7 @@ func (p *picker) pick(word string, taken []string, hurts, careful bool) ([]strin
 		return []string{word}, nil
 	case word == "leader":
 		if p.leader == "" {
-			return nil, errNobody("nobody is known to lead")
+			return nil, errNoTarget("there is no known leader")
 		}
 		return without([]string{p.leader}, taken), nil
 	case word != "random" && strings.HasPrefix(word, "n"):
@@ -90,11 +89,11 @@ func without(ids, taken []string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(taken, id) })
 }
 
-// quantity is how many of all a word means. asked is false for "random", which
-// leaves it open.
+// quantity converts a count or percentage into a number of targets out of all. For
+// "random", it returns 1 and false.
 func quantity(word string, all int) (n int, asked bool) {
 	if digits, percent := strings.CutSuffix(word, "%"); percent {
-		share, _ := strconv.Atoi(digits) // the parser has checked it
+		share, _ := strconv.Atoi(digits) // validated by the parser
 		return max(1, int(math.Round(float64(all*share)/100))), true
 	}
 	n, err := strconv.Atoi(word)
@@ -104,21 +103,21 @@ func quantity(word string, all int) (n int, asked bool) {
 	return min(n, all), true
 }
 
-// draw takes n nodes that are well. With hurts it takes voters only as long as a
-// majority of them stays well; when that is not enough it takes more of them,
-// but if it has to be careful it fails. One node may always be hurt by itself.
+// draw chooses n healthy nodes at random. If hurts is set, it chooses voters only while a
+// majority of them would remain healthy, although one voter is always allowed. If that
+// yields too few nodes, draw fails when careful is set and adds more voters otherwise.
 func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, error) {
 	p.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 	spare := max((p.voters-1)/2, 1)
 	for _, id := range p.ids[:min(p.voters, len(p.ids))] {
-		if p.hurt[id] || !p.up[id] {
+		if p.disabled[id] || !p.up[id] {
 			spare--
 		}
 	}
 	var drawn, voters []string
 	for _, id := range free {
 		switch {
-		case p.hurt[id] || !p.up[id]:
+		case p.disabled[id] || !p.up[id]:
 		case hurts && slices.Index(p.ids, id) < p.voters && spare <= 0:
 			voters = append(voters, id)
 		default:
@@ -132,16 +131,16 @@ func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, erro
 		}
 	}
 	if careful {
-		return nil, errNobody("no node is left that may be hurt")
+		return nil, errNoTarget("no healthy node can be disabled without losing the quorum")
 	}
 	drawn = append(drawn, voters[:min(n-len(drawn), len(voters))]...)
 	if len(drawn) == 0 {
-		return nil, errNobody("no node is well")
+		return nil, errNoTarget("no node is healthy")
 	}
 	return drawn, nil
 }
 
-// ordered sorts nodes as they were started, others last.
+// ordered sorts nodes by start order, followed by the other endpoints.
 func (p *picker) ordered(ends []string) []string {
 	rank := func(end string) int {
 		if i := slices.Index(p.ids, end); i >= 0 {
@@ -153,7 +152,7 @@ func (p *picker) ordered(ends []string) []string {
 	return ends
 }
 
-// pickClients is what words about clients mean, of count that there are.
+// pickClients resolves target words to sorted client numbers. The run has count clients.
 func pickClients(words []string, count int, r *rand.Rand) ([]int, error) {
 	chosen := map[int]bool{}
 	for _, word := range words {
@@ -175,7 +174,7 @@ func pickClients(words []string, count int, r *rand.Rand) ([]int, error) {
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, errNobody("there is no such client")
+		return nil, errNoTarget("no client matches the target")
 	}
 	clients := make([]int, 0, len(chosen))
 	for i := range chosen {
@@ -185,7 +184,8 @@ func pickClients(words []string, count int, r *rand.Rand) ([]int, error) {
 	return clients, nil
 }
 
-// clientRange reads "c5" and "c10-c19"; the parser has checked them.
+// clientRange parses a target such as "c5" or "c10-c19", which the parser has already
+// validated.
 func clientRange(word string) (first, last int) {
 	from, to, ranges := strings.Cut(word, "-")
 	first, _ = strconv.Atoi(strings.TrimPrefix(from, "c"))
@@ -196,7 +196,8 @@ func clientRange(word string) (first, last int) {
 	return first, last
 }
 
-// clientWords is the inverse: the shortest words for sorted clients.
+// clientWords formats sorted client numbers as target words, merging consecutive numbers
+// into ranges.
 func clientWords(clients []int) []string {
 	var words []string
 	for i := 0; i < len(clients); {

@@ -11,30 +11,30 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Schedule is when something is to happen in one run. It is immutable and may
-// be driven again.
+// Schedule lists the times at which the steps of one run occur. It is immutable and can be
+// executed more than once.
 type Schedule struct {
 	scenario *scenario.Scenario
 	seed     uint64
-	moments  []moment // by time
+	moments  []moment // sorted by time
 }
 
-// moment is one time that a step happens.
+// moment is one occurrence of a step.
 type moment struct {
-	at    time.Duration // since all are connected
-	step  scenario.Step // its words; when it happens is at
-	draws uint64        // the seed of all that is left open in it
+	at    time.Duration // measured from when all clients are connected
+	step  scenario.Step // the step's own time fields are ignored
+	draws uint64        // seed for choosing the targets
 	swarm bool
 }
 
-// NewSchedule draws the moments of a run in the scenario's first tier. They
-// are all before it heals.
+// NewSchedule computes the schedule for a run on the scenario's first tier. All steps occur
+// before the heal time.
 func NewSchedule(s *scenario.Scenario, seed uint64) *Schedule {
 	schedule := &Schedule{scenario: s, seed: seed}
-	equal := map[string]int{} // steps with the same words draw differently
+	equal := map[string]int{} // counts identical steps so that each gets a different seed
 	for _, step := range s.Steps {
 		words := step.String()
-		schedule.add(step, stream(seed, words, equal[words]))
+		schedule.add(step, deriveSeed(seed, words, equal[words]))
 		equal[words]++
 	}
 	if s.Random != nil {
@@ -44,7 +44,7 @@ func NewSchedule(s *scenario.Scenario, seed uint64) *Schedule {
 	return schedule
 }
 
-// add puts in each time that a step happens.
+// add schedules every occurrence of a step.
 func (s *Schedule) add(step scenario.Step, draws uint64) {
 	heal := s.scenario.HealAt()
 	for i := 0; ; i++ {
@@ -52,7 +52,7 @@ func (s *Schedule) add(step scenario.Step, draws uint64) {
 		if at >= heal {
 			return
 		}
-		own := stream(draws, "time", i)
+		own := deriveSeed(draws, "time", i)
 		r := newRand(own)
 		chance, shift := r.Float64(), 2*r.Float64()-1
 		at += time.Duration(shift * float64(step.Jitter)).Round(time.Millisecond)
@@ -65,7 +65,7 @@ func (s *Schedule) add(step scenario.Step, draws uint64) {
 	}
 }
 
-// Steps is what is to happen, in order, with targets as they are written.
+// Steps returns the scheduled occurrences in order, with unresolved targets.
 func (s *Schedule) Steps() []scenario.Step {
 	steps := make([]scenario.Step, len(s.moments))
 	for i, m := range s.moments {
@@ -75,11 +75,10 @@ func (s *Schedule) Steps() []scenario.Step {
 	return steps
 }
 
-// stream is the seed of the numbers for one purpose: it depends on nothing but
-// its arguments.
-func stream(seed uint64, purpose string, n int) uint64 {
+// deriveSeed returns a seed for one purpose. The result depends only on the arguments.
+func deriveSeed(seed uint64, purpose string, n int) uint64 {
 	h := fnv.New64a()
-	h.Write([]byte(strconv.FormatUint(seed, 10) + " " + strconv.Itoa(n) + " " + purpose)) // never an error
+	h.Write([]byte(strconv.FormatUint(seed, 10) + " " + strconv.Itoa(n) + " " + purpose)) // hash writes never fail
 	return h.Sum64()
 }
 

@@ -9,24 +9,24 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Swarm testing (Groce and others, 2012): a run with few classes of faults and
-// much of each finds what one with a little of everything hides. Each class is
-// on with p ½; of 8 seeds in a row one has no fault, which is what the others are
-// compared with, and one has at least three classes.
+// Random faults use swarm testing (Groce et al., 2012): runs with many faults of a few
+// types find bugs that an even mix hides. Each type is enabled with probability 1/2. Of
+// every 8 consecutive seeds, one has no random faults and serves as a baseline, and one
+// enables at least three types.
 const (
 	seedsInRow  = 8
-	calmSeed    = 0 // of seedsInRow
+	calmSeed    = 0 // seed modulo seedsInRow
 	crowdedSeed = 1
 	crowd       = 3
 )
 
-// class is one verb of a swarm, with the number that decides about it.
+// class pairs a candidate verb with the random number that decides whether it is enabled.
 type class struct {
 	verb *scenario.Verb
 	u    float64
 }
 
-// classes are the verbs that a seed turns on.
+// classes returns the verbs that the seed enables.
 func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	if seed%seedsInRow == calmSeed {
 		return nil
@@ -36,7 +36,7 @@ func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 		verb := &scenario.Verbs[i]
 		listed := len(s.Random.Verbs) == 0 || slices.Contains(s.Random.Verbs, verb.Name)
 		if listed && verb.Swarm != "" && verb.In(s.Tiers[0]) {
-			all = append(all, class{verb, newRand(stream(seed, "class "+verb.Name, 0)).Float64()})
+			all = append(all, class{verb, newRand(deriveSeed(seed, "class "+verb.Name, 0)).Float64()})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b class) int { return cmp.Compare(a.u, b.u) })
@@ -49,16 +49,16 @@ func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	return on
 }
 
-// addSwarm draws the moments of each class: a Poisson process whose rate is up
-// to twice, or down to half, of its share.
+// addSwarm schedules each enabled verb as a Poisson process. Each verb's rate is between
+// half and twice its equal share of the total rate.
 func (s *Schedule) addSwarm() {
 	on := classes(s.scenario, s.seed)
 	for _, verb := range on {
-		r := newRand(stream(s.seed, "swarm "+verb.Name, 0))
+		r := newRand(deriveSeed(s.seed, "swarm "+verb.Name, 0))
 		rate := s.scenario.Random.Rate / float64(len(on)) * math.Exp2(2*r.Float64()-1)
 		step, err := scenario.ParseStep("at 0s " + verb.Swarm)
 		if err != nil {
-			panic(err) // the table is wrong
+			panic(err) // invalid template in scenario.Verbs
 		}
 		lasts := step.For
 		for seconds := r.ExpFloat64() / rate; ; seconds += r.ExpFloat64() / rate {
@@ -66,7 +66,7 @@ func (s *Schedule) addSwarm() {
 			if at >= s.scenario.HealAt() {
 				break
 			}
-			// From a fifth of what is usual to nearly twice of it.
+			// Scale the template's duration by a factor between 0.2 and 1.8.
 			step.For = time.Duration((0.2 + 1.6*r.Float64()) * float64(lasts)).Round(time.Millisecond)
 			s.moments = append(s.moments, moment{at: at, step: step, draws: r.Uint64(), swarm: true})
 		}

@@ -7,70 +7,70 @@ import (
 	"hawser/sim/scenario"
 )
 
-// World is a running cluster that can be broken; each tier has one. Calls come
-// from one goroutine.
+// World is a running cluster into which faults can be injected. Each simulator tier
+// implements it. Its methods are called from one goroutine.
 type World interface {
-	// Now is the time since the run began.
+	// Now returns the time since the run began.
 	Now() time.Duration
-	// SleepUntil returns when it is at, or early with ctx.
+	// SleepUntil blocks until the given time or until ctx is canceled.
 	SleepUntil(ctx context.Context, at time.Duration)
-	// Nodes are the ids of all nodes that were ever started, in order, and
-	// whether each is up.
+	// Nodes returns the ID of every node that has ever started, in start order, and whether
+	// each is running.
 	Nodes() (ids []string, up []bool)
-	// Leader is the id of the voters' leader; "" when none is known.
+	// Leader returns the ID of the Raft leader, or "" if it is unknown.
 	Leader() string
-	// Clients is how many there are; they are "c0", "c1", …
+	// Clients returns the number of clients. They are named "c0", "c1" and so on.
 	Clients() int
-	// Begin does f. It returns when f is done or lasts; an error means that it
-	// could not be done, and the run is void: it is no verdict on the cluster.
+	// Begin injects f and returns once f is active or complete. An error means that the
+	// fault could not be injected, which makes the run inconclusive.
 	Begin(ctx context.Context, f *Fault) error
-	// End undoes an f that Begin began.
+	// End reverts a fault that Begin injected.
 	End(ctx context.Context, f *Fault) error
 }
 
-// Overlapping is a World that takes other calls while Begin of a verb that is
-// Slow goes on, from a goroutine of its own. With any other World, what is due
-// meanwhile comes late.
+// Overlapping is a World that accepts other calls while Begin runs a slow verb on another
+// goroutine. In any other World, steps that are due during a slow verb are delayed.
 type Overlapping interface {
 	World
-	// Overlaps is whether it does; the answer does not change.
+	// Overlaps reports whether overlapping calls are allowed. The result must not change.
 	Overlaps() bool
 }
 
-// Settling is a World that may know before the end of the time to settle that all is
-// well again. The run ends then.
+// Settling is a World that can detect recovery before the settle period ends, so that the
+// run can finish early.
 type Settling interface {
 	World
-	// Settled is closed then. It is nil where that is not known.
+	// Settled returns a channel that is closed when the cluster has recovered, or nil if
+	// the World cannot detect recovery.
 	Settled() <-chan struct{}
 }
 
-// Fault is a step with all that was left open in it decided.
+// Fault is one occurrence of a step, with its time and targets resolved.
 type Fault struct {
-	ID      string // of this instance: "f1", "f2", …
-	Verb    string // of scenario.Verbs
-	Code    string // its F-id, "F20"
+	ID      string // identifies this occurrence: "f1", "f2" and so on
+	Verb    string // a name from scenario.Verbs
+	Code    string // fault ID, such as "F20"
 	At      time.Duration
-	For     time.Duration     // 0: it lasts until the run heals, or ends by itself
-	Nodes   []string          // it hits these; a verb of links may have "nats" and "clients" too
-	Others  []string          // the other side of a cut: nodes, "nats", "clients"; never empty for a verb of links
-	OneWay  bool              // only what Nodes send to Others is hit
-	Clients []int             // it hits these
-	Args    map[string]string // as in the scenario, with the defaults of the others; see Value
-	Seed    uint64            // for draws of its own
+	For     time.Duration     // 0 means until the run heals or the operation completes
+	Nodes   []string          // targeted nodes; a network fault may also list "nats" and "clients"
+	Others  []string          // the other side of a network fault; never empty for such a fault
+	OneWay  bool              // only traffic from Nodes to Others is affected
+	Clients []int             // numbers of the targeted clients
+	Args    map[string]string // arguments, including defaults; see Value
+	Seed    uint64            // seed for the fault's own random choices
 }
 
-// Value is an argument as a number, with the default filled in: in seconds,
-// bytes, or a share from 0 to 1; for a flag 1 or 0. It panics when the verb has
-// no such argument.
+// Value returns the numeric value of an argument, or its default. The unit is seconds,
+// bytes or a fraction from 0 to 1. A flag is 1 if present and 0 otherwise. Value panics if
+// the verb has no such argument.
 func (f *Fault) Value(name string) float64 { return scenario.VerbNamed(f.Verb).Value(f.Args, name) }
 
-// Duration is a Value in seconds.
+// Duration returns the value of a duration argument, or its default.
 func (f *Fault) Duration(name string) time.Duration {
 	return time.Duration(f.Value(name) * float64(time.Second))
 }
 
-// Word is an argument that is a word, with the default filled in.
+// Word returns the value of a word argument, or its default.
 func (f *Fault) Word(name string) string {
 	if word := f.Args[name]; word != "" {
 		return word

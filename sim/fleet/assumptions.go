@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Assumptions returns the inputs that decide the results, one sentence for each subject.
+// Assumptions describes the model's main inputs, with one entry per topic.
 func (c Config) Assumptions() []string {
 	f := c.Faults
 	var kinds []string
@@ -16,25 +16,25 @@ func (c Config) Assumptions() []string {
 			100*k.Share, k.Name, short(k.RTT), every(k.NetworkChange), every(k.PathReset), 100*k.MoveMiss))
 	}
 	return []string{
-		fmt.Sprintf("Each node crashes %s (%.3g %% with its machine), pauses for %s %s, and is slow for %s %s.",
+		fmt.Sprintf("Each node crashes %s (%.3g %% of crashes take down the machine), pauses for %s %s, and is slow for %s %s.",
 			every(f.CrashMTBF), 100*f.MachineShare, short(f.PauseMean), every(f.PauseMTBF), short(f.JitterLength), every(f.JitterMTBF)),
-		fmt.Sprintf("%.3g %% of the paths fail for %s %s. NATS fails for %s %s. Deploys per day: %.3g.",
+		fmt.Sprintf("%.3g %% of network paths fail for %s %s. NATS fails for %s %s. Deploys per day: %.3g.",
 			100*f.CutShare, short(f.CutMean), every(f.CutMTBF), short(f.NATSMean), every(f.NATSMTBF), c.Operations.DeploysPerDay),
 		"Clients: " + strings.Join(kinds, "; ") + ".",
-		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU (measured without TLS), so its duration follows from the round trip.",
+		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU (measured without TLS), so its duration depends mainly on the round-trip time.",
 			c.Costs.RoundTrips, c.Costs.Handshake),
-		"Balancers never route to a failed node. Kernels, NICs and partitions between nodes are not modelled.",
+		"Load balancers never route to a failed node. Kernels, NICs and partitions between nodes are not modelled.",
 	}
 }
 
 func (c Config) writeAssumptions(w io.Writer) {
-	fmt.Fprint(w, "\nAssumptions. The results follow from these inputs and are not measurements; -o json lists all of them.\n")
+	fmt.Fprint(w, "\nAssumptions. The results are computed from these inputs, not measured. Use -o json to list all inputs.\n")
 	for _, sentence := range c.Assumptions() {
 		fmt.Fprintf(w, "- %s\n", sentence)
 	}
 }
 
-// every formats a mean time between events; 0 is never.
+// every formats a mean time between events. Zero is formatted as "never".
 func every(mean time.Duration) string {
 	switch {
 	case mean == 0:

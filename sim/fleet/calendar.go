@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// event is something that happens at a moment of virtual time.
+// event is a function scheduled at a point in virtual time.
 type event struct {
 	at    time.Duration
-	order uint64 // of planning: those of one moment happen in it
+	order uint64 // breaks ties in scheduling order
 	do    func()
 }
 
-// calendar has the events to come. container/heap asks for the methods.
+// calendar is a priority queue of events. It implements heap.Interface.
 type calendar struct {
 	events []event
-	count  uint64 // planned so far
+	count  uint64 // number of events scheduled so far
 }
 
-// plan adds an event.
+// plan schedules an event.
 func (c *calendar) plan(at time.Duration, do func()) {
 	c.count++
 	heap.Push(c, event{at, c.count, do})
 }
 
-// first is when the next event happens.
+// first returns the time of the next event, if there is one.
 func (c *calendar) first() (at time.Duration, ok bool) {
 	if len(c.events) == 0 {
 		return 0, false
@@ -32,8 +32,8 @@ func (c *calendar) first() (at time.Duration, ok bool) {
 	return c.events[0].at, true
 }
 
-// take takes the first event out. There is one.
-func (c *calendar) take() event { return heap.Pop(c).(event) }
+// popNext removes and returns the next event. The calendar must not be empty.
+func (c *calendar) popNext() event { return heap.Pop(c).(event) }
 
 func (c *calendar) Len() int { return len(c.events) }
 func (c *calendar) Less(i, j int) bool {
@@ -44,31 +44,31 @@ func (c *calendar) Swap(i, j int) { c.events[i], c.events[j] = c.events[j], c.ev
 func (c *calendar) Push(e any)    { c.events = append(c.events, e.(event)) }
 func (c *calendar) Pop() any {
 	last := c.events[len(c.events)-1]
-	c.events[len(c.events)-1] = event{} // so that what do holds can go
+	c.events[len(c.events)-1] = event{} // release the closure for garbage collection
 	c.events = c.events[:len(c.events)-1]
 	return last
 }
 
-// cohort is clients that are away and try again at the same moment.
+// cohort is a group of disconnected clients that act at the same time.
 type cohort struct {
-	at      time.Duration
-	order   uint64
-	count   int
-	kind    uint8
-	cause   Cause // noCause: they are new
-	notices bool  // at is when they find out that they are cut off, not when they dial
-	tries   uint8 // failures in a row
-	storm   int16 // index of the storm that they are part of; -1: none
-	cut     time.Duration
-	knew    time.Duration // since when they know
+	at         time.Duration
+	order      uint64
+	count      int
+	kind       uint8
+	cause      Cause // noCause for new clients
+	notices    bool  // the next action is detecting the disconnect, not dialing
+	tries      uint8 // consecutive failed attempts
+	storm      int16 // index of the cohort's storm, or noStorm
+	cut        time.Duration
+	detectedAt time.Duration // when the clients detected the disconnect
 }
 
-// cohorts are those to come, as a binary heap of values: there are many, and
-// an interface each would double their cost.
+// cohorts is a binary min-heap of scheduled cohorts. It avoids container/heap because
+// boxing each of the many cohorts in an interface would double their cost.
 type cohorts struct {
 	heap    []cohort
 	count   uint64
-	clients int // in all of them
+	clients int // total number of clients in all cohorts
 }
 
 func (q *cohorts) before(i, j int) bool {
@@ -76,7 +76,7 @@ func (q *cohorts) before(i, j int) bool {
 	return a.at < b.at || a.at == b.at && a.order < b.order
 }
 
-// add plans a cohort.
+// add schedules a cohort.
 func (q *cohorts) add(c cohort) {
 	q.count++
 	q.clients += c.count
@@ -92,7 +92,7 @@ func (q *cohorts) add(c cohort) {
 	}
 }
 
-// next takes the first cohort out, if it is before end.
+// next removes and returns the earliest cohort if it is due before end.
 func (q *cohorts) next(end time.Duration) (cohort, bool) {
 	if len(q.heap) == 0 || q.heap[0].at >= end {
 		return cohort{}, false
@@ -100,13 +100,13 @@ func (q *cohorts) next(end time.Duration) (cohort, bool) {
 	first, last := q.heap[0], len(q.heap)-1
 	q.heap[0] = q.heap[last]
 	q.heap = q.heap[:last]
-	q.sink()
+	q.siftDown()
 	q.clients -= first.count
 	return first, true
 }
 
-// sink puts the first entry where it belongs.
-func (q *cohorts) sink() {
+// siftDown restores the heap order after the root has been replaced.
+func (q *cohorts) siftDown() {
 	for i := 0; ; {
 		least := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(q.heap); child++ {

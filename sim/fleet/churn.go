@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// fill places all clients that are there at the beginning, a hundredth at a time, so
-// that bounded load works as it would have over the day before.
+// fill places the initial clients in 100 batches, so that bounded-load placement acts as it
+// would on gradual arrivals.
 func (f *fleet) fill() {
 	const parts = 100
 	for part := range parts {
@@ -19,17 +19,17 @@ func (f *fleet) fill() {
 	}
 }
 
-// enter opens count new sessions without admission.
+// enter opens count new sessions, bypassing admission control.
 func (f *fleet) enter(kind uint8, count int) {
 	f.entries.split(f.pick, count, func(entry, n int) {
-		f.settleNew(entry, kind, n)
+		f.placeNew(entry, kind, n)
 	})
 }
 
-// settleNew gives new sessions their home: the entry, or where the ring says
-// when it has its share.
-func (f *fleet) settleNew(entry int, kind uint8, count int) {
-	if f.takes(entry) {
+// placeNew places new sessions on the entry node, or on their ring owners if the entry node
+// is full.
+func (f *fleet) placeNew(entry int, kind uint8, count int) {
+	if f.servesLocally(entry) {
 		f.open(entry, kind, count)
 		return
 	}
@@ -48,8 +48,8 @@ func (f *fleet) open(home int, kind uint8, count int) {
 	f.ledger.opened += int64(count)
 }
 
-// arrive lets the new users of this step in. There are as many as keep the
-// fleet at its size for the hour.
+// arrive connects the new users for this step. The arrival rate keeps the fleet at its
+// target size for the time of day.
 func (f *fleet) arrive() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		if k.Session == 0 {
@@ -58,17 +58,18 @@ func (f *fleet) arrive() {
 		grow := f.target(k, f.now+step) - f.target(k, f.now)
 		mean := f.target(k, f.now)*step.Seconds()/k.Session.Seconds() + grow
 		if n := f.churn.poisson(mean); n > 0 {
-			f.dial(cohort{at: f.now, count: n, kind: uint8(kind), cause: noCause, storm: -1, cut: f.now, knew: f.now})
+			f.dial(cohort{at: f.now, count: n, kind: uint8(kind), cause: noCause, storm: -1, cut: f.now, detectedAt: f.now})
 		}
 	}
 }
 
-// leave closes what clients and paths close in a step.
+// leave closes the connections that end in this step because of users, network changes,
+// path resets or slow nodes.
 func (f *fleet) leave() {
 	for kind, k := range f.cfg.Clients.Kinds {
-		f.fade(f.churn, uint8(kind), AppClosed, k.Session)
-		f.fade(f.path, uint8(kind), NetworkChanged, k.NetworkChange)
-		f.fade(f.path, uint8(kind), PathReset, k.PathReset)
+		f.closeRandom(f.churn, uint8(kind), AppClosed, k.Session)
+		f.closeRandom(f.path, uint8(kind), NetworkChanged, k.NetworkChange)
+		f.closeRandom(f.path, uint8(kind), PathReset, k.PathReset)
 	}
 	for i, n := range f.nodes {
 		if n.jitterUntil <= f.now || n.total == 0 {
@@ -80,9 +81,9 @@ func (f *fleet) leave() {
 	}
 }
 
-// fade closes those of a kind whose time of mean length ends in this step,
-// wherever they are.
-func (f *fleet) fade(d *dice, kind uint8, cause Cause, mean time.Duration) {
+// closeRandom closes a Poisson-distributed number of connections of one kind across all
+// nodes, given their mean lifetime.
+func (f *fleet) closeRandom(d *dice, kind uint8, cause Cause, mean time.Duration) {
 	if mean == 0 {
 		return
 	}

@@ -6,26 +6,25 @@ import (
 	"time"
 )
 
-// Config is a fleet and what happens to it. Start from DefaultConfig.
+// Config describes a fleet, its operations and its faults. Start from [DefaultConfig].
 type Config struct {
-	// Seed decides every draw. Default 1.
+	// Seed determines all random choices. The default is 1.
 	Seed uint64 `json:"seed"`
-	// Conns is how many connections there are at the busiest hour. Default
-	// 1,270,000, as in the reference.
+	// Conns is the number of connections at the busiest hour. The default is 1,270,000, as
+	// in the reference deployment (see [ReferenceRate]).
 	Conns int `json:"conns"`
-	// Nodes is how many nodes, all alike but for Weights. Default 32.
+	// Nodes is the number of nodes, which differ only in their weights. The default is 32.
 	Nodes int `json:"nodes"`
-	// Length is how much virtual time. Default 7 days.
+	// Length is the simulated duration. The default is 7 days.
 	Length time.Duration `json:"length_ns"`
-	// Swing is how much smaller the fleet is at the quietest hour, as a share of
-	// Conns. Default 0.3. Clients that never leave make it meaningless.
+	// Swing is the fraction of Conns by which the load falls at the quietest hour. It does
+	// not apply to clients that never leave. The default is 0.3.
 	Swing float64 `json:"swing"`
-	// Clients is the mix of clients. Default the population "mixed".
+	// Clients is the mix of client kinds. The default is the "mixed" population.
 	Clients Population `json:"clients"`
-	// Weights are the nodes' weights, in the order of their numbers; those
-	// beyond its end have 100. Default none.
+	// Weights lists the node weights in node order. Nodes without an entry have weight 100.
 	Weights []uint32 `json:"weights"`
-	// Cores is how many CPUs a node has. Default 4.
+	// Cores is the number of CPUs per node. The default is 4.
 	Cores float64 `json:"cores"`
 
 	Edge       Edge       `json:"edge"`
@@ -34,69 +33,71 @@ type Config struct {
 	Costs      Costs      `json:"costs"`
 }
 
-// Edge is what the nodes' configuration says.
+// Edge holds the node settings that the model uses.
 type Edge struct {
-	AcceptRate     int           `json:"accept_rate"`      // new sockets per second and node; 0: no limit
-	AcceptBurst    int           `json:"accept_burst"`     // that may come at once
-	MaxConnections int           `json:"max_connections"`  // per node; 0: no limit
-	PingInterval   time.Duration `json:"ping_interval_ns"` // silence before a ping
-	PongTimeout    time.Duration `json:"pong_timeout_ns"`  // silence after it
+	AcceptRate     int           `json:"accept_rate"`      // new sockets per second per node; 0 means unlimited
+	AcceptBurst    int           `json:"accept_burst"`     // sockets that can be accepted in a burst
+	MaxConnections int           `json:"max_connections"`  // per node; 0 means unlimited
+	PingInterval   time.Duration `json:"ping_interval_ns"` // idle time before a ping
+	PongTimeout    time.Duration `json:"pong_timeout_ns"`  // time to wait for the pong
 	ResumeWindow   time.Duration `json:"resume_window_ns"` // how long a session can be resumed
-	DrainTimeout   time.Duration `json:"drain_timeout_ns"` // how long a stop may take
-	DrainRate      int           `json:"drain_rate"`       // sessions per second of a drain; 0: 2 % of them
-	BoundedPercent uint32        `json:"bounded_percent"`  // of the weighted share that a node takes; 0: the ring's default, 125
+	DrainTimeout   time.Duration `json:"drain_timeout_ns"` // time limit for a graceful stop
+	DrainRate      int           `json:"drain_rate"`       // sessions moved per second; 0 means 2% of the node's sessions
+	BoundedPercent uint32        `json:"bounded_percent"`  // maximum load as a percentage of a node's weighted share; 0 means 125
 }
 
-// Operations is what people do to the fleet.
+// Operations configures deploys and operational policies.
 type Operations struct {
-	// DeploysPerDay is how often all nodes are restarted, one DeployBatch after
-	// the other. Default 1.
+	// DeploysPerDay is the number of rolling restarts per day. The default is 1.
 	DeploysPerDay float64 `json:"deploys_per_day"`
-	// DeployBatch is how many nodes restart at a time. Default 1 % of them, at
-	// least one.
+	// DeployBatch is the number of nodes that restart at a time. The default is 1% of the
+	// nodes, but at least one.
 	DeployBatch int `json:"deploy_batch"`
-	// Moves has planned work move sessions make-before-break. Default true. Off,
-	// it closes them.
+	// Moves makes planned work move sessions without disconnecting them. If it is false,
+	// their connections are closed instead. The default is true.
 	Moves bool `json:"moves"`
-	// Detector has the voters judge nodes. Default true. Off, a dead node stays
-	// in the ring until it is back.
+	// Detector enables the failure detector. If it is false, a dead node stays in the ring
+	// until it restarts. The default is true.
 	Detector bool `json:"detector"`
-	// Rebalance evens the nodes out after a deploy and a node's return. Default
-	// true.
+	// Rebalance starts a rebalance after each deploy and after a failed node returns. The
+	// default is true.
 	Rebalance bool `json:"rebalance"`
-	// RebalanceRate is how many sessions a rebalance moves per second. Default
-	// 200, the admin endpoint's; raised with the fleet to be done in an hour.
+	// RebalanceRate is the number of sessions that a rebalance moves per second. The
+	// default is 200, as in the admin API, or the rate that moves all connections in an
+	// hour if that is higher.
 	RebalanceRate int `json:"rebalance_rate"`
 }
 
-// Faults is what happens by itself. An MTBF is the mean time between two; 0:
-// never.
+// Faults configures random failures. Each MTBF is a mean time between failures, and 0
+// disables that failure.
 type Faults struct {
-	// CrashMTBF is of one node. Default 32 weeks: one a week in 32.
+	// CrashMTBF applies to each node. The default is 32 weeks, or one crash per week in a
+	// cluster of 32 nodes.
 	CrashMTBF time.Duration `json:"crash_mtbf_ns"`
-	// MachineShare is how many of the crashes take the machine along. Default 0.5.
+	// MachineShare is the fraction of crashes that also take down the machine. The default
+	// is 0.5.
 	MachineShare float64 `json:"machine_share"`
-	// PauseMTBF is of one node: a stalled VM, of PauseMean on average. Default 30
-	// days, 1 s: judgement.
+	// PauseMTBF applies to each node. A pause models a stalled VM and lasts PauseMean on
+	// average. The defaults of 30 days and 1 s are estimates.
 	PauseMTBF time.Duration `json:"pause_mtbf_ns"`
 	PauseMean time.Duration `json:"pause_mean_ns"`
-	// JitterMTBF is of one node that becomes ragged for JitterLength. Default
-	// 60 days, 10 min. JitterHazard is how long its connections survive that on
-	// average. Default 10 h.
+	// JitterMTBF applies to each node. The node has erratic latency for JitterLength, and
+	// its connections then have a mean lifetime of JitterHazard. The defaults are 60 days,
+	// 10 minutes and 10 hours.
 	JitterMTBF   time.Duration `json:"jitter_mtbf_ns"`
 	JitterLength time.Duration `json:"jitter_length_ns"`
 	JitterHazard time.Duration `json:"jitter_hazard_ns"`
-	// CutMTBF is of the fleet: CutShare of the paths lose all packets, for CutMean
-	// on average. Default 3 days, 5 %, 20 s.
+	// CutMTBF applies to the whole fleet. The fraction CutShare of the network paths drops
+	// all packets for CutMean on average. The defaults are 3 days, 5% and 20 s.
 	CutMTBF  time.Duration `json:"cut_mtbf_ns"`
 	CutMean  time.Duration `json:"cut_mean_ns"`
 	CutShare float64       `json:"cut_share"`
-	// NATSMTBF is of the fleet: NATS is away for NATSMean on average. Default 30
-	// days, 30 s.
+	// NATSMTBF applies to the whole fleet. A NATS outage lasts NATSMean on average. The
+	// defaults are 30 days and 30 s.
 	NATSMTBF time.Duration `json:"nats_mtbf_ns"`
 	NATSMean time.Duration `json:"nats_mean_ns"`
-	// Storm is the share of all connections that drop at once, in the middle of
-	// the run. Default 0.
+	// Storm is the fraction of all connections that drop simultaneously halfway through the
+	// run. The default is 0.
 	Storm float64 `json:"storm"`
 }
 
@@ -105,8 +106,8 @@ const (
 	week = 7 * day
 )
 
-// DefaultConfig is the reference fleet with this version's defaults, a deploy
-// a day and a crash a week.
+// DefaultConfig returns a fleet the size of the reference deployment, with hawser's default
+// settings, one deploy per day and one crash per week.
 func DefaultConfig() Config {
 	mixed, _ := PopulationOf("mixed")
 	return Config{
@@ -128,15 +129,16 @@ func DefaultConfig() Config {
 	}
 }
 
-// Limits of a fleet. A node's ring of 160 points takes 35 ms to build at 1000
-// nodes, and each ring change builds one.
+// Size limits of a fleet. Every ring change rebuilds the ring, which takes 35 ms for 1000
+// nodes with 160 points each.
 const (
 	maxConns = 1_000_000_000
 	maxNodes = 2000
 	maxDays  = 366
 )
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error for the first invalid field. The error includes the value and
+// the accepted range.
 func (c Config) Validate() error {
 	for _, f := range []struct {
 		field             string
@@ -164,30 +166,30 @@ func (c Config) Validate() error {
 		{"Costs.Busy", c.Costs.Busy, 0, 0.99},
 	} {
 		if !(f.value >= f.least && f.value <= f.top) {
-			return fmt.Errorf("fleet: %s %v: want %v to %v", f.field, f.value, f.least, f.top)
+			return fmt.Errorf("fleet: %s is %v, but must be between %v and %v", f.field, f.value, f.least, f.top)
 		}
 	}
 	if len(c.Weights) > c.Nodes {
-		return fmt.Errorf("fleet: Weights has %d entries: want at most Nodes, %d", len(c.Weights), c.Nodes)
+		return fmt.Errorf("fleet: Weights has %d entries, but there are only %d nodes", len(c.Weights), c.Nodes)
 	}
 	if err := c.Clients.validate(); err != nil {
 		return err
 	}
-	return c.fits()
+	return c.checkCapacity()
 }
 
-// maxFull is how full the nodes may be at the busiest hour. Beyond it most
-// clients that come find a full node, and a run is about their attempts alone:
-// it would take hours.
+// maxFull is the highest allowed utilization at the busiest hour. Above it, most new
+// clients are rejected, and simulating their retries would take hours.
 const maxFull = 0.99
 
-// fits reports clients that the nodes could never let in.
-func (c Config) fits() error {
+// checkCapacity returns an error if the load exceeds the nodes' connection limit or accept
+// rate.
+func (c Config) checkCapacity() error {
 	if most := int(maxFull * float64(c.Nodes) * float64(c.Edge.MaxConnections)); most > 0 && c.Conns > most {
-		return fmt.Errorf("fleet: Conns %d do not fit: want at most %d, 99 %% of what %d nodes take with Edge.MaxConnections %d, or more of either",
+		return fmt.Errorf("fleet: Conns is %d, but must be at most %d (99%% of the capacity of %d nodes with Edge.MaxConnections %d); add nodes or raise the limit",
 			c.Conns, most, c.Nodes, c.Edge.MaxConnections)
 	}
-	coming := 0.0 // a second, at the busiest hour
+	coming := 0.0 // connection attempts per second at the busiest hour
 	for _, k := range c.Clients.Kinds {
 		for _, mean := range []time.Duration{k.Session, k.NetworkChange, k.PathReset} {
 			if mean > 0 {
@@ -196,16 +198,16 @@ func (c Config) fits() error {
 		}
 	}
 	if most := float64(c.Nodes) * float64(c.Edge.AcceptRate); most > 0 && coming > maxFull*most {
-		return fmt.Errorf("fleet: Edge.AcceptRate %d: %.0f clients come each second at the busiest hour, and %d nodes let %.0f in: want at least %.0f",
+		return fmt.Errorf("fleet: Edge.AcceptRate %d is too low: %.0f clients connect per second at the busiest hour, but %d nodes accept only %.0f; set it to at least %.0f",
 			c.Edge.AcceptRate, coming, c.Nodes, most, math.Ceil(coming/maxFull/float64(c.Nodes)))
 	}
 	return nil
 }
 
-// Expect is about how much CPU time Run takes for c, measured with the
-// population "mixed" and 32 to 1000 nodes: 0.35 s a day for each node, and a ring
-// of n nodes costs n × 40 µs at each change, of which a start and a deploy have
-// one or two for every node.
+// Expect estimates the CPU time of [Run] for c. The estimate was calibrated with the
+// "mixed" population on 32 to 1000 nodes. Each node costs 0.35 s per simulated day, and
+// each ring change costs 40 µs per node. Startup changes the ring once per node, and a
+// deploy twice per node.
 func (c Config) Expect() time.Duration {
 	days, nodes := c.Length.Hours()/24, float64(c.Nodes)
 	changes := nodes * (1 + 2*c.Operations.DeploysPerDay*days)

@@ -6,52 +6,54 @@ import (
 	"hawser/edge/client/machine"
 )
 
-// Costs are what the model takes from measurements of this repository. A
-// number without a benchmark is a rule of the code, or says that it is
-// judgement.
+// Costs holds the timings that the model assumes. Each value is a benchmark result, a
+// constant from the production code, or an estimate.
 type Costs struct {
-	// Handshake is the CPU of one connection from accept to subscribed. 204 µs
-	// without TLS: the cost of a new connection in deploy/manual/reference/benchmarks.md.
+	// Handshake is the CPU time for one connection from accept to subscription. The default
+	// of 204 µs excludes TLS and comes from deploy/manual/reference/benchmarks.md.
 	Handshake time.Duration `json:"handshake_ns"`
-	// Resume is what a resume costs on top. 67 µs: the same table has 271 µs
-	// for a resumed connection.
+	// Resume is the additional CPU time for resuming a session. The default is 67 µs,
+	// because the same benchmark measured 271 µs for a resumed connection.
 	Resume time.Duration `json:"resume_ns"`
-	// Busy is the share of a node's CPU that fan-out takes. 0.3: judgement.
+	// Busy is the fraction of a node's CPU used for fan-out. The default of 0.3 is an
+	// estimate.
 	Busy float64 `json:"busy"`
-	// RoundTrips of an attempt: TCP, TLS 1.3, upgrade, connect.
+	// RoundTrips is the number of round trips in a connection attempt: TCP, TLS 1.3,
+	// upgrade and connect.
 	RoundTrips int `json:"round_trips"`
-	// PeerRTT is one round trip between nodes, added to each step of a relayed
-	// client. 0.5 ms: judgement, for one region.
+	// PeerRTT is the round-trip time between nodes, which is added to each step of a
+	// relayed connection. The default of 0.5 ms is an estimate for a single region.
 	PeerRTT time.Duration `json:"peer_rtt_ns"`
-	// RelayTimeout is how long an entry waits for a home that does not answer:
-	// edge.Config.RelayTimeout.
+	// RelayTimeout is how long an entry node waits for an unresponsive home node. The
+	// default matches edge/transport.
 	RelayTimeout time.Duration `json:"relay_timeout_ns"`
-	// ProbeTimeout and Vote are how long a direct probe waits, and how long a
-	// voter probes a suspect: control.DefaultProbeTimeout, and three probes of
-	// 300 ms, cluster/DESIGN.md.
+	// ProbeTimeout is the timeout of a direct probe, and Vote is how long a voter probes a
+	// suspected node (three probes of 300 ms). The defaults match cluster/detector.
 	ProbeTimeout time.Duration `json:"probe_timeout_ns"`
 	Vote         time.Duration `json:"vote_ns"`
-	// Restart is a process' way from its end to its place in the ring, Repair a
-	// machine's. 5 s and 10 min: judgement.
+	// Restart is the time from a process exit until the node rejoins the ring. Repair is
+	// the same time after a machine failure. The defaults of 5 s and 10 minutes are
+	// estimates.
 	Restart time.Duration `json:"restart_ns"`
 	Repair  time.Duration `json:"repair_ns"`
-	// EchoRTT and EchoSpread are the round trips of a node's echoes through NATS:
-	// median and σ of the logarithm, as in the tests of cluster/health.
+	// EchoRTT is the median round-trip time of a node's echo messages through NATS, and
+	// EchoSpread is the standard deviation of its logarithm. The defaults match the tests
+	// in cluster/health.
 	EchoRTT    time.Duration `json:"echo_rtt_ns"`
 	EchoSpread float64       `json:"echo_spread"`
-	// BackoffFirst and BackoffMost are the SDKs' full jitter: rand(0,
-	// min(most, first × 2ⁿ)).
+	// BackoffFirst and BackoffMost define the SDKs' exponential backoff with full jitter:
+	// rand(0, min(BackoffMost, BackoffFirst × 2ⁿ)).
 	BackoffFirst time.Duration `json:"backoff_first_ns"`
 	BackoffMost  time.Duration `json:"backoff_most_ns"`
-	// AtOnce is the jitter of the first try after a connection that was well,
-	// where the server asked for no delay.
+	// AtOnce is the maximum jitter before the first reconnect after a stable connection, if
+	// the server did not request a delay.
 	AtOnce time.Duration `json:"at_once_ns"`
-	// RetryAfter is how long clients wait at least after a coded close:
-	// actors.DefaultRetryAfter.
+	// RetryAfter is the minimum delay before clients reconnect after the server closes
+	// their connection. The default matches actors.DefaultRetryAfter.
 	RetryAfter time.Duration `json:"retry_after_ns"`
 }
 
-// DefaultCosts is the calibration of this version.
+// DefaultCosts returns the costs calibrated for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
 		Handshake:    204 * time.Microsecond,
@@ -73,7 +75,7 @@ func DefaultCosts() Costs {
 	}
 }
 
-// backoff is the ceiling of a client's wait after n failures in a row.
+// backoff returns a client's maximum delay after n consecutive failures.
 func (c Costs) backoff(n int) time.Duration {
 	return min(c.BackoffMost, c.BackoffFirst<<min(n, 6))
 }

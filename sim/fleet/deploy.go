@@ -10,23 +10,23 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// deploy is a rolling restart under way. The zero value is none.
+// deploy is the state of a rolling restart. The zero value means that none is in progress.
 type deploy struct {
 	number  int
-	queue   []int           // nodes that wait for their turn
-	stopped []*nodeStopping // at most DeployBatch
+	queue   []int           // nodes waiting to restart
+	stopped []*nodeStopping // nodes being restarted; at most DeployBatch
 }
 
-// nodeStopping is one node's turn.
+// nodeStopping is the state of one node's restart.
 type nodeStopping struct {
 	node     int
 	drain    *clusterv1.Drain
 	deadline time.Duration
-	sessions int     // that it had when its turn began
-	due      float64 // sessions to move, with the fraction
+	sessions int     // number of sessions when the drain began
+	due      float64 // sessions due to move, including the fractional remainder
 }
 
-// planDeploys spreads the deploys evenly; the first is half an interval in.
+// planDeploys schedules deploys at even intervals, starting after half an interval.
 func (f *fleet) planDeploys() {
 	per := f.cfg.Operations.DeploysPerDay
 	if per == 0 {
@@ -38,7 +38,8 @@ func (f *fleet) planDeploys() {
 	}
 }
 
-// startDeploy queues all nodes; nothing when the last deploy is not over.
+// startDeploy queues all nodes for a restart, unless the previous deploy is still in
+// progress.
 func (f *fleet) startDeploy() {
 	d := &f.deploy
 	if len(d.queue)+len(d.stopped) > 0 {
@@ -51,8 +52,8 @@ func (f *fleet) startDeploy() {
 	}
 }
 
-// deployStep brings a deploy a step further. It waits while another node is
-// down: a rolling restart beside a crash is how outages are made.
+// deployStep advances the deploy by one step. It starts no restart while another node is
+// down, because that could cause an outage.
 func (f *fleet) deployStep() {
 	d := &f.deploy
 	if len(d.queue)+len(d.stopped) == 0 {
@@ -69,7 +70,8 @@ func (f *fleet) deployStep() {
 	}
 }
 
-// othersUp reports whether all nodes run, but for those whose turn it is.
+// othersUp reports whether all nodes are running, apart from those that the deploy is
+// restarting.
 func (f *fleet) othersUp() bool {
 	for i, n := range f.nodes {
 		mine := slices.ContainsFunc(f.deploy.stopped, func(s *nodeStopping) bool { return s.node == i })
@@ -80,7 +82,7 @@ func (f *fleet) othersUp() bool {
 	return true
 }
 
-// stopNode begins a node's turn, as its process does at TERM.
+// stopNode starts draining a node, as the real process does on SIGTERM.
 func (f *fleet) stopNode(i int) *nodeStopping {
 	n, e := f.nodes[i], f.cfg.Edge
 	s := &nodeStopping{node: i, deadline: f.now + e.DrainTimeout, sessions: n.total}
@@ -88,22 +90,23 @@ func (f *fleet) stopNode(i int) *nodeStopping {
 		DeadlineMs: epoch.Add(s.deadline).UnixMilli(), Leave: true}
 	r := f.propose(&clusterv1.Command{Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: n.id, Drain: s.drain, Reason: "deploy"}}})
 	if r.GetCode() > clusterv1.Code_CODE_UNCHANGED {
-		s.deadline = f.now // no other node takes the sessions: they are closed
+		s.deadline = f.now // no other node can take the sessions, so close them now
 	}
 	n.draining, f.stale = true, true
 	return s
 }
 
-// drainStep moves what is due and reports whether the turn is over.
+// drainStep moves the sessions that are due and reports whether the node's restart is
+// complete.
 func (f *fleet) drainStep(s *nodeStopping) bool {
 	n := f.nodes[s.node]
 	switch {
 	case !n.draining:
-		return n.up // restarted, or it crashed in its turn and is back
+		return n.up // the node has restarted after its drain or after a crash
 	case n.total == 0:
 		f.restartNode(s.node)
 	case f.now >= s.deadline:
-		f.cutAll(s.node, DeployClosed, f.begin(DeployClosed, n.id))
+		f.cutAll(s.node, DeployClosed, f.beginStorm(DeployClosed, n.id))
 		f.restartNode(s.node)
 	default:
 		rate := ring.DrainRate(s.drain, s.sessions)
@@ -114,7 +117,7 @@ func (f *fleet) drainStep(s *nodeStopping) bool {
 	return false
 }
 
-// restartNode is the end of a drained process, and its next start.
+// restartNode stops a drained node and schedules its next start.
 func (f *fleet) restartNode(i int) {
 	n := f.nodes[i]
 	f.stop(n)

@@ -8,26 +8,26 @@ import (
 	"time"
 )
 
-// dice draws the numbers of one purpose. Each purpose has its own stream, so that one
-// more crash does not change which laptops are closed.
+// dice is a random number generator for one purpose. Separate generators ensure that, for
+// example, an extra crash does not change when users leave.
 type dice struct{ r *rand.Rand }
 
 func newDice(seed uint64, purpose string) *dice {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(purpose)) // a hash takes everything
+	_, _ = h.Write([]byte(purpose)) // hash writes never fail
 	return &dice{rand.New(rand.NewPCG(seed, h.Sum64()))}
 }
 
 func (d *dice) uniform() float64 { return d.r.Float64() }
 
-// index is 0 to n-1.
+// index returns a random integer in [0, n).
 func (d *dice) index(n int) int { return d.r.IntN(n) }
 
 func (d *dice) exponential(mean time.Duration) time.Duration {
 	return time.Duration(d.r.ExpFloat64() * float64(mean))
 }
 
-// below is a duration of [0, most).
+// below returns a random duration in [0, most).
 func (d *dice) below(most time.Duration) time.Duration {
 	if most <= 0 {
 		return 0
@@ -35,11 +35,11 @@ func (d *dice) below(most time.Duration) time.Duration {
 	return time.Duration(d.r.Int64N(int64(most)))
 }
 
-// exact is up to where a count is drawn by its own distribution. Above it the
-// normal one is closer than a thousandth of a deviation matters here.
+// exact is the largest mean for which counts are drawn from their exact distribution. Above
+// it, the normal approximation is accurate enough.
 const exact = 30
 
-// poisson draws how many events with this mean happen.
+// poisson returns a Poisson-distributed count with the given mean.
 func (d *dice) poisson(mean float64) int {
 	switch {
 	case mean <= 0:
@@ -55,7 +55,7 @@ func (d *dice) poisson(mean float64) int {
 	return n
 }
 
-// binomial draws how many of n have what each has with chance p.
+// binomial returns the number of successes in n trials with probability p.
 func (d *dice) binomial(n int, p float64) int {
 	switch {
 	case n <= 0 || p <= 0:
@@ -70,11 +70,12 @@ func (d *dice) binomial(n int, p float64) int {
 		draw := math.Round(mean + math.Sqrt(mean*(1-p))*d.r.NormFloat64())
 		return min(n, max(0, int(draw)))
 	}
-	return d.fewOf(n, p)
+	return d.exactBinomial(n, p)
 }
 
-// fewOf counts hits by the gaps between them, which are geometric.
-func (d *dice) fewOf(n int, p float64) int {
+// exactBinomial draws a binomial count by summing the geometrically distributed gaps
+// between successes.
+func (d *dice) exactBinomial(n int, p float64) int {
 	hits, at, scale := 0, 0.0, math.Log1p(-p)
 	for {
 		at += math.Floor(math.Log(1-d.uniform())/scale) + 1
@@ -85,10 +86,10 @@ func (d *dice) fewOf(n int, p float64) int {
 	}
 }
 
-// table is a distribution over 0 to len-1.
-type table struct{ sums []float64 } // running sums of the weights
+// table is a discrete probability distribution over its indexes.
+type table struct{ sums []float64 } // cumulative weights
 
-// set makes t the distribution of weights; it keeps t's room.
+// set replaces the distribution with n weights, reusing the existing storage.
 func (t *table) set(n int, weight func(i int) float64) {
 	t.sums = t.sums[:0]
 	sum := 0.0
@@ -98,7 +99,7 @@ func (t *table) set(n int, weight func(i int) float64) {
 	}
 }
 
-// total is the sum of the weights: 0 when there is nothing to draw.
+// total returns the sum of the weights.
 func (t *table) total() float64 {
 	if len(t.sums) == 0 {
 		return 0
@@ -113,16 +114,16 @@ func (t *table) weight(i int) float64 {
 	return t.sums[i] - t.sums[i-1]
 }
 
-// draw picks one. The total is not 0.
+// draw returns a random index. The total weight must not be 0.
 func (t *table) draw(d *dice) int {
 	at := d.uniform() * t.total()
 	return min(sort.Search(len(t.sums), func(i int) bool { return t.sums[i] > at }), len(t.sums)-1)
 }
 
-// split hands count out, each by itself; part is called for each index that gets any.
-// The parts add up to count.
+// split assigns count items independently to random indexes. It calls part for the indexes
+// that receive items, possibly more than once per index.
 func (t *table) split(d *dice, count int, part func(i, n int)) {
-	if count <= 2*len(t.sums) { // a draw is a tenth of a binomial one
+	if count <= 2*len(t.sums) { // a single draw costs about a tenth of a binomial draw
 		for range count {
 			part(t.draw(d), 1)
 		}
@@ -147,7 +148,7 @@ func (t *table) split(d *dice, count int, part func(i, n int)) {
 			return
 		}
 	}
-	if count > 0 { // rounding left a few beyond the last one with a weight
+	if count > 0 { // assign the items left over by rounding
 		part(t.draw(d), count)
 	}
 }

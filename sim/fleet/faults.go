@@ -6,24 +6,24 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// planFaults draws when what happens, for the whole run: so the detector can
-// be awake in time, and a policy does not change which faults it meets.
+// planFaults schedules all faults before the run starts. This lets the detector start ahead
+// of each fault, and exposes different policies to the same faults.
 func (f *fleet) planFaults() {
 	c := f.cfg.Faults
 	for i := range f.nodes {
-		f.each(c.CrashMTBF, func() { f.crash(i, f.faults.uniform() < c.MachineShare) })
-		f.each(c.PauseMTBF, func() { f.pause(i, f.faults.exponential(c.PauseMean)) })
-		f.each(c.JitterMTBF, func() { f.ragged(i) })
+		f.planRecurring(c.CrashMTBF, func() { f.crash(i, f.faults.uniform() < c.MachineShare) })
+		f.planRecurring(c.PauseMTBF, func() { f.pause(i, f.faults.exponential(c.PauseMean)) })
+		f.planRecurring(c.JitterMTBF, func() { f.addJitter(i) })
 	}
-	f.each(c.CutMTBF, func() { f.cutPaths(f.faults.exponential(c.CutMean)) })
-	f.each(c.NATSMTBF, func() { f.natsEnd = f.now + f.faults.exponential(c.NATSMean) })
+	f.planRecurring(c.CutMTBF, func() { f.cutPaths(f.faults.exponential(c.CutMean)) })
+	f.planRecurring(c.NATSMTBF, func() { f.natsEnd = f.now + f.faults.exponential(c.NATSMean) })
 	if c.Storm > 0 {
 		f.events.plan(f.cfg.Length/2, func() { f.storm(c.Storm) })
 	}
 }
 
-// each plans a fault again and again, at exponential times.
-func (f *fleet) each(mean time.Duration, do func()) {
+// planRecurring schedules a fault repeatedly at exponentially distributed intervals.
+func (f *fleet) planRecurring(mean time.Duration, do func()) {
 	if mean == 0 {
 		return
 	}
@@ -33,7 +33,7 @@ func (f *fleet) each(mean time.Duration, do func()) {
 	}
 }
 
-// crash ends a process, or the machine with it.
+// crash kills the process of node i, and also its machine if machine is set.
 func (f *fleet) crash(i int, machine bool) {
 	n := f.nodes[i]
 	if !n.up {
@@ -45,18 +45,18 @@ func (f *fleet) crash(i int, machine bool) {
 	}
 	n.machine = !machine
 	f.stop(n)
-	f.cutAll(i, cause, f.begin(cause, n.id))
+	f.cutAll(i, cause, f.beginStorm(cause, n.id))
 	f.events.plan(f.now+back, func() { f.start(i) })
 	f.events.plan(f.now+back+rebalanceAfter, f.startRebalance)
 }
 
-// stop is the end of a node's process. Its connections are the caller's.
+// stop marks a node's process as stopped. The caller must close its connections.
 func (f *fleet) stop(n *node) {
 	n.up, n.draining, n.evicted, n.pausedUntil, n.jitterUntil = false, false, false, 0, 0
 	f.stale = true
 }
 
-// start is a new life of a node.
+// start starts a new incarnation of node i.
 func (f *fleet) start(i int) {
 	n := f.nodes[i]
 	if n.up {
@@ -69,9 +69,9 @@ func (f *fleet) start(i int) {
 	f.stale = true
 }
 
-// pause stops a node as a frozen VM does. The node keeps its connections, also if the voters
-// evict it; it then registers again after a second (control's rejoin). Only the clients whose
-// ping timeout expires during the pause reconnect.
+// pause suspends a node like a frozen VM. Only clients whose ping timeout expires during
+// the pause reconnect. If the node is evicted, it keeps its other connections and registers
+// again one second after it resumes.
 func (f *fleet) pause(i int, length time.Duration) {
 	n := f.nodes[i]
 	if !n.up {
@@ -80,7 +80,7 @@ func (f *fleet) pause(i int, length time.Duration) {
 	n.pausedUntil, f.stale = f.now+length, true
 	if share := f.timeoutShare(length); share > 0 {
 		f.pauseEnd = n.pausedUntil
-		s := f.begin(NodePaused, n.id)
+		s := f.beginStorm(NodePaused, n.id)
 		for kind, online := range n.online {
 			f.cut(i, uint8(kind), f.faults.binomial(online, share), NodePaused, s)
 		}
@@ -95,14 +95,15 @@ func (f *fleet) pause(i int, length time.Duration) {
 	})
 }
 
-// timeoutShare returns the share of connections that time out during a silence. The last byte
-// came at any time within a ping interval, so the time that is left is uniform.
+// timeoutShare returns the fraction of connections that time out during an outage of the
+// given length. The time since each connection's last traffic is uniformly distributed over
+// the ping interval.
 func (f *fleet) timeoutShare(silence time.Duration) float64 {
 	e := f.cfg.Edge
 	return min(1, max(0, float64(silence-e.PongTimeout)/float64(e.PingInterval)))
 }
 
-// rejoin puts a node that was evicted alive back.
+// rejoin registers a node again after it was evicted while still running.
 func (f *fleet) rejoin(n *node, life uint64) {
 	if !n.up || n.incarnation != life {
 		return
@@ -113,15 +114,14 @@ func (f *fleet) rejoin(n *node, life uint64) {
 	f.stale = true
 }
 
-// ragged makes a node's round trips uneven for a while: a tenth of them ten
-// times as long.
-func (f *fleet) ragged(i int) {
+// addJitter makes a tenth of a node's round trips ten times slower for Faults.JitterLength.
+func (f *fleet) addJitter(i int) {
 	if n := f.nodes[i]; n.up {
 		n.jitterUntil = f.now + f.cfg.Faults.JitterLength
 	}
 }
 
-// cutPaths has a share of all paths lose every packet for a while.
+// cutPaths drops all packets on a fraction of the network paths for the given duration.
 func (f *fleet) cutPaths(length time.Duration) {
 	share := f.timeoutShare(length)
 	if share == 0 {
@@ -131,11 +131,11 @@ func (f *fleet) cutPaths(length time.Duration) {
 	f.cutShare(share*f.cfg.Faults.CutShare, PathCut)
 }
 
-// storm drops a share of all connections at once.
+// storm drops a fraction of all connections simultaneously.
 func (f *fleet) storm(share float64) { f.cutShare(share, StormCut) }
 
 func (f *fleet) cutShare(share float64, cause Cause) {
-	s := f.begin(cause, "")
+	s := f.beginStorm(cause, "")
 	for i, n := range f.nodes {
 		for kind, online := range n.online {
 			f.cut(i, uint8(kind), f.faults.binomial(online, share), cause, s)
@@ -143,7 +143,7 @@ func (f *fleet) cutShare(share float64, cause Cause) {
 	}
 }
 
-// setState is a member's way on, as a voter proposes it.
+// setState proposes a new membership state for n and reports whether the ring accepted it.
 func (f *fleet) setState(n *node, to clusterv1.NodeState, automatic bool, reason string) bool {
 	r := f.propose(&clusterv1.Command{Automatic: automatic, Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: n.id, Incarnation: n.incarnation, State: to, Reason: reason}}})

@@ -9,46 +9,45 @@ import (
 	"hawser/cluster/ring"
 )
 
-// step is how far virtual time goes at once. Cohorts and events have exact
-// moments inside it.
+// step is the model's time step. Cohorts and events keep their exact times within a step.
 const step = time.Second
 
-// fleet is a run.
+// fleet holds the state of one run.
 type fleet struct {
 	cfg Config
-	now time.Duration // start of the step, or the moment of an event in it
+	now time.Duration // start of the current step, or the time of the current event
 	rtt [maxKinds][rttStrata]time.Duration
 
-	// The machines.
+	// Nodes and outages.
 	nodes   []*node
 	byID    map[string]int
-	natsEnd time.Duration // NATS is away until then
+	natsEnd time.Duration // end of the current NATS outage
 
-	pathBack time.Duration // the last cut of paths ends then
-	pauseEnd time.Duration // the last pause that made clients time out ends then
+	pathBack time.Duration // end of the latest network outage
+	pauseEnd time.Duration // end of the latest pause that caused client timeouts
 
-	// What the voters agree on.
+	// Replicated cluster state.
 	view  *ring.View
 	index uint64
 
-	// Where clients go, made of the ring; see placement.go.
-	entries    table // by balancers
-	homes      table // by the ring
+	// Routing tables derived from the ring. See placement.go.
+	entries    table // distribution of clients over entry nodes
+	homes      table // distribution of sessions over home nodes
 	onward     []onward
 	full       []bool
-	generation int // of ring and full together
+	generation int // incremented when the routing tables change
 	stale      bool
 
-	// What is to come.
+	// Scheduled work.
 	events calendar
 	away   cohorts
 
-	// The parts of the model.
+	// Model components.
 	watch     watch
 	deploy    deploy
 	balancing balancing
 
-	// The streams of numbers.
+	// Random number generators.
 	churn, path, faults, shape, pick, echo *dice
 
 	ledger  ledger
@@ -56,9 +55,9 @@ type fleet struct {
 	scratch table
 }
 
-// Run models cfg and returns what came of it. It blocks until all of the time
-// is over; its memory does not grow with Conns or Length beyond the report's
-// series. An error is Config.Validate's.
+// Run simulates the fleet described by cfg and returns the report. It blocks until the
+// simulation is complete. Apart from the report's time series, memory use does not grow
+// with Conns or Length. It returns an error only if cfg is invalid.
 func Run(cfg Config) (*Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func newFleet(cfg Config) *fleet {
 		id := fmt.Sprintf("node-%0*d", len(fmt.Sprint(cfg.Nodes)), i+1)
 		f.nodes, f.byID[id] = append(f.nodes, newNode(i, id, cfg.Edge)), i
 	}
-	f.found()
+	f.bootstrap()
 	f.fill()
 	f.planFaults()
 	f.planDeploys()
@@ -94,7 +93,7 @@ func newFleet(cfg Config) *fleet {
 	return f
 }
 
-// withDefaults fills in what depends on the size of the fleet.
+// withDefaults applies the defaults that depend on the size of the fleet.
 func (c Config) withDefaults() Config {
 	if c.Operations.DeployBatch == 0 {
 		c.Operations.DeployBatch = max(1, c.Nodes/100)
@@ -105,9 +104,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// step lives one step, up to end.
+// step simulates the step that finishes at end.
 func (f *fleet) step(end time.Duration) {
-	f.happen(end)
+	f.runScheduled(end)
 	f.now = end
 	f.refresh()
 	f.leave()
@@ -118,9 +117,9 @@ func (f *fleet) step(end time.Duration) {
 	f.check()
 }
 
-// happen does what is planned before end, in the order of time: of one moment,
-// events come before the clients.
-func (f *fleet) happen(end time.Duration) {
+// runScheduled runs the events and cohorts that are due before end, in time order. Events
+// run before cohorts that are due at the same time.
+func (f *fleet) runScheduled(end time.Duration) {
 	for {
 		at, due := f.events.first()
 		until := end
@@ -129,18 +128,18 @@ func (f *fleet) happen(end time.Duration) {
 		}
 		if c, ok := f.away.next(until); ok {
 			f.now = c.at
-			f.comeBack(c)
+			f.runCohort(c)
 			continue
 		}
 		if !due || at >= end {
 			return
 		}
 		f.now = at
-		f.events.take().do()
+		f.events.popNext().do()
 	}
 }
 
-// check is the law of the model: no connection comes from nowhere.
+// check panics if the connection counts are inconsistent.
 func (f *fleet) check() {
 	online := 0
 	for _, n := range f.nodes {
@@ -150,12 +149,12 @@ func (f *fleet) check() {
 		online += n.total
 	}
 	if l := &f.ledger; int64(online) != l.opened-l.closed() {
-		panic(fmt.Sprintf("fleet: at %v %d are online, %d were opened and %d closed", f.now, online, l.opened, l.closed()))
+		panic(fmt.Sprintf("fleet: inconsistent connection counts at %v: %d online, %d opened, %d closed", f.now, online, l.opened, l.closed()))
 	}
 }
 
-// target is how many clients of a kind there should be: fewest at midnight,
-// when the run begins.
+// target returns the expected number of clients of kind k at the given time. The daily
+// minimum is at midnight, when the run starts.
 func (f *fleet) target(k Kind, at time.Duration) float64 {
 	all := k.Share * float64(f.cfg.Conns)
 	if k.Session == 0 {

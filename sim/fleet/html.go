@@ -15,21 +15,22 @@ import (
 //go:embed report.html
 var source string
 
-// pageTemplate is parsed at start: a mistake in it is one of this package.
+// pageTemplate is parsed at startup. The template is embedded, so a parse error is a bug in
+// this package.
 var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
 	"style": report.Style, "percent": percent, "count": report.Count[int64], "short": short, "days": days, "num": report.Count[int],
 	"day": func(d time.Duration) string { return fmt.Sprintf("%.2f", d.Hours()/24) },
 }).Parse(source))
 
-// WriteJSON prints the whole report; times are nanoseconds.
+// WriteJSON writes the complete report as JSON. Durations are in nanoseconds.
 func (r *Report) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(r)
 }
 
-// WriteHTML prints one page that needs nothing else: the rows of WriteText and
-// a timeline.
+// WriteHTML writes a self-contained HTML page with the contents of the text report and a
+// timeline.
 func (r *Report) WriteHTML(w io.Writer) error {
 	return pageTemplate.Execute(w, struct {
 		*Report
@@ -42,25 +43,25 @@ func (r *Report) WriteHTML(w io.Writer) error {
 	}{r, r.Groups[Fabric], r.Groups[Network], r.Groups[Client], ReferenceRate, ReferenceP99, r.charts(), r.marks(), chartWidth})
 }
 
-// chartWidth and chartHeight are in pixels.
+// Chart dimensions in pixels.
 const (
 	chartWidth  = 1000
 	chartHeight = 90
 )
 
-// chart is one line of the timeline.
+// chart is one chart in the timeline.
 type chart struct {
 	Title, Unit string
-	Top         string // of the scale
+	Top         string // maximum of the y axis
 	Lines       []line
 }
 
-// line is a path in SVG.
+// line is an SVG path in a chart.
 type line struct {
 	Class, Path string
 }
 
-// mark is a storm on the timeline.
+// mark shows the time of a storm on the timeline.
 type mark struct {
 	X     float64
 	Title string
@@ -72,23 +73,22 @@ func (r *Report) charts() []chart {
 	}
 	return []chart{
 		r.chart("online", "connections", plot{"a", func(w Window) float64 { return w.Online }}),
-		r.chart("closed by the fabric", "% of the connections per five minutes", plot{"b", closes(Fabric)}),
-		r.chart("closed by path (grey) and clients' networks", "% per five minutes", plot{"c", closes(Client)}, plot{"d", closes(Network)}),
-		r.chart("sessions moved, closing nothing", "per five minutes", plot{"a", func(w Window) float64 { return float64(w.Moved) }}),
-		r.chart("attempts refused", "per five minutes", plot{"b", func(w Window) float64 { return float64(w.Refused) }}),
-		r.chart("fullest and emptiest node", "connections", plot{"a", func(w Window) float64 { return float64(w.Most) }}, plot{"d", func(w Window) float64 { return float64(w.Least) }}),
+		r.chart("disconnects caused by hawser", "% of connections per five minutes", plot{"b", closes(Fabric)}),
+		r.chart("disconnects caused by network paths (gray) and client networks", "% per five minutes", plot{"c", closes(Client)}, plot{"d", closes(Network)}),
+		r.chart("sessions moved without a disconnect", "per five minutes", plot{"a", func(w Window) float64 { return float64(w.Moved) }}),
+		r.chart("rejected connection attempts", "per five minutes", plot{"b", func(w Window) float64 { return float64(w.Refused) }}),
+		r.chart("most and least loaded nodes", "connections", plot{"a", func(w Window) float64 { return float64(w.Most) }}, plot{"d", func(w Window) float64 { return float64(w.Least) }}),
 	}
 }
 
-// plot is what a line shows.
+// plot defines one series in a chart.
 type plot struct {
 	class string
 	value func(Window) float64
 }
 
-// chart draws lines on one scale, from 0 to the highest value. Where there are
-// more windows than pixels, a pixel shows the highest of its own: peaks are
-// what one looks for.
+// chart draws the series on a shared scale from 0 to their maximum. If several windows fall
+// on one pixel, the highest value is drawn so that peaks stay visible.
 func (r *Report) chart(title, unit string, plots ...plot) chart {
 	top := 0.0
 	for _, p := range plots {

@@ -6,9 +6,9 @@ import (
 	"hawser/proto/latency"
 )
 
-// ledger is what the report is made of.
+// ledger accumulates the counters for the report.
 type ledger struct {
-	opened   int64 // the first ones included
+	opened   int64 // includes the initial connections
 	closedBy [numCauses]int64
 	moved    int64
 
@@ -18,7 +18,7 @@ type ledger struct {
 
 	ringChanges, healthChanges, evictions, freezes int
 	deploys, rebalances                            int
-	nodeDown                                       time.Duration // summed over nodes
+	nodeDown                                       time.Duration // summed over all nodes
 
 	onlineSeconds, degradedSeconds float64
 	peak                           int
@@ -28,41 +28,42 @@ type ledger struct {
 	window  windowSum
 }
 
-// tally is how long clients of one cause took.
+// tally holds the latency histograms for one close cause.
 type tally struct{ detection, reconnect, attempt latency.Histogram }
 
-// windowLength is the reference's: closes are counted per five minutes.
+// windowLength is the period over which disconnect rates are expressed. It matches the
+// reference deployment.
 const windowLength = 5 * time.Minute
 
-// Window is five minutes of the run.
+// Window summarizes five minutes of a run.
 type Window struct {
 	// Online is the mean number of connections.
 	Online float64 `json:"online"`
-	// Closed is how many closed, by Group.
+	// Closed is the number of closed connections, indexed by [Group].
 	Closed [numGroups]int `json:"closed"`
-	// Moved is how many sessions changed their node make-before-break.
+	// Moved is the number of sessions that moved to another node without a disconnect.
 	Moved int `json:"moved"`
-	// Refused is how many attempts got a 503.
+	// Refused is the number of connection attempts rejected with HTTP 503.
 	Refused int `json:"refused"`
-	// Least and Most are the connections of the emptiest and fullest node.
+	// Least and Most are the connection counts of the least and most loaded nodes.
 	Least int `json:"least"`
 	Most  int `json:"most"`
-	// Down is how many nodes were not running at the end.
+	// Down is the number of nodes that were not running at the end of the window.
 	Down int `json:"down"`
 }
 
-// windowSum is a window that is being filled.
+// windowSum accumulates the current window.
 type windowSum struct {
 	Window
 	steps          int
 	closedBefore   [numGroups]int64
-	moved, refused int64 // before it
+	moved, refused int64 // totals at the start of the window
 }
 
-// close counts n connections that closed.
+// close counts n closed connections.
 func (l *ledger) close(c Cause, n int) { l.closedBy[c] += int64(n) }
 
-// of is the tally of a cause.
+// of returns the histograms for a cause.
 func (l *ledger) of(c Cause) *tally { return &l.tallies[c] }
 
 func (l *ledger) closed() (sum int64) {
@@ -72,7 +73,7 @@ func (l *ledger) closed() (sum int64) {
 	return sum
 }
 
-// byGroup sums the closes of each group.
+// byGroup returns the number of closes in each group.
 func (l *ledger) byGroup() (sums [numGroups]int64) {
 	for c, n := range l.closedBy {
 		sums[Causes[c].Group] += n
@@ -80,7 +81,7 @@ func (l *ledger) byGroup() (sums [numGroups]int64) {
 	return sums
 }
 
-// tick counts a step, and ends a window when it is over.
+// tick records one step and completes the current window every five minutes.
 func (l *ledger) tick(f *fleet) {
 	online := 0
 	for _, n := range f.nodes {

@@ -1,10 +1,9 @@
 package fleet
 
-// move sends count sessions of node i away, to a node or (to -1) to where the
-// ring wants them, make-before-break: a client first opens the new connection,
-// which the new node's admission judges as any, and then closes the old one. The
-// refused keep what they have. With moves off they are closed instead. It
-// returns how many are gone.
+// move moves count sessions from node i to node to, or to their ring owners if to is -1. It
+// returns the number of sessions that left node i. Each client opens its new connection
+// before closing the old one, and stays where it is if admission control rejects it. If
+// moves are disabled, the connections are closed instead.
 func (f *fleet) move(i, count, to int, closed Cause) (gone int) {
 	n := f.nodes[i]
 	before := n.total
@@ -31,7 +30,8 @@ func (f *fleet) missShare(kind int) float64 {
 	return f.cfg.Clients.Kinds[kind].MoveMiss
 }
 
-// kindsOf picks count of a node's connections, of each kind about its share.
+// kindsOf chooses count of a node's connections at random and returns the number of each
+// kind.
 func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 	left := n.total
 	for kind, online := range n.online {
@@ -43,7 +43,7 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 		count -= k
 		left -= online
 	}
-	for kind, online := range n.online { // what the limits above left over
+	for kind, online := range n.online { // assign the remainder left by the per-kind limits
 		more := min(count, online-picked[kind])
 		picked[kind] += more
 		count -= more
@@ -51,9 +51,9 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 	return picked
 }
 
-// handOver moves those that the receiver admits.
+// handOver transfers as many of count sessions as the destination node admits.
 func (f *fleet) handOver(from, to int, kind uint8, count int) {
-	if to < 0 || to == from || !f.nodes[to].answers(f.now) {
+	if to < 0 || to == from || !f.nodes[to].responds(f.now) {
 		return
 	}
 	admitted, _ := f.nodes[to].admit(f.now, count)

@@ -8,34 +8,33 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// node is one machine with its process. What the ring says of it is in the
-// ring.
+// node models one machine and its process. The ring holds its membership state.
 type node struct {
 	id          string
 	number      int
 	incarnation uint64
 
-	up          bool // its process runs
-	machine     bool // its machine answers
+	up          bool // the process is running
+	machine     bool // the machine is reachable
 	pausedUntil time.Duration
 	jitterUntil time.Duration
-	draining    bool   // a deploy empties it: balancers look elsewhere
-	evicted     bool   // taken out of the ring while it lived
-	beats       uint64 // of this incarnation
+	draining    bool   // a deploy is draining the node, so load balancers avoid it
+	evicted     bool   // the node was evicted while still running
+	beats       uint64 // heartbeats sent by this incarnation
 
 	online [maxKinds]int
-	total  int // of online
+	total  int // sum of online
 
-	bucket *rate.Limiter // nil: no limit
+	bucket *rate.Limiter // accept rate limiter; nil means unlimited
 	slots  admission.Slots
-	most   int           // connections it accepts; 0: no limit
-	busy   time.Duration // when its CPU will have done what came
+	most   int           // connection limit; 0 means unlimited
+	busy   time.Duration // when the CPU will finish its queued handshakes
 
-	peak            int // of total
+	peak            int // highest value of total
 	opened, refused int64
 }
 
-// epoch is when virtual time begins: any moment will do.
+// epoch is the arbitrary start of virtual time.
 var epoch = time.Unix(1_800_000_000, 0).UTC()
 
 func newNode(number int, id string, e Edge) *node {
@@ -44,7 +43,7 @@ func newNode(number int, id string, e Edge) *node {
 	return n
 }
 
-// restart forgets what a process forgets.
+// restart resets the node's in-memory state.
 func (n *node) restart(e Edge) {
 	n.slots, n.beats = admission.Slots{}, 0
 	if e.AcceptRate > 0 {
@@ -52,16 +51,16 @@ func (n *node) restart(e Edge) {
 	}
 }
 
-// serves reports whether a balancer sends clients here.
+// serves reports whether the load balancer routes clients to the node.
 func (n *node) serves(now time.Duration) bool {
 	return n.up && !n.draining && !n.evicted && now >= n.pausedUntil
 }
 
-// answers reports whether a probe of it is answered.
-func (n *node) answers(now time.Duration) bool { return n.up && now >= n.pausedUntil }
+// responds reports whether the node would respond to a probe.
+func (n *node) responds(now time.Duration) bool { return n.up && now >= n.pausedUntil }
 
-// admit lets as many of k sockets in as the edge's admission would: first the
-// cap, then the token bucket. The others of the cap are full.
+// admit applies the connection limit and then the accept rate limit to k new sockets. It
+// returns the number admitted and the number rejected because the node is full.
 func (n *node) admit(now time.Duration, k int) (admitted, full int) {
 	if n.most > 0 {
 		room := max(0, n.most-n.total)
@@ -79,15 +78,15 @@ func (n *node) admit(now time.Duration, k int) (admitted, full int) {
 	return k, full
 }
 
-// work queues k handshakes and returns when the first and the last are done,
-// from now on: a CPU serves one after the other.
+// work queues k handshakes, which the CPU processes sequentially. It returns the delays
+// until the first and last are complete.
 func (n *node) work(now, each time.Duration, k int) (first, last time.Duration) {
 	begin := max(n.busy, now)
 	n.busy = begin + time.Duration(k)*each
 	return begin - now + each, n.busy - now
 }
 
-// add changes how many of a kind there are.
+// add adjusts the number of connections of one kind.
 func (n *node) add(kind uint8, count int) {
 	n.online[kind] += count
 	n.total += count

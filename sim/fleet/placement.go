@@ -10,20 +10,20 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// loadsEvery is how old the loads are that nodes go by: control's
-// DefaultLoadsInterval.
+// loadsEvery is the interval at which nodes receive load updates. It matches
+// cluster/detector.
 const loadsEvery = 2 * time.Second
 
-// onward is where the sessions that the ring gives one node go now. It is made when it
-// is first needed, once for each generation.
+// onward caches where the sessions that hash to one node are currently placed. Its table is
+// computed on first use in each generation.
 type onward struct {
-	here       bool // all of them to the node itself
-	generation int  // of table
+	here       bool // the node keeps all of these sessions
+	generation int  // generation in which table was computed
 	table      table
 }
 
-// found makes the cluster: its name, its nodes and their ring.
-func (f *fleet) found() {
+// bootstrap creates the cluster and registers its nodes.
+func (f *fleet) bootstrap() {
 	f.view = ring.NewView(nil)
 	percent := f.cfg.Edge.BoundedPercent
 	f.must(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{
@@ -33,7 +33,7 @@ func (f *fleet) found() {
 	}
 }
 
-// register puts a node that starts into the ring.
+// register adds a starting node to the ring.
 func (f *fleet) register(n *node) {
 	weight := uint32(ring.NominalWeight)
 	if n.number < len(f.cfg.Weights) {
@@ -46,7 +46,7 @@ func (f *fleet) register(n *node) {
 	}}}})
 }
 
-// propose carries a command out, as the voters would.
+// propose applies a command to the ring as if Raft had committed it.
 func (f *fleet) propose(c *clusterv1.Command) *clusterv1.Result {
 	f.index++
 	c.CommandSet, c.TimeMs = 1, epoch.Add(f.now).UnixMilli()
@@ -60,19 +60,19 @@ func (f *fleet) propose(c *clusterv1.Command) *clusterv1.Result {
 	return result
 }
 
-// must is propose for what the rules cannot refuse.
+// must is like propose, but panics if the command is rejected.
 func (f *fleet) must(c *clusterv1.Command) {
 	if r := f.propose(c); r.GetCode() > clusterv1.Code_CODE_UNCHANGED {
-		panic("fleet: the ring refused " + ring.Subject(c) + ": " + r.GetMessage())
+		panic("fleet: the ring rejected " + ring.Subject(c) + ": " + r.GetMessage())
 	}
 }
 
-// refresh brings the tables up to date, which live nodes do with the ring and
-// with each message of loads.
+// refresh updates the routing tables. Real nodes do this on each ring change and load
+// update.
 func (f *fleet) refresh() {
 	changed := f.stale
 	if f.stale || f.now%loadsEvery < step {
-		changed = f.judgeFull() || changed
+		changed = f.updateFull() || changed
 	}
 	if !changed {
 		return
@@ -91,9 +91,9 @@ func (f *fleet) refresh() {
 	f.homes.set(len(f.nodes), func(i int) float64 { return float64(f.view.Ring.Share(f.nodes[i].id)) })
 }
 
-// judgeFull asks the ring's bounded load about the nodes that may be near it,
-// and reports whether an answer differs from the last.
-func (f *fleet) judgeFull() (changed bool) {
+// updateFull applies the ring's bounded-load check to the nodes that are near their limit.
+// It reports whether any result changed.
+func (f *fleet) updateFull() (changed bool) {
 	sessions, weights := 0, 0.0
 	for _, n := range f.nodes {
 		if r := f.view.Node(n.id); ring.Placeable(r) {
@@ -112,17 +112,17 @@ func (f *fleet) judgeFull() (changed bool) {
 	return changed
 }
 
-// boundedShare is up to how much of its share a node takes sessions.
+// boundedShare returns a node's maximum load as a multiple of its weighted share.
 func (f *fleet) boundedShare() float64 {
 	return float64(f.view.State.GetConfig().GetBoundedLoadPercent()) / 100
 }
 
-// load is a ring.Load.
+// load implements ring.Load.
 func (f *fleet) load(id string) (sessions, most int) { return f.nodes[f.byID[id]].total, 0 }
 
-// homesOf is where sessions that hash to the points of node i go now; nil is
-// to i itself. It walks the ring from each of the points that i has at full
-// health, past full nodes, as View.Place does for a key just before them.
+// homesOf returns the distribution of home nodes for the sessions that hash to node i, or
+// nil if node i keeps them all. Like View.Place, it walks the ring past full nodes,
+// starting from each point that node i has at full health.
 func (f *fleet) homesOf(i int) *table {
 	o := &f.onward[i]
 	if o.here {
@@ -145,13 +145,14 @@ func (f *fleet) homesOf(i int) *table {
 	return &o.table
 }
 
-// points is how many points node i has at full health.
+// points returns the number of ring points that node i has at full health.
 func (f *fleet) points(i int) int {
 	weight := f.view.Node(f.nodes[i].id).GetWeight()
 	return ring.PointsOf(f.view.State.GetConfig().GetPointsPerWeight_100(), weight, ring.HealthyPermille)
 }
 
-// walk is the first node from hash on that is not full; the owner when all are.
+// walk returns the first node at or after hash that is not full. If all nodes are full, it
+// returns the owner of hash.
 func (f *fleet) walk(hash uint64) (int, bool) {
 	owner := -1
 	for id := range f.view.Ring.Walk(hash) {
@@ -166,14 +167,15 @@ func (f *fleet) walk(hash uint64) (int, bool) {
 	return owner, owner >= 0
 }
 
-// takes reports whether node i serves a client that a balancer sent it, which it does
-// unless it has more than its share: home.Entry, for counts.
-func (f *fleet) takes(i int) bool {
+// servesLocally reports whether node i keeps the clients that the load balancer sends to
+// it. It does so unless it exceeds its share. This approximates home.Entry.
+func (f *fleet) servesLocally(i int) bool {
 	return f.onward[i].here || !f.full[i] && ring.Placeable(f.view.Node(f.nodes[i].id))
 }
 
-// eachHome splits count sessions that belong to node from (-1: to none yet) over their
-// homes. With an empty ring there is no home.
+// eachHome distributes count sessions over their home nodes. The sessions hash to node
+// from, or to any node if from is -1. If the ring is empty, part is called with a home of
+// -1.
 func (f *fleet) eachHome(from, count int, part func(home, n int)) {
 	homes := &f.homes
 	if from >= 0 {

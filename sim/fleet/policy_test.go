@@ -90,7 +90,7 @@ func TestPause(t *testing.T) {
 // TestRagged: the jitter rule takes a ragged node's weight, and gives it back.
 func TestRagged(t *testing.T) {
 	f := watched(t, nil)
-	f.ragged(3)
+	f.addJitter(3)
 	began := f.now
 	health := func() uint32 { return f.view.Node(f.nodes[3].id).GetHealthPermille() }
 	took := until(t, f, f.now+5*time.Minute, func() bool { return health() < 1000 }) - began

@@ -6,45 +6,46 @@ import (
 	"time"
 )
 
-// Kind is one sort of client. Rates are means of exponential times, so the
-// parts of a disconnect rate add up and can be looked at one by one.
+// Kind describes one type of client. Its lifetimes are exponentially distributed, so each
+// cause contributes independently to the disconnect rate.
 type Kind struct {
 	Name  string  `json:"name"`
-	Share float64 `json:"share"` // of the connections, 0 to 1
+	Share float64 `json:"share"` // fraction of all connections
 
-	// RTT is the median round trip to a node, and RTTSpread the σ of its
-	// logarithm (0: always RTT).
+	// RTT is the median round-trip time to a node. RTTSpread is the standard deviation of
+	// its logarithm, and 0 makes the round-trip time constant.
 	RTT       time.Duration `json:"rtt_ns"`
 	RTTSpread float64       `json:"rtt_spread"`
 
-	// Session is how long a user stays, on average. 0: for ever.
+	// Session is the mean time that a user stays connected. Zero means forever.
 	Session time.Duration `json:"session_ns"`
-	// NetworkChange is how long a device stays on one network. 0: for ever.
+	// NetworkChange is the mean time between a device's network changes. Zero means never.
 	NetworkChange time.Duration `json:"network_change_ns"`
-	// NetworkGap is the average time without a network at such a change.
+	// NetworkGap is the mean time without connectivity during a network change.
 	NetworkGap time.Duration `json:"network_gap_ns"`
-	// PathReset is how long a path keeps a connection. 0: for ever.
+	// PathReset is the mean time until the network resets a connection. Zero means never.
 	PathReset time.Duration `json:"path_reset_ns"`
-	// MoveMiss is the share of clients that do not follow a move in time: asleep,
-	// or without an SDK. 0 to 1.
+	// MoveMiss is the fraction of clients that do not complete a move in time, for example
+	// because they are asleep or do not use an SDK.
 	MoveMiss float64 `json:"move_miss"`
 }
 
-// Population is the clients of a fleet.
+// Population is the mix of client kinds in a fleet.
 type Population struct {
 	Name  string `json:"name"`
 	Kinds []Kind `json:"kinds"`
 }
 
-// maxKinds bounds Population.Kinds, so that a node's counts are a small array.
+// maxKinds limits Population.Kinds so that a node's counts fit in a small array.
 const maxKinds = 4
 
-// Populations are those that come with the package. None was measured on
-// people: the hazards are judgement, to be replaced by your own, and the report
-// keeps their closes apart from the fabric's.
+// Populations lists the built-in populations. Their failure rates are estimates, not
+// measurements of real users, and should be replaced with your own data. The report
+// separates the disconnects that they cause from those that hawser causes.
 var Populations = []Population{
-	// Load generators, which neither leave nor travel. The round trip of 10 ms was chosen
-	// to match the reference's reconnect time, so the model cannot confirm that time.
+	// The lab clients are load generators that never leave or change networks. Their 10 ms
+	// round-trip time was chosen to match the reference reconnect time, so the model cannot
+	// confirm that result.
 	{"lab", []Kind{{Name: "generator", Share: 1, RTT: 10 * time.Millisecond, RTTSpread: 0.3}}},
 	{"mixed", []Kind{webKind(0.45), mobileKind(0.45), serviceKind(0.10)}},
 	{"web", []Kind{webKind(1)}},
@@ -66,7 +67,7 @@ func serviceKind(share float64) Kind {
 	return Kind{Name: "service", Share: share, RTT: 2 * time.Millisecond, RTTSpread: 0.3, PathReset: 90 * 24 * time.Hour}
 }
 
-// PopulationOf finds one of Populations by its name.
+// PopulationOf returns the built-in population with the given name.
 func PopulationOf(name string) (Population, bool) {
 	for _, p := range Populations {
 		if p.Name == name {
@@ -76,10 +77,10 @@ func PopulationOf(name string) (Population, bool) {
 	return Population{}, false
 }
 
-// validate reports the first field that cannot work.
+// validate returns an error for the first invalid field.
 func (p Population) validate() error {
 	if len(p.Kinds) == 0 || len(p.Kinds) > maxKinds {
-		return fmt.Errorf("fleet: population has %d kinds: want 1 to %d", len(p.Kinds), maxKinds)
+		return fmt.Errorf("fleet: population has %d kinds, but must have between 1 and %d", len(p.Kinds), maxKinds)
 	}
 	sum := 0.0
 	for _, k := range p.Kinds {
@@ -89,7 +90,7 @@ func (p Population) validate() error {
 		sum += k.Share
 	}
 	if math.Abs(sum-1) > 1e-6 {
-		return fmt.Errorf("fleet: the shares of all kinds add up to %v: want 1", sum)
+		return fmt.Errorf("fleet: the shares of all kinds add up to %v, but must add up to 1", sum)
 	}
 	return nil
 }
@@ -106,7 +107,7 @@ func (k Kind) validate() error {
 		{"network_gap (seconds)", k.NetworkGap.Seconds(), 0, 3600},
 	} {
 		if !(f.value >= f.least && f.value <= f.top) {
-			return fmt.Errorf("fleet: kind %q: %s %v: want %v to %v", k.Name, f.field, f.value, f.least, f.top)
+			return fmt.Errorf("fleet: kind %q: %s is %v, but must be between %v and %v", k.Name, f.field, f.value, f.least, f.top)
 		}
 	}
 	for _, d := range []struct {
@@ -114,7 +115,7 @@ func (k Kind) validate() error {
 		value time.Duration
 	}{{"session", k.Session}, {"network_change", k.NetworkChange}, {"path_reset", k.PathReset}} {
 		if d.value != 0 && d.value < 10*time.Second {
-			return fmt.Errorf("fleet: kind %q: %s %v: want 0 or at least 10s", k.Name, d.field, d.value)
+			return fmt.Errorf("fleet: kind %q: %s is %v, but must be 0 or at least 10s", k.Name, d.field, d.value)
 		}
 	}
 	return nil

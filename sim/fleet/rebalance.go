@@ -8,24 +8,24 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// rebalanceAfter is how long operators wait after a deploy, or the return of a
-// node, before they even the nodes out: new sessions do much of it by then.
+// rebalanceAfter is the delay before a rebalance that follows a deploy or a node's return.
+// New sessions correct much of the imbalance during this time.
 const rebalanceAfter = 5 * time.Minute
 
-// reportEvery is how often nodes report what they moved: edge/node's.
+// reportEvery is the interval at which nodes report rebalance progress, as in production.
 const reportEvery = 2 * time.Second
 
-// balancing is what the nodes know of a rebalance under way.
+// balancing tracks the progress of the current rebalance.
 type balancing struct {
 	number int
-	moved  []uint32 // by transfer
+	moved  []uint32 // sessions moved for each transfer
 	due    []float64
 }
 
-// startRebalance orders one, when there is something to move, all nodes take
-// sessions and no deploy is under way, whose end orders its own.
+// startRebalance starts a rebalance if one is needed and all nodes are healthy. It does
+// nothing during a deploy, which schedules its own rebalance when it finishes.
 func (f *fleet) startRebalance() {
-	if !f.cfg.Operations.Rebalance || len(f.deploy.queue)+len(f.deploy.stopped) > 0 || !f.isWell() {
+	if !f.cfg.Operations.Rebalance || len(f.deploy.queue)+len(f.deploy.stopped) > 0 || !f.allHealthy() {
 		return
 	}
 	sessions := make(map[string]int, len(f.nodes))
@@ -41,13 +41,13 @@ func (f *fleet) startRebalance() {
 	r := f.propose(&clusterv1.Command{Body: &clusterv1.Command_StartRebalance{StartRebalance: &clusterv1.StartRebalance{Rebalance: &clusterv1.Rebalance{
 		Id: fmt.Sprintf("r%d", b.number), Rate: uint32(f.cfg.Operations.RebalanceRate), Transfers: plan, Reason: "fleet"}}}})
 	if r.GetCode() > clusterv1.Code_CODE_UNCHANGED {
-		return // one is under way
+		return // a rebalance is already running
 	}
 	f.ledger.rebalances++
 	b.moved, b.due = make([]uint32, len(plan)), make([]float64, len(plan))
 }
 
-// rebalanceStep moves what is due of the rebalance in the state.
+// rebalanceStep moves the sessions that are due in the current rebalance.
 func (f *fleet) rebalanceStep() {
 	r := f.view.State.GetRebalance()
 	b := &f.balancing
@@ -66,7 +66,7 @@ func (f *fleet) rebalanceStep() {
 			b.due[i] = min(b.due[i]+rate*step.Seconds(), max(rate, 1))
 			due := min(int(b.due[i]), int(t.GetSessions()-b.moved[i]))
 			b.due[i] -= float64(due)
-			f.give(i, t, due)
+			f.advanceTransfer(i, t, due)
 		}
 	}
 	if f.now%reportEvery < step {
@@ -74,8 +74,9 @@ func (f *fleet) rebalanceStep() {
 	}
 }
 
-// give moves some of one transfer. A giver with nothing left is done.
-func (f *fleet) give(i int, t *clusterv1.Transfer, due int) {
+// advanceTransfer moves the due sessions of one transfer. The transfer is complete if its
+// source node is empty.
+func (f *fleet) advanceTransfer(i int, t *clusterv1.Transfer, due int) {
 	from, to := f.byID[t.GetFrom()], f.byID[t.GetTo()]
 	if f.nodes[from].total == 0 {
 		f.balancing.moved[i] = t.GetSessions()
@@ -84,8 +85,8 @@ func (f *fleet) give(i int, t *clusterv1.Transfer, due int) {
 	f.balancing.moved[i] += uint32(f.move(from, due, to, RebalanceClosed))
 }
 
-// reportRebalance reports to the state how far the nodes are; it ends the rebalance
-// when all are done.
+// reportRebalance records the progress of each transfer in the ring, which ends the
+// rebalance once all transfers are complete.
 func (f *fleet) reportRebalance(r *clusterv1.Rebalance) {
 	told := make([]*clusterv1.Transfer, 0, len(r.GetTransfers()))
 	for i, t := range r.GetTransfers() {

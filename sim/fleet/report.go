@@ -9,54 +9,56 @@ import (
 	"hawser/proto/latency"
 )
 
-// The reference: what was published of another fabric with 1.27 million connections on
-// 32 nodes in seven days, without which closes count and what the clients were.
+// Published results for the reference deployment, a different WebSocket system that served
+// 1.27 million connections on 32 nodes for seven days. The source does not state which
+// closes were counted or what the clients were.
 const (
-	ReferenceRate = 0.0027 // percent of the connections per five minutes
+	ReferenceRate = 0.0027 // percent of connections per five minutes
 	ReferenceP99  = 83 * time.Millisecond
 )
 
-// schema is the version of Report's JSON; fields are only added to it.
+// schema is the version of the JSON encoding of [Report]. Fields may be added, but never
+// removed.
 const schema = 1
 
-// Report is what came of a run. All of its numbers are modelled.
+// Report holds the results of a run. All values are computed by the model, not measured.
 type Report struct {
 	Schema   int    `json:"schema"`
-	Tier     string `json:"tier"`     // S2, see sim/DESIGN.md
+	Tier     string `json:"tier"`     // always "S2"
 	Modelled bool   `json:"modelled"` // always true
 	Config   Config `json:"config"`
 
-	// Fleet
+	// Connection totals.
 	MeanOnline float64 `json:"mean_online"`
 	PeakOnline int     `json:"peak_online"`
 	ConnHours  float64 `json:"conn_hours"`
 	Opened     int64   `json:"opened"`
 	Closed     int64   `json:"closed"`
-	Online     int64   `json:"online"` // at the end: opened less closed
-	Away       int     `json:"away"`   // clients on their way back at the end
+	Online     int64   `json:"online"` // connections open at the end
+	Away       int     `json:"away"`   // clients still reconnecting at the end
 
-	// Groups has one row per Group, Causes one per Cause that closed something.
+	// Groups has one row per [Group]. Causes has one row per [Cause] that occurred.
 	Groups []Row `json:"groups"`
 	Causes []Row `json:"causes"`
-	// Abnormal is all that was not intended; Planned the part of the fabric that was
-	// ordered.
+	// Abnormal covers all unintended closes. Planned covers the closes caused by planned
+	// work.
 	Abnormal Row `json:"abnormal"`
 	Planned  Row `json:"planned"`
-	// Worst is the highest rate of the fabric in one window.
+	// Worst is the highest disconnect rate of the Fabric group in any five-minute window.
 	Worst float64 `json:"worst_window_percent"`
 
-	// Sessions
-	Moved           int64   `json:"moved"` // make-before-break: no close
+	// Sessions.
+	Moved           int64   `json:"moved"` // moves without a disconnect
 	SessionsLost    int64   `json:"sessions_lost"`
-	DegradedResumes int64   `json:"degraded_resumes"` // while NATS was away
+	DegradedResumes int64   `json:"degraded_resumes"` // resumes during a NATS outage
 	DegradedHours   float64 `json:"degraded_conn_hours"`
 
-	// Admission
+	// Admission control.
 	Attempts    int64         `json:"attempts"`
 	Refused     int64         `json:"refused"`
 	LongestSlot time.Duration `json:"longest_slot_ns"`
 
-	// The cluster
+	// Cluster activity.
 	Deploys       int     `json:"deploys"`
 	Rebalances    int     `json:"rebalances"`
 	RingChanges   int     `json:"ring_changes"`
@@ -66,21 +68,21 @@ type Report struct {
 	NodeDownHours float64 `json:"node_down_hours"`
 
 	Nodes   []NodeRow  `json:"nodes"`
-	Storms  []StormRow `json:"storms"`       // the largest
-	Total   int        `json:"storms_total"` // of them
+	Storms  []StormRow `json:"storms"`       // the largest storms
+	Total   int        `json:"storms_total"` // total number of storms
 	Windows []Window   `json:"windows"`
 }
 
-// Row is the closes of one cause or group.
+// Row summarizes the closes of one cause or group.
 type Row struct {
 	Name    string `json:"name"`
 	Group   string `json:"group,omitempty"`
 	Planned bool   `json:"planned,omitempty"`
-	Code    int    `json:"code,omitempty"` // that the node records
+	Code    int    `json:"code,omitempty"` // the close code that the node records
 	Closes  int64  `json:"closes"`
-	// Percent is closes ÷ (mean online × five-minute windows).
+	// Percent is the percentage of connections closed per five minutes.
 	Percent float64 `json:"percent"`
-	// PerConnHour is closes ÷ connection hours.
+	// PerConnHour is the number of closes per connection-hour.
 	PerConnHour float64 `json:"per_conn_hour"`
 
 	Detection Times `json:"detection"`
@@ -88,7 +90,7 @@ type Row struct {
 	Attempt   Times `json:"attempt"`
 }
 
-// Times are percentiles.
+// Times holds latency percentiles.
 type Times struct {
 	P50  time.Duration `json:"p50_ns"`
 	P99  time.Duration `json:"p99_ns"`
@@ -100,20 +102,21 @@ func timesOf(l *latency.Histogram) Times {
 	return Times{l.Quantile(0.5), l.Quantile(0.99), l.Quantile(0.999), l.Max()}
 }
 
-// NodeRow is one node at the end of the run.
+// NodeRow describes one node at the end of the run.
 type NodeRow struct {
 	ID     string `json:"id"`
 	Weight uint32 `json:"weight"`
 	Online int    `json:"online"`
 	Peak   int    `json:"peak"`
-	// Load is Online over the node's weighted share: 1 is even.
+	// Load is Online divided by the node's weighted share. A value of 1 is perfectly
+	// balanced.
 	Load float64 `json:"load"`
-	// PeakLoad is Peak over the weighted share of the fleet's peak.
+	// PeakLoad is Peak divided by the node's weighted share of the fleet's peak.
 	PeakLoad float64 `json:"peak_load"`
 	Refused  int64   `json:"refused"`
 }
 
-// StormRow is one storm.
+// StormRow describes one reconnect storm.
 type StormRow struct {
 	At      time.Duration `json:"at_ns"`
 	Cause   string        `json:"cause"`
@@ -121,11 +124,11 @@ type StormRow struct {
 	Clients int           `json:"clients"`
 	Peak    int           `json:"peak_attempts_per_second"`
 	Refused int           `json:"refused"`
-	Most    time.Duration `json:"back_999_ns"` // until 99.9 % were back; 0: not in this run
+	Most    time.Duration `json:"back_999_ns"` // time until 99.9% had reconnected; 0 if the run ended first
 	All     time.Duration `json:"back_all_ns"`
 }
 
-// shownStorms is how many storms a report has.
+// shownStorms is the maximum number of storms in a report.
 const shownStorms = 50
 
 func (f *fleet) report() *Report {
@@ -152,7 +155,7 @@ func (f *fleet) report() *Report {
 	return r
 }
 
-// reportCloses fills in the rows, the sums of which are made of the causes.
+// reportCloses adds a row for each cause, and summary rows for the groups.
 func (f *fleet) reportCloses(r *Report) {
 	sum := func(name string, is func(Cause) bool) Row {
 		row, t := Row{Name: name}, tally{}

@@ -2,26 +2,27 @@ package fleet
 
 import "time"
 
-// storm is many clients that come back for one reason.
+// storm tracks a mass reconnect with a single cause.
 type storm struct {
 	cause    Cause
-	node     string // that they were on; empty: all
+	node     string // the affected node; empty if all nodes are affected
 	at       time.Duration
 	clients  int
 	back     int
 	refused  int
-	second   time.Duration // that inSecond counts
+	second   time.Duration // the second that inSecond refers to
 	inSecond int
-	peak     int // attempts in one second
+	peak     int // highest number of attempts in one second
 	most     time.Duration
 	all      time.Duration
 }
 
-// maxStorms bounds what is remembered one by one; later ones are in the sums only.
+// maxStorms limits the number of individually tracked storms. Later storms count only
+// toward the totals.
 const maxStorms = 10_000
 
-// begin remembers a storm that is to be filled.
-func (f *fleet) begin(cause Cause, node string) int16 {
+// beginStorm starts tracking a storm and returns its index.
+func (f *fleet) beginStorm(cause Cause, node string) int16 {
 	if len(f.storms) >= maxStorms {
 		return noStorm
 	}
@@ -29,8 +30,8 @@ func (f *fleet) begin(cause Cause, node string) int16 {
 	return int16(len(f.storms) - 1)
 }
 
-// tellStorm counts an attempt.
-func (f *fleet) tellStorm(c cohort) {
+// countStormAttempts adds a cohort's connection attempts to its storm.
+func (f *fleet) countStormAttempts(c cohort) {
 	if c.storm < 0 {
 		return
 	}
@@ -42,8 +43,8 @@ func (f *fleet) tellStorm(c cohort) {
 	s.peak = max(s.peak, s.inSecond)
 }
 
-// stormBack counts clients that are connected again.
-func (f *fleet) stormBack(c cohort, count int) {
+// countStormReconnects adds reconnected clients to the cohort's storm.
+func (f *fleet) countStormReconnects(c cohort, count int) {
 	if c.storm < 0 {
 		return
 	}

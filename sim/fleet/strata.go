@@ -2,12 +2,13 @@ package fleet
 
 import "time"
 
-// rttStrata is how many equal parts the round trips of a kind are cut into: a
-// large cohort gets some of each, a single client one of them.
+// rttStrata is the number of equally likely bands in a client kind's round-trip time
+// distribution. A large cohort is spread over all bands, and a single client gets a random
+// band.
 const rttStrata = 128
 
-// strata are the round trips of a kind, at the middle of each part of its
-// lognormal distribution.
+// strata returns the round-trip time at the midpoint of each band of the kind's log-normal
+// distribution.
 func strata(k Kind) (all [rttStrata]time.Duration) {
 	for i := range all {
 		q := (float64(i) + 0.5) / rttStrata

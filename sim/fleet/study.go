@@ -12,18 +12,18 @@ import (
 	"hawser/sim/report"
 )
 
-// MaxSeeds limits the runs of one Study.
+// MaxSeeds is the maximum number of runs in a [Study].
 const MaxSeeds = 1000
 
-// Study summarizes runs that differ only in their seed. A week has between none and a few
-// crashes, so the disconnect rate of a single run says little.
+// Study summarizes runs that differ only in their seed. A simulated week contains only a
+// few crashes, or none, so the disconnect rate of a single run is unreliable.
 type Study struct {
 	Schema   int    `json:"schema"`
 	Modelled bool   `json:"modelled"` // always true
-	Config   Config `json:"config"`   // of the first run; the seeds count up from its Seed
+	Config   Config `json:"config"`   // configuration of the first run; later runs increment Seed
 
 	Runs []StudyRun `json:"runs"`
-	// Rate is the disconnect rate caused by the fabric, in percent per five minutes.
+	// Rate is the disconnect rate caused by hawser, in percent per five minutes.
 	Rate Estimate `json:"rate_percent"`
 	// Reconnect is the 99th percentile of the reconnect time, in seconds.
 	Reconnect Estimate `json:"reconnect_p99_seconds"`
@@ -46,10 +46,10 @@ type Estimate struct {
 	Max  float64 `json:"max"`
 }
 
-// RunSeeds runs cfg with consecutive seeds, one after the other.
+// RunSeeds runs cfg sequentially with the given number of consecutive seeds.
 func RunSeeds(cfg Config, seeds int) (*Study, error) {
 	if seeds < 2 || seeds > MaxSeeds {
-		return nil, fmt.Errorf("fleet: %d seeds: want 2 to %d", seeds, MaxSeeds)
+		return nil, fmt.Errorf("fleet: the number of seeds is %d, but must be between 2 and %d", seeds, MaxSeeds)
 	}
 	s := &Study{Schema: schema, Modelled: true, Config: cfg.withDefaults()}
 	var rates, reconnects []float64
@@ -66,7 +66,7 @@ func RunSeeds(cfg Config, seeds int) (*Study, error) {
 	return s, nil
 }
 
-// estimate needs at least two values, none of them negative.
+// estimate summarizes values. It requires at least two values, none of them negative.
 func estimate(values []float64) Estimate {
 	n, mean, squares := float64(len(values)), 0.0, 0.0
 	for _, v := range values {
@@ -97,18 +97,18 @@ func (s *Study) WriteJSON(w io.Writer) error {
 	return e.Encode(s)
 }
 
-// WriteText prints the study for a terminal.
+// WriteText writes a summary of the study for display in a terminal.
 func (s *Study) WriteText(w io.Writer) error {
 	t, c := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), s.Config
-	fmt.Fprintf(t, "MODELLED (tier S2): %s connections at most, %d nodes, %s, clients %s, seeds %d to %d\n\n",
+	fmt.Fprintf(t, "MODELLED (tier S2): %s peak connections, %d nodes, %s, %s clients, seeds %d to %d\n\n",
 		report.Count(c.Conns), c.Nodes, days(c.Length), c.Clients.Name, c.Seed, s.Runs[len(s.Runs)-1].Seed)
-	fmt.Fprint(t, "\tmean\t95 % interval of the mean\tsingle runs\t\n")
+	fmt.Fprint(t, "\tmean\t95 % interval of the mean\trange of runs\t\n")
 	row := func(name string, e Estimate, format func(float64) string) {
 		fmt.Fprintf(t, "%s\t%s\t%s to %s\t%s to %s\t\n", name, format(e.Mean), format(e.Low), format(e.High), format(e.Min), format(e.Max))
 	}
-	row("disconnect rate, by the fabric", s.Rate, percent)
-	row("reconnect p99, all abnormal", s.Reconnect, func(v float64) string { return fmt.Sprintf("%.3g s", v) })
-	fmt.Fprint(t, "\nrate = closes ÷ (mean online × five-minute windows). The interval does not cover errors in the assumptions.\n")
+	row("disconnect rate caused by hawser", s.Rate, percent)
+	row("reconnect p99, all causes", s.Reconnect, func(v float64) string { return fmt.Sprintf("%.3g s", v) })
+	fmt.Fprint(t, "\nThe rate is the percentage of connections closed per five minutes. The interval does not cover errors in the assumptions.\n")
 	c.writeAssumptions(t)
 	return t.Flush()
 }

@@ -10,15 +10,15 @@ import (
 	"hawser/sim/report"
 )
 
-// WriteText prints the report for a terminal, in some sixty lines.
+// WriteText writes a summary of about 60 lines for display in a terminal.
 func (r *Report) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	c := r.Config
-	fmt.Fprintf(w, "MODELLED (tier %s): %s connections at most, %d nodes, %s, clients %s, seed %d\n",
+	fmt.Fprintf(w, "MODELLED (tier %s): %s peak connections, %d nodes, %s, %s clients, seed %d\n",
 		r.Tier, report.Count(c.Conns), c.Nodes, days(c.Length), c.Clients.Name, c.Seed)
 	fmt.Fprintf(w, "mean online %s, %.4g million connection hours; opened %s = closed %s + online %s\n\n",
 		report.Count(int64(r.MeanOnline)), r.ConnHours/1e6, report.Count(r.Opened), report.Count(r.Closed), report.Count(r.Online))
-	r.writeVerdict(t)
+	r.writeComparison(t)
 	r.writeCauses(t)
 	r.writeWork(t)
 	r.writeLoad(t)
@@ -27,22 +27,22 @@ func (r *Report) WriteText(w io.Writer) error {
 	return t.Flush()
 }
 
-// writeVerdict is the lines beside the reference.
-func (r *Report) writeVerdict(w io.Writer) {
+// writeComparison writes the main results next to those of the reference deployment.
+func (r *Report) writeComparison(w io.Writer) {
 	fabric := r.Groups[Fabric]
 	fmt.Fprint(w, "\tthis model\treference\t\n")
-	fmt.Fprintf(w, "disconnect rate, by the fabric\t%s\t%s\t\n", percent(fabric.Percent), percent(ReferenceRate))
-	fmt.Fprintf(w, "of it planned work\t%s\t\t\n", percent(r.Planned.Percent))
-	fmt.Fprintf(w, "worst five minutes\t%s\t\t\n", percent(r.Worst))
-	fmt.Fprintf(w, "by the path\t%s\t\t\n", percent(r.Groups[Network].Percent))
-	fmt.Fprintf(w, "by clients' own networks\t%s\t\t\n", percent(r.Groups[Client].Percent))
-	fmt.Fprintf(w, "reconnect p99, all abnormal\t%s\t%s\t\n", short(r.Abnormal.Reconnect.P99), short(ReferenceP99))
-	fmt.Fprint(w, "\nrate = closes ÷ (mean online × five-minute windows). The reference does not say what it counts.\n")
-	fmt.Fprint(w, "The rate of one seed depends on a few crashes; --seeds reports an interval.\n")
+	fmt.Fprintf(w, "disconnect rate caused by hawser\t%s\t%s\t\n", percent(fabric.Percent), percent(ReferenceRate))
+	fmt.Fprintf(w, "  from planned work\t%s\t\t\n", percent(r.Planned.Percent))
+	fmt.Fprintf(w, "  in the worst five minutes\t%s\t\t\n", percent(r.Worst))
+	fmt.Fprintf(w, "caused by network paths\t%s\t\t\n", percent(r.Groups[Network].Percent))
+	fmt.Fprintf(w, "caused by client networks\t%s\t\t\n", percent(r.Groups[Client].Percent))
+	fmt.Fprintf(w, "reconnect p99, all causes\t%s\t%s\t\n", short(r.Abnormal.Reconnect.P99), short(ReferenceP99))
+	fmt.Fprint(w, "\nThe rate is the percentage of connections closed per five minutes.\nThe reference is a published result for another system, which does not state which closes it counts.\n")
+	fmt.Fprint(w, "The rate for one seed depends on a few crashes. Use --seeds to get a confidence interval.\n")
 }
 
 func (r *Report) writeCauses(w io.Writer) {
-	fmt.Fprint(w, "\nclosed by\tcode\tgroup\tcloses\trate\treconnect p50\tp99\tp99.9\tdetection p99\t\n")
+	fmt.Fprint(w, "\ncause\tcode\tgroup\tcloses\trate\treconnect p50\tp99\tp99.9\tdetection p99\t\n")
 	for _, row := range r.Causes {
 		if row.Group == Intended.String() {
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t\t\t\t\t\n", row.Name, row.Code, row.Group, report.Count(row.Closes), percent(row.Percent))
@@ -57,11 +57,11 @@ func (r *Report) writeWork(w io.Writer) {
 	fmt.Fprint(w, "\nplanned\t\tcluster\t\tadmission\t\t\n")
 	fmt.Fprintf(w, "deploys\t%d\tring changes\t%d\tattempts\t%s\t\n", r.Deploys, r.RingChanges, report.Count(r.Attempts))
 	fmt.Fprintf(w, "rebalances\t%d\tevictions\t%d\trefused\t%s\t\n", r.Rebalances, r.Evictions, report.Count(r.Refused))
-	fmt.Fprintf(w, "sessions moved\t%s\thealth changes\t%d\tlongest slot\t%s\t\n", report.Count(r.Moved), r.HealthChanges, short(r.LongestSlot))
-	fmt.Fprintf(w, "closed by them\t%s\tfreezes\t%d\tsessions lost\t%s\t\n", report.Count(r.Planned.Closes), r.Freezes, report.Count(r.SessionsLost))
+	fmt.Fprintf(w, "sessions moved\t%s\thealth changes\t%d\tlongest Retry-After\t%s\t\n", report.Count(r.Moved), r.HealthChanges, short(r.LongestSlot))
+	fmt.Fprintf(w, "connections closed\t%s\tfreezes\t%d\tsessions lost\t%s\t\n", report.Count(r.Planned.Closes), r.Freezes, report.Count(r.SessionsLost))
 }
 
-// writeLoad is the extremes only: the JSON has all nodes.
+// writeLoad writes the least and most loaded nodes. The JSON report lists every node.
 func (r *Report) writeLoad(w io.Writer) {
 	least, most, peak := r.Nodes[0], r.Nodes[0], r.Nodes[0]
 	for _, n := range r.Nodes {
@@ -75,13 +75,13 @@ func (r *Report) writeLoad(w io.Writer) {
 			peak = n
 		}
 	}
-	fmt.Fprint(w, "\nnodes, against their share\tnode\tconnections\tof share\t\n")
+	fmt.Fprint(w, "\nnode load\tnode\tconnections\tratio to share\t\n")
 	for _, row := range []struct {
 		what   string
 		node   string
 		online int
 		load   float64
-	}{{"emptiest at the end", least.ID, least.Online, least.Load}, {"fullest at the end", most.ID, most.Online, most.Load}, {"highest ever", peak.ID, peak.Peak, peak.PeakLoad}} {
+	}{{"lowest at the end", least.ID, least.Online, least.Load}, {"highest at the end", most.ID, most.Online, most.Load}, {"highest during the run", peak.ID, peak.Peak, peak.PeakLoad}} {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%.2f\t\n", row.what, row.node, report.Count(row.online), row.load)
 	}
 }
@@ -91,14 +91,14 @@ func (r *Report) writeStorms(w io.Writer) {
 		return
 	}
 	const shown = 6
-	fmt.Fprintf(w, "\nthe largest of %d storms\tday\tclients\tattempts/s\trefused\t99.9 %% back\tall back\t\n", r.Total)
+	fmt.Fprintf(w, "\nlargest of %d storms\tday\tclients\tattempts/s\trefused\t99.9 %% reconnected\tall reconnected\t\n", r.Total)
 	for _, s := range r.Storms[:min(shown, len(r.Storms))] {
 		fmt.Fprintf(w, "%s\t%.2f\t%s\t%s\t%s\t%s\t%s\t\n", strings.TrimSpace(s.Cause+" "+s.Node), s.At.Hours()/24,
 			report.Count(s.Clients), report.Count(s.Peak), report.Count(s.Refused), short(s.Most), short(s.All))
 	}
 }
 
-// percent has enough digits to distinguish small rates.
+// percent formats a percentage with two significant digits.
 func percent(p float64) string {
 	if p == 0 {
 		return "0 %"
@@ -106,7 +106,7 @@ func percent(p float64) string {
 	return fmt.Sprintf("%.2g %%", p)
 }
 
-// short is a duration with three digits or so; "-" for none.
+// short formats a duration with about three significant digits, or as "-" if it is zero.
 func short(d time.Duration) string {
 	switch {
 	case d == 0:

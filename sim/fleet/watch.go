@@ -7,18 +7,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The detector runs as it does on a leader, but only around what may concern
-// it: in quiet times heartbeats come and nothing follows, which package health
-// tests by itself.
+// The model runs the leader's failure detector only around faults. At other times
+// heartbeats have no effect, which the tests in cluster/health verify.
 const (
-	wakeBefore = 220 * time.Second // seven clean windows of the jitter rule, and room
-	wakeAfter  = 12 * time.Minute  // forgiveness of the jitter rule, and steps up
+	wakeBefore = 220 * time.Second // seven clean windows for the jitter rule, plus a margin
+	wakeAfter  = 12 * time.Minute  // time for the jitter rule to restore a node's health
 	watchTick  = 200 * time.Millisecond
 	heartbeat  = health.DefaultHeartbeat
-	echoes     = 33 // in a heartbeat: one per control.DefaultEchoInterval
+	echoes     = 33 // echo samples per heartbeat at the default echo interval
 )
 
-// watch is the leader's detector.
+// watch holds the state of the leader's failure detector.
 type watch struct {
 	asleep   bool
 	until    time.Duration
@@ -27,7 +26,7 @@ type watch struct {
 	detector *health.Detector
 }
 
-// wake has the detector look at the fleet from now on.
+// wake starts the failure detector, or extends its active period.
 func (f *fleet) wake() {
 	if !f.cfg.Operations.Detector {
 		return
@@ -43,11 +42,11 @@ func (f *fleet) wake() {
 	f.beat()
 }
 
-// watchTick is a Tick of the detector, again and again until nothing is left to
-// look at.
+// watchTick runs one detector tick and schedules the next. It stops once the active period
+// is over and all nodes are healthy.
 func (f *fleet) watchTick() {
 	w := &f.watch
-	if f.now >= w.until && f.isWell() {
+	if f.now >= w.until && f.allHealthy() {
 		w.asleep, w.detector = true, nil
 		return
 	}
@@ -60,13 +59,13 @@ func (f *fleet) watchTick() {
 		Standing: health.Standing{Connected: f.now >= f.natsEnd, Leading: true, LeadingSince: epoch.Add(w.began)},
 		Record:   state.GetNodes(), Policy: w.policy, Frozen: frozen,
 	}) {
-		f.carryOut(e)
+		f.applyEffect(e)
 	}
 	f.events.plan(f.now+watchTick, f.watchTick)
 }
 
-// isWell reports whether every node is in the ring with all of its health.
-func (f *fleet) isWell() bool {
+// allHealthy reports whether every node is running and has full health in the ring.
+func (f *fleet) allHealthy() bool {
 	for _, n := range f.nodes {
 		if !n.up || f.view.Node(n.id).GetHealthPermille() != health.Full {
 			return false
@@ -75,14 +74,14 @@ func (f *fleet) isWell() bool {
 	return true
 }
 
-// beat has every node send its heartbeat.
+// beat sends a heartbeat from every responsive node to the detector.
 func (f *fleet) beat() {
 	w := &f.watch
 	if w.asleep {
 		return
 	}
 	for _, n := range f.nodes {
-		if !n.answers(f.now) || f.now < f.natsEnd {
+		if !n.responds(f.now) || f.now < f.natsEnd {
 			continue
 		}
 		n.beats++
@@ -92,7 +91,7 @@ func (f *fleet) beat() {
 	f.events.plan(f.now+heartbeat, f.beat)
 }
 
-// echoesOf are the round trips that a node's heartbeat carries.
+// echoesOf returns the round-trip samples for one of the node's heartbeats.
 func (f *fleet) echoesOf(n *node) []uint32 {
 	rtts := make([]uint32, echoes)
 	for i := range rtts {
@@ -105,8 +104,8 @@ func (f *fleet) echoesOf(n *node) []uint32 {
 	return rtts
 }
 
-// carryOut does what the detector wants, as package control does.
-func (f *fleet) carryOut(e health.Effect) {
+// applyEffect performs an action requested by the detector, as cluster/detector does.
+func (f *fleet) applyEffect(e health.Effect) {
 	switch e := e.(type) {
 	case health.Ask:
 		f.probe(e)
@@ -127,11 +126,11 @@ func (f *fleet) carryOut(e health.Effect) {
 	}
 }
 
-// probe asks a node directly. A machine without the process refuses at once; one
-// that is gone, or paused, lets the probe time out.
+// probe simulates a direct probe of a node. If only the process is down, the probe is
+// refused immediately. If the machine is down or paused, the probe times out.
 func (f *fleet) probe(e health.Ask) {
 	n := f.nodes[f.byID[e.Node]]
-	reachable, refused := n.answers(f.now), n.machine && !n.up
+	reachable, refused := n.responds(f.now), n.machine && !n.up
 	takes := f.cfg.Costs.ProbeTimeout
 	if reachable || refused {
 		takes = f.cfg.Costs.PeerRTT
@@ -143,7 +142,7 @@ func (f *fleet) probe(e health.Ask) {
 	})
 }
 
-// vote ends a confirmation: the voters are alike here, so they agree.
+// vote decides whether to evict a suspected node. In this model, the voters always agree.
 func (f *fleet) vote(e health.Confirm) {
 	d := f.watch.detector
 	if d == nil {
@@ -152,7 +151,7 @@ func (f *fleet) vote(e health.Confirm) {
 	n, now := f.nodes[f.byID[e.Node]], epoch.Add(f.now)
 	outcome := health.Unsure
 	switch {
-	case n.answers(f.now) && n.incarnation >= e.Incarnation:
+	case n.responds(f.now) && n.incarnation >= e.Incarnation:
 		outcome = health.Alive
 	case !d.MayEvict(now, e.Node, e.Incarnation):
 	case n.incarnation == e.Incarnation && f.setState(n, clusterv1.NodeState_NODE_STATE_DOWN, true, e.Why):

@@ -11,19 +11,20 @@ import (
 	"hawser/sim/scenario"
 )
 
-// app publishes over NATS. Into history it goes on until the stream says that it
-// has the publication, under one id, and what comes after waits for that.
+// app is a backend application that publishes directly to NATS. On a channel with history,
+// it retries each publication with the same ID until JetStream acknowledges it. Later
+// publications wait in a queue.
 type app struct {
 	w        *world
-	name     string // "a0"
+	name     string // for example "a0"
 	cfg      scenario.App
 	host     *host
-	up       *pipe // to NATS
+	up       *pipe // connection to NATS
 	life     *life
 	rng      *rand.Rand
 	channels []clients.Target
 	number   int
-	current  *publication // under way to a stream; nil: none
+	current  *publication // awaiting acknowledgment, or nil
 	queue    []publication
 	ended    bool
 }
@@ -34,8 +35,8 @@ type publication struct {
 	data []byte
 }
 
-// appQueue is how many publications of an app wait for the one before them. An
-// application that is further behind publishes no more until it has caught up.
+// appQueue is the capacity of an application's publication queue. The application stops
+// publishing while the queue is full.
 const appQueue = 64
 
 func (w *world) newApp(i int) *app {
@@ -47,7 +48,7 @@ func (w *world) newApp(i int) *app {
 	return a
 }
 
-// run publishes at the app's rate.
+// run schedules publications at the application's configured rate.
 func (a *app) run() {
 	if len(a.channels) == 0 || a.cfg.Rate <= 0 {
 		return
@@ -71,31 +72,31 @@ func (a *app) send() {
 		p.data = append(p.data, " "+strings.Repeat("x", pad-1)...)
 	}
 	a.queue = append(a.queue, p)
-	a.next()
+	a.sendQueued()
 }
 
-func (a *app) tell(p *publication, e event.Event) {
+func (a *app) emit(p *publication, e event.Event) {
 	e.Client, e.Channel, e.ID = a.name, p.FullName(), p.id
-	a.w.tell(e)
+	a.w.emit(e)
 }
 
-// next sends the first publication of the queue.
-func (a *app) next() {
+// sendQueued sends queued publications until one requires an acknowledgment.
+func (a *app) sendQueued() {
 	for a.current == nil && len(a.queue) > 0 {
 		p := a.queue[0]
 		a.queue = a.queue[1:]
-		a.tell(&p, event.Event{Kind: event.Published})
+		a.emit(&p, event.Event{Kind: event.Published})
 		if p.History {
 			a.current = &p
 			a.store(&p)
 			continue
 		}
-		a.reach(func() { a.w.bus.take(a.w.subjectOf("fire", p.Tenant, p.Channel), "", p.data, nil) })
+		a.sendToNATS(func() { a.w.bus.handleMessage(a.w.subjectOf("fire", p.Tenant, p.Channel), "", p.data, nil) })
 	}
 }
 
-// reach has do called at NATS, when it is there.
-func (a *app) reach(do func()) {
+// sendToNATS runs do on the NATS server if the server is reachable.
+func (a *app) sendToNATS(do func()) {
 	b := a.w.bus
 	if b.up() && a.w.network.reaches(a.host, b.host) {
 		a.up.to = b.life
@@ -103,21 +104,21 @@ func (a *app) reach(do func()) {
 	}
 }
 
-// store publishes until the stream has it, or the application ends.
+// store retries a publication until JetStream acknowledges it or the application stops.
 func (a *app) store(p *publication) {
 	const patience = 2 * time.Second
 	answered := false
-	a.reach(func() {
-		a.w.bus.take(a.w.subjectOf("pub", p.Tenant, p.Channel), p.id, p.data, func(s *stream, seq uint64) {
+	a.sendToNATS(func() {
+		a.w.bus.handleMessage(a.w.subjectOf("pub", p.Tenant, p.Channel), p.id, p.data, func(s *stream, seq uint64) {
 			of := s.epoch()
-			a.w.after(a.w.network.delay(a.w.network.way(a.w.bus.host, a.host)), a.life, func() {
+			a.w.after(a.w.network.delay(a.w.network.path(a.w.bus.host, a.host)), a.life, func() {
 				if answered || a.ended {
 					return
 				}
 				answered = true
-				a.tell(p, event.Event{Kind: event.Acked, Epoch: of, Seq: seq})
+				a.emit(p, event.Event{Kind: event.Acked, Epoch: of, Seq: seq})
 				a.current = nil
-				a.next()
+				a.sendQueued()
 			})
 		})
 	})
@@ -129,10 +130,10 @@ func (a *app) store(p *publication) {
 	})
 }
 
-// end stops the application. The outcome of what it had begun stays unknown.
+// end stops the application and reports the outcome of its pending publication as unknown.
 func (a *app) end() {
 	a.ended = true
 	if a.current != nil {
-		a.tell(a.current, event.Event{Kind: event.Unknown, Text: "closed"})
+		a.emit(a.current, event.Event{Kind: event.Unknown, Text: "closed"})
 	}
 }

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// bus is NATS: it passes messages on, and keeps streams. Its servers are one
-// here.
+// bus models the NATS cluster as a single server that routes messages and stores JetStream
+// streams.
 type bus struct {
 	w       *world
 	host    *host
 	life    *life
-	stops   int // faults that keep it away
+	stops   int // number of active faults that keep the server down
 	rng     *rand.Rand
-	links   []*link // of the nodes that are connected, in the order of their ids
+	links   []*link // connected nodes, sorted by node number
 	streams []*stream
 }
 
-// link is the connection of one node to NATS.
+// link is a node's connection to NATS.
 type link struct {
 	node      *member
-	life      *life // of the node's end
-	server    *life // of the other end
+	life      *life // lifetime of the node's end
+	server    *life // lifetime of the server's end
 	up, down  *pipe
-	interests map[string]bool // live subjects that the server knows of
+	interests map[string]bool // subjects subscribed on the server
 }
 
-// replicaLag is how far behind the stream's leader an answer to a direct get may
-// be: any replica gives it.
+// replicaLag is the maximum staleness of a response to a direct get, which any replica may
+// serve.
 const replicaLag = 5 * time.Millisecond
 
 func newBus(w *world) *bus {
@@ -41,7 +41,7 @@ func newBus(w *world) *bus {
 	return b
 }
 
-// connect opens a node's link. Its server's end exists from then on.
+// connect opens a NATS connection for n.
 func (b *bus) connect(n *member) *link {
 	l := &link{node: n, life: &life{process: n.life}, server: &life{process: b.life}, interests: make(map[string]bool)}
 	l.up = b.w.network.pipe(n.host, b.host, l.server)
@@ -54,7 +54,7 @@ func (b *bus) connect(n *member) *link {
 	return l
 }
 
-// drop ends a link on both sides.
+// drop closes both ends of a NATS connection.
 func (b *bus) drop(l *link) {
 	l.life.ended, l.server.ended = true, true
 	for i, other := range b.links {
@@ -65,14 +65,14 @@ func (b *bus) drop(l *link) {
 	}
 }
 
-// stop ends the servers; what they keep stays.
+// stop shuts down the NATS server. Stored messages are preserved.
 func (b *bus) stop() {
 	b.stops++
 	b.life.ended = true
 	for len(b.links) > 0 {
 		l := b.links[0]
 		b.drop(l)
-		b.w.after(b.w.network.delay(b.w.network.way(b.host, l.node.host)), l.node.life, func() { l.node.linkLost(l) })
+		b.w.after(b.w.network.delay(b.w.network.path(b.host, l.node.host)), l.node.life, func() { l.node.linkLost(l) })
 	}
 }
 
@@ -84,7 +84,7 @@ func (b *bus) start() {
 
 func (b *bus) up() bool { return b.stops == 0 }
 
-// channelOf splits <prefix>.<kind>.<tenant>.<channel>.
+// channelOf parses a subject of the form <prefix>.<kind>.<tenant>.<channel>.
 func channelOf(subject string) (kind, tenant, channel string) {
 	_, rest, _ := strings.Cut(subject, ".")
 	kind, rest, _ = strings.Cut(rest, ".")
@@ -92,13 +92,14 @@ func channelOf(subject string) (kind, tenant, channel string) {
 	return kind, tenant, channel
 }
 
-// take handles a message that has come to the servers. stored may be nil.
-func (b *bus) take(subject, id string, data []byte, stored func(s *stream, seq uint64)) {
+// handleMessage processes a message that has reached the NATS server. The stored callback
+// may be nil.
+func (b *bus) handleMessage(subject, id string, data []byte, stored func(s *stream, seq uint64)) {
 	kind, tenant, channel := channelOf(subject)
 	switch kind {
 	case "fire":
 		for _, l := range b.links {
-			if l.interests[subject] && !b.loses(l) {
+			if l.interests[subject] && !b.dropsMessage(l) {
 				l.down.send(func() { l.node.deliver(tenant, channel, nil, data) })
 			}
 		}
@@ -107,8 +108,8 @@ func (b *bus) take(subject, id string, data []byte, stored func(s *stream, seq u
 	}
 }
 
-// loses decides whether a live message to a node gets lost.
-func (b *bus) loses(l *link) bool { return l.node.loss > 0 && b.rng.Float64() < l.node.loss }
+// dropsMessage randomly decides whether the next live message on l is lost.
+func (b *bus) dropsMessage(l *link) bool { return l.node.loss > 0 && b.rng.Float64() < l.node.loss }
 
 func (b *bus) store(subject, tenant, channel, id string, data []byte, done func(*stream, uint64)) {
 	s := b.stream(channel)
@@ -124,13 +125,14 @@ func (b *bus) store(subject, tenant, channel, id string, data []byte, done func(
 	}
 	live := b.w.subjectOf("live", tenant, channel)
 	for _, l := range b.links {
-		if l.interests[live] && !b.loses(l) {
+		if l.interests[live] && !b.dropsMessage(l) {
 			l.down.send(func() { l.node.deliver(tenant, channel, m, data) })
 		}
 	}
 }
 
-// stream is the one of a channel; nil: it has no history.
+// stream returns the JetStream stream that stores the channel, or nil if the channel has no
+// history.
 func (b *bus) stream(channel string) *stream {
 	name := b.w.streamOf(channel)
 	return b.named(name)

@@ -16,11 +16,11 @@ import (
 	"hawser/sim/scenario"
 )
 
-// client runs the SDK's own machine, as edge/client does, with sockets and timers of
-// the world and dice of the seed. The hostile kinds break one rule each.
+// client drives the Go SDK's state machine with simulated sockets, virtual timers and
+// seeded randomness. Each hostile kind of client violates one protocol rule.
 type client struct {
 	w      *world
-	name   string // "c17"
+	name   string // for example "c17"
 	crowd  *scenario.Crowd
 	tenant string
 	host   *host
@@ -28,55 +28,55 @@ type client struct {
 	rng    *rand.Rand
 
 	machine machine.Machine
-	events  []machine.Event // the one that the machine is at, and those after it
-	state   machine.State   // that was entered last
+	events  []machine.Event // the event being processed, followed by queued events
+	state   machine.State   // most recently entered state
 
-	use        *socket // in use, or being connected
-	attempt    int     // that use belongs to; 0 after the machine has ended it
-	resume     string  // newest resume token
+	current    *socket // current socket; may still be connecting
+	attempt    int     // attempt number of the current socket; 0 after a disconnect
+	resume     string  // latest resume token
 	session    string
 	generation int64
-	node       string // that use leads to, as the application knows it
-	watches    int    // number of the last stability timer; those before are void
+	node       string // node ID as reported to the application
+	watches    int    // ID of the latest stability timer; older timers are ignored
 	subs       []*subscription
 	posts      posts
 
 	move move
 }
 
-// States of a client.
+// Short names for client states.
 const (
 	connected = machine.Connected
 	closed    = machine.Closed
 )
 
-// Times of edge/client.
+// Default timeouts of the Go SDK.
 const (
 	connectTimeout = sdk.DefaultConnectTimeout
 	commandTimeout = sdk.DefaultCommandTimeout
 	stableAfter    = sdk.DefaultStableAfter
 )
 
-// lost is the end of a socket that the node did not announce.
+// lost describes a socket failure that came without a close frame from the node.
 func (s *socket) lost() machine.End {
 	e := machine.EndOf(cause.PeerLost)
 	e.Unanswered = !s.link.open
 	return e
 }
 
-// line is what a client knows of one of its sockets.
-type line struct {
-	attempt int  // of the machine
-	open    bool // connect was answered
-	over    bool
-	heard   time.Duration
-	phases  map[*subscription]phase
-	health  *clientv1.Degraded // the node's last word
-	goodbye *clientv1.Disconnect
-	slow    []frame // that a slow reader has yet to read
+// socketState is the client-side state of a socket.
+type socketState struct {
+	attempt      int  // attempt number in the state machine
+	open         bool // the connect response has arrived
+	over         bool
+	lastReceived time.Duration
+	phases       map[*subscription]phase
+	health       *clientv1.Degraded // latest degraded notification from the node
+	goodbye      *clientv1.Disconnect
+	slow         []frame // frames that a slow reader has not processed yet
 }
 
-func newLine() line { return line{phases: make(map[*subscription]phase)} }
+func newSocketState() socketState { return socketState{phases: make(map[*subscription]phase)} }
 
 func (w *world) newClient(crowd *scenario.Crowd) *client {
 	i := len(w.clients)
@@ -89,26 +89,26 @@ func (w *world) newClient(crowd *scenario.Crowd) *client {
 		c.subs = append(c.subs, &subscription{channel: name, full: c.tenant + "/" + name})
 	}
 	w.clients = append(w.clients, c)
-	w.arrived(c.host)
+	w.applyLinkFaults(c.host)
 	return c
 }
 
-func (c *client) tell(e event.Event) {
+func (c *client) emit(e event.Event) {
 	e.Client = c.name
-	c.w.tell(e)
+	c.w.emit(e)
 }
 
-// begin connects for the first time.
+// begin starts the client's first connection attempt.
 func (c *client) begin() {
 	c.step(machine.ConnectCalled{})
 	c.publish()
 	if c.crowd.Kind == "twin-session" {
-		c.double()
+		c.scheduleTwin()
 	}
 }
 
-// step hands an event to the machine, and does what follows. An event that arises
-// meanwhile comes after that.
+// step passes an event to the state machine and applies the resulting effects. Events
+// raised by those effects are queued and processed in order.
 func (c *client) step(ev machine.Event) {
 	if c.events = append(c.events, ev); len(c.events) > 1 {
 		return
@@ -129,10 +129,10 @@ func (c *client) do(e machine.Effect) {
 		c.enter(e.State)
 	case machine.Dial:
 		c.attempt = e.Attempt
-		c.try(c.w.front.choose(e.URL), e.Attempt)
+		c.dialNodes(c.w.balancer.choose(e.URL), e.Attempt)
 	case machine.StartMove:
 		c.move = move{attempt: e.Attempt}
-		c.try(c.w.front.choose(e.To.URL), e.Attempt)
+		c.dialNodes(c.w.balancer.choose(e.To.URL), e.Attempt)
 	case machine.CancelMove:
 		s := c.move.next
 		c.move = move{}
@@ -159,11 +159,11 @@ func (c *client) do(e machine.Effect) {
 		c.watches++
 	case machine.Disconnect:
 		c.attempt = 0
-		c.hangUp(c.use)
+		c.hangUp(c.current)
 	}
 }
 
-// enter adds the event of a new state.
+// enter records a state transition and emits the corresponding event.
 func (c *client) enter(state machine.State) {
 	before := c.state
 	c.state = state
@@ -171,31 +171,31 @@ func (c *client) enter(state machine.State) {
 	case machine.Suspended, machine.Failed:
 		code := c.events[0].(machine.Lost).End.Code
 		if before == machine.Connected {
-			c.tell(event.Event{Kind: event.Disconnected, Node: c.node, Code: int(code), Cause: code.String(), OK: state == machine.Suspended})
+			c.emit(event.Event{Kind: event.Disconnected, Node: c.node, Code: int(code), Cause: code.String(), OK: state == machine.Suspended})
 		}
 		if state == machine.Failed {
-			c.tell(event.Event{Kind: event.Note, Text: "the client gives up: " + code.String()})
+			c.emit(event.Event{Kind: event.Note, Text: "client stopped reconnecting: " + code.String()})
 		}
 	case machine.Closed:
 		c.posts.end(c)
-		c.tell(event.Event{Kind: event.ClientEnded})
+		c.emit(event.Event{Kind: event.ClientEnded})
 	}
 }
 
-// try dials the first of some nodes, and the next when nothing listens there. The
-// machine may give the attempt up meanwhile.
-func (c *client) try(nodes []*member, attempt int) {
+// dialNodes dials the given nodes in order until one does not refuse the connection. The
+// state machine may cancel the attempt in the meantime.
+func (c *client) dialNodes(nodes []*member, attempt int) {
 	if len(nodes) == 0 || attempt != c.attempt && attempt != c.move.attempt {
 		c.w.after(innerLatency, c.life, func() { c.lost(attempt, machine.EndOf(cause.PeerLost)) })
 		return
 	}
 	n := nodes[0]
-	c.tell(event.Event{Kind: event.Dialed, Node: n.id})
-	refuses := !n.up && !n.dark && c.w.network.reaches(c.host, n.host)
+	c.emit(event.Event{Kind: event.Dialed, Node: n.id})
+	refuses := !n.up && !n.poweredOff && c.w.network.reaches(c.host, n.host)
 	switch {
 	case refuses:
-		trip := c.w.network.delay(c.w.network.way(c.host, n.host)) + c.w.network.delay(c.w.network.way(n.host, c.host))
-		c.w.after(trip, c.life, func() { c.try(nodes[1:], attempt) })
+		trip := c.w.network.delay(c.w.network.path(c.host, n.host)) + c.w.network.delay(c.w.network.path(n.host, c.host))
+		c.w.after(trip, c.life, func() { c.dialNodes(nodes[1:], attempt) })
 		return
 	case !n.up:
 		c.w.after(connectTimeout, c.life, func() { c.lost(attempt, machine.EndOf(cause.PeerLost)) })
@@ -206,7 +206,7 @@ func (c *client) try(nodes []*member, attempt int) {
 	if attempt == c.move.attempt {
 		c.move.next = s
 	} else {
-		c.use = s
+		c.current = s
 	}
 	c.w.after(connectTimeout, s.near, func() {
 		if !s.link.open {
@@ -221,7 +221,7 @@ func (c *client) hello() *clientv1.ClientMessage {
 		Token: c.name, ResumeToken: c.resume, ClientName: "model"}}}
 }
 
-// refused is the answer 503 to a handshake.
+// refused handles an HTTP 503 response to the handshake.
 func (c *client) refused(s *socket, retryAfter time.Duration) {
 	s.near.ended = true
 	e := machine.EndOf(cause.Overload)
@@ -229,7 +229,7 @@ func (c *client) refused(s *socket, retryAfter time.Duration) {
 	c.ended(s, e)
 }
 
-// redirected follows the server's advice to go to another node.
+// redirected handles a redirect to another node.
 func (c *client) redirected(s *socket, home *member) {
 	s.near.ended = true
 	e := machine.EndOf(cause.Moved)
@@ -237,29 +237,29 @@ func (c *client) redirected(s *socket, home *member) {
 	c.ended(s, e)
 }
 
-// cut is a reset of the socket.
+// cut handles a connection reset.
 func (c *client) cut(s *socket) {
 	s.near.ended = true
 	c.ended(s, s.lost())
 }
 
-// establish takes the answer to connect.
+// establish handles the response to the connect command.
 func (c *client) establish(s *socket, m *clientv1.Connected) {
 	s.link.open = true
-	c.listen(s, time.Duration(m.PingMs+m.PongMs)*time.Millisecond)
+	c.watchIdle(s, time.Duration(m.PingMs+m.PongMs)*time.Millisecond)
 	switch s {
 	case c.move.next:
-		c.fence(s, m)
-	case c.use:
+		c.establishMove(s, m)
+	case c.current:
 		c.adopt(s, m)
 		c.step(machine.Established{Attempt: s.link.attempt})
-		c.tell(event.Event{Kind: event.Connected, Session: c.session, Node: c.node, N: c.generation, OK: m.Resumed})
-		c.askAll(s)
+		c.emit(event.Event{Kind: event.Connected, Session: c.session, Node: c.node, N: c.generation, OK: m.Resumed})
+		c.subscribeAll(s)
 		c.posts.flush(c)
 	}
 }
 
-// adopt takes over the session that a node has given the client.
+// adopt stores the session details from a connect response.
 func (c *client) adopt(s *socket, m *clientv1.Connected) {
 	c.resume, c.session, c.node = m.ResumeToken, m.Session, m.Node
 	if t := c.w.tokenOf(m.ResumeToken); t != nil {
@@ -267,19 +267,19 @@ func (c *client) adopt(s *socket, m *clientv1.Connected) {
 	}
 }
 
-// listen ends a socket on which nothing has come for too long.
-func (c *client) listen(s *socket, most time.Duration) {
-	c.w.at(s.link.heard+most, s.near, func() {
-		if c.w.now-s.link.heard >= most {
+// watchIdle closes the socket if no data arrives within the given timeout.
+func (c *client) watchIdle(s *socket, most time.Duration) {
+	c.w.at(s.link.lastReceived+most, s.near, func() {
+		if c.w.now-s.link.lastReceived >= most {
 			s.hangUp(cause.PeerLost)
 			c.ended(s, s.lost())
 			return
 		}
-		c.listen(s, most)
+		c.watchIdle(s, most)
 	})
 }
 
-// goodbye is the end of a socket by a close frame of the server.
+// goodbye handles a close frame from the server.
 func (c *client) goodbye(s *socket, code cause.Code) {
 	e := machine.EndOf(code)
 	if m := s.link.goodbye; m != nil {
@@ -289,7 +289,7 @@ func (c *client) goodbye(s *socket, code cause.Code) {
 	c.ended(s, e)
 }
 
-// hangUp ends a socket from the client's side, if there is one that lives.
+// hangUp closes s from the client side. It does nothing if s is nil or already closed.
 func (c *client) hangUp(s *socket) {
 	if s != nil && !s.link.over {
 		s.hangUp(cause.ClientClosed)
@@ -297,13 +297,13 @@ func (c *client) hangUp(s *socket) {
 	}
 }
 
-// ended takes the end of a socket, once.
+// ended handles the closure of a socket. Repeated calls have no effect.
 func (c *client) ended(s *socket, e machine.End) {
 	if s.link.over {
 		return
 	}
 	s.link.over = true
-	c.tell(event.Event{Kind: event.SocketClosed, Node: s.entry.id})
+	c.emit(event.Event{Kind: event.SocketClosed, Node: s.entry.id})
 	for _, sub := range c.subs {
 		if sub.source == s {
 			sub.source, sub.broken = nil, true
@@ -311,11 +311,11 @@ func (c *client) ended(s *socket, e machine.End) {
 	}
 	c.posts.lost(c, s)
 	c.lost(s.link.attempt, e)
-	c.catchUp()
+	c.checkMoveReady()
 }
 
-// lost takes the end of an attempt, with or without a socket. Two of the hostile
-// kinds never stop.
+// lost reports a failed attempt to the state machine. The twin-session and no-backoff
+// clients ignore the server's advice to stop reconnecting.
 func (c *client) lost(attempt int, e machine.End) {
 	if attempt == c.move.attempt {
 		c.move = move{}
@@ -326,10 +326,10 @@ func (c *client) lost(attempt int, e machine.End) {
 	c.step(machine.Lost{Attempt: attempt, End: e})
 }
 
-// leave ends the client for good.
+// leave closes the client permanently.
 func (c *client) leave() { c.step(machine.CloseCalled{}) }
 
-// upTo draws a duration below most.
+// upTo returns a random duration less than most.
 func (w *world) upTo(rng *rand.Rand, most time.Duration) time.Duration {
 	return time.Duration(rng.Int64N(int64(cmp.Or(most, 1))))
 }

@@ -33,12 +33,12 @@ func TestStrayMove(t *testing.T) {
 			pass := func(d time.Duration) { w.runUntil(t.Context(), w.now+d) }
 			c := w.clients[0]
 			move := func(to *member) {
-				c.use.conn.Move(&clientv1.Move{Url: "ws://" + to.id, WithinMs: 5000})
+				c.current.conn.Move(&clientv1.Move{Url: "ws://" + to.id, WithinMs: 5000})
 				pass(3 * time.Second)
 			}
-			home := c.use.home // who reads the connect elsewhere relays it, and drops it with the socket
+			home := c.current.home // who reads the connect elsewhere relays it, and drops it with the socket
 			others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *member) bool { return n == home })
-			way := w.network.way(c.host, home.host)
+			way := w.network.path(c.host, home.host)
 			move(others[0])
 			pass(stableAfter - 10*time.Second) // so that the connection is stable before the connect is read
 			way.cuts++

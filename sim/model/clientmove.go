@@ -8,34 +8,34 @@ import (
 	"hawser/sim/event"
 )
 
-// move is what a client knows of the attempt that is to take over. The zero value
-// is none.
+// move is the client-side state of a move to another node. The zero value means that no
+// move is in progress.
 type move struct {
 	attempt int
-	next    *socket             // nil while no node has taken the call
-	answer  *clientv1.Connected // to next
-	late    bool                // it has lasted for too long to wait for all answers
+	next    *socket             // nil until a node accepts the connection
+	answer  *clientv1.Connected // connect response on the new socket
+	late    bool                // waiting for the subscribe responses has timed out
 }
 
-// askedToMove takes the wish of the server of s.
+// askedToMove handles a move request received on s.
 func (c *client) askedToMove(s *socket, m *clientv1.Move) {
 	c.step(machine.MoveRequested{Attempt: s.link.attempt, To: machine.Destination{URL: m.Url, Within: time.Duration(m.WithinMs) * time.Millisecond}})
 }
 
-// double has a twin-session open a second socket for its session now and then,
-// which no server has asked for.
-func (c *client) double() {
+// scheduleTwin makes a twin-session client periodically open a second socket for its
+// session without a move request.
+func (c *client) scheduleTwin() {
 	const least, more = 10 * time.Second, 20 * time.Second
 	c.w.after(least+c.w.upTo(c.rng, more), c.life, func() {
 		if c.state == connected && c.move.attempt == 0 {
-			c.askedToMove(c.use, &clientv1.Move{WithinMs: 1000})
+			c.askedToMove(c.current, &clientv1.Move{WithinMs: 1000})
 		}
-		c.double()
+		c.scheduleTwin()
 	})
 }
 
-// fence takes the answer to the connect of the socket that is to take over.
-func (c *client) fence(s *socket, m *clientv1.Connected) {
+// establishMove handles the connect response on the new socket of a move.
+func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	if !m.Resumed {
 		c.hangUp(s)
 		return
@@ -43,48 +43,49 @@ func (c *client) fence(s *socket, m *clientv1.Connected) {
 	c.move.answer = m
 	c.resume = m.ResumeToken
 	c.step(machine.Established{Attempt: s.link.attempt})
-	c.askAll(s)
+	c.subscribeAll(s)
 	c.w.after(commandTimeout, s.near, func() {
 		if s == c.move.next {
 			c.move.late = true
-			c.catchUp()
+			c.checkMoveReady()
 		}
 	})
-	c.catchUp()
+	c.checkMoveReady()
 }
 
-// catchUp reports that the next socket may take over: it has answered for every
-// subscription, or the one in use has ended.
-func (c *client) catchUp() {
+// checkMoveReady notifies the state machine when the new socket can take over. That is the
+// case when every subscription has a response, the wait has timed out, or the old socket
+// has closed.
+func (c *client) checkMoveReady() {
 	s := c.move.next
 	if s == nil || c.move.answer == nil {
 		return
 	}
 	for _, sub := range c.subs {
-		if p := s.link.phases[sub]; !c.use.link.over && !c.move.late && (p == idle || p == asked) {
+		if p := s.link.phases[sub]; !c.current.link.over && !c.move.late && (p == idle || p == requested) {
 			return
 		}
 	}
 	c.step(machine.MoveReady{Attempt: s.link.attempt})
 }
 
-// takeOver puts the next socket in the place of the one in use.
+// takeOver replaces the current socket with the new socket of a move.
 func (c *client) takeOver(within time.Duration) {
-	old, m := c.use, c.move
-	c.use, c.attempt, c.move = m.next, m.attempt, move{}
-	c.adopt(c.use, m.answer)
-	c.tell(event.Event{Kind: event.Moved, Session: c.session, Node: c.node, N: c.generation})
-	if old.link.health.GetOn() != c.use.link.health.GetOn() {
-		c.tellHealth()
+	old, m := c.current, c.move
+	c.current, c.attempt, c.move = m.next, m.attempt, move{}
+	c.adopt(c.current, m.answer)
+	c.emit(event.Event{Kind: event.Moved, Session: c.session, Node: c.node, N: c.generation})
+	if old.link.health.GetOn() != c.current.link.health.GetOn() {
+		c.emitHealth()
 	}
 	c.posts.flush(c)
-	if !old.link.over && c.crowd.Kind != "twin-session" { // which leaves it to the node
+	if !old.link.over && c.crowd.Kind != "twin-session" { // a twin-session client lets the node close it
 		c.retire(old, min(within, commandTimeout))
 	}
 }
 
-// retire closes a socket that another one has replaced, once its calls are
-// answered.
+// retire closes a replaced socket once its pending commands have completed or the timeout
+// expires.
 func (c *client) retire(s *socket, within time.Duration) {
 	const look = 20 * time.Millisecond
 	if within > 0 && c.posts.pending(s) {

@@ -9,44 +9,44 @@ import (
 	"hawser/sim/event"
 )
 
-// subscription is a client's wish for a channel.
+// subscription is the client-side state of a channel subscription.
 type subscription struct {
-	channel, full string             // full with its tenant
-	source        *socket            // delivers; nil without one
-	read          *clientv1.Position // of the last publication; nil without history
-	since         *clientv1.Position // that was asked for last
-	broken        bool               // there was a source, and what came after it may be missing
+	channel, full string             // full includes the tenant
+	source        *socket            // socket that delivers publications, or nil
+	read          *clientv1.Position // position of the last publication; nil without history
+	since         *clientv1.Position // position sent in the last subscribe command
+	broken        bool               // the source socket closed, so publications may be missing
 	granted       bool
-	pauses        int // temporary refusals so far
+	pauses        int // number of temporary errors so far
 }
 
-// phase is where a subscription stands on one socket.
+// phase is the state of a subscription on one socket.
 type phase uint8
 
 const (
-	idle  phase = iota // not asked for
-	asked              // subscribe was sent
-	live               // granted
-	rests              // refused for now; asked for again after a pause
+	idle      phase = iota // not requested
+	requested              // waiting for the subscribe response
+	live                   // subscribed
+	rejected               // rejected; retried after a backoff if the error is temporary
 )
 
-// firstSub is the id of the first subscription's command; the connect's is 1.
+// firstSub is the command ID of the first subscription. The connect command has ID 1.
 const firstSub = 2
 
-// askAll asks a socket for every subscription.
-func (c *client) askAll(s *socket) {
+// subscribeAll sends a subscribe command on s for every subscription.
+func (c *client) subscribeAll(s *socket) {
 	for i := range c.subs {
-		c.ask(s, i)
+		c.sendSubscribe(s, i)
 	}
 }
 
-// ask asks s for one subscription. What was asked of the socket in use is asked
-// of s only.
-func (c *client) ask(s *socket, i int) {
+// sendSubscribe sends the subscribe command for subscription i on s. It supersedes a
+// pending request for the same subscription on the current socket.
+func (c *client) sendSubscribe(s *socket, i int) {
 	sub := c.subs[i]
-	s.link.phases[sub] = asked
-	if c.use != nil && c.use != s && c.use.link.phases[sub] == asked {
-		delete(c.use.link.phases, sub)
+	s.link.phases[sub] = requested
+	if c.current != nil && c.current != s && c.current.link.phases[sub] == requested {
+		delete(c.current.link.phases, sub)
 	}
 	since := sub.read
 	if c.w.mutant.forgetful {
@@ -56,25 +56,25 @@ func (c *client) ask(s *socket, i int) {
 		since = &clientv1.Position{Incarnation: since.Incarnation, Seq: since.Seq}
 	}
 	sub.since = since
-	s.say(&clientv1.ClientMessage{Id: uint32(firstSub + i), Body: &clientv1.ClientMessage_Subscribe{
+	s.sendCommands(&clientv1.ClientMessage{Id: uint32(firstSub + i), Body: &clientv1.ClientMessage_Subscribe{
 		Subscribe: &clientv1.Subscribe{Channel: sub.channel, Since: since}}})
 }
 
-// receive takes what has come on a socket.
+// receive handles a batch of frames that arrived on s.
 func (c *client) receive(s *socket, batch []frame, n int) {
-	s.link.heard = c.w.now
+	s.link.lastReceived = c.w.now
 	if c.crowd.Kind == "slow-reader" && s.link.open {
-		c.dawdle(s, batch, n)
+		c.readSlowly(s, batch, n)
 		return
 	}
 	s.read(n)
 	for i := range batch {
-		c.take(s, &batch[i])
+		c.handleFrame(s, &batch[i])
 	}
 }
 
-// dawdle reads one frame a second.
-func (c *client) dawdle(s *socket, batch []frame, n int) {
+// readSlowly processes frames at a rate of one per second.
+func (c *client) readSlowly(s *socket, batch []frame, n int) {
 	const pause = time.Second
 	begin := len(s.link.slow) == 0
 	s.link.slow = append(s.link.slow, batch...)
@@ -84,7 +84,7 @@ func (c *client) dawdle(s *socket, batch []frame, n int) {
 		if s.link.slow = s.link.slow[1:]; len(s.link.slow) > 0 {
 			c.w.after(pause, s.near, next)
 		}
-		c.take(s, &f)
+		c.handleFrame(s, &f)
 	}
 	c.w.after(pause*time.Duration(len(s.link.slow)), s.near, func() { s.read(n) })
 	if begin {
@@ -92,7 +92,7 @@ func (c *client) dawdle(s *socket, batch []frame, n int) {
 	}
 }
 
-func (c *client) take(s *socket, f *frame) {
+func (c *client) handleFrame(s *socket, f *frame) {
 	switch {
 	case s.link.over:
 	case f.ping:
@@ -102,11 +102,11 @@ func (c *client) take(s *socket, f *frame) {
 	case f.close != 0:
 		c.goodbye(s, f.close)
 	case f.message != nil:
-		c.hear(s, f.message)
+		c.handleMessage(s, f.message)
 	}
 }
 
-func (c *client) hear(s *socket, m *clientv1.ServerMessage) {
+func (c *client) handleMessage(s *socket, m *clientv1.ServerMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Publication:
 		c.publication(s, body.Publication)
@@ -132,15 +132,15 @@ func (c *client) hear(s *socket, m *clientv1.ServerMessage) {
 		s.link.goodbye = body.Disconnect
 	case *clientv1.ServerMessage_Degraded:
 		s.link.health = body.Degraded
-		if s == c.use {
-			c.tellHealth()
+		if s == c.current {
+			c.emitHealth()
 		}
 	}
 }
 
-// grant begins deliveries from s.
+// grant handles a subscribe response and makes s the source of the subscription.
 func (c *client) grant(s *socket, sub *subscription, m *clientv1.Subscribed) {
-	if s.link.phases[sub] != asked {
+	if s.link.phases[sub] != requested {
 		return
 	}
 	broken, first := sub.broken, !sub.granted
@@ -151,24 +151,25 @@ func (c *client) grant(s *socket, sub *subscription, m *clientv1.Subscribed) {
 		sub.read = positionOf(m.Position)
 	}
 	if first || broken {
-		c.tell(event.Event{Kind: event.Subscribed, Channel: sub.full, OK: first || m.Recovered || recovered || c.w.mutant.forgetful, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
+		c.emit(event.Event{Kind: event.Subscribed, Channel: sub.full, OK: first || m.Recovered || recovered || c.w.mutant.forgetful, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
 	}
 	if !recovered && (had || broken) && !c.w.mutant.forgetful {
 		c.gap(sub)
 	}
-	c.catchUp()
+	c.checkMoveReady()
 }
 
-// has reports whether all between two positions was read, as the SDKs do: during
-// a move the old connection goes on after the new one was asked.
+// has reports whether the client has already received every publication between since and
+// from. The SDKs make the same check, because the old connection keeps delivering during a
+// move.
 func (s *subscription) has(since, from *clientv1.Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq
 }
 
-// gap reports a gap to the application, before what follows it.
+// gap reports a gap to the application before any later publication is delivered.
 func (c *client) gap(sub *subscription) {
-	c.tell(event.Event{Kind: event.Gap, Channel: sub.full, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
+	c.emit(event.Event{Kind: event.Gap, Channel: sub.full, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
 }
 
 func positionOf(p *clientv1.Position) *clientv1.Position {
@@ -178,30 +179,31 @@ func positionOf(p *clientv1.Position) *clientv1.Position {
 	return &clientv1.Position{Incarnation: p.Incarnation, Seq: p.Seq}
 }
 
-// refuse lets a subscription rest after a temporary error.
+// refuse handles a subscribe error. After a temporary error, it schedules a retry with
+// backoff.
 func (c *client) refuse(s *socket, i int, e *clientv1.Error) {
 	const superseded = 409
 	sub := c.subs[i]
-	if s.link.phases[sub] != asked {
+	if s.link.phases[sub] != requested {
 		return
 	}
 	if e.Code == superseded && c.move.next != nil && s != c.move.next {
 		delete(s.link.phases, sub)
 		return
 	}
-	s.link.phases[sub] = rests
+	s.link.phases[sub] = rejected
 	if !e.Temporary {
-		c.tell(event.Event{Kind: event.Unsubscribed, Channel: sub.full, Text: e.Message})
+		c.emit(event.Event{Kind: event.Unsubscribed, Channel: sub.full, Text: e.Message})
 		return
 	}
 	wait := c.w.upTo(c.rng, machine.Backoff(sub.pauses))
 	sub.pauses++
 	c.w.after(wait, s.near, func() {
-		if s.link.phases[sub] == rests && (s == c.use && c.move.next == nil || s == c.move.next) {
-			c.ask(s, i)
+		if s.link.phases[sub] == rejected && (s == c.current && c.move.next == nil || s == c.move.next) {
+			c.sendSubscribe(s, i)
 		}
 	})
-	c.catchUp()
+	c.checkMoveReady()
 }
 
 func (c *client) subscribed(s *socket, channel string) *subscription {
@@ -213,7 +215,7 @@ func (c *client) subscribed(s *socket, channel string) *subscription {
 	return nil
 }
 
-// skipped takes the server's word that publications were lost.
+// skipped handles the server's notification that publications were lost.
 func (c *client) skipped(s *socket, m *clientv1.Subscribed) {
 	sub := c.subscribed(s, m.Channel)
 	if sub == nil || sub.has(m.Position, m.Position) {
@@ -223,7 +225,7 @@ func (c *client) skipped(s *socket, m *clientv1.Subscribed) {
 	c.gap(sub)
 }
 
-// publication hands a message to the application, unless it was read before.
+// publication delivers a publication to the application unless it is a duplicate.
 func (c *client) publication(s *socket, p *clientv1.Publication) {
 	sub := c.subscribed(s, p.Channel)
 	if sub == nil {
@@ -236,11 +238,11 @@ func (c *client) publication(s *socket, p *clientv1.Publication) {
 		sub.read.Seq = p.Seq
 	}
 	id, _, _ := bytes.Cut(p.Data, []byte(" "))
-	c.tell(event.Event{Kind: event.Delivered, Channel: sub.full, ID: string(id), Epoch: sub.read.GetIncarnation(), Seq: p.Seq})
+	c.emit(event.Event{Kind: event.Delivered, Channel: sub.full, ID: string(id), Epoch: sub.read.GetIncarnation(), Seq: p.Seq})
 }
 
-// tellHealth reports to the application what its node says of itself.
-func (c *client) tellHealth() {
-	h := c.use.link.health
-	c.tell(event.Event{Kind: event.DegradedTold, Node: c.node, OK: h.GetOn(), Text: h.GetReason()})
+// emitHealth notifies the application of the current node's degraded status.
+func (c *client) emitHealth() {
+	h := c.current.link.health
+	c.emit(event.Event{Kind: event.DegradedTold, Node: c.node, OK: h.GetOn(), Text: h.GetReason()})
 }

@@ -1,43 +1,45 @@
-// Package model runs tier S0: the production rules on one goroutine, in virtual
-// time and in an order that the seed decides. The same seed makes the same events,
-// bit by bit, on a stock Go.
+// Package model implements simulator tier S0, which runs hawser's production logic on one
+// goroutine in virtual time. The seed determines the order of execution, so the same seed
+// produces identical events with an unmodified Go toolchain.
 //
-// # Vocabulary
+// # Structure
 //
-//   - World: one cluster with all its users; package fault breaks it.
-//   - Turn: one thing that happens: a message arrives, a timer fires, an actor has
-//     the CPU. Loop: the turns to come, by time; the seed orders those of one
-//     moment.
-//   - Life: the process or connection that a turn belongs to. After its end the turn
-//     does not happen, and while it is paused the turn waits.
-//   - Member: a node, with the actors and the fabric that every node has.
-//   - Way: one direction between two hosts. Pipe: one of a TCP connection. Strain:
-//     a fault of ways.
-//   - Bus: NATS. Group: Raft, as its users see it. Front: the balancer.
-//   - Mutant: a rule broken on purpose, for tests of the checkers.
+// A world holds one cluster with its clients and publishing applications. Package fault
+// injects faults into it. The event loop runs turns, such as a message arrival, a timer or
+// an actor activation, in time order. The seed orders simultaneous turns.
 //
-// # What is real
+// Each turn belongs to the lifetime of a process or connection. The loop discards the turn
+// if that lifetime has ended, and delays it while the process is paused.
 //
-// actors.System whole, with shards by actors.Deps.Dispatch; cluster/fabric's
-// interests, chains, healing, fetches, pages and acks, by fabric.Manual;
-// cluster/ring, cluster/home and cluster/health; edge/transport/pace; edge/client/machine; the
-// configuration. What is written again here, after the rules of the original:
-// cluster/detector, and the subscriptions of edge/client. ../DESIGN.md
-// has the assumptions.
+// A member is a simulated node. The bus stands in for NATS, raftGroup for Raft, and
+// balancer for the load balancer. A netPath is one direction between two hosts, and a pipe
+// is one direction of a TCP connection.
 //
-// # Goroutines
+// # Production code in the model
 //
-// None. Run uses its caller's only, and several may run at once.
+// The model runs these components unmodified:
 //
-// # Queues and their overflows
+//   - actors.System, with shards scheduled through actors.Deps.Dispatch
+//   - cluster/fabric's subscriptions, gap repair, history reads and acknowledgments,
+//     through fabric.Manual
+//   - cluster/ring, cluster/home and cluster/health
+//   - the reconnect state machine in edge/client/machine
+//   - the node configuration
 //
-//	publications of an app  64           it publishes no more until it has caught up
-//	bytes towards a client  bufferBytes  they wait in its outbox, which has its own limit
-//	shard turns             hurry        the shards run before the next publication
+// It reimplements cluster/detector and the subscription handling of edge/client.
+// ../DESIGN.md lists the model's assumptions.
 //
-// # What it refuses to do
+// # Concurrency
 //
-// It reads no clock and no file, and draws no number but from its seed. It does not
-// overlap operations that take long: a step that is due during a deploy comes after
-// it.
+// [Run] executes on the caller's goroutine, and several runs may proceed in parallel. A run
+// does not read the clock or any files. Long operations do not overlap: a step that is due
+// during a deploy starts when the deploy finishes.
+//
+// # Limits
+//
+//   - An application stops publishing while it has 64 publications queued.
+//   - Once a client has bufferBytes of unread data, further frames wait in its outbox,
+//     which has its own limit.
+//   - After maxUndispatched publications, the shards run before the next publication is
+//     delivered.
 package model

@@ -8,7 +8,8 @@ import (
 	"hawser/edge/sessions/evacuate"
 )
 
-// evacuation runs home.Evacuation while a node cannot deliver.
+// evacuation holds the state of [home.Evacuation], which runs while a node cannot deliver
+// publications.
 type evacuation struct {
 	running  bool
 	rules    home.Evacuation[*actors.Conn]
@@ -16,7 +17,7 @@ type evacuation struct {
 	surveyed time.Duration
 }
 
-// startEvacuation does nothing if the loop is running.
+// startEvacuation starts the evacuation loop unless it is already running.
 func (n *member) startEvacuation() {
 	if !n.evacuation.running {
 		n.evacuation = evacuation{running: true}
@@ -26,7 +27,7 @@ func (n *member) startEvacuation() {
 
 func (n *member) stepEvacuation() {
 	e := &n.evacuation
-	if n.carries() && !n.evicted() {
+	if n.canaryOK() && !n.evicted() {
 		*e = evacuation{}
 		return
 	}
@@ -37,17 +38,17 @@ func (n *member) stepEvacuation() {
 	n.w.after(home.EvacuationStep, n.life, n.stepEvacuation)
 }
 
-// surveyPeers returns what /readyz of the other nodes says.
+// surveyPeers returns the readiness of the other nodes, as /readyz would report it.
 func (n *member) surveyPeers() home.Survey {
 	states := make(map[string]home.PeerState)
 	for _, other := range n.w.nodes {
 		switch {
 		case other == n:
-		case other.dark || other.up && !other.awake() || !n.w.network.reaches(n.host, other.host):
+		case other.poweredOff || other.up && !other.awake() || !n.w.network.reaches(n.host, other.host):
 			states[other.id] = home.PeerSilent
 		case !other.up:
 			states[other.id] = home.PeerRefused
-		case other.ill.ready:
+		case other.status.ready:
 			states[other.id] = home.PeerReady
 		default:
 			states[other.id] = home.PeerUnready
@@ -56,7 +57,7 @@ func (n *member) surveyPeers() home.Survey {
 	return home.NewSurvey(n.view, states)
 }
 
-// rejectsResume is actors.Deps.RejectsResume.
+// rejectsResume implements actors.Deps.RejectsResume.
 func (n *member) rejectsResume(session string, issuedHere, connected bool) bool {
 	return n.evacuation.rules.RejectsResume(n.w.time(), session, issuedHere, connected)
 }

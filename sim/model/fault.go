@@ -40,27 +40,27 @@ func (w *world) Leader() string {
 // Clients implements fault.World.
 func (w *world) Clients() int { return len(w.clients) }
 
-// deed is what a verb does, and what undoes it.
-type deed struct {
+// verbHandler holds the functions that begin and end the fault of one scenario verb.
+type verbHandler struct {
 	begin, end func(w *world, ctx context.Context, f *fault.Fault) error
 }
 
-// deeds are the verbs of scenario.Verbs that this tier can do.
-var deeds = map[string]deed{
+// verbHandlers lists the scenario verbs that tier S0 supports.
+var verbHandlers = map[string]verbHandler{
 	"crash":        {(*world).crash, (*world).revive},
 	"pause":        {(*world).pauseNodes, (*world).resumeNodes},
-	"cut":          {(*world).cut, (*world).relax},
-	"slow-link":    {(*world).slow, (*world).relax},
-	"lossy":        {(*world).thin, (*world).relax},
-	"throttle":     {(*world).throttle, (*world).relax},
+	"cut":          {(*world).cut, (*world).endLinkFault},
+	"slow-link":    {(*world).slow, (*world).endLinkFault},
+	"lossy":        {(*world).addLoss, (*world).endLinkFault},
+	"throttle":     {(*world).throttle, (*world).endLinkFault},
 	"drop-clients": {(*world).dropClients, nil},
 	"nats-stop":    {(*world).stopNATS, (*world).startNATS},
-	"nats-loss":    {(*world).lose, (*world).keep},
+	"nats-loss":    {(*world).beginNATSLoss, (*world).endNATSLoss},
 	"slow-pongs":   {(*world).delayPongs, (*world).restorePongs},
 	"purge-stream": {(*world).purge, nil},
 	"drain":        {(*world).drain, (*world).undrain},
 	"restart":      {(*world).restart, nil},
-	"join":         {(*world).comeNodes, nil},
+	"join":         {(*world).joinNodes, nil},
 	"leave":        {(*world).leaveNodes, nil},
 	"weight":       {(*world).weigh, nil},
 	"rebalance":    {(*world).rebalance, nil},
@@ -68,22 +68,22 @@ var deeds = map[string]deed{
 
 // Begin implements fault.World.
 func (w *world) Begin(ctx context.Context, f *fault.Fault) error {
-	d, known := deeds[f.Verb]
+	d, known := verbHandlers[f.Verb]
 	if !known {
-		return fmt.Errorf("model: %s: this tier cannot do it", f.Verb)
+		return fmt.Errorf("model: tier S0 does not support %s", f.Verb)
 	}
 	return d.begin(w, ctx, f)
 }
 
 // End implements fault.World.
 func (w *world) End(ctx context.Context, f *fault.Fault) error {
-	if d := deeds[f.Verb]; d.end != nil {
+	if d := verbHandlers[f.Verb]; d.end != nil {
 		return d.end(w, ctx, f)
 	}
 	return nil
 }
 
-// each does something to each node of a fault.
+// each calls do for every node that the fault targets.
 func (w *world) each(f *fault.Fault, do func(n *member) error) error {
 	var all []error
 	for _, id := range f.Nodes {
@@ -99,8 +99,8 @@ func (w *world) crash(_ context.Context, f *fault.Fault) error {
 		if !n.up {
 			return nil
 		}
-		n.dark = f.Value("power") > 0
-		w.tell(event.Event{Kind: event.NodeCrashed, Node: n.id})
+		n.poweredOff = f.Value("power") > 0
+		w.emit(event.Event{Kind: event.NodeCrashed, Node: n.id})
 		n.end()
 		if f.Word("disk") == "empty" {
 			n.view = ring.NewView(nil)
@@ -121,9 +121,9 @@ func (w *world) revive(_ context.Context, f *fault.Fault) error {
 func (w *world) pauseNodes(_ context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
 		if n.pauses++; n.up && !n.life.paused {
-			w.tell(event.Event{Kind: event.NodePaused, Node: n.id})
+			w.emit(event.Event{Kind: event.NodePaused, Node: n.id})
 			w.pause(n.life)
-			w.shaken()
+			w.connectivityChanged()
 		}
 		return nil
 	})
@@ -132,29 +132,29 @@ func (w *world) pauseNodes(_ context.Context, f *fault.Fault) error {
 func (w *world) resumeNodes(_ context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
 		if n.pauses--; n.up && n.life.paused && n.pauses == 0 {
-			w.tell(event.Event{Kind: event.NodeResumed, Node: n.id})
+			w.emit(event.Event{Kind: event.NodeResumed, Node: n.id})
 			w.resume(n.life)
-			w.shaken()
+			w.connectivityChanged()
 		}
 		return nil
 	})
 }
 
 func (w *world) cut(_ context.Context, f *fault.Fault) error {
-	w.strain(f, func(one *way, sign int) { one.cuts += sign })
+	w.beginLinkFault(f, func(one *netPath, sign int) { one.cuts += sign })
 	return nil
 }
 
 func (w *world) slow(_ context.Context, f *fault.Fault) error {
-	w.strain(f, func(one *way, sign int) {
+	w.beginLinkFault(f, func(one *netPath, sign int) {
 		one.late += time.Duration(sign) * f.Duration("latency")
 		one.lateBy += time.Duration(sign) * f.Duration("jitter")
 	})
 	return nil
 }
 
-func (w *world) thin(_ context.Context, f *fault.Fault) error {
-	w.strain(f, func(one *way, sign int) {
+func (w *world) addLoss(_ context.Context, f *fault.Fault) error {
+	w.beginLinkFault(f, func(one *netPath, sign int) {
 		if one.loss += float64(sign) * f.Value("loss"); one.loss < 1e-9 {
 			one.loss = 0
 		}
@@ -162,10 +162,11 @@ func (w *world) thin(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// throttle limits what nodes send to clients: nothing else here has a size.
+// throttle limits the bandwidth from nodes to clients. Other traffic has no size in the
+// model.
 func (w *world) throttle(_ context.Context, f *fault.Fault) error {
 	rate := f.Value("rate")
-	w.strain(f, func(one *way, sign int) {
+	w.beginLinkFault(f, func(one *netPath, sign int) {
 		switch i := slices.Index(one.rates, rate); {
 		case rate == 0:
 			one.cuts += sign
@@ -178,11 +179,12 @@ func (w *world) throttle(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// dropClients breaks the sockets of clients: both ends hear of it, or neither.
+// dropClients breaks the sockets of the targeted clients. Both ends detect the failure
+// immediately, unless the fault has how=silent.
 func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 	for _, i := range f.Clients {
 		c := w.clients[i]
-		for _, s := range []*socket{c.use, c.move.next} {
+		for _, s := range []*socket{c.current, c.move.next} {
 			if s == nil || s.link.over {
 				continue
 			}
@@ -199,7 +201,7 @@ func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 
 func (w *world) stopNATS(context.Context, *fault.Fault) error {
 	w.bus.stop()
-	w.shaken()
+	w.connectivityChanged()
 	return nil
 }
 
@@ -208,14 +210,14 @@ func (w *world) startNATS(context.Context, *fault.Fault) error {
 	return nil
 }
 
-func (w *world) lose(_ context.Context, f *fault.Fault) error {
+func (w *world) beginNATSLoss(_ context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
 		n.loss += f.Value("loss")
 		return nil
 	})
 }
 
-func (w *world) keep(_ context.Context, f *fault.Fault) error {
+func (w *world) endNATSLoss(_ context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
 		if n.loss -= f.Value("loss"); n.loss < 1e-9 {
 			n.loss = 0
@@ -224,7 +226,7 @@ func (w *world) keep(_ context.Context, f *fault.Fault) error {
 	})
 }
 
-// purge has the streams made anew, or empties them, as age does in the end.
+// purge either empties or recreates the JetStream streams, depending on the fault's seed.
 func (w *world) purge(_ context.Context, f *fault.Fault) error {
 	for _, s := range w.bus.streams {
 		if f.Seed%2 == 0 {

@@ -11,19 +11,19 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// frame is what the bytes of a WebSocket frame stand for. Bytes are made as long
-// as real ones, so that outboxes fill as they do, and say which frame it is: to
-// encode and decode each would take half of the run.
+// frame is a decoded WebSocket frame. Encoding and decoding real frames would take half of
+// the run time, so the bytes on a socket contain only an index into the frames table. They
+// are padded to the real size so that outboxes fill realistically.
 type frame struct {
-	message *clientv1.ServerMessage // of a data frame
-	close   cause.Code              // of a close frame
+	message *clientv1.ServerMessage // set for a data frame
+	close   cause.Code              // set for a close frame
 	ping    bool
 }
 
-// frames are all of a run, by number.
+// frames is the table of all frames sent during a run.
 type frames struct{ all []frame }
 
-const frameNumberBytes = 8 // a uint64
+const frameNumberBytes = 8 // size of a uint64
 
 func (f *frames) add(one frame, size int) *outbox.Frame {
 	b := make([]byte, max(size, frameNumberBytes))
@@ -32,30 +32,31 @@ func (f *frames) add(one frame, size int) *outbox.Frame {
 	return outbox.NewFrame(b)
 }
 
-// of is the frame that begins b.
+// of returns the frame whose index is encoded at the start of b.
 func (f *frames) of(b []byte) frame { return f.all[binary.LittleEndian.Uint64(b)] }
 
 var _ ports.Encoder = (*frames)(nil)
 
-// headerBytes is a server's frame header, RFC 6455 §5.2, up to 64 KiB.
+// headerBytes is the header size of a server frame with a payload of up to 64 KiB (RFC
+// 6455, section 5.2).
 const headerBytes = 4
 
-// Message implements actors.Encoder.
+// Message implements ports.Encoder.
 func (f *frames) Message(_ ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
 	size := headerBytes
 	if p := m.GetPublication(); p != nil {
-		size += len(p.Channel) + len(p.Data) + 12 // tags, lengths and a seq
+		size += len(p.Channel) + len(p.Data) + 12 // field tags, lengths and the sequence number
 	} else {
 		size += proto.Size(m)
 	}
 	return f.add(frame{message: m}, size)
 }
 
-// Ping implements actors.Encoder.
+// Ping implements ports.Encoder.
 func (f *frames) Ping() *outbox.Frame { return f.add(frame{ping: true}, 2) }
 
-// Pong implements actors.Encoder.
+// Pong implements ports.Encoder.
 func (f *frames) Pong(payload []byte) *outbox.Frame { return f.add(frame{}, 2+len(payload)) }
 
-// Close implements actors.Encoder.
+// Close implements ports.Encoder.
 func (f *frames) Close(c cause.Code) *outbox.Frame { return f.add(frame{close: c}, headerBytes) }

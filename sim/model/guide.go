@@ -6,14 +6,14 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// guide ends relays of clients that a node serves: edge/sessions/place's. It sleeps while there
-// are none.
+// guide asks relayed clients to connect directly to this node, as edge/sessions/place does.
+// It is idle while the node has no relayed clients.
 type guide struct {
 	awake bool
 	rules home.Guide[*actors.Conn]
 }
 
-// guideGuests has the node look at the clients that others relay to it.
+// guideGuests schedules a check of the clients that other nodes relay to n.
 func (n *member) guideGuests() {
 	if !n.guide.awake {
 		n.guide.awake = true

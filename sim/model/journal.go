@@ -13,26 +13,26 @@ import (
 	"hawser/sim/event"
 )
 
-// journal is the account of all connections, as applications hear of it. Its
-// stream is taken for granted; that the accounts of a dead node are closed by
-// others is what counts here.
+// journal models the session journal, which records when each connection opens and closes.
+// Its JetStream stream never fails. The model exists to test that the surviving nodes close
+// the records of a dead node.
 type journal struct {
 	w    *world
 	open map[string]*account
 	next int
 }
 
-// account is one connection's.
+// account is the journal's record of one connection.
 type account struct {
 	ports.Speaker
 	key         string
 	node        string
-	incarnation uint64 // start of the node
-	written     bool   // its opening is in the journal
-	over        string // how it ended before that; "" while it has not
+	incarnation uint64 // incarnation of the node that owns the connection
+	written     bool   // the open record has reached the journal
+	over        string // close cause, or "" while the connection is open
 }
 
-// nodeJournal is the journal at one node.
+// nodeJournal is one node's view of the journal.
 type nodeJournal struct {
 	*journal
 	n *member
@@ -40,8 +40,8 @@ type nodeJournal struct {
 
 func (j *journal) of(n *member) nodeJournal { return nodeJournal{j, n} }
 
-// keeper is what the actors of n get: nil with journal.mode off.
-func (j *journal) keeper(n *member) ports.Journal {
+// forNode returns the journal for the actors of n, or nil if journal.mode is off.
+func (j *journal) forNode(n *member) ports.Journal {
 	if j.w.cfg.Journal.Mode == config.JournalOff {
 		return nil
 	}
@@ -50,10 +50,11 @@ func (j *journal) keeper(n *member) ports.Journal {
 
 var _ ports.Journal = nodeJournal{}
 
-// patience is how long a client waits for its account, journal.mode prefer.
-const patience = time.Second
+// journalTimeout is how long a connecting client waits for its journal record when
+// journal.mode is prefer.
+const journalTimeout = time.Second
 
-// Open implements actors.Journal.
+// Open implements ports.Journal.
 func (d nodeJournal) Open(o ports.Opening, done func(error)) ports.Account {
 	if o.Restores != nil {
 		d.restore(o.Restores.(*account))
@@ -70,13 +71,13 @@ func (d nodeJournal) Open(o ports.Opening, done func(error)) ports.Account {
 		}
 	}
 	d.n.unwritten = append(d.n.unwritten, a)
-	wire{d.n}.say(func(*link) { d.write(a) })
+	wire{d.n}.sendToServer(func(*link) { d.write(a) })
 	wire{d.n}.RoundTrip(answer)
-	d.w.after(patience, d.n.life, answer)
+	d.w.after(journalTimeout, d.n.life, answer)
 	return a
 }
 
-// restore opens an account again that was closed as node_lost.
+// restore reopens a record that was closed as node_lost.
 func (d nodeJournal) restore(a *account) {
 	if a.incarnation == d.n.start {
 		return
@@ -85,32 +86,32 @@ func (d nodeJournal) restore(a *account) {
 	if a.written && d.open[a.key] != a {
 		a.written = false
 		d.n.unwritten = append(d.n.unwritten, a)
-		wire{d.n}.say(func(*link) { d.write(a) })
+		wire{d.n}.sendToServer(func(*link) { d.write(a) })
 	}
 }
 
-// catchUp writes what was lost with the last connection to NATS.
+// catchUp resends the records that were lost when the previous NATS connection failed.
 func (d nodeJournal) catchUp() {
 	d.n.unwritten = slices.DeleteFunc(d.n.unwritten, func(a *account) bool { return a.written })
 	for _, a := range d.n.unwritten {
-		wire{d.n}.say(func(*link) { d.write(a) })
+		wire{d.n}.sendToServer(func(*link) { d.write(a) })
 	}
 }
 
-// write has the journal know of a connection.
+// write adds a connection's open record to the journal.
 func (j *journal) write(a *account) {
 	if a.written {
 		return
 	}
 	a.written = true
 	j.open[a.key] = a
-	j.w.tell(event.Event{Kind: event.JournalOpened, Session: a.Session, Node: a.node, N: int64(a.Generation)})
+	j.w.emit(event.Event{Kind: event.JournalOpened, Session: a.Session, Node: a.node, N: int64(a.Generation)})
 	if a.over != "" {
 		j.close(a, a.over)
 	}
 }
 
-// Closed implements actors.Journal.
+// Closed implements ports.Journal.
 func (d nodeJournal) Closed(of ports.Account, c ports.Closing) (trace string) {
 	a := of.(*account)
 	if a.over = c.Code.String(); a.written {
@@ -124,11 +125,12 @@ func (j *journal) close(a *account, why string) {
 		return
 	}
 	delete(j.open, a.key)
-	j.w.tell(event.Event{Kind: event.JournalClosed, Session: a.Session, Node: a.node, N: int64(a.Generation), Cause: why})
+	j.w.emit(event.Event{Kind: event.JournalClosed, Session: a.Session, Node: a.node, N: int64(a.Generation), Cause: why})
 }
 
-// bury closes what a dead start of a node has left open.
-func (j *journal) bury(node string, incarnation uint64) {
+// closeOrphans closes the records left open by the given incarnation of a node and by
+// earlier incarnations.
+func (j *journal) closeOrphans(node string, incarnation uint64) {
 	left := slices.Collect(maps.Values(j.open))
 	slices.SortFunc(left, func(a, b *account) int { return cmp.Compare(a.key, b.key) })
 	for _, a := range left {

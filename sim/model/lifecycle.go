@@ -10,38 +10,38 @@ import (
 	"hawser/sim/event"
 )
 
-// Times of the NATS connection, as cluster/fabric sets it up.
+// NATS connection timeouts, as configured by cluster/fabric.
 const (
 	reconnectWait   = 250 * time.Millisecond
 	reconnectJitter = 750 * time.Millisecond
 	natsPing        = 5 * time.Second
-	natsPings       = 2 // that may be unanswered
+	natsPings       = 2 // maximum number of unanswered pings
 	canaryTimeout   = 3 * time.Second
 )
 
-// reach connects the node to NATS, and goes on trying.
-func (n *member) reach() {
+// connectNATS connects the node to NATS, retrying until it succeeds.
+func (n *member) connectNATS() {
 	w := n.w
 	if !w.bus.up() || !w.network.reaches(n.host, w.bus.host) {
-		w.after(reconnectWait+w.network.upTo(reconnectJitter), n.life, n.reach)
+		w.after(reconnectWait+w.network.upTo(reconnectJitter), n.life, n.connectNATS)
 		return
 	}
-	trip := w.network.delay(w.network.way(n.host, w.bus.host)) + w.network.delay(w.network.way(w.bus.host, n.host))
+	trip := w.network.delay(w.network.path(n.host, w.bus.host)) + w.network.delay(w.network.path(w.bus.host, n.host))
 	w.after(trip, n.life, func() {
 		if !w.bus.up() {
-			n.reach()
+			n.connectNATS()
 			return
 		}
 		n.link = w.bus.connect(n)
 		n.fabric.Connect()
 		w.journal.of(n).catchUp()
-		n.poke()
-		n.heal()
+		n.wakeFabric()
+		n.startHealthChecks()
 		n.ping(n.link, 0)
 	})
 }
 
-// ping finds out that a connection to NATS is dead.
+// ping sends periodic pings to detect a dead NATS connection.
 func (n *member) ping(l *link, missed int) {
 	n.w.after(natsPing, l.life, func() {
 		switch {
@@ -57,7 +57,7 @@ func (n *member) ping(l *link, missed int) {
 	})
 }
 
-// linkLost is called when the connection to NATS is gone.
+// linkLost is called when the node's NATS connection fails.
 func (n *member) linkLost(l *link) {
 	if n.link != l {
 		return
@@ -65,84 +65,84 @@ func (n *member) linkLost(l *link) {
 	n.w.bus.drop(l)
 	n.link = nil
 	n.fabric.Disconnect()
-	n.poke()
-	n.heal()
-	n.w.after(reconnectWait+n.w.network.upTo(reconnectJitter), n.life, n.reach)
+	n.wakeFabric()
+	n.startHealthChecks()
+	n.w.after(reconnectWait+n.w.network.upTo(reconnectJitter), n.life, n.connectNATS)
 }
 
-// connected reports whether NATS carries what the node says, now.
+// connected reports whether the node's NATS connection currently works in both directions.
 func (n *member) connected() bool {
 	return n.up && n.link != nil && !n.link.up.stalled() && !n.link.down.stalled()
 }
 
-// enter has the ring know of this start of the node, and goes on trying.
-func (n *member) enter() {
+// register adds this incarnation of the node to the ring, retrying until it succeeds.
+func (n *member) register() {
 	start, zone := n.start, ""
 	if zones := n.w.scenario.Zones; len(zones) > 0 {
 		zone = zones[(n.number-1)%len(zones)]
 	}
 	c := membership.Registration("", &clusterv1.Node{
 		Id: n.id, Incarnation: start, PublicUrl: "ws://" + n.id, PeerAddr: n.id + ":8070", AdminUrl: "http://" + n.id + ":8090", Zone: zone,
-		Weight: uint32(n.w.cfg.Cluster.Weight), VoterEligible: true, CommandSet: ring.CommandSet}, "") // the model has no disk to lose, so it never repeats an incarnation
+		Weight: uint32(n.w.cfg.Cluster.Weight), VoterEligible: true, CommandSet: ring.CommandSet}, "") // S0 has no disks, so incarnations never repeat
 	n.w.group.propose(n, c, func(r *clusterv1.Result, err error) {
 		switch {
 		case n.start != start:
 		case err == nil && ring.IsDone(r):
 			n.registered = true
-			n.w.journal.bury(n.id, start-1)
-			n.heal()
+			n.w.journal.closeOrphans(n.id, start-1)
+			n.startHealthChecks()
 		default:
-			n.w.after(membership.RetryEvery, n.life, n.enter)
+			n.w.after(membership.RetryEvery, n.life, n.register)
 		}
 	})
 }
 
-// evicted reports whether the ring has this start of the node as down.
+// evicted reports whether the ring marks this incarnation of the node as down.
 func (n *member) evicted() bool { return membership.IsDown(n.view.Node(n.id), n.start) }
 
-// leaveRing is what an evicted node does: it keeps its connections, registers again,
-// and restores their accounts.
-func (n *member) leaveRing() {
+// rejoinAfterEviction registers an evicted node again and restores the journal records of
+// its connections, which stay open.
+func (n *member) rejoinAfterEviction() {
 	if !n.registered {
 		return
 	}
 	const rejoin = time.Second
 	n.registered = false
-	n.heal()
+	n.startHealthChecks()
 	n.w.after(rejoin, n.life, func() {
 		n.start++
-		n.enter()
+		n.register()
 		n.w.after(home.RestoreAfter, n.life, n.system.RestoreAccounts)
 	})
 }
 
-// illness is what a node knows of its own state.
-type illness struct {
-	looking bool
-	canary  time.Duration  // when NATS last carried
-	polled  time.Duration  // when the voters were last asked for the ring
-	now     home.Condition // as last sent to clients
-	told    bool           // readiness was an event before
-	ready   bool
+// healthState holds the state of a node's own health checks.
+type healthState struct {
+	checking bool
+	canary   time.Duration  // when the NATS connection last worked
+	polled   time.Duration  // when the ring was last requested from a voter
+	now      home.Condition // condition last sent to clients
+	reported bool           // a Ready event has been emitted
+	ready    bool
 }
 
-// degradeEvery is edge/node's.
+// degradeEvery is the health check interval. It matches the interval in edge/node.
 const degradeEvery = 200 * time.Millisecond
 
-// heal has the node look at itself until it is well. Whatever may make it ill
-// calls it.
-func (n *member) heal() {
-	if n.life != nil && !n.ill.looking && n.up {
-		n.ill.looking = true
-		n.w.after(0, n.life, n.examine)
+// startHealthChecks runs the node's health checks until it is healthy. It must be called
+// after any change that can make the node unhealthy.
+func (n *member) startHealthChecks() {
+	if n.life != nil && !n.status.checking && n.up {
+		n.status.checking = true
+		n.w.after(0, n.life, n.checkHealth)
 	}
 	if !n.up {
-		n.w.front.look()
+		n.w.balancer.scheduleCheck()
 	}
 }
 
-func (n *member) examine() {
-	ill, now := &n.ill, n.w.now
+func (n *member) checkHealth() {
+	ill, now := &n.status, n.w.now
 	if n.connected() {
 		ill.canary = now
 	} else if now-ill.polled >= pollEvery {
@@ -150,68 +150,69 @@ func (n *member) examine() {
 		n.poll()
 	}
 	before := ill.now.Reason
-	ill.now = ill.now.Look(n.w.time(), n.carries(), n.evicted())
-	if !n.carries() || n.evicted() {
+	ill.now = ill.now.Look(n.w.time(), n.canaryOK(), n.evicted())
+	if !n.canaryOK() || n.evicted() {
 		n.startEvacuation()
 	}
 	if reason := ill.now.Reason; reason != before {
 		n.system.SetDegraded(reason != "", reason)
 	}
-	n.tellReady()
+	n.emitReadiness()
 	if ill.ready && n.connected() {
-		ill.looking = false
+		ill.checking = false
 		return
 	}
-	n.w.after(degradeEvery, n.life, n.examine)
+	n.w.after(degradeEvery, n.life, n.checkHealth)
 }
 
-// carries reports whether the canary has come back in time. Only examine notes that, so a
-// node that was well until now counts as well.
-func (n *member) carries() bool {
-	return n.link != nil && (!n.ill.looking || n.w.now-n.ill.canary <= canaryTimeout)
+// canaryOK reports whether the node's canary message has returned through NATS in time. The
+// canary is tracked only while health checks run, so a connected node that is not being
+// checked passes.
+func (n *member) canaryOK() bool {
+	return n.link != nil && (!n.status.checking || n.w.now-n.status.canary <= canaryTimeout)
 }
 
-// pollEvery is the pause between two questions for the ring.
+// pollEvery is the interval at which a node without NATS polls for the ring.
 const pollEvery = time.Second
 
-// poll asks a voter for the ring on its peer port, as NATS does not carry it.
+// poll requests the ring from a voter's peer port while NATS is unavailable.
 func (n *member) poll() {
 	net := n.w.network
 	for _, v := range n.w.group.voters {
 		if v == n || !v.awake() || !net.reaches(n.host, v.host) {
 			continue
 		}
-		trip := net.delay(net.way(n.host, v.host)) + net.delay(net.way(v.host, n.host))
+		trip := net.delay(net.path(n.host, v.host)) + net.delay(net.path(v.host, n.host))
 		n.w.after(trip, n.life, func() { n.follow(v.view) })
 		return
 	}
 }
 
-// tellReady adds an event when /readyz changes.
-func (n *member) tellReady() {
+// emitReadiness emits an event if the node's /readyz status has changed.
+func (n *member) emitReadiness() {
 	why := ""
 	switch {
 	case n.stopping:
 		why = "draining"
 	case !n.registered:
 		why = "not in the cluster"
-	case n.ill.now.Reason != "":
-		why = n.ill.now.Reason
+	case n.status.now.Reason != "":
+		why = n.status.now.Reason
 	}
-	if n.ill.told && n.ill.ready == (why == "") {
+	if n.status.reported && n.status.ready == (why == "") {
 		return
 	}
-	n.ill.told, n.ill.ready = true, why == ""
-	n.w.tell(event.Event{Kind: event.Ready, Node: n.id, OK: why == "", Text: why})
-	n.w.front.look()
+	n.status.reported, n.status.ready = true, why == ""
+	n.w.emit(event.Event{Kind: event.Ready, Node: n.id, OK: why == "", Text: why})
+	n.w.balancer.scheduleCheck()
 }
 
-// shaken handles a change of which hosts reach each other.
-func (w *world) shaken() {
-	w.troubled = w.now
+// connectivityChanged is called whenever the reachability between hosts changes.
+func (w *world) connectivityChanged() {
+	w.lastChange = w.now
 	w.network.release()
-	w.group.shaken()
+	w.group.checkLeader()
 	for _, n := range w.nodes {
-		n.heal()
+		n.startHealthChecks()
 	}
 }

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// loop is virtual time: what is going to happen, by when. Turns of one moment
-// come in an order that the seed decides.
+// loop is the event loop, which advances virtual time. The seed determines the order of
+// simultaneous turns.
 type loop struct {
 	now   time.Duration
-	turns []turn // a heap, the next one first
+	turns []turn // min-heap ordered by time
 	ties  *rand.Rand
-	done  uint64 // turns that were run
+	done  uint64 // number of turns executed
 }
 
-// turn is one thing that happens: a message arrives, a timer fires, an actor
-// has the CPU.
+// turn is one scheduled unit of work, such as a message arrival, a timer or an actor
+// activation.
 type turn struct {
 	at  time.Duration
 	tie uint64
@@ -23,13 +23,13 @@ type turn struct {
 	do  func()
 }
 
-// life is what a turn belongs to: a process, or a connection of one. What comes after
-// its end does not happen, and what comes while it is paused waits.
+// life is the lifetime of a process or connection. Its turns are discarded after it ends,
+// and delayed while its process is paused.
 type life struct {
-	process *life // of a connection; nil for a process
+	process *life // the owning process; nil if this is a process
 	ended   bool
-	paused  bool     // of a process only
-	parked  []func() // of a process only
+	paused  bool     // used only for processes
+	parked  []func() // turns delayed by a pause
 }
 
 func (l *life) root() *life {
@@ -41,7 +41,7 @@ func (l *life) root() *life {
 
 func (l *life) over() bool { return l.ended || l.process != nil && l.process.ended }
 
-// after schedules do in d, unless its process or connection has ended by then.
+// after schedules do to run after d, unless its process or connection has ended by then.
 func (l *loop) after(d time.Duration, of *life, do func()) { l.at(l.now+d, of, do) }
 
 func (l *loop) at(at time.Duration, of *life, do func()) {
@@ -80,8 +80,8 @@ func (l *loop) pop() turn {
 	}
 }
 
-// step runs the next turn, if it is not after until. It reports false when there
-// is none: then it is until.
+// step runs the next turn that is due at or before until. If there is no such turn, it
+// advances the clock to until and returns false.
 func (l *loop) step(until time.Duration) bool {
 	if len(l.turns) == 0 || l.turns[0].at > until {
 		l.now = max(l.now, until)
@@ -107,10 +107,10 @@ func (l *loop) step(until time.Duration) bool {
 	return true
 }
 
-// pause stops a process; it does not know.
+// pause suspends a process without notifying it.
 func (l *loop) pause(p *life) { p.paused = true }
 
-// resume has a paused process do what has waited, in order.
+// resume continues a paused process and runs its delayed turns in order.
 func (l *loop) resume(p *life) {
 	p.paused = false
 	parked := p.parked

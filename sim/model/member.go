@@ -17,8 +17,8 @@ import (
 	"hawser/sim/event"
 )
 
-// member is a node of the cluster: a machine, and the process on it with its
-// actors and its fabric.
+// member is a simulated node. It consists of a machine and the process that runs the node's
+// actors and NATS fabric.
 type member struct {
 	w      *world
 	id     string
@@ -26,38 +26,38 @@ type member struct {
 	host   *host
 	rng    *rand.Rand
 
-	// Of the machine.
-	up     bool // a process runs
-	dark   bool // the machine is off: there is no answer, not even a refusal
-	gone   bool // it left the cluster for good
-	lives  int64
-	pauses int     // faults that hold it
-	loss   float64 // of live messages from NATS, by faults
-	view   *ring.View
+	// Machine state, which survives a restart.
+	up         bool // the process is running
+	poweredOff bool // the machine is off, so connections time out instead of being refused
+	gone       bool // the node has left the cluster permanently
+	lives      int64
+	pauses     int     // number of active pause faults
+	loss       float64 // fraction of live NATS messages dropped by faults
+	view       *ring.View
 
-	// Of the process, and new with each start.
-	life       *life
-	began      time.Duration
-	system     *actors.System
-	fabric     *fabric.Manual
-	link       *link // nil without NATS
-	fabricDue  time.Duration
-	poked      bool
-	turns      []func() // of shards, to be run
-	unturned   int      // publications since the last turn
-	counts     *recorder
-	sockets    []*socket  // of clients, as they came
-	loads      home.Loads // sessions of nodes, as the leader said
-	start      uint64     // incarnation in the ring; grows with each registration after an eviction
-	registered bool
-	stopping   bool // TERM came: no new clients
-	mover      mover
-	guide      guide
-	detector   *health.Detector // of a voter
-	beats      uint64
-	unwritten  []*account // that the journal may not have
-	ill        illness
-	evacuation evacuation
+	// Process state, which is reset on every start.
+	life        *life
+	began       time.Duration
+	system      *actors.System
+	fabric      *fabric.Manual
+	link        *link // nil while disconnected from NATS
+	fabricDue   time.Duration
+	wakePending bool
+	turns       []func() // pending shard activations
+	unturned    int      // publications delivered since a shard last ran
+	counts      *recorder
+	sockets     []*socket  // client sockets, oldest first
+	loads       home.Loads // session count of each node, as reported by the leader
+	start       uint64     // incarnation in the ring; incremented by a restart or an eviction
+	registered  bool
+	stopping    bool // SIGTERM was received, so new clients are rejected
+	mover       mover
+	guide       guide
+	detector    *health.Detector // set only on voters
+	beats       uint64
+	unwritten   []*account // records that may not have reached the journal
+	status      healthState
+	evacuation  evacuation
 }
 
 func (w *world) newMember() *member {
@@ -68,18 +68,18 @@ func (w *world) newMember() *member {
 	return n
 }
 
-// awake reports whether the process runs and is not paused.
+// awake reports whether the process is running and not paused.
 func (n *member) awake() bool { return n.up && !n.life.paused }
 
-// launch starts the process.
+// launch starts the node's process.
 func (n *member) launch() error {
 	w := n.w
 	n.lives++
-	n.up, n.dark, n.life, n.began = true, false, new(life), w.now
-	n.link, n.fabricDue, n.poked, n.turns, n.unturned = nil, 0, false, nil, 0
+	n.up, n.poweredOff, n.life, n.began = true, false, new(life), w.now
+	n.link, n.fabricDue, n.wakePending, n.turns, n.unturned = nil, 0, false, nil, 0
 	n.sockets, n.loads, n.guide = nil, home.Loads{}, guide{}
 	n.start, n.registered, n.stopping, n.mover, n.detector, n.beats, n.unwritten = n.start+1, false, false, mover{}, nil, 0, nil
-	n.counts, n.ill, n.evacuation = &recorder{member: n}, illness{}, evacuation{}
+	n.counts, n.status, n.evacuation = &recorder{member: n}, healthState{}, evacuation{}
 	f, a := w.fabricConfig, w.actorsConfig
 	f.NodeID, a.Node = n.id, n.id
 	var err error
@@ -89,7 +89,7 @@ func (n *member) launch() error {
 	n.system, err = actors.NewSystem(a, actors.Deps{
 		Broker: broker{n, n.fabric.Fabric()}, Authenticator: acceptAll{}, Resumer: resumer{n}, Encoder: w.frames, Recorder: n.counts,
 		Clock: clock{w}, Random: rand.NewChaCha8([32]byte{byte(w.seed), byte(w.seed >> 8), byte(w.seed >> 16), byte(n.number), byte(n.lives)}),
-		Jitter: n.rng, Logger: diary(n), Home: n.mine, RejectsResume: n.rejectsResume, Fence: fence{n}, Journal: w.journal.keeper(n), Dispatch: n.dispatch, Beside: w.first,
+		Jitter: n.rng, Logger: newLogger(n), Home: n.ownsSession, RejectsResume: n.rejectsResume, Fence: fence{n}, Journal: w.journal.forNode(n), Dispatch: n.dispatch, Beside: w.first,
 	})
 	if err != nil {
 		return err
@@ -97,18 +97,18 @@ func (n *member) launch() error {
 	if w.first == nil {
 		w.first = n.system
 	}
-	w.tell(event.Event{Kind: event.NodeStarted, Node: n.id, N: n.lives})
-	w.group.returned(n)
+	w.emit(event.Event{Kind: event.NodeStarted, Node: n.id, N: n.lives})
+	w.group.nodeStarted(n)
 	n.every(a.TickInterval(), n.system.Tick)
-	n.reach()
-	n.enter()
+	n.connectNATS()
+	n.register()
 	n.watch()
 	n.report()
-	w.shaken()
+	w.connectivityChanged()
 	return nil
 }
 
-// every calls do again and again, in the life of the process.
+// every calls do at intervals of d until the process ends.
 func (n *member) every(d time.Duration, do func()) {
 	n.w.after(d, n.life, func() {
 		do()
@@ -116,7 +116,7 @@ func (n *member) every(d time.Duration, do func()) {
 	})
 }
 
-// end ends the process: all that it had in memory is gone.
+// end terminates the process and discards its in-memory state.
 func (n *member) end() {
 	n.up, n.life.ended = false, true
 	if n.link != nil {
@@ -127,20 +127,20 @@ func (n *member) end() {
 		s.processEnded(n)
 	}
 	n.sockets = nil
-	n.heal()
-	n.w.shaken()
+	n.startHealthChecks()
+	n.w.connectivityChanged()
 }
 
-// dispatch is actors.Deps.Dispatch.
+// dispatch implements actors.Deps.Dispatch.
 func (n *member) dispatch(turn func()) {
-	const most = 50 * time.Microsecond // that a goroutine waits for a CPU
+	const most = 50 * time.Microsecond // maximum scheduling delay
 	n.turns = append(n.turns, turn)
 	n.w.after(time.Duration(n.rng.Int64N(int64(most))), n.life, n.runTurn)
 }
 
 func (n *member) runTurn() {
 	if len(n.turns) == 0 {
-		return // deliver was in a hurry
+		return // receiver.Deliver already ran this turn
 	}
 	turn := n.turns[0]
 	n.turns = n.turns[1:]
@@ -148,27 +148,26 @@ func (n *member) runTurn() {
 	turn()
 }
 
-// deliver takes a live message from NATS; m is nil for a channel without
-// history.
+// deliver handles a live message from NATS. If the channel has no history, m is nil.
 func (n *member) deliver(tenant, channel string, m *fabric.StoredMessage, data []byte) {
 	if m == nil {
 		n.fabric.Deliver(tenant, channel, data)
 	} else {
 		n.fabric.DeliverStored(tenant, channel, m)
 	}
-	n.poke()
+	n.wakeFabric()
 }
 
-// poke has the fabric do what there is to do.
-func (n *member) poke() {
-	if !n.poked {
-		n.poked = true
+// wakeFabric schedules a step of the node's fabric so that it processes pending work.
+func (n *member) wakeFabric() {
+	if !n.wakePending {
+		n.wakePending = true
 		n.w.after(0, n.life, n.stepFabric)
 	}
 }
 
 func (n *member) stepFabric() {
-	n.poked = false
+	n.wakePending = false
 	next := n.fabric.Step(n.w.time()).Sub(epoch)
 	if n.fabricDue > n.w.now && n.fabricDue <= next {
 		return
@@ -181,7 +180,7 @@ func (n *member) stepFabric() {
 	})
 }
 
-// broker is the fabric as the actors have it.
+// broker adapts the fabric to the actors' broker interface.
 type broker struct {
 	n *member
 	*fabric.Fabric
@@ -189,45 +188,46 @@ type broker struct {
 
 var _ ports.Broker = broker{}
 
-// Subscribe implements actors.Broker.
+// Subscribe implements ports.Broker.
 func (b broker) Subscribe(tenant, channel string, ready func(*clientv1.Position, error)) {
 	b.Fabric.Subscribe(tenant, channel, ready)
-	b.n.poke()
+	b.n.wakeFabric()
 }
 
-// Unsubscribe implements actors.Broker.
+// Unsubscribe implements ports.Broker.
 func (b broker) Unsubscribe(tenant, channel string) {
 	b.Fabric.Unsubscribe(tenant, channel)
-	b.n.poke()
+	b.n.wakeFabric()
 }
 
-// Fetch implements actors.Broker.
+// Fetch implements ports.Broker.
 func (b broker) Fetch(tenant, channel string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
 	b.Fabric.Fetch(tenant, channel, since, done)
-	b.n.poke()
+	b.n.wakeFabric()
 }
 
-// PublishChannel implements actors.Broker.
+// PublishChannel implements ports.Broker.
 func (b broker) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
 	b.Fabric.PublishChannel(tenant, p, done)
-	b.n.poke()
+	b.n.wakeFabric()
 }
 
-// receiver hands publications to the actors.
+// receiver forwards publications from the fabric to the actors.
 type receiver struct{ *member }
 
 var _ fabric.Receiver = receiver{}
 
-// hurry is how many publications may come before the shards have their turn: a
-// lane waits for them, which one goroutine cannot.
-const hurry = 512
+// maxUndispatched is the number of publications after which pending shard activations run
+// immediately. In production, the fabric blocks until the shards catch up, which is
+// impossible on a single goroutine.
+const maxUndispatched = 512
 
 // Deliver implements fabric.Receiver.
 func (r receiver) Deliver(tenant string, p *clientv1.Publication) {
 	if r.w.mutant.lose != nil && r.w.mutant.lose(p.Channel, p.Seq) {
 		return
 	}
-	if r.unturned++; r.unturned > hurry {
+	if r.unturned++; r.unturned > maxUndispatched {
 		for len(r.turns) > 0 {
 			r.runTurn()
 		}
@@ -252,35 +252,37 @@ func (r receiver) DeliverSession(tenant, session string, data []byte) bool {
 	return r.system.DeliverSession(tenant, session, data)
 }
 
-// acceptAll accepts every client, as the user that the token names.
+// acceptAll is an authenticator that accepts every client and uses its token as the user
+// ID.
 type acceptAll struct{}
 
-// Verify implements actors.Authenticator.
+// Verify implements ports.Authenticator.
 func (acceptAll) Verify(_, token string, done func(ports.Identity, error)) {
 	done(ports.Identity{User: token}, nil)
 }
 
-// fence sends other nodes over NATS which connection has a session.
+// fence sends session takeover notifications to other nodes through NATS.
 type fence struct{ *member }
 
-// Takeover implements actors.Fence.
+// Takeover implements ports.Fence.
 func (f fence) Takeover(to string, t ports.Takeover) {
 	other := f.w.named(to)
 	if f.link == nil || other == nil {
 		return
 	}
-	f.link.tell(other, func() {
+	f.link.sendTo(other, func() {
 		other.system.Fenced(t)
 		if back := other.link; back != nil {
-			back.tell(f.member, func() { f.system.Heard(to, t) })
+			back.sendTo(f.member, func() { f.system.Heard(to, t) })
 		}
 	})
 }
 
-// knownTimeout is edge/sessions/registry's.
+// knownTimeout limits a session lookup on another node. It matches the timeout in
+// edge/sessions/registry.
 const knownTimeout = 500 * time.Millisecond
 
-// Knows implements actors.Fence.
+// Knows implements ports.Fence.
 func (f fence) Knows(node, tenant, session string, ifSilent bool, done func(bool)) {
 	answered := false
 	answer := func(known bool) {
@@ -294,16 +296,16 @@ func (f fence) Knows(node, tenant, session string, ifSilent bool, done func(bool
 	if f.link == nil || other == nil {
 		return
 	}
-	f.link.tell(other, func() {
+	f.link.sendTo(other, func() {
 		known := other.system.Knows(tenant, session)
 		if back := other.link; back != nil {
-			back.tell(f.member, func() { answer(known) })
+			back.sendTo(f.member, func() { answer(known) })
 		}
 	})
 }
 
-// tell calls do at another node, if NATS reaches it.
-func (l *link) tell(to *member, do func()) {
+// sendTo runs do on another node if that node is reachable through NATS.
+func (l *link) sendTo(to *member, do func()) {
 	l.up.send(func() {
 		if to.link != nil {
 			to.link.down.send(do)
@@ -311,7 +313,7 @@ func (l *link) tell(to *member, do func()) {
 	})
 }
 
-// follow takes a newer ring.
+// follow installs v if it is newer than the node's current ring.
 func (n *member) follow(v *ring.View) {
 	if before := n.view.State; v.State.GetModifyIndex() <= before.GetModifyIndex() {
 		return
@@ -319,20 +321,20 @@ func (n *member) follow(v *ring.View) {
 	before := n.view
 	n.view = v
 	if v.State.GetVersion() != before.State.GetVersion() {
-		n.w.tell(event.Event{Kind: event.RingSeen, Node: n.id, Seq: v.State.GetVersion(), ID: fmt.Sprintf("%x", v.State.GetRingHash())})
+		n.w.emit(event.Event{Kind: event.RingSeen, Node: n.id, Seq: v.State.GetVersion(), ID: fmt.Sprintf("%x", v.State.GetRingHash())})
 	}
 	for _, r := range v.State.GetNodes() {
 		if r.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && before.Node(r.GetId()).GetState() != r.GetState() {
-			n.w.tell(event.Event{Kind: event.NodeEvicted, Node: n.id, Session: r.GetId(), Text: r.GetReason()})
+			n.w.emit(event.Event{Kind: event.NodeEvicted, Node: n.id, Session: r.GetId(), Text: r.GetReason()})
 		}
 	}
 	n.mover.wake(n)
 	if n.evicted() {
-		n.leaveRing()
+		n.rejoinAfterEviction()
 	}
 }
 
-// kick closes all connections of the node.
+// kick closes all of the node's client connections.
 func (n *member) kick() {
 	for _, c := range n.system.Snapshot() {
 		c.Kick(cause.Shutdown, actors.DefaultRetryAfter)

@@ -10,18 +10,18 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// shutdown is the cause for clients without a node to go to.
+// shutdown is the close cause for clients that have no other node to move to.
 const shutdown = cause.Shutdown
 
-// mover has home.Mover move sessions away when the ring says so. It sleeps while there
-// is nothing to move.
+// mover runs [home.Mover], which moves sessions to other nodes during a drain or rebalance.
+// It is idle otherwise.
 type mover struct {
 	awake bool
 	rules *home.Mover[*actors.Conn]
-	left  bool // the cluster knows that the node is empty
+	left  bool // the node has reported that it is empty
 }
 
-// wake has the mover look at a new ring.
+// wake schedules a step of the mover if the ring has a drain or rebalance in progress.
 func (m *mover) wake(n *member) {
 	if m.awake || !home.Works(n.view.State) {
 		return
@@ -35,7 +35,7 @@ func (m *mover) wake(n *member) {
 func (m *mover) step(n *member) {
 	p := m.rules.Step(n.view, n.start, n.w.time())
 	if p.Leave && !m.left {
-		n.farewell()
+		n.announceLeave()
 	}
 	m.left = p.Leave
 	if p.Report != nil {
@@ -46,7 +46,7 @@ func (m *mover) step(n *member) {
 	m.wake(n)
 }
 
-// station is the node of a home.Mover.
+// station adapts a simulated node to the interface that [home.Mover] requires.
 type station struct {
 	*actors.System
 	*member

@@ -8,44 +8,43 @@ import (
 	"hawser/sim/scenario"
 )
 
-// host is an end of the network: a node's machine, a client's, an application's
-// or that of NATS.
+// host is a network endpoint: the machine of a node, a client, an application or NATS.
 type host struct {
 	name   string
 	number uint32
 }
 
-// network has the ways between hosts.
+// network holds the paths between hosts.
 type network struct {
 	loop    *loop
 	links   []scenario.Link
 	rng     *rand.Rand
 	hosts   map[string]*host
-	ways    map[uint64]*way // by the numbers of both hosts
+	paths   map[uint64]*netPath // keyed by the two host numbers
 	stalled []*pipe
 }
 
-// way is one direction between two hosts.
-type way struct {
-	latency, jitter time.Duration // of the scenario
-	loss            float64       // of segments
-	late, lateBy    time.Duration // by faults: added, and drawn up to
-	cuts            int           // faults that stop it
-	rates           []float64     // bytes a second that faults let each connection have
+// netPath is one direction of the network between two hosts.
+type netPath struct {
+	latency, jitter time.Duration // configured by the scenario
+	loss            float64       // fraction of segments lost
+	late, lateBy    time.Duration // latency and jitter added by faults
+	cuts            int           // number of faults that block the path
+	rates           []float64     // per-connection limits set by faults, in bytes per second
 }
 
-// Where a scenario says nothing: a round trip of 20 ms to clients, and of 1 ms in
-// the data centre.
+// Default one-way latencies. They give a round-trip time of 20 ms to clients and 1 ms
+// within the data center.
 const (
 	clientLatency = 10 * time.Millisecond
 	innerLatency  = 500 * time.Microsecond
 )
 
 func newNetwork(l *loop, links []scenario.Link, rng *rand.Rand) *network {
-	return &network{loop: l, links: links, rng: rng, hosts: make(map[string]*host), ways: make(map[uint64]*way)}
+	return &network{loop: l, links: links, rng: rng, hosts: make(map[string]*host), paths: make(map[uint64]*netPath)}
 }
 
-// host is the one with that name.
+// host returns the named host, creating it if necessary.
 func (n *network) host(name string) *host {
 	h := n.hosts[name]
 	if h == nil {
@@ -55,19 +54,19 @@ func (n *network) host(name string) *host {
 	return h
 }
 
-// way is the way from one host to another.
-func (n *network) way(from, to *host) *way {
+// path returns the path from one host to another, creating it if necessary.
+func (n *network) path(from, to *host) *netPath {
 	key := uint64(from.number)<<32 | uint64(to.number)
-	w := n.ways[key]
+	w := n.paths[key]
 	if w == nil {
 		w = n.build(from.name, to.name)
-		n.ways[key] = w
+		n.paths[key] = w
 	}
 	return w
 }
 
-func (n *network) build(from, to string) *way {
-	w := &way{latency: innerLatency, jitter: innerLatency / 5}
+func (n *network) build(from, to string) *netPath {
+	w := &netPath{latency: innerLatency, jitter: innerLatency / 5}
 	if scenario.Fits("clients", from) || scenario.Fits("clients", to) {
 		w.latency, w.jitter = clientLatency, clientLatency/5
 	}
@@ -79,11 +78,12 @@ func (n *network) build(from, to string) *way {
 	return w
 }
 
-// firstRetry is TCP's least retransmission timeout on Linux; it doubles.
+// firstRetry is the minimum TCP retransmission timeout on Linux. The timeout doubles after
+// each retransmission.
 const firstRetry = 200 * time.Millisecond
 
-// delay draws how long a segment takes.
-func (n *network) delay(w *way) time.Duration {
+// delay returns a random transit time for one segment, including retransmissions.
+func (n *network) delay(w *netPath) time.Duration {
 	d := w.latency + w.late + n.upTo(w.jitter) + n.upTo(w.lateBy)
 	for retry := firstRetry; w.loss > 0 && n.rng.Float64() < w.loss && retry < time.Minute; retry *= 2 {
 		d += retry
@@ -98,28 +98,28 @@ func (n *network) upTo(d time.Duration) time.Duration {
 	return time.Duration(n.rng.Int64N(int64(d)))
 }
 
-// reaches reports whether a datagram would get through, both ways.
-func (n *network) reaches(a, b *host) bool { return n.way(a, b).cuts == 0 && n.way(b, a).cuts == 0 }
+// reaches reports whether the network between a and b is open in both directions.
+func (n *network) reaches(a, b *host) bool { return n.path(a, b).cuts == 0 && n.path(b, a).cuts == 0 }
 
-// pipe is one direction of a TCP connection: what is sent arrives late, in
-// order, or not at all.
+// pipe is one direction of a TCP connection. Messages may be delayed, but are never
+// reordered.
 type pipe struct {
 	network *network
-	ways    []*way // two with a relay in between
-	relay   *life  // the relaying process; nil: none
-	to      *life  // the receiver
+	paths   []*netPath // two paths if the connection is relayed
+	relay   *life      // the relaying process, or nil
+	to      *life      // the receiving end
 	last    time.Duration
-	held    []func() // while the way is cut
+	held    []func() // messages waiting while a path is cut
 	since   time.Duration
-	hole    bool // what is sent vanishes
+	hole    bool // messages are silently dropped
 }
 
 func (n *network) pipe(from, to *host, taker *life) *pipe {
-	return &pipe{network: n, ways: []*way{n.way(from, to)}, to: taker}
+	return &pipe{network: n, paths: []*netPath{n.path(from, to)}, to: taker}
 }
 
 func (p *pipe) blocked() bool {
-	for _, w := range p.ways {
+	for _, w := range p.paths {
 		if w.cuts > 0 {
 			return true
 		}
@@ -127,17 +127,17 @@ func (p *pipe) blocked() bool {
 	return p.relay != nil && p.relay.paused
 }
 
-// stalled reports whether what is sent now has to wait, for the way or for what
-// was sent before and is lost: TCP tries that again long after the way is open.
+// stalled reports whether a message sent now would have to wait. A pipe stays stalled after
+// a cut ends until TCP retransmits the lost data, which can be much later.
 func (p *pipe) stalled() bool { return len(p.held) > 0 || p.blocked() }
 
-// send has do called when the message has arrived.
+// send calls do when the message arrives.
 func (p *pipe) send(do func()) { p.sendAfter(0, do) }
 
-// sendBytes is send for a message that takes its time on a throttled way.
+// sendBytes is like send, but adds the time needed to transmit n bytes on a throttled path.
 func (p *pipe) sendBytes(n int, do func()) {
 	rate := math.Inf(1)
-	for _, w := range p.ways {
+	for _, w := range p.paths {
 		for _, r := range w.rates {
 			rate = min(rate, r)
 		}
@@ -147,7 +147,7 @@ func (p *pipe) sendBytes(n int, do func()) {
 	p.sendAfter(busy, do)
 }
 
-// sendAfter is send for a message that leaves in a moment.
+// sendAfter is like send, but the message leaves after a delay of d.
 func (p *pipe) sendAfter(d time.Duration, do func()) {
 	n := p.network
 	if p.hole {
@@ -162,14 +162,14 @@ func (p *pipe) sendAfter(d time.Duration, do func()) {
 		return
 	}
 	at := n.loop.now + d
-	for _, w := range p.ways {
+	for _, w := range p.paths {
 		at += n.delay(w)
 	}
 	p.last = max(at, p.last+1)
 	n.loop.at(p.last, p.to, do)
 }
 
-// release lets connections go on after ways were opened: at the next retransmission.
+// release schedules the next retransmission for each stalled pipe whose path has reopened.
 func (n *network) release() {
 	left := n.stalled[:0]
 	for _, p := range n.stalled {
@@ -186,7 +186,8 @@ func (n *network) release() {
 	n.stalled = left
 }
 
-// retry is when a segment that has been lost since p.since is sent next.
+// retry returns the time of the next retransmission of the segment that was lost at
+// p.since.
 func (p *pipe) retry() time.Duration {
 	at, gap := p.since+firstRetry, firstRetry
 	for at < p.network.loop.now {

@@ -12,16 +12,17 @@ import (
 	"hawser/sim/fault"
 )
 
-// patienceForMoves bounds what operators wait for.
-const patienceForMoves = 2 * time.Minute
+// operationTimeout limits how long a simulated operator waits for an operation.
+const operationTimeout = 2 * time.Minute
 
-// order has an operator's command agreed on, at whichever node answers.
-func (w *world) order(ctx context.Context, f *fault.Fault, what string, c *clusterv1.Command) (*clusterv1.Result, error) {
+// runAdminCommand submits an operator's command to the leader and retries until it receives
+// a result or times out.
+func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string, c *clusterv1.Command) (*clusterv1.Result, error) {
 	id := f.ID + "-" + what
-	w.tell(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})
+	w.emit(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})
 	c.IdempotencyKey = []byte(id)
 	var result *clusterv1.Result
-	err := w.await(ctx, patienceForMoves, func() bool {
+	err := w.await(ctx, operationTimeout, func() bool {
 		if result != nil {
 			return true
 		}
@@ -34,36 +35,36 @@ func (w *world) order(ctx context.Context, f *fault.Fault, what string, c *clust
 	})
 	answer := event.Event{Kind: event.AdminAnswered, ID: id, OK: err == nil && ring.IsDone(result), Text: result.GetMessage()}
 	if c.GetStartRebalance() == nil && result.GetCode() == clusterv1.Code_CODE_OK {
-		answer.Seq = result.GetVersion() // that it made; a rebalance makes none
+		answer.Seq = result.GetVersion() // the new ring version; a rebalance does not create one
 	}
 	if err != nil {
 		answer.Text = err.Error()
 	}
-	w.tell(answer)
+	w.emit(answer)
 	return result, err
 }
 
-// drain has nodes give their sessions away, and waits for that.
+// drain drains the targeted nodes and waits until they have no connections.
 func (w *world) drain(ctx context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
-		_, err := w.order(ctx, f, "drain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_StartDrain{
+		_, err := w.runAdminCommand(ctx, f, "drain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_StartDrain{
 			StartDrain: &clusterv1.StartDrain{Id: n.id, Reason: "rehearsal", Drain: &clusterv1.Drain{Id: f.ID + "-" + n.id}}}})
 		if err == nil {
-			err = w.await(ctx, patienceForMoves, func() bool { return !n.up || n.system.Conns() == 0 })
+			err = w.await(ctx, operationTimeout, func() bool { return !n.up || n.system.Conns() == 0 })
 		}
-		return ignoring(err, errImpatient)
+		return ignoring(err, errTimeout)
 	})
 }
 
 func (w *world) undrain(ctx context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
-		_, err := w.order(ctx, f, "undrain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_CancelDrain{CancelDrain: &clusterv1.CancelDrain{Id: n.id}}})
-		return ignoring(err, errImpatient)
+		_, err := w.runAdminCommand(ctx, f, "undrain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_CancelDrain{CancelDrain: &clusterv1.CancelDrain{Id: n.id}}})
+		return ignoring(err, errTimeout)
 	})
 }
 
-// ignoring is err, or nil when it is that one: what takes too long is for the
-// checkers to judge.
+// ignoring returns nil if err matches one, and err otherwise. Callers ignore timeouts
+// because the checkers report slow operations.
 func ignoring(err, one error) error {
 	if errors.Is(err, one) {
 		return nil
@@ -71,18 +72,18 @@ func ignoring(err, one error) error {
 	return err
 }
 
-// terminate stops a process as TERM does: edge/node's drain.
+// terminate shuts down a process gracefully, as edge/node does on SIGTERM.
 func (w *world) terminate(ctx context.Context, n *member) {
 	end := w.now + w.cfg.Node.DrainTimeout
 	n.stopping = true
-	n.tellReady()
+	n.emitReadiness()
 	empty := func() bool { return !n.up || n.system.Conns()+(station{n.system, n}).Relayed() == 0 }
 	var refused error
 	asked := false
 	if nodes := n.view.Ring.Nodes(); len(nodes) > 1 || len(nodes) == 1 && nodes[0] != n.id {
 		id := fmt.Sprintf("stop-%s-%d", n.id, n.start)
 		w.group.propose(n, &clusterv1.Command{IdempotencyKey: []byte(id), Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{
-			Id: n.id, Reason: "the process was told to stop", Drain: &clusterv1.Drain{Id: id, Rate: uint32(w.cfg.Node.DrainRate), DeadlineMs: epoch.Add(end).UnixMilli(), Leave: true}}}},
+			Id: n.id, Reason: "the process received a stop signal", Drain: &clusterv1.Drain{Id: id, Rate: uint32(w.cfg.Node.DrainRate), DeadlineMs: epoch.Add(end).UnixMilli(), Leave: true}}}},
 			func(r *clusterv1.Result, err error) {
 				asked, refused = true, err
 				if err == nil && !ring.IsDone(r) {
@@ -91,7 +92,7 @@ func (w *world) terminate(ctx context.Context, n *member) {
 			})
 		_ = w.await(ctx, commitTimeout+time.Second, func() bool { return asked || !n.up })
 	} else {
-		refused = errNoLeader // this node is the only one
+		refused = errNoLeader // there is no other node to move sessions to
 	}
 	if refused != nil && n.up {
 		n.kick()
@@ -102,27 +103,27 @@ func (w *world) terminate(ctx context.Context, n *member) {
 		_ = w.await(ctx, w.cfg.Edge.CloseTimeout, empty)
 	}
 	if !n.up {
-		return // it crashed meanwhile
+		return // the node crashed during the drain
 	}
 	if !n.mover.left {
-		n.farewell()
+		n.announceLeave()
 	}
 	_ = w.await(ctx, commitTimeout, func() bool { return !n.up || n.view.Node(n.id).GetState() == clusterv1.NodeState_NODE_STATE_LEFT })
 	if n.up {
-		n.tellFigures()
-		w.tell(event.Event{Kind: event.NodeStopped, Node: n.id, OK: true})
+		n.emitMetrics()
+		w.emit(event.Event{Kind: event.NodeStopped, Node: n.id, OK: true})
 		n.end()
 	}
 }
 
-// farewell has the cluster note that the node has left on purpose.
-func (n *member) farewell() {
+// announceLeave records in the ring that the node has left voluntarily.
+func (n *member) announceLeave() {
 	n.w.group.propose(n, &clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: n.id, Incarnation: n.start, State: clusterv1.NodeState_NODE_STATE_LEFT, Reason: "stopped"}}}, func(*clusterv1.Result, error) {})
 }
 
 func (w *world) restart(ctx context.Context, f *fault.Fault) error {
-	return w.atOnce(ctx, f, func(n *member) error {
+	return w.eachConcurrently(ctx, f, func(n *member) error {
 		if !n.up || n.gone {
 			return nil
 		}
@@ -133,19 +134,19 @@ func (w *world) restart(ctx context.Context, f *fault.Fault) error {
 		if err := n.launch(); err != nil {
 			return err
 		}
-		return ignoring(w.await(ctx, patienceForMoves, func() bool { return !n.up || n.ill.ready }), errImpatient)
+		return ignoring(w.await(ctx, operationTimeout, func() bool { return !n.up || n.status.ready }), errTimeout)
 	})
 }
 
-func (w *world) comeNodes(ctx context.Context, f *fault.Fault) error {
+func (w *world) joinNodes(ctx context.Context, f *fault.Fault) error {
 	for range max(len(f.Nodes), 1) {
 		n := w.newMember()
 		if err := n.launch(); err != nil {
 			return err
 		}
-		w.group.enlist(n)
-		if err := w.await(ctx, patienceForMoves, func() bool { return !n.up || n.ill.ready }); err != nil {
-			return ignoring(err, errImpatient)
+		w.group.addVoter(n)
+		if err := w.await(ctx, operationTimeout, func() bool { return !n.up || n.status.ready }); err != nil {
+			return ignoring(err, errTimeout)
 		}
 	}
 	return nil
@@ -157,20 +158,20 @@ func (w *world) leaveNodes(ctx context.Context, f *fault.Fault) error {
 			w.terminate(ctx, n)
 		}
 		n.gone = true
-		w.group.dismiss(n)
-		_, err := w.order(ctx, f, "remove "+n.id, &clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: n.id, Force: true}}})
-		return ignoring(err, errImpatient)
+		w.group.replaceVoter(n)
+		_, err := w.runAdminCommand(ctx, f, "remove "+n.id, &clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: n.id, Force: true}}})
+		return ignoring(err, errTimeout)
 	})
 }
 
 func (w *world) weigh(ctx context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
-		_, err := w.order(ctx, f, "weight "+n.id, &clusterv1.Command{Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: n.id, Weight: uint32(f.Value("to"))}}})
-		return ignoring(err, errImpatient)
+		_, err := w.runAdminCommand(ctx, f, "weight "+n.id, &clusterv1.Command{Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: n.id, Weight: uint32(f.Value("to"))}}})
+		return ignoring(err, errTimeout)
 	})
 }
 
-// rebalance moves sessions to where the ring wants them, and waits for that.
+// rebalance starts a rebalance and waits for it to finish.
 func (w *world) rebalance(ctx context.Context, f *fault.Fault) error {
 	sessions := make(map[string]int)
 	for _, n := range w.nodes {
@@ -182,13 +183,13 @@ func (w *world) rebalance(ctx context.Context, f *fault.Fault) error {
 	if len(plan) == 0 {
 		return nil
 	}
-	const rate = 50 // sessions a second
-	_, err := w.order(ctx, f, "rebalance", &clusterv1.Command{Body: &clusterv1.Command_StartRebalance{
+	const rate = 50 // sessions per second
+	_, err := w.runAdminCommand(ctx, f, "rebalance", &clusterv1.Command{Body: &clusterv1.Command_StartRebalance{
 		StartRebalance: &clusterv1.StartRebalance{Rebalance: &clusterv1.Rebalance{Id: f.ID, Rate: rate, Transfers: plan}}}})
 	if err == nil {
-		err = w.await(ctx, patienceForMoves, func() bool {
+		err = w.await(ctx, operationTimeout, func() bool {
 			return w.group.view.State.GetRebalance().GetState() != clusterv1.RebalanceState_REBALANCE_STATE_RUNNING
 		})
 	}
-	return ignoring(err, errImpatient)
+	return ignoring(err, errTimeout)
 }

@@ -10,18 +10,18 @@ import (
 	"hawser/cluster/ring"
 )
 
-// What a node knows of places and resume tokens, for the rules of cluster/home.
+// This file adapts resume tokens and session placement to the rules in cluster/home.
 
-// token is a resume token: clients have its number.
+// token holds the contents of a resume token. Clients receive only its index.
 type token struct {
 	ports.ResumeState
 	expires time.Duration
 }
 
-// resumer is a node's actors.Resumer.
+// resumer issues and verifies a node's resume tokens.
 type resumer struct{ *member }
 
-// Issue implements actors.Resumer.
+// Issue implements ports.Resumer.
 func (r resumer) Issue(s ports.ResumeState) string {
 	w := r.w
 	if w.cfg.Auth.ResumeWindow == 0 {
@@ -33,7 +33,7 @@ func (r resumer) Issue(s ports.ResumeState) string {
 
 var errForged = errors.New("forged")
 
-// Open implements actors.Resumer.
+// Open implements ports.Resumer.
 func (r resumer) Open(text string) (ports.ResumeState, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > len(r.w.tokens) {
@@ -47,7 +47,8 @@ func (r resumer) Open(text string) (ports.ResumeState, error) {
 	return t.ResumeState, nil
 }
 
-// place is the node for a connection that has presented a resume token, or "".
+// place returns the home node for a new connection. The resume token is empty for a new
+// session.
 func (n *member) place(tenant, resumeToken string) *member {
 	if nodes := n.view.Ring.Nodes(); n.w.cfg.Cluster.Placement == "accept" || len(nodes) == 0 || len(nodes) == 1 && nodes[0] == n.id {
 		return n
@@ -65,7 +66,7 @@ func (n *member) place(tenant, resumeToken string) *member {
 	return n.peer(n.loads.Place(n.view, entry, s))
 }
 
-// peer is the node with an id that the ring gave; n itself when there is none.
+// peer returns the node with the given ID, or n itself if that node is not in the ring.
 func (n *member) peer(id string) *member {
 	if other := n.w.named(id); other != nil && n.view.Node(id) != nil {
 		return other
@@ -73,8 +74,8 @@ func (n *member) peer(id string) *member {
 	return n
 }
 
-// mine reports whether a session id that is being minted has its home here.
-func (n *member) mine(tenant, session string) bool {
+// ownsSession reports whether the ring assigns a newly generated session ID to this node.
+func (n *member) ownsSession(tenant, session string) bool {
 	r := n.view.Ring
 	owner, ok := r.Owner(ring.Key(tenant, session))
 	return !ok || owner == n.id || r.Points(n.id) == 0

@@ -9,15 +9,16 @@ import (
 	"hawser/sim/fault"
 )
 
-// usualPong is the round trip of a client's ping on a healthy node.
+// usualPong is the round-trip time of a client ping on a healthy node.
 const usualPong = 40 * time.Millisecond
 
-// delayPongs gives nodes a release of their own, on which clients answer pings late.
+// delayPongs switches the targeted nodes to a canary release on which client pings are
+// slow.
 func (w *world) delayPongs(_ context.Context, f *fault.Fault) error {
 	return w.setPongDelay(f, time.Duration(f.Value("delay")*float64(time.Second)))
 }
 
-// restorePongs ends the delay. The nodes keep their release.
+// restorePongs removes the ping delay. The nodes stay on the canary release.
 func (w *world) restorePongs(_ context.Context, f *fault.Fault) error { return w.setPongDelay(f, 0) }
 
 func (w *world) setPongDelay(f *fault.Fault, delay time.Duration) error {
@@ -30,8 +31,9 @@ func (w *world) setPongDelay(f *fault.Fault, delay time.Duration) error {
 	})
 }
 
-// addRoundTrips adds the release and one second of round trips to a heartbeat, one for each
-// session in a ping interval. It adds nothing until the scenario has a second release.
+// addRoundTrips adds the node's release and one second of ping round-trip samples to a
+// heartbeat. Each session contributes one sample per ping interval. Nothing is added until
+// the scenario introduces a second release.
 func (n *member) addRoundTrips(b *clusterv1.Heartbeat) {
 	if n.w.pongDelays == nil {
 		return

@@ -8,28 +8,27 @@ import (
 	"hawser/sim/event"
 )
 
-// posts are the publications of a client that have no answer yet.
+// posts holds a client's unacknowledged publications.
 type posts struct {
 	next    uint32
-	waiting []*post // for a connection, oldest first
+	waiting []*post // waiting for a connection, oldest first
 	sent    []*post
 }
 
-// post is one publication.
+// post is one publication from a client.
 type post struct {
-	command uint32 // its id on the wire
-	id      string // of the publication
+	command uint32 // command ID in the client protocol
+	id      string // publication ID
 	sub     *subscription
 	on      *socket
 	until   time.Duration
 }
 
-// firstPost is the command id of the first publication: above those of any
-// subscription.
+// firstPost is the command ID of the first publication. It is greater than the ID of any
+// subscribe command.
 const firstPost = 1 << 16
 
-// publish sends publications at the crowd's rate for as long as the client is
-// there.
+// publish sends publications at the client group's rate until the client closes.
 func (c *client) publish() {
 	if c.crowd.Publish <= 0 {
 		return
@@ -40,7 +39,7 @@ func (c *client) publish() {
 		}
 		p := &post{command: firstPost + c.posts.next, id: fmt.Sprintf("%s-%d", c.name, c.posts.next), sub: c.subs[c.rng.IntN(len(c.subs))], until: c.w.now + commandTimeout}
 		c.posts.next++
-		c.tell(event.Event{Kind: event.Published, Channel: p.sub.full, ID: p.id})
+		c.emit(event.Event{Kind: event.Published, Channel: p.sub.full, ID: p.id})
 		c.posts.waiting = append(c.posts.waiting, p)
 		c.posts.flush(c)
 		c.w.after(commandTimeout, c.life, func() { c.posts.expire(c, p) })
@@ -48,21 +47,21 @@ func (c *client) publish() {
 	})
 }
 
-// flush sends what waits, unless the session is on its way to another node: the
-// present one would refuse it.
+// flush sends the waiting publications. It does nothing during a move, because the old node
+// would reject them.
 func (p *posts) flush(c *client) {
 	if c.state != connected || c.move.next != nil {
 		return
 	}
 	for _, one := range p.waiting {
-		one.on = c.use
-		c.use.say(&clientv1.ClientMessage{Id: one.command, Body: &clientv1.ClientMessage_Publish{
+		one.on = c.current
+		c.current.sendCommands(&clientv1.ClientMessage{Id: one.command, Body: &clientv1.ClientMessage_Publish{
 			Publish: &clientv1.Publish{Channel: one.sub.channel, Data: []byte(one.id)}}})
 	}
 	p.sent, p.waiting = append(p.sent, p.waiting...), nil
 }
 
-// pending reports whether s owes an answer.
+// pending reports whether a publication sent on s is still awaiting a response.
 func (p *posts) pending(s *socket) bool {
 	for _, one := range p.sent {
 		if one.on == s {
@@ -72,8 +71,8 @@ func (p *posts) pending(s *socket) bool {
 	return false
 }
 
-// take removes a publication that was sent.
-func (p *posts) take(command uint32) *post {
+// remove removes and returns the sent publication with the given command ID, or nil.
+func (p *posts) remove(command uint32) *post {
 	for i, one := range p.sent {
 		if one.command == command {
 			p.sent = append(p.sent[:i], p.sent[i+1:]...)
@@ -83,18 +82,18 @@ func (p *posts) take(command uint32) *post {
 	return nil
 }
 
-// done takes the answer published: a channel with history has it. The SDK does
-// not learn where.
+// done handles a publish response. On a channel with history, the response confirms that
+// the publication was stored, but does not include its position.
 func (p *posts) done(c *client, command uint32) {
-	if one := p.take(command); one != nil && c.crowd.History {
-		c.tell(event.Event{Kind: event.Acked, Channel: one.sub.full, ID: one.id})
+	if one := p.remove(command); one != nil && c.crowd.History {
+		c.emit(event.Event{Kind: event.Acked, Channel: one.sub.full, ID: one.id})
 	}
 }
 
-// refused takes an error. One for a newer connection's sake was not done, and is
-// sent there.
+// refused handles a publish error. A publication that was rejected because a newer
+// connection took over is resent on that connection.
 func (p *posts) refused(c *client, command uint32, e *clientv1.Error) {
-	one := p.take(command)
+	one := p.remove(command)
 	switch {
 	case one == nil:
 	case e.Code == 409 && e.Temporary:
@@ -102,11 +101,12 @@ func (p *posts) refused(c *client, command uint32, e *clientv1.Error) {
 		p.waiting = append(p.waiting, one)
 		p.flush(c)
 	default:
-		c.tell(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Code: int(e.Code), Text: e.Message})
+		c.emit(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Code: int(e.Code), Text: e.Message})
 	}
 }
 
-// lost ends what a socket took along.
+// lost reports an unknown outcome for the publications that were pending on the closed
+// socket s.
 func (p *posts) lost(c *client, s *socket) {
 	kept := p.sent[:0]
 	for _, one := range p.sent {
@@ -114,29 +114,29 @@ func (p *posts) lost(c *client, s *socket) {
 			kept = append(kept, one)
 			continue
 		}
-		c.tell(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "the connection ended"})
+		c.emit(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "connection closed"})
 	}
 	p.sent = kept
 }
 
-// expire ends one that has waited for too long.
+// expire fails a publication that has timed out.
 func (p *posts) expire(c *client, one *post) {
 	for i, other := range p.waiting {
 		if other == one {
 			p.waiting = append(p.waiting[:i], p.waiting[i+1:]...)
-			c.tell(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "no connection in time"})
+			c.emit(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "timed out waiting for a connection"})
 			return
 		}
 	}
-	if p.take(one.command) != nil {
-		c.tell(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "no answer in time"})
+	if p.remove(one.command) != nil {
+		c.emit(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "timed out waiting for a response"})
 	}
 }
 
-// end ends all.
+// end reports an unknown outcome for all pending publications.
 func (p *posts) end(c *client) {
 	for _, one := range append(p.sent, p.waiting...) {
-		c.tell(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "closed"})
+		c.emit(event.Event{Kind: event.Unknown, Channel: one.sub.full, ID: one.id, Text: "closed"})
 	}
 	p.sent, p.waiting = nil, nil
 }

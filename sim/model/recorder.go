@@ -11,7 +11,7 @@ import (
 	"hawser/sim/event"
 )
 
-// recorder is what a node counts.
+// recorder counts the connections that a node opens and closes.
 type recorder struct {
 	member         *member
 	opened, closed int64
@@ -19,46 +19,46 @@ type recorder struct {
 
 var _ ports.Recorder = (*recorder)(nil)
 
-// Opened implements actors.Recorder.
+// Opened implements ports.Recorder.
 func (r *recorder) Opened() { r.opened++ }
 
-// Closed implements actors.Recorder.
+// Closed implements ports.Recorder.
 func (r *recorder) Closed(cause.Code, cause.End, time.Duration, string) {
 	if !r.member.w.mutant.uncounted || r.opened%8 != 0 {
 		r.closed++
 	}
 }
 
-// Entered implements actors.Recorder.
+// Entered implements ports.Recorder.
 func (r *recorder) Entered(_, _ session.State, _ time.Duration) {}
 
-// Command implements actors.Recorder.
+// Command implements ports.Recorder.
 func (r *recorder) Command(string) {}
 
-// CommandError implements actors.Recorder.
+// CommandError implements ports.Recorder.
 func (r *recorder) CommandError(uint32) {}
 
-// Delivered implements actors.Recorder.
+// Delivered implements ports.Recorder.
 func (r *recorder) Delivered(int, int) {}
 
-// Dropped implements actors.Recorder.
+// Dropped implements ports.Recorder.
 func (r *recorder) Dropped(ports.DropReason, int) {}
 
-// Recovered implements actors.Recorder.
+// Recovered implements ports.Recorder.
 func (r *recorder) Recovered(ports.Recovery) {}
 
-// HotEvicted implements actors.Recorder.
+// HotEvicted implements ports.Recorder.
 func (r *recorder) HotEvicted(int) {}
 
-// reportEvery is how often a node is asked for its figures, as by monitoring.
+// reportEvery is the interval at which the simulated monitoring collects a node's metrics.
 const reportEvery = 5 * time.Second
 
-// report adds the node's figures as events from now on.
-func (n *member) report() { n.every(reportEvery, n.tellFigures) }
+// report starts emitting the node's metrics as periodic events.
+func (n *member) report() { n.every(reportEvery, n.emitMetrics) }
 
-func (n *member) tellFigures() {
+func (n *member) emitMetrics() {
 	stats, cfg := n.system.Stats(), &n.w.actorsConfig
-	n.w.tell(event.Event{Kind: event.Accounts, Node: n.id, N: n.counts.opened, Seq: uint64(n.counts.closed), Size: int64(stats.Conns)})
+	n.w.emit(event.Event{Kind: event.Accounts, Node: n.id, N: n.counts.opened, Seq: uint64(n.counts.closed), Size: int64(stats.Conns)})
 	for _, q := range []struct {
 		name     string
 		n, limit int
@@ -66,14 +66,15 @@ func (n *member) tellFigures() {
 		{"outboxes", stats.StuckBytes, cfg.OutboxTotalBytes},
 		{"hot buffers", stats.HotBytes, cfg.HotTotalBytes},
 	} {
-		n.w.tell(event.Event{Kind: event.Queue, Node: n.id, Text: q.name, N: int64(q.n), Size: int64(q.limit)})
+		n.w.emit(event.Event{Kind: event.Queue, Node: n.id, Text: q.name, N: int64(q.n), Size: int64(q.limit)})
 	}
 }
 
-// diary is a node's log: of it only a failed actor becomes an event.
-func diary(n *member) *slog.Logger { return slog.New(panics{n}) }
+// newLogger returns a node's logger. Errors indicate a failed actor and become events.
+// Other records are discarded.
+func newLogger(n *member) *slog.Logger { return slog.New(panics{n}) }
 
-// panics is the slog.Handler of a diary.
+// panics is a slog.Handler that converts error records into NodePanicked events.
 type panics struct{ *member }
 
 // Enabled implements slog.Handler.
@@ -86,7 +87,7 @@ func (p panics) Handle(_ context.Context, r slog.Record) error {
 		text += " " + a.String()
 		return true
 	})
-	p.w.tell(event.Event{Kind: event.NodePanicked, Node: p.id, Text: text})
+	p.w.emit(event.Event{Kind: event.NodePanicked, Node: p.id, Text: text})
 	return nil
 }
 

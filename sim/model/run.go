@@ -12,15 +12,16 @@ import (
 	"hawser/sim/scenario"
 )
 
-// formTime is how long the cluster may take to form, and all clients to connect.
+// formTime is the time limit for forming the cluster, and also for connecting all clients.
 const formTime = time.Minute
 
-// Run runs a scenario in virtual time, on the caller's goroutine alone, and adds
-// log what was seen: the same for the same scenario, seed and configuration, on
-// every machine of an architecture. Of cfg it takes what clients and sessions feel:
-// edge, auth.resume_window, channels, nats.interest_linger, cluster.placement,
-// cluster.move_within and the limits of a drain. An error says that the run is
-// void: it is no verdict.
+// Run runs a scenario in virtual time on the caller's goroutine and adds the observed
+// events to log. The same scenario, seed and configuration produce the same events on every
+// machine of one architecture. An error means that the run is inconclusive.
+//
+// Run uses only the settings in cfg that affect clients and sessions: edge,
+// auth.resume_window, channels, nats.interest_linger, cluster.placement,
+// cluster.move_within and the drain limits.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	return play(ctx, s, seed, cfg, log, mutant{})
 }
@@ -34,35 +35,36 @@ func play(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Con
 	return w.run(ctx, func() error { return fault.Drive(ctx, fault.NewSchedule(s, seed), w, sink{w}) })
 }
 
-// run forms the cluster, has drive break it, and ends all.
+// run forms the cluster, connects the clients, calls drive to inject the faults, and shuts
+// down.
 func (w *world) run(ctx context.Context, drive func() error) error {
 	if err := w.form(ctx); err != nil {
-		return fmt.Errorf("model: the cluster did not form: %w", err)
+		return fmt.Errorf("model: the cluster failed to form: %w", err)
 	}
-	if err := w.gather(ctx); err != nil {
-		return fmt.Errorf("model: not all clients came: %w", err)
+	if err := w.connectClients(ctx); err != nil {
+		return fmt.Errorf("model: some clients failed to connect: %w", err)
 	}
 	err := drive()
 	w.end(ctx)
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// form founds the cluster and waits until all nodes are ready.
+// form bootstraps the cluster and waits until all nodes are ready.
 func (w *world) form(ctx context.Context) error {
-	w.group.found()
+	w.group.bootstrap()
 	for range max(w.scenario.Nodes, 1) {
 		n := w.newMember()
-		w.group.enlist(n)
+		w.group.addVoter(n)
 		if err := n.launch(); err != nil {
 			return err
 		}
 	}
-	return w.await(ctx, formTime, func() bool { return len(w.front.ready) == len(w.nodes) })
+	return w.await(ctx, formTime, func() bool { return len(w.balancer.ready) == len(w.nodes) })
 }
 
-// gather connects all clients, some hundred a second, and starts the
+// connectClients connects all clients at a rate of 200 per second and then starts the
 // applications.
-func (w *world) gather(ctx context.Context) error {
+func (w *world) connectClients(ctx context.Context) error {
 	const apart = 5 * time.Millisecond
 	for k := range w.scenario.Clients {
 		crowd := &w.scenario.Clients[k]
@@ -83,12 +85,12 @@ func (w *world) gather(ctx context.Context) error {
 		w.newApp(i).run()
 	}
 	for _, c := range w.clients {
-		c.age()
+		c.scheduleReplacement()
 	}
 	return err
 }
 
-// settled reports whether a client has all that it came for.
+// settled reports whether the client is connected and has all its subscriptions.
 func (c *client) settled() bool {
 	for _, sub := range c.subs {
 		if sub.source == nil {
@@ -98,23 +100,25 @@ func (c *client) settled() bool {
 	return c.state == connected
 }
 
-// age has the client leave for good one day, and another one come.
-func (c *client) age() {
+// scheduleReplacement closes the client after a random session length and replaces it with
+// a new client.
+func (c *client) scheduleReplacement() {
 	if c.crowd.Session <= 0 {
 		return
 	}
 	c.w.after(time.Duration(c.rng.ExpFloat64()*float64(c.crowd.Session)), c.life, func() {
 		if c.state == closed {
-			return // all have left
+			return // the run is shutting down
 		}
 		c.leave()
 		next := c.w.newClient(c.crowd)
 		next.begin()
-		next.age()
+		next.scheduleReplacement()
 	})
 }
 
-// end stops all, the applications and clients first, and adds what is left.
+// end stops the applications and clients, and then reports any resources that remain on the
+// nodes.
 func (w *world) end(ctx context.Context) {
 	const calm = 2 * time.Second
 	for _, a := range w.apps {
@@ -125,22 +129,22 @@ func (w *world) end(ctx context.Context) {
 		c.leave()
 	}
 	w.runUntil(ctx, w.now+calm+w.cfg.Edge.CloseTimeout)
-	// A socket whose client vanished without a word lasts until its pong is due.
+	// If a client vanished silently, its socket stays open until the pong timeout expires.
 	noticed := w.now + w.cfg.Edge.PingInterval + w.cfg.Edge.PongTimeout + calm
 	for conns, _ := w.left(); conns > 0 && w.now < noticed && ctx.Err() == nil; conns, _ = w.left() {
 		w.runUntil(ctx, min(w.now+calm, noticed))
 	}
 	for _, n := range w.nodes {
 		if n.up {
-			n.tellFigures()
+			n.emitMetrics()
 		}
 	}
 	conns, alive := w.left()
-	w.tell(event.Event{Kind: event.Left, Text: "connections", N: int64(conns)})
-	w.tell(event.Event{Kind: event.Left, Text: "actors of connections", N: int64(alive)})
+	w.emit(event.Event{Kind: event.Left, Text: "connections", N: int64(conns)})
+	w.emit(event.Event{Kind: event.Left, Text: "connection actors", N: int64(alive)})
 }
 
-// left counts the connections, and the actors of connections, of nodes that live.
+// left counts the connections and connection actors on running nodes.
 func (w *world) left() (conns, alive int) {
 	for _, n := range w.nodes {
 		if n.up {

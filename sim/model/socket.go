@@ -11,23 +11,23 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// socket is one TCP connection of a client, with the WebSocket in it: to its home
-// node, or to one that relays it there. It is an engine's socket to the actors.
+// socket is a client's WebSocket connection, either directly to its home node or through a
+// relaying entry node. The actors use it as their transport.
 type socket struct {
 	w      *world
 	client *client
-	entry  *member // that the client dialed
-	home   *member // that serves it; nil before that is known
+	entry  *member // the node that the client dialed
+	home   *member // the node that serves the session; nil until placement
 	conn   *actors.Conn
-	near   *life // the client's end
-	far    *life // the end at home
-	up     *pipe // to the nodes
-	down   *pipe // to the client
-	link   line  // what the client knows of it
+	near   *life       // lifetime of the client's end
+	far    *life       // lifetime of the server's end
+	up     *pipe       // client to server
+	down   *pipe       // server to client
+	link   socketState // client-side state
 
-	unread int  // bytes on their way, or not read by the client
-	full   bool // the outbox has more than the socket takes
-	ended  bool // at the node
+	unread int  // bytes in flight or not yet read by the client
+	full   bool // the socket buffer is full and the outbox has more data
+	ended  bool // the server's end is closed
 }
 
 var (
@@ -35,28 +35,27 @@ var (
 	_ outbox.Writer   = (*socket)(nil)
 )
 
-// bufferBytes is what the kernels of both sides take for a client that does not
-// read.
+// bufferBytes is the combined size of the kernel's send and receive buffers for one socket.
 const bufferBytes = 128 << 10
 
-// relayTimeout is edge.DefaultRelayTimeout.
+// relayTimeout matches the default relay timeout of edge/transport.
 const relayTimeout = 2 * time.Second
 
-// dial opens a socket from a client to a node, and sends connect as soon as the
-// handshake is done.
+// dial opens a socket from a client to a node and sends the connect command after the
+// handshake.
 func (w *world) dial(c *client, to *member, connect *clientv1.ClientMessage) *socket {
 	s := &socket{w: w, client: c, entry: to, near: &life{process: c.life}, far: &life{process: to.life}}
 	s.up = w.network.pipe(c.host, to.host, s.far)
 	s.down = w.network.pipe(to.host, c.host, s.near)
-	s.link = newLine()
+	s.link = newSocketState()
 	to.sockets = append(to.sockets, s)
-	// The connection and the upgrade are a round trip each.
-	trips := 2 * (w.network.delay(s.up.ways[0]) + w.network.delay(s.down.ways[0]))
+	// The TCP handshake and the WebSocket upgrade take one round trip each.
+	trips := 2 * (w.network.delay(s.up.paths[0]) + w.network.delay(s.down.paths[0]))
 	s.up.sendAfter(trips, func() { s.arrive(connect) })
 	return s
 }
 
-// arrive is a node's look at the first message of a client.
+// arrive handles a client's connect command on the entry node.
 func (s *socket) arrive(connect *clientv1.ClientMessage) {
 	n := s.entry
 	if n.stopping {
@@ -73,9 +72,9 @@ func (s *socket) arrive(connect *clientv1.ClientMessage) {
 		s.end(n)
 		return
 	}
-	trip := 2 * n.w.network.delay(n.w.network.way(n.host, home.host))
+	trip := 2 * n.w.network.delay(n.w.network.path(n.host, home.host))
 	switch {
-	case !n.w.network.reaches(n.host, home.host) || home.dark || home.up && home.life.paused:
+	case !n.w.network.reaches(n.host, home.host) || home.poweredOff || home.up && home.life.paused:
 		n.w.after(relayTimeout, s.far, func() { s.attach(n, connect) })
 	case !home.up || home.stopping:
 		n.w.after(trip, s.far, func() { s.attach(n, connect) })
@@ -84,7 +83,7 @@ func (s *socket) arrive(connect *clientv1.ClientMessage) {
 	}
 }
 
-// relay has another node serve the client, through this one.
+// relay forwards the connection from the entry node to the home node.
 func (s *socket) relay(home *member, connect *clientv1.ClientMessage) {
 	n, w := s.entry, s.w
 	if !home.up {
@@ -92,31 +91,31 @@ func (s *socket) relay(home *member, connect *clientv1.ClientMessage) {
 		return
 	}
 	s.far = &life{process: home.life}
-	s.up.to, s.up.relay, s.up.ways = s.far, n.life, append(s.up.ways, w.network.way(n.host, home.host))
-	s.down.relay, s.down.ways = n.life, append(s.down.ways, w.network.way(home.host, n.host))
+	s.up.to, s.up.relay, s.up.paths = s.far, n.life, append(s.up.paths, w.network.path(n.host, home.host))
+	s.down.relay, s.down.paths = n.life, append(s.down.paths, w.network.path(home.host, n.host))
 	home.sockets = append(home.sockets, s)
 	s.attach(home, connect)
 	home.guideGuests()
 }
 
-// attach makes the connection's actor.
+// attach creates the connection's actor on n.
 func (s *socket) attach(n *member, connect *clientv1.ClientMessage) {
 	s.home = n
 	n.system.Attach(actors.AttachParams{Transport: s, Tenant: s.client.tenant, Handshake: ports.Handshake{Remote: "192.0.2.1"}, Bind: func(c *actors.Conn) { s.conn = c }})
 	s.conn.Receive([]*clientv1.ClientMessage{connect}, commandBytes)
 }
 
-// commandBytes is what a command counts for the byte rate.
+// commandBytes is the size that each command counts toward the byte rate limit.
 const commandBytes = 64
 
-// refuse answers the handshake with 503.
+// refuse rejects the handshake with HTTP 503.
 func (s *socket) refuse(retryAfter time.Duration) {
 	s.down.send(func() { s.client.refused(s, retryAfter) })
 	s.end(s.entry)
 }
 
-// say sends commands of the client.
-func (s *socket) say(messages ...*clientv1.ClientMessage) {
+// sendCommands sends client commands to the server.
+func (s *socket) sendCommands(messages ...*clientv1.ClientMessage) {
 	s.up.send(func() {
 		if !s.ended {
 			s.conn.Receive(messages, commandBytes*len(messages))
@@ -124,7 +123,7 @@ func (s *socket) say(messages ...*clientv1.ClientMessage) {
 	})
 }
 
-// pong answers a ping of the server.
+// pong responds to a ping from the server.
 func (s *socket) pong() {
 	s.up.send(func() {
 		if !s.ended {
@@ -133,8 +132,8 @@ func (s *socket) pong() {
 	})
 }
 
-// hangUp closes the socket from the client's side: with a close frame, or with a
-// reset for PeerLost.
+// hangUp closes the socket from the client side. The code PeerLost stands for a reset, and
+// any other code for a close frame.
 func (s *socket) hangUp(code cause.Code) {
 	if s.near.ended {
 		return
@@ -143,7 +142,7 @@ func (s *socket) hangUp(code cause.Code) {
 	s.up.send(func() { s.closed(code) })
 }
 
-// Flush implements actors.Transport.
+// Flush implements ports.Transport.
 func (s *socket) Flush() {
 	if !s.ended && !s.full {
 		s.full, _ = s.conn.Outbox().Drain(s)
@@ -169,7 +168,7 @@ func (s *socket) WriteBatch(frames [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// read notes that the client has read bytes, which makes room for more.
+// read records that the client has consumed bytes, which frees buffer space.
 func (s *socket) read(bytes int) {
 	s.unread -= bytes
 	if s.full && s.unread < bufferBytes/2 {
@@ -180,14 +179,14 @@ func (s *socket) read(bytes int) {
 	}
 }
 
-// Finish implements actors.Transport.
+// Finish implements ports.Transport.
 func (s *socket) Finish() {
 	s.full = false
 	s.Flush()
 	s.w.after(s.w.cfg.Edge.CloseTimeout, s.far, func() { s.closed(cause.PeerLost) })
 }
 
-// closed is the end of the socket at the node.
+// closed handles the closure of the socket on the server side.
 func (s *socket) closed(code cause.Code) {
 	if s.ended {
 		return
@@ -200,7 +199,7 @@ func (s *socket) closed(code cause.Code) {
 	s.end(s.entry)
 }
 
-// end takes the socket off a node's list.
+// end removes the socket from the list of n.
 func (s *socket) end(n *member) {
 	s.far.ended = true
 	if n == nil {
@@ -211,14 +210,14 @@ func (s *socket) end(n *member) {
 	}
 }
 
-// processEnded is told that the process at the entry or at home has died: both
-// ends hear of it, if the machine lives to say so.
+// processEnded is called when the process on the entry node or home node dies. The client
+// receives a reset unless the machine also lost power.
 func (s *socket) processEnded(n *member) {
 	if s.ended && s.near.ended {
 		return
 	}
-	if !n.dark {
-		s.w.after(s.w.network.delay(s.down.ways[0]), s.near, func() { s.client.cut(s) })
+	if !n.poweredOff {
+		s.w.after(s.w.network.delay(s.down.paths[0]), s.near, func() { s.client.cut(s) })
 	}
 	if s.home != nil && s.home != n && !s.ended {
 		home := s.home

@@ -10,32 +10,32 @@ import (
 	"hawser/cluster/fabric/history"
 )
 
-// stream is what a class with history keeps in NATS, with the rules of
-// JetStream that the fabric relies on: numbers without reuse, the oldest go
-// first, each message knows the one before it of its subject.
+// stream models the JetStream stream of one history class. It implements the guarantees
+// that the fabric relies on. Sequence numbers are never reused, the oldest messages are
+// removed first, and each message refers to the previous message on its subject.
 type stream struct {
 	name     string
-	keeps    int // messages of a subject
+	keeps    int // maximum number of messages per subject
 	age      time.Duration
 	created  time.Time
-	epochs   int // so far
+	epochs   int // number of epochs so far
 	first    uint64
 	last     uint64
-	messages []stored // numbers from first on, without holes; one without a Seq was removed
-	leaving  []uint64 // messages that went too lately for all replicas to know
-	subjects map[string]*kept
-	ids      map[string]uint64 // of publishers, to know a message again
+	messages []stored // indexed by sequence number minus first; a removed message has Seq 0
+	leaving  []uint64 // removed messages that a lagging replica may still return
+	subjects map[string]*subjectIndex
+	ids      map[string]uint64 // sequence numbers by message ID, for deduplication
 }
 
 type stored struct {
 	fabric.StoredMessage
 	at   time.Duration
-	gone time.Duration // when others took its place; 0: it is there
+	gone time.Duration // when the message was evicted; 0 if it is still stored
 }
 
-// kept are the numbers of one subject's messages. The oldest of them have gone,
-// which a replica that lags does not know yet.
-type kept struct {
+// subjectIndex lists the sequence numbers of one subject's messages. The first gone entries
+// have been evicted, but a lagging replica may still return them.
+type subjectIndex struct {
 	seqs []uint64
 	gone int
 }
@@ -46,23 +46,23 @@ func newStream(name string, class history.Class, created time.Time) *stream {
 	return s
 }
 
-// begin makes the stream anew, as another one with its name.
+// begin recreates the stream with the same name and a new epoch.
 func (s *stream) begin(created time.Time) {
 	s.created, s.epochs = created, s.epochs+1
 	s.first, s.last, s.messages, s.leaving = 1, 0, nil, nil
-	s.subjects, s.ids = make(map[string]*kept), make(map[string]uint64)
+	s.subjects, s.ids = make(map[string]*subjectIndex), make(map[string]uint64)
 }
 
 func (s *stream) epoch() string { return fmt.Sprintf("%s.%d", s.name, s.epochs) }
 
-// add stores a message; again reports that it was there already.
+// add stores a message and reports whether it is a duplicate.
 func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m *fabric.StoredMessage, again bool) {
 	if seq := s.ids[id]; id != "" && seq > 0 {
 		return &fabric.StoredMessage{Seq: seq}, true
 	}
 	of := s.subjects[subject]
 	if of == nil {
-		of = new(kept)
+		of = new(subjectIndex)
 		s.subjects[subject] = of
 	}
 	s.expire(now)
@@ -85,7 +85,7 @@ func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m 
 	return &next.StoredMessage, false
 }
 
-// expire removes what is too old, and what all replicas know to have gone.
+// expire removes expired messages, and evicted messages that no replica can still return.
 func (s *stream) expire(now time.Duration) {
 	for len(s.leaving) > 0 {
 		seq := s.leaving[0]
@@ -102,26 +102,26 @@ func (s *stream) expire(now time.Duration) {
 	}
 }
 
-// remove takes out the oldest message of a subject.
+// remove deletes a message, which must be the oldest on its subject.
 func (s *stream) remove(seq uint64) {
 	m := &s.messages[seq-s.first]
 	of := s.subjects[m.Subject]
 	of.seqs, of.gone = of.seqs[1:], max(0, of.gone-1)
-	*m = stored{at: m.at} // end searches by time
+	*m = stored{at: m.at} // keep the timestamp for the binary search in end
 	for len(s.messages) > 0 && s.messages[0].Seq == 0 {
 		s.messages = s.messages[1:]
 		s.first++
 	}
 }
 
-// purge removes all messages; numbers go on.
+// purge removes all messages without resetting the sequence numbers.
 func (s *stream) purge() {
 	s.messages, s.leaving, s.first = nil, nil, s.last+1
 	clear(s.subjects)
 }
 
-// begins is the number of the first message that is there.
-func (s *stream) begins() uint64 {
+// firstSeq returns the sequence number of the oldest stored message.
+func (s *stream) firstSeq() uint64 {
 	i := 0
 	for i < len(s.messages) && (s.messages[i].Seq == 0 || s.messages[i].gone > 0) {
 		i++
@@ -129,13 +129,13 @@ func (s *stream) begins() uint64 {
 	return s.first + uint64(i)
 }
 
-// end is the last number that a replica knows which is where all were then.
+// end returns the last sequence number that the stream had at the given time.
 func (s *stream) end(then time.Duration) uint64 {
 	i := sort.Search(len(s.messages), func(i int) bool { return s.messages[i].at > then })
 	return s.first + uint64(i) - 1
 }
 
-// read answers a direct get, by a replica that is where all were then.
+// read serves a direct get from the state that the stream had at the given time.
 func (s *stream) read(q fabric.StreamQuery, then time.Duration) (a fabric.StreamAnswer) {
 	if len(q.MultiLast) > 0 {
 		return s.lasts(q.MultiLast, then)
@@ -153,7 +153,7 @@ func (s *stream) read(q fabric.StreamQuery, then time.Duration) (a fabric.Stream
 	return a
 }
 
-// from are the numbers of the messages that fit a query.
+// from returns the sequence numbers of the messages that match q.
 func (s *stream) from(q fabric.StreamQuery, then time.Duration) (seqs []uint64) {
 	end := s.end(then)
 	if q.NextFor == "" {

@@ -142,8 +142,8 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if model.begins() != info.State.FirstSeq || model.last != info.State.LastSeq {
-			t.Fatalf("step %d: got %d to %d, want %d to %d", step, model.begins(), model.last, info.State.FirstSeq, info.State.LastSeq)
+		if model.firstSeq() != info.State.FirstSeq || model.last != info.State.LastSeq {
+			t.Fatalf("step %d: got %d to %d, want %d to %d", step, model.firstSeq(), model.last, info.State.FirstSeq, info.State.LastSeq)
 		}
 	}
 }

@@ -10,45 +10,45 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Times of cluster/detector.
+// Intervals and limits that mirror cluster/detector.
 const (
 	watchTick  = 200 * time.Millisecond
 	successors = 3
-	voteTime   = 900 * time.Millisecond // three probes without an answer
+	voteTime   = 900 * time.Millisecond // three probe timeouts
 	loadsEvery = 2 * time.Second
 
-	// In quiet times the detectors look less often, to save a tenth of the run:
-	// whatever breaks has them look at their pace.
+	// After calmAfter without a connectivity change, the detectors tick less often. This
+	// saves about 10% of the run time. The next change restores the normal interval.
 	calmAfter = time.Minute
-	calmTick  = 800 * time.Millisecond // below health's pauseLimit
+	calmTick  = 800 * time.Millisecond // must be less than the pause limit in cluster/health
 )
 
-// watch sends the node's heartbeats, and runs the detector where it is a voter:
-// what cluster/detector does, around the production rules of cluster/health.
+// watch starts the node's heartbeats and, on a voter, the failure detector. It reimplements
+// cluster/detector around the production logic in cluster/health.
 func (n *member) watch() {
 	n.beat()
-	n.w.after(watchTick, n.life, n.look)
-	n.every(loadsEvery, n.tellLoads)
+	n.w.after(watchTick, n.life, n.tickDetector)
+	n.every(loadsEvery, n.broadcastLoads)
 }
 
 func (n *member) beat() {
-	const spread = 200 * time.Millisecond // 10 % more or less
+	const spread = 200 * time.Millisecond // ±10% of the heartbeat interval
 	n.w.after(health.DefaultHeartbeat-spread/2+n.w.network.upTo(spread), n.life, n.beat)
 	if !n.registered || n.link == nil {
 		return
 	}
 	n.beats++
-	b := &clusterv1.Heartbeat{Node: n.id, Incarnation: n.start, Seq: n.beats, Ready: n.ill.ready, Sessions: uint32(n.system.Stats().Sessions)}
+	b := &clusterv1.Heartbeat{Node: n.id, Incarnation: n.start, Seq: n.beats, Ready: n.status.ready, Sessions: uint32(n.system.Stats().Sessions)}
 	n.addRoundTrips(b)
 	for _, other := range n.successors() {
 		b.Peers = append(b.Peers, &clusterv1.PeerSeen{Node: other.id, Reachable: n.probes(other)})
 	}
 	for _, v := range n.w.group.voters {
-		n.link.tell(v, func() { v.hear(n, b) })
+		n.link.sendTo(v, func() { v.handleHeartbeat(n, b) })
 	}
 }
 
-// successors are the next nodes by id that are in the ring.
+// successors returns the active nodes that follow n in ID order.
 func (n *member) successors() (others []*member) {
 	records := n.view.State.GetNodes()
 	at := slices.IndexFunc(records, func(r *clusterv1.Node) bool { return r.GetId() == n.id })
@@ -61,30 +61,30 @@ func (n *member) successors() (others []*member) {
 	return others
 }
 
-// probes reports whether a probe of another node's peer port is answered.
+// probes reports whether a probe from n to the peer port of other would succeed.
 func (n *member) probes(other *member) bool {
 	return other == n || other.awake() && n.w.network.reaches(n.host, other.host)
 }
 
-// hear is a voter's handler of heartbeats. The leader's answer has nodes fetch a
-// ring that they do not have.
-func (n *member) hear(from *member, b *clusterv1.Heartbeat) {
+// handleHeartbeat processes a heartbeat on a voter. The leader responds with the current
+// ring, so that the sender can catch up.
+func (n *member) handleHeartbeat(from *member, b *clusterv1.Heartbeat) {
 	if n.detector != nil {
 		n.detector.Beat(n.w.time(), b)
 	}
 	if n.w.group.leader == n && n.link != nil {
 		view := n.w.group.view
-		n.link.tell(from, func() { from.follow(view) })
+		n.link.sendTo(from, func() { from.follow(view) })
 	}
 }
 
-// look is a tick of the voter's detector.
-func (n *member) look() {
+// tickDetector runs one tick of a voter's failure detector.
+func (n *member) tickDetector() {
 	wait := watchTick
-	if n.w.now-n.w.troubled > calmAfter {
+	if n.w.now-n.w.lastChange > calmAfter {
 		wait = calmTick
 	}
-	n.w.after(wait, n.life, n.look)
+	n.w.after(wait, n.life, n.tickDetector)
 	g, now := n.w.group, n.w.time()
 	if !slices.Contains(g.voters, n) {
 		n.detector = nil
@@ -107,7 +107,7 @@ func (n *member) look() {
 func (n *member) carryOut(e health.Effect) {
 	switch e := e.(type) {
 	case health.Ask:
-		n.ask(e)
+		n.probeSuspect(e)
 	case health.Confirm:
 		n.w.after(voteTime, n.life, func() { n.confirm(e) })
 	case health.SetHealth:
@@ -123,13 +123,13 @@ func (n *member) carryOut(e health.Effect) {
 	}
 }
 
-// ask probes a node whose heartbeat is late. A machine without the process
-// refuses at once.
-func (n *member) ask(e health.Ask) {
+// probeSuspect probes a node whose heartbeat is late. If the machine is up but the process
+// is not, the probe is refused immediately.
+func (n *member) probeSuspect(e health.Ask) {
 	const timeout = 500 * time.Millisecond
 	other := n.w.named(e.Node)
 	reachable := n.probes(other)
-	refused := !other.up && !other.dark && n.w.network.reaches(n.host, other.host)
+	refused := !other.up && !other.poweredOff && n.w.network.reaches(n.host, other.host)
 	takes := timeout
 	if reachable || refused {
 		takes = 2 * innerLatency
@@ -141,14 +141,14 @@ func (n *member) ask(e health.Ask) {
 	})
 }
 
-// confirm counts the voters' votes about a suspect, and evicts it when a
-// majority cannot reach it.
+// confirm collects votes on a suspected node and evicts it if a majority of the voters
+// cannot reach it.
 func (n *member) confirm(e health.Confirm) {
 	g, suspect, now := n.w.group, n.w.named(e.Node), n.w.time()
 	down, up := 0, 0
 	for _, v := range g.voters {
 		switch {
-		case !v.awake() || v != n && !(v.connected() && n.connected()): // no vote
+		case !v.awake() || v != n && !(v.connected() && n.connected()): // this voter does not respond
 		case v.probes(suspect) && suspect.start >= e.Incarnation, v.detector != nil && v.detector.Hears(now, e.Node, e.Incarnation):
 			up++
 		default:
@@ -179,19 +179,19 @@ func (n *member) confirm(e health.Confirm) {
 			return
 		}
 		outcome(health.Dead)
-		n.w.journal.bury(suspect.id, e.Incarnation)
+		n.w.journal.closeOrphans(suspect.id, e.Incarnation)
 	})
 }
 
-// tellLoads has the leader send all nodes how many sessions each has.
-func (n *member) tellLoads() {
+// broadcastLoads sends every node's session count to all nodes if n is the leader.
+func (n *member) broadcastLoads() {
 	if n.w.group.leader != n || n.detector == nil || n.link == nil {
 		return
 	}
 	loads := &clusterv1.Loads{Term: n.w.group.term, Nodes: health.PolicyOf(n.view.State.GetHealth()).Loads(n.detector.Fleet(n.w.time()))}
 	for _, other := range n.w.nodes {
 		if other.up {
-			n.link.tell(other, func() { other.loads.Take(loads) })
+			n.link.sendTo(other, func() { other.loads.Take(loads) })
 		}
 	}
 }

@@ -20,10 +20,10 @@ import (
 	"hawser/sim/scenario"
 )
 
-// epoch is when every run begins.
+// epoch is the virtual start time of every run.
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// world is a cluster with all its users.
+// world is a simulated cluster with its clients and applications.
 type world struct {
 	loop
 
@@ -38,37 +38,37 @@ type world struct {
 	frames       *frames
 	mutant       mutant
 
-	bus      *bus
-	group    *group
-	journal  *journal
-	nodes    []*member // all there ever were
-	front    *front
-	first    *actors.System // that was made; the others share its registry
-	clients  []*client
-	strains  []*strain // of links, under way
-	apps     []*app
-	tokens   []token
-	streams  map[string]string // names of streams by channel
-	troubled time.Duration     // the last change of which hosts reach each other
-	rest     func()            // has the errand that goes on now wait; nil: there is none
+	bus        *bus
+	group      *raftGroup
+	journal    *journal
+	nodes      []*member // every node ever created
+	balancer   *balancer
+	first      *actors.System // the first actor system; later systems share its registry
+	clients    []*client
+	linkFaults []*linkFault // active network faults
+	apps       []*app
+	tokens     []token
+	streams    map[string]string // JetStream stream names by channel
+	lastChange time.Duration     // time of the last connectivity change
+	rest       func()            // suspends the running coroutine; nil outside a coroutine
 
-	pongDelays map[string]time.Duration // by node that runs the canary release; nil: none does
+	pongDelays map[string]time.Duration // keyed by the nodes on the canary release; nil if there are none
 }
 
-// mutant breaks rules, for tests of the checkers.
+// mutant enables deliberate bugs that are used to test the checkers.
 type mutant struct {
-	lose       func(channel string, seq uint64) bool // a live publication, on its way to the actors
-	forgetful  bool                                  // clients subscribe again without their positions
-	gullible   bool                                  // clients take every publication, known or not
-	uncounted  bool                                  // nodes forget to count a close now and then
-	silentLoss bool                                  // nodes do not say what they lost
+	lose       func(channel string, seq uint64) bool // drops a live publication before it reaches the actors
+	forgetful  bool                                  // clients resubscribe without their positions
+	gullible   bool                                  // clients do not filter duplicates
+	uncounted  bool                                  // nodes occasionally fail to count a close
+	silentLoss bool                                  // nodes do not report lost publications
 }
 
 func newWorld(s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (*world, error) {
 	w := &world{scenario: s, seed: seed, log: log, frames: new(frames), streams: make(map[string]string)}
 	w.ties = w.random(0)
 	var err error
-	if w.cfg, err = settled(s, cfg); err != nil {
+	if w.cfg, err = nodeConfig(s, cfg); err != nil {
 		return nil, err
 	}
 	w.actorsConfig, w.fabricConfig = node.Rooms(w.cfg)
@@ -77,43 +77,44 @@ func newWorld(s *scenario.Scenario, seed uint64, cfg config.Config, log *event.L
 	w.bus = newBus(w)
 	w.group = newGroup(w)
 	w.journal = &journal{w: w, open: make(map[string]*account)}
-	w.front = &front{w: w, rng: w.random(3)}
+	w.balancer = &balancer{w: w, rng: w.random(3)}
 	return w, nil
 }
 
-// random is a source of numbers with a purpose, so that a change of one does not
-// change the others.
+// random returns an independent random number generator for one purpose, so that extra
+// draws in one component do not affect the others.
 func (w *world) random(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(w.seed, purpose)) }
 
-// time is the moment as the rules see it.
+// time returns the current virtual time.
 func (w *world) time() time.Time { return epoch.Add(w.now) }
 
-// clock is a node's actors.Clock.
+// clock provides virtual time to the actors.
 type clock struct{ w *world }
 
-// Now implements actors.Clock.
+// Now implements ports.Clock.
 func (c clock) Now() time.Time { return c.w.time() }
 
-// tell adds an event at the present moment.
-func (w *world) tell(e event.Event) {
+// emit logs an event at the current virtual time.
+func (w *world) emit(e event.Event) {
 	e.At = max(w.now, 1)
 	w.log.Add(e)
 }
 
-// sink stamps the events of others.
+// sink timestamps and logs events from other packages.
 type sink struct{ w *world }
 
 // Add implements event.Sink.
-func (s sink) Add(e event.Event) { s.w.tell(e) }
+func (s sink) Add(e event.Event) { s.w.emit(e) }
 
-// settled is the configuration that all nodes have: the user's, with the
-// channels of the scenario's crowds, and without what depends on this machine.
-func settled(s *scenario.Scenario, c config.Config) (config.Config, error) {
+// nodeConfig returns the configuration shared by all nodes. It adds the scenario's settings
+// and channel rules to c, and fixes the values that would otherwise depend on the host
+// machine.
+func nodeConfig(s *scenario.Scenario, c config.Config) (config.Config, error) {
 	if len(s.Set) > 0 {
-		c.Auth.AllowAnonymous = true // else it wants a key
+		c.Auth.AllowAnonymous = true // otherwise validation requires a signing key
 		var err error
 		if c, err = config.Load(config.Sources{Base: c, Flags: s.Set}); err != nil {
-			return c, fmt.Errorf("model: set: %w", err)
+			return c, fmt.Errorf("model: invalid set statement: %w", err)
 		}
 	}
 	c.Channels = append(clients.Rules(s, c.Channels, 1), c.Channels...)
@@ -124,7 +125,8 @@ func settled(s *scenario.Scenario, c config.Config) (config.Config, error) {
 	return c, nil
 }
 
-// streamOf is the name of a channel's stream; "": it has no history.
+// streamOf returns the name of a channel's JetStream stream, or "" if the channel has no
+// history.
 func (w *world) streamOf(channel string) string {
 	name, known := w.streams[channel]
 	if !known {
@@ -141,14 +143,14 @@ func (w *world) streamOf(channel string) string {
 	return name
 }
 
-// subjectOf is the subject of a channel for a purpose.
+// subjectOf returns a channel's NATS subject of the given kind.
 func (w *world) subjectOf(kind, tenant, channel string) string {
 	return w.fabricConfig.Prefix + "." + kind + "." + tenant + "." + channel
 }
 
-// runUntil runs until it is at, or ctx ends.
+// runUntil runs the event loop until the given time or until ctx is canceled.
 func (w *world) runUntil(ctx context.Context, at time.Duration) {
-	const look = 1024 // turns between two looks at ctx
+	const look = 1024 // turns between checks of ctx
 	for n := 0; w.step(at); n++ {
 		if n%look == 0 && ctx.Err() != nil {
 			return
@@ -156,46 +158,46 @@ func (w *world) runUntil(ctx context.Context, at time.Duration) {
 	}
 }
 
-var errImpatient = errors.New("model: it takes too long")
+var errTimeout = errors.New("model: operation timed out")
 
-// look is how often a waiting turn checks whether its time is over.
-const look = 50 * time.Millisecond
+// pollInterval is how often a waiting operation checks its condition.
+const pollInterval = 50 * time.Millisecond
 
-// await runs until done, or for most.
+// await runs the event loop until done returns true or the timeout expires.
 func (w *world) await(ctx context.Context, most time.Duration, done func() bool) error {
 	for end := w.now + most; !done(); {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if w.now >= end {
-			return errImpatient
+			return errTimeout
 		}
 		if w.rest != nil {
 			w.rest()
 			continue
 		}
-		w.runUntil(ctx, w.now+look)
+		w.runUntil(ctx, w.now+pollInterval)
 	}
 	return nil
 }
 
-// errand is one of several pieces of work that go on at the same time.
-type errand struct {
-	next func() (struct{}, bool) // goes on until it has to wait; false: it is done
-	rest func()                  // waits, in it
+// coroutine is one of several operations that run concurrently in virtual time.
+type coroutine struct {
+	next func() (struct{}, bool) // runs until the operation waits; returns false when it is finished
+	rest func()                  // yields from inside the operation
 }
 
-// atOnce does something to each node of a fault at the same time: while one is
-// waited for, the others go on.
-func (w *world) atOnce(ctx context.Context, f *fault.Fault, do func(n *member) error) error {
+// eachConcurrently calls do for every node that the fault targets. Each call runs as a
+// coroutine, so the others proceed while one waits.
+func (w *world) eachConcurrently(ctx context.Context, f *fault.Fault, do func(n *member) error) error {
 	var errs []error
-	var errands []*errand
+	var errands []*coroutine
 	for _, id := range f.Nodes {
 		n := w.named(id)
 		if n == nil {
 			continue
 		}
-		e := new(errand)
+		e := new(coroutine)
 		e.next, _ = iter.Pull(func(yield func(struct{}) bool) {
 			e.rest = func() { yield(struct{}{}) }
 			w.rest = e.rest
@@ -204,7 +206,7 @@ func (w *world) atOnce(ctx context.Context, f *fault.Fault, do func(n *member) e
 		errands = append(errands, e)
 	}
 	for {
-		errands = slices.DeleteFunc(errands, func(e *errand) bool {
+		errands = slices.DeleteFunc(errands, func(e *coroutine) bool {
 			w.rest = e.rest
 			_, waits := e.next()
 			w.rest = nil
@@ -213,11 +215,11 @@ func (w *world) atOnce(ctx context.Context, f *fault.Fault, do func(n *member) e
 		if len(errands) == 0 {
 			return errors.Join(errs...)
 		}
-		w.runUntil(ctx, w.now+look)
+		w.runUntil(ctx, w.now+pollInterval)
 	}
 }
 
-// named finds a node.
+// named returns the node with the given ID, or nil.
 func (w *world) named(id string) *member {
 	if i := slices.IndexFunc(w.nodes, func(n *member) bool { return n.id == id }); i >= 0 {
 		return w.nodes[i]

@@ -1,37 +1,35 @@
-// Package mutant breaks production code on purpose, to prove that the simulator
-// notices. It has tests only: a checker that never fails is decoration.
+// Package mutant verifies that the simulator detects bugs. It introduces deliberate bugs
+// into production code and checks that an invariant fails. The package contains only tests.
 //
-// # Vocabulary
+// A mutant is a source change that breaks one guarantee. Its anchor is the text that it
+// replaces, which must occur exactly once in the file. The tests add a mutated copy of each
+// affected function through go build -overlay, so the source tree is never modified. One
+// binary contains all mutants, and the MUTANT environment variable selects one at run time.
 //
-//   - Mutant: one change of a file's text that takes a promise away.
-//   - Anchor: the text that it replaces, which is in the file exactly once.
-//   - Graft: the file with a changed copy of the function beside it. It exists while
-//     a program is built of it (go build -overlay), and never in the tree. So one
-//     program has all mutants, and the variable MUTANT picks one for a run.
-//   - Hunt: plays scenarios seed by seed until one of the invariants breaks that the
-//     mutant must break. The program without it has to hold for the same seeds.
-//
-// TestAnchors says in each CI run which mutants the code has moved away from.
-// TestHunt takes minutes, and runs when it is asked to:
+// TestAnchors runs in CI and reports anchors that no longer match the source. TestHunt runs
+// scenarios with successive seeds until an expected invariant fails, and verifies that the
+// same seeds pass without the mutant. It takes several minutes and runs only on request:
 //
 //	go test ./sim/mutant -run TestHunt -mutants all -rewrite -v -timeout 0
 //
-// The table of what was found is in ../DESIGN.md. With -program FILE the program
-// stays, to look into a run: MUTANT=fence FILE sim run one-home --trace trace.txt.
+// The -rewrite flag updates the table of results in ../DESIGN.md. To investigate a run,
+// keep the binary with -program FILE and run:
 //
-// # What goes unnoticed
+//	MUTANT=fence FILE sim run one-home --trace trace.txt
 //
-// These changes broke nothing, and are no mutants:
+// # Undetected changes
 //
-//   - No channel is compared with its stream after a reconnect to NATS (4 scenarios of
-//     S0, 100 seeds each). Each channel is compared every 30 s anyway, in the time of L2.
-//   - The points of a node depend on the number of nodes (2 of S0, 100 each). Live
-//     sessions stay, and a rebalance goes by their number. Tests of cluster/ring find it.
-//   - A node follows an older ring (2 of S1, 30 each). No node sends one.
-//   - The outbox of a single client has no limit (bounded on S0, 30). Only the sum of all
-//     outboxes has a gauge, and the sum keeps its limit.
+// The following changes violated no invariant, so they are not included as mutants:
 //
-// # What it refuses to do
-//
-// It changes no file but that table, and puts no switch into production code.
+//   - Skipping the comparison of channels with their history after a NATS reconnect (4
+//     scenarios on S0, 100 seeds each). Every channel is also compared every 30 s, which is
+//     within the L2 deadline.
+//   - Making a node's ring points depend on the number of nodes (2 scenarios on S0, 100
+//     seeds each). Live sessions stay where they are, and rebalancing uses session counts.
+//     The tests in cluster/ring detect this change.
+//   - Letting a node install an older ring (2 scenarios on S1, 30 seeds each). No node ever
+//     sends an older ring.
+//   - Removing the limit on a single client's outbox (the bounded scenario on S0, 30
+//     seeds). Only the total size of all outboxes is monitored, and the total stays within
+//     its limit.
 package mutant

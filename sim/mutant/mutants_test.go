@@ -1,14 +1,14 @@
 package mutant
 
-// mutant is one change of production code that breaks a promise.
+// mutant is a change to production code that breaks a guarantee.
 type mutant struct {
-	name   string // in the table of sim/DESIGN.md, and for -mutants
-	breaks string // what the code does then
-	file   string // from the root of the module
-	old    string // is in file exactly once, in a function
+	name   string // used by -mutants and in the table in sim/DESIGN.md
+	breaks string // description of the bug
+	file   string // path relative to the module root
+	old    string // must occur exactly once in file, inside a function
 	new    string
-	wants  string // invariants and budgets of which at least one must break
-	tries  []try  // in this order, until one finds it
+	wants  string // at least one of these invariants or budgets must fail
+	tries  []try  // run in order until one detects the bug
 }
 
 // try is a scenario on a tier.
@@ -21,11 +21,11 @@ func on(tier string, scenarios ...string) (tries []try) {
 	return tries
 }
 
-// mutants are all, in the order of the rooms.
+// mutants lists all mutants, grouped by package.
 var mutants = []mutant{
 	{
 		name:   "fence",
-		breaks: "a connection stays after a newer one has taken its session over",
+		breaks: "a connection stays open after a newer one takes over its session",
 		file:   "actors/session/session.go",
 		old:    "return s.close(cause.Replaced, 0, out)",
 		new:    "return out",
@@ -34,7 +34,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "later",
-		breaks: "of two connections of a session the older one keeps it",
+		breaks: "the older of two connections keeps the session",
 		file:   "actors/takeover/rank.go",
 		old:    "return r.Since < other.Since ||",
 		new:    "return r.Since > other.Since ||",
@@ -43,7 +43,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "since",
-		breaks: "a client that comes back misses the first publication after its position",
+		breaks: "a resuming client misses the first publication after its position",
 		file:   "actors/internal/recent/tail.go",
 		old:    "now.Missed = t.after(since.Seq)",
 		new:    "now.Missed = t.after(since.Seq + 1)",
@@ -52,7 +52,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "hot-buffer",
-		breaks: "the hot buffer answers for publications that it never had",
+		breaks: "the hot buffer serves a range that it never held",
 		file:   "actors/internal/recent/tail.go",
 		old:    "case since.Seq < t.from:",
 		new:    "case false:",
@@ -61,7 +61,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "empty",
-		breaks: "a proven position in an empty channel counts as lost",
+		breaks: "a verified position in an empty channel is reported as lost",
 		file:   "actors/recover.go",
 		old:    "if r.reach.Incarnation == r.at.Incarnation && r.reach.Seq > r.at.Seq {",
 		new:    "if false {",
@@ -70,7 +70,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "epoch",
-		breaks: "a position of a lost stream counts in the stream that replaced it",
+		breaks: "a position from a deleted history stream is accepted by its replacement",
 		file:   "actors/internal/recent/tail.go",
 		old:    "case since.Incarnation != t.epoch:",
 		new:    "case false:",
@@ -79,7 +79,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "pong-timeout",
-		breaks: "a client that answers no ping is never closed",
+		breaks: "a client that ignores pings is never closed",
 		file:   "actors/shard.go",
 		old:    "case silent > limits.ping+limits.pong:",
 		new:    "case false:",
@@ -88,7 +88,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "close-record",
-		breaks: "the journal gets no record of connections that ended in silence",
+		breaks: "the journal gets no close record for connections that end silently",
 		file:   "actors/conn.go",
 		old:    "\tif c.account != nil {\n\t\ttrace = s.journal.Closed(",
 		new:    "\tif c.account != nil && e.Code != cause.PongTimeout {\n\t\ttrace = s.journal.Closed(",
@@ -97,7 +97,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "tenant",
-		breaks: "the hub finds a channel by its name, whatever its tenant",
+		breaks: "the hub looks up channels by name and ignores the tenant",
 		file:   "actors/topics.go",
 		old:    "\tt = ts.byKey[key]\n",
 		new:    "\tfor k, other := range ts.byKey {\n\t\tif k.channel == key.channel {\n\t\t\tt = other\n\t\t}\n\t}\n",
@@ -106,7 +106,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "relief",
-		breaks: "slow clients keep their queues when these together pass the limit",
+		breaks: "slow clients keep their outboxes when the total exceeds the limit",
 		file:   "actors/relief.go",
 		old:    "if s.stuck.Load() <= limit ||",
 		new:    "if s.stuck.Load() >= 0 ||",
@@ -115,7 +115,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "hot-limit",
-		breaks: "hot buffers together grow past their limit",
+		breaks: "the hot buffers exceed their total limit",
 		file:   "actors/internal/recent/hot.go",
 		old:    "for ; h.total > h.Limit && h.oldest != nil; evicted++ {",
 		new:    "for ; h.total < 0; evicted++ {",
@@ -124,7 +124,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "chain",
-		breaks: "a live message is delivered though the one before it is missing",
+		breaks: "a live message is delivered although its predecessor is missing",
 		file:   "cluster/fabric/chain.go",
 		old:    "return judgeHeal",
 		new:    "return judgeDeliver",
@@ -133,7 +133,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "proof",
-		breaks: "a read of the stream counts as whole without proof",
+		breaks: "a history read is assumed to be complete without verification",
 		file:   "cluster/fabric/history/fetch.go",
 		old:    "a.Recovered, a.Trimmed, a.Err = proven && same, !proven && same && err == nil, err",
 		new:    "a.Recovered, a.Err = same && err == nil, err",
@@ -142,7 +142,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "ack",
-		breaks: "a publication counts as stored without an acknowledgement",
+		breaks: "a publication is treated as stored without an acknowledgment",
 		file:   "cluster/fabric/ack.go",
 		old:    "\tif err != nil {\n\t\treturn err\n\t}\n\tvar ack struct {",
 		new:    "\tif err != nil {\n\t\treturn nil\n\t}\n\tvar ack struct {",
@@ -151,7 +151,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "new-stream",
-		breaks: "clients are not told that a stream was lost and made anew",
+		breaks: "clients are not notified that a history stream was recreated",
 		file:   "cluster/fabric/history/stream.go",
 		old:    "if before != \"\" && before != v.epoch {",
 		new:    "if before == \"none\" {",
@@ -160,7 +160,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "freeze",
-		breaks: "nodes are evicted even when many seem dead at once",
+		breaks: "nodes are evicted even when many appear to fail at once",
 		file:   "cluster/health/gate.go",
 		old:    "if n <= freezeLeast || float64(n) <= share*float64(all) {",
 		new:    "if true {",
@@ -169,7 +169,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "rebalance",
-		breaks: "a rebalance moves all sessions, whatever its plan says",
+		breaks: "a rebalance ignores its plan and moves all sessions",
 		file:   "cluster/home/rebalance.go",
 		old:    "for r.invites.left[to]+r.invites.waiting[to] < int(t.GetSessions()) && r.pace.take() {",
 		new:    "for r.pace.due = 1e6; r.pace.take(); {",
@@ -178,7 +178,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "placement",
-		breaks: "the ring has sessions placed on nodes that drain or are down",
+		breaks: "the ring places sessions on nodes that are draining or down",
 		file:   "cluster/ring/points.go",
 		old:    "return n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetWeight() > 0",
 		new:    "return n.GetWeight() > 0",
@@ -187,7 +187,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "restart",
-		breaks: "a node that restarts keeps its old incarnation",
+		breaks: "a restarted node keeps its old incarnation",
 		file:   "cluster/membership/identity.go",
 		old:    "id.Incarnation = max(id.Incarnation, last) + 1",
 		new:    "id.Incarnation = max(id.Incarnation, last, 1)",
@@ -205,7 +205,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "guide",
-		breaks: "a client that is relayed to another node stays relayed",
+		breaks: "a relayed client stays relayed forever",
 		file:   "cluster/home/guide.go",
 		old:    "if helps[guest.Entry] || !keepsURL(guest.Conn) &&",
 		new:    "if must || false &&",
@@ -214,7 +214,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "seal",
-		breaks: "the journal never gets the closes of a node that died",
+		breaks: "the journal never closes the connections of a dead node",
 		file:   "cluster/membership/seal.go",
 		old:    "\t\tif !lost {\n",
 		new:    "\t\tif wait >= 0 || !lost {\n",
@@ -223,7 +223,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "readiness",
-		breaks: "a node is ready though nothing comes back from NATS",
+		breaks: "a node stays ready although it receives nothing from NATS",
 		file:   "cluster/fabric/canary.go",
 		old:    "age > f.cfg.CanaryTimeout {",
 		new:    "age > time.Hour {",
@@ -232,7 +232,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "degraded",
-		breaks: "clients are not told that their node does not deliver",
+		breaks: "clients are not notified that their node is degraded",
 		file:   "edge/node/degrade.go",
 		old:    "n.system.SetDegraded(reason != \"\", reason)",
 		new:    "",
@@ -241,7 +241,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "vote",
-		breaks: "a suspect is evicted without a majority of the voters",
+		breaks: "a suspected node is evicted without a majority vote",
 		file:   "cluster/detector/confirm.go",
 		old:    "\tcase down >= majority:\n",
 		new:    "\tcase down >= 0:\n",
@@ -250,7 +250,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "sdk-duplicate",
-		breaks: "the SDK delivers publications that the application has had",
+		breaks: "the SDK delivers duplicate publications",
 		file:   "edge/client/position.go",
 		old:    "if p.Seq <= sub.read.Seq {",
 		new:    "if p.Seq == 0 {",
@@ -259,7 +259,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "sdk-gap",
-		breaks: "the SDK does not tell the application of a gap",
+		breaks: "the SDK does not report a gap to the application",
 		file:   "edge/client/position.go",
 		old:    "\treturn func() { c.recover(sub, gap) }",
 		new:    "\treturn nil",
@@ -268,7 +268,7 @@ var mutants = []mutant{
 	},
 	{
 		name:   "sdk-advice",
-		breaks: "the SDK gives up where the server advises it to come back",
+		breaks: "the SDK stops when the server advises it to reconnect",
 		file:   "edge/client/machine/machine.go",
 		old:    "stop := end.Advice == cause.Stop\n",
 		new:    "stop := end.Advice != cause.Token\n",

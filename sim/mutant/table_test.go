@@ -13,7 +13,7 @@ const designFile = "../DESIGN.md"
 // block is the table in the document.
 var block = regexp.MustCompile(`(?s)(<!-- mutants[^\n]*-->\n\n)(.*?)(\n<!-- end -->)`)
 
-const tableHead = "| mutant | what the code does then | found by | what broke | seeds |\n|---|---|---|---|---:|\n"
+const tableHead = "| Mutant | Bug | Detected by | Failed checks | Seeds |\n|---|---|---|---|---:|\n"
 
 // readTable returns the rows by mutant.
 func readTable(document string) (map[string]string, error) {

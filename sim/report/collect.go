@@ -14,39 +14,39 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Collector counts, measures and hashes the events of one run. It is a sink of
-// event.Log.
+// Collector counts, measures and hashes the events of one run. It is a sink for an
+// [event.Log].
 type Collector struct {
 	// Immutable after NewCollector.
 	scenario *scenario.Scenario
 	tier     scenario.Tier
 	seed     uint64
-	lossy    bool // the links lose segments by themselves
+	lossy    bool // the scenario's links lose segments even without a fault
 
 	state  *event.State
 	digest digest
 	events uint64
-	counts [256]uint64 // by kind
+	counts [256]uint64 // indexed by event kind
 
-	told      latency.Histogram // disconnected until connected
-	offline   latency.Histogram // last socket ended until connected
-	resumed   tally
-	recovered tally
-	heard     map[string]bool // "client channel" that was subscribed once
-	closes    map[Close]uint64
-	faults    map[Injected]uint64
-	skipped   map[string]uint64 // by the text of the note
+	reconnect  latency.Histogram // time from the disconnect notification to the reconnect
+	offline    latency.Histogram // time from the last socket closing to the reconnect
+	resumed    tally
+	recovered  tally
+	subscribed map[string]bool // "client channel" pairs that have subscribed before
+	closes     map[Close]uint64
+	faults     map[Injected]uint64
+	skipped    map[string]uint64 // keyed by the step and the reason
 
 	rounds    []round
-	converged time.Duration // the longest round
+	converged time.Duration // longest ring convergence time
 	red       time.Duration
-	online    float64 // client seconds
+	online    float64 // client-seconds of connected time
 
 	timeline timeline
 	tail     tail
 }
 
-// tally counts what came out well.
+// tally counts successes and attempts.
 type tally struct{ good, all uint64 }
 
 func (t *tally) add(good bool) {
@@ -56,7 +56,7 @@ func (t *tally) add(good bool) {
 	}
 }
 
-// share is 1 where nothing could go wrong.
+// share returns the success ratio, or 1 if there were no attempts.
 func (t tally) share() float64 {
 	if t.all == 0 {
 		return 1
@@ -64,38 +64,38 @@ func (t tally) share() float64 {
 	return float64(t.good) / float64(t.all)
 }
 
-// round is a version of the ring that some nodes do not follow yet.
+// round is a ring version that has not reached all nodes yet.
 type round struct {
 	version uint64
 	began   time.Duration
 }
 
-// NewCollector makes one for a run of s on tier with seed.
+// NewCollector returns a Collector for a run of s with the given tier and seed.
 func NewCollector(s *scenario.Scenario, tier scenario.Tier, seed uint64) *Collector {
 	return &Collector{scenario: s, tier: tier, seed: seed, state: event.NewState(), digest: newDigest(),
-		lossy: s.Lossy(),
-		heard: make(map[string]bool), closes: make(map[Close]uint64), faults: make(map[Injected]uint64), skipped: make(map[string]uint64)}
+		lossy:      s.Lossy(),
+		subscribed: make(map[string]bool), closes: make(map[Close]uint64), faults: make(map[Injected]uint64), skipped: make(map[string]uint64)}
 }
 
-// Around has the result keep the events around the moment when broken first
-// says true, instead of the last ones. It is asked after each event, so the
-// collector must be a later sink than what it asks.
+// Around makes the result retain the events around the point at which broken first returns
+// true, instead of the final events. The function is called after each event, so the
+// Collector must come after the checkers in the log's list of sinks.
 func (c *Collector) Around(broken func() bool) { c.tail.broken = broken }
 
-// Take counts an event.
+// Take records an event.
 func (c *Collector) Take(e *event.Event) {
-	c.pass(e.At - c.state.Now)
+	c.advance(e.At - c.state.Now)
 	c.events++
 	c.counts[e.Kind]++
 	c.digest.add(e)
-	c.tail.take(e)
+	c.tail.observe(e)
 	switch e.Kind {
 	case event.FaultBegan:
 		c.inject(e)
 	case event.Connected:
 		c.connect(e)
 	case event.Disconnected:
-		c.closes[Close{Cause: named(e), Who: c.answers(e)}]++
+		c.closes[Close{Cause: causeName(e), Who: c.attribute(e)}]++
 	case event.Subscribed:
 		c.subscribe(e)
 	case event.Note:
@@ -105,16 +105,17 @@ func (c *Collector) Take(e *event.Event) {
 	}
 	c.state.Take(e)
 	c.converge(e)
-	c.timeline.take(e, c.state)
+	c.timeline.observe(e, c.state)
 }
 
-// pass lets time go by with what the state was.
-func (c *Collector) pass(d time.Duration) {
+// advance accumulates the time-weighted metrics for a period of length d in the current
+// state.
+func (c *Collector) advance(d time.Duration) {
 	if d <= 0 {
 		return
 	}
 	c.online += float64(c.state.Online) * d.Seconds()
-	c.timeline.pass(c.state.Now, d, c.state.Online)
+	c.timeline.advance(c.state.Now, d, c.state.Online)
 	for _, n := range c.state.Nodes {
 		if n.Up && n.Red {
 			c.red += d
@@ -122,8 +123,9 @@ func (c *Collector) pass(d time.Duration) {
 	}
 }
 
-// named is the cause's name: the event's own, or the table's.
-func named(e *event.Event) string {
+// causeName returns the event's close cause, or derives it from the close code if the event
+// has none.
+func causeName(e *event.Event) string {
 	row := cause.Of(cause.Code(e.Code))
 	switch {
 	case e.Cause != "":
@@ -136,12 +138,12 @@ func named(e *event.Event) string {
 
 func (c *Collector) inject(e *event.Event) {
 	if strings.Contains(e.ID, ".") {
-		return // a part of another
+		return // part of a composite fault
 	}
 	c.faults[Injected{Code: e.Fault, Verb: verb(e)}]++
 }
 
-// verb is the first of a fault's words.
+// verb returns the verb of a fault event.
 func verb(e *event.Event) string {
 	first, _, _ := strings.Cut(e.Text, " ")
 	return first
@@ -152,22 +154,22 @@ func (c *Collector) connect(e *event.Event) {
 	if !client.Met || client.Online || client.Ended {
 		return
 	}
-	c.told.Add(e.At-client.Changed, 1)
+	c.reconnect.Add(e.At-client.Changed, 1)
 	c.offline.Add(e.At-client.Cut.At, 1)
 	c.resumed.add(e.OK)
 }
 
-// subscribe counts what was taken up again: the first time has nothing to
-// recover.
+// subscribe counts the recovery result of a resubscription. A first subscription has
+// nothing to recover and is not counted.
 func (c *Collector) subscribe(e *event.Event) {
 	key := e.Client + " " + e.Channel
-	if c.heard[key] {
+	if c.subscribed[key] {
 		c.recovered.add(e.OK)
 	}
-	c.heard[key] = true
+	c.subscribed[key] = true
 }
 
-// converge measures how long nodes take to follow a ring.
+// converge measures how long each ring version takes to reach all nodes.
 func (c *Collector) converge(e *event.Event) {
 	switch e.Kind {
 	case event.RingSeen:
@@ -187,11 +189,11 @@ func (c *Collector) converge(e *event.Event) {
 	})
 }
 
-// Result is what came of the run, with the verdicts of its checks. virtual is
-// its length in its own time, real what it took. Version and Void are the
-// caller's to fill in.
+// Result returns the summary of the run, including the given checks. The virtual argument
+// is the simulated duration, and real is the wall-clock duration. The caller must set
+// Version and Void.
 func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result {
-	c.pass(virtual - c.state.Now)
+	c.advance(virtual - c.state.Now)
 	r := &Result{Schema: Schema, Scenario: c.scenario.Name, File: c.scenario.File, Tier: string(c.tier), Seed: c.seed, Replay: c.replay(),
 		Virtual: virtual, Real: real, Events: c.events, Digest: c.digest.String(), Checks: checks}
 	for key, n := range c.closes {
@@ -218,7 +220,7 @@ func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result 
 	return r
 }
 
-// replay is the command that runs it again.
+// replay returns the command that repeats the run.
 func (c *Collector) replay() string {
 	line := "hawser sim run " + cmp.Or(c.scenario.File, c.scenario.Name)
 	if len(c.scenario.Tiers) == 0 || c.scenario.Tiers[0] != c.tier {

@@ -8,19 +8,19 @@ import (
 	"text/tabwriter"
 )
 
-// Change compares one figure of two sets of runs.
+// Change compares one metric between two sets of runs.
 type Change struct {
 	Figure Figure
-	A, B   float64 // means
-	// Low and High are where the true difference of the means is with a
-	// confidence of 95 %. Equal to B-A when a set has one run only.
+	A, B   float64 // means before and after
+	// Low and High bound the 95% confidence interval for the difference of the means. Both
+	// equal B-A if either set has only one run.
 	Low, High float64
-	Pairs     int // of runs with the same scenario, tier and seed; 0: compared as sets
+	Pairs     int // number of paired runs; 0 if the sets were compared unpaired
 }
 
-// Verdict is "better", "worse", "other" for a figure without a good side, or
-// "" when the difference may be chance. With one run each, every difference
-// counts.
+// Verdict returns "better" or "worse", or "other" if the metric has no preferred direction.
+// It returns "" if the difference is not significant. With a single run in each set, any
+// difference counts.
 func (c Change) Verdict() string {
 	switch side := Better(0); {
 	case c.Low <= 0 && c.High >= 0:
@@ -36,22 +36,21 @@ func (c Change) Verdict() string {
 	}
 }
 
-// Difference is what Diff found.
+// Difference is the result of [Diff].
 type Difference struct {
-	RunsA, RunsB int      // that were compared
-	VoidA, VoidB int      // that are no verdict, and were left out with their partners
-	Changes      []Change // one for each figure, in the order of Figures
-	Broken       []string // invariants that b breaks and a does not
-	Mended       []string // that a breaks and b does not
+	RunsA, RunsB int      // number of runs compared
+	VoidA, VoidB int      // inconclusive runs, which are excluded along with their counterparts
+	Changes      []Change // one entry per metric, in the order of Figures
+	Broken       []string // invariants violated only in b
+	Mended       []string // invariants violated only in a
 }
 
-// Diff compares the runs of b with those of a, which came before. Runs with
-// equal scenario, tier and seed are compared in pairs when each has its
-// partner, which tells smaller differences from chance. Void runs, and what
-// would be their partners, are only counted.
+// Diff compares the runs in b with the baseline runs in a. If every run has a counterpart
+// with the same scenario, tier and seed, Diff uses a paired comparison, which detects
+// smaller differences. Inconclusive runs and their counterparts are excluded.
 func Diff(a, b []*Result) *Difference {
 	d := &Difference{}
-	a, b, d.VoidA, d.VoidB = judged(a, b)
+	a, b, d.VoidA, d.VoidB = dropInconclusive(a, b)
 	d.RunsA, d.RunsB = len(a), len(b)
 	paired := pair(a, b)
 	for _, f := range Figures {
@@ -75,7 +74,7 @@ func Diff(a, b []*Result) *Difference {
 	return d
 }
 
-// key is what partners have in common.
+// key identifies the runs that can be paired.
 type key struct {
 	scenario, tier string
 	seed           uint64
@@ -83,8 +82,8 @@ type key struct {
 
 func keyOf(r *Result) key { return key{r.Scenario, r.Tier, r.Seed} }
 
-// judged leaves out void runs, and the runs of the other side with their keys.
-func judged(a, b []*Result) (wholeA, wholeB []*Result, voidA, voidB int) {
+// dropInconclusive removes inconclusive runs and their counterparts from both sets.
+func dropInconclusive(a, b []*Result) (wholeA, wholeB []*Result, voidA, voidB int) {
 	void := make(map[key]bool)
 	count := func(runs []*Result) (n int) {
 		for _, r := range runs {
@@ -100,7 +99,8 @@ func judged(a, b []*Result) (wholeA, wholeB []*Result, voidA, voidB int) {
 	return slices.DeleteFunc(slices.Clone(a), lost), slices.DeleteFunc(slices.Clone(b), lost), voidA, voidB
 }
 
-// pair is b in the order of a; nil unless each run has exactly one partner.
+// pair returns the runs of b in the order of their counterparts in a. It returns nil unless
+// every run has exactly one counterpart.
 func pair(a, b []*Result) []*Result {
 	partners := make(map[key]*Result)
 	for _, r := range b {
@@ -142,7 +142,7 @@ func compare(f Figure, x, y []float64, paired bool) Change {
 		_, variance := moments(each)
 		spread, freedom = math.Sqrt(variance/float64(max(len(x), 1))), float64(len(x)-1)
 	} else if len(x) > 1 && len(y) > 1 {
-		// Welch: the sets need not vary alike.
+		// Use Welch's t-test, which does not assume equal variances.
 		p, q := varX/float64(len(x)), varY/float64(len(y))
 		spread = math.Sqrt(p + q)
 		freedom = (p + q) * (p + q) / max(p*p/float64(len(x)-1)+q*q/float64(len(y)-1), 1e-300)
@@ -155,7 +155,8 @@ func compare(f Figure, x, y []float64, paired bool) Change {
 	return c
 }
 
-// moments are the mean and the variance; the latter is 0 for fewer than two.
+// moments returns the mean and sample variance of x. The variance is 0 if x has fewer than
+// two values.
 func moments(x []float64) (mean, variance float64) {
 	if len(x) == 0 {
 		return 0, 0
@@ -172,9 +173,9 @@ func moments(x []float64) (mean, variance float64) {
 	return mean, variance
 }
 
-// student is the 97.5 % quantile of Student's t, by the first terms of its
-// expansion in 1/freedom (Abramowitz and Stegun, 26.7.5); exact for 1 and 2,
-// where that is far off.
+// student returns the 97.5th percentile of Student's t distribution, using the series in
+// Abramowitz and Stegun, 26.7.5. The series is inaccurate for 1 and 2 degrees of freedom,
+// so exact values are used there.
 func student(freedom float64) float64 {
 	switch {
 	case freedom < 1.5:
@@ -198,16 +199,16 @@ func brokenIn(runs []*Result) (ids []string) {
 	return ids
 }
 
-// Worse reports whether b broke something new, has more runs that are no
-// verdict, or a figure that is worse by more than chance.
+// Worse reports whether the second set violates a new invariant, has more inconclusive
+// runs, or has a significantly worse metric.
 func (d *Difference) Worse() bool {
 	return len(d.Broken) > 0 || d.VoidB > d.VoidA || slices.ContainsFunc(d.Changes, func(c Change) bool { return c.Verdict() == "worse" })
 }
 
-// WriteText prints a row for each figure that is not zero on both sides.
+// WriteText writes a table of the metrics that are nonzero in either set.
 func (d *Difference) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "%d runs before, %d after\n\nfigure\tbefore\tafter\tdifference, 95 %%\t\t\n", d.RunsA, d.RunsB)
+	fmt.Fprintf(t, "%d runs before, %d after\n\nmetric\tbefore\tafter\tdifference (95%% interval)\t\t\n", d.RunsA, d.RunsB)
 	for _, c := range d.Changes {
 		if c.A == 0 && c.B == 0 {
 			continue
@@ -219,13 +220,13 @@ func (d *Difference) WriteText(w io.Writer) error {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t\n", c.Figure.Name, c.Figure.Format(c.A), c.Figure.Format(c.B), between, c.Verdict())
 	}
 	if d.VoidA+d.VoidB > 0 {
-		fmt.Fprintf(t, "left out, as they are no verdict: %d runs before, %d after\n", d.VoidA, d.VoidB)
+		fmt.Fprintf(t, "inconclusive runs excluded: %d before, %d after\n", d.VoidA, d.VoidB)
 	}
 	for _, id := range d.Broken {
-		fmt.Fprintf(t, "%s is broken now\n", id)
+		fmt.Fprintf(t, "%s is now violated\n", id)
 	}
 	for _, id := range d.Mended {
-		fmt.Fprintf(t, "%s is whole again\n", id)
+		fmt.Fprintf(t, "%s is no longer violated\n", id)
 	}
 	return t.Flush()
 }

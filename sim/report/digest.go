@@ -9,10 +9,10 @@ import (
 	"hawser/sim/event"
 )
 
-// digest hashes all events in their order, with every field.
+// digest hashes every field of every event, in order.
 type digest struct {
 	sum hash.Hash
-	buf []byte // reused
+	buf []byte // scratch buffer
 }
 
 func newDigest() digest { return digest{sum: sha256.New()} }
@@ -33,5 +33,6 @@ func (d *digest) add(e *event.Event) {
 	d.sum.Write(b)
 }
 
-// String is the first half of the hash: enough to tell runs apart.
+// String returns the first 128 bits of the hash in hexadecimal, which is enough to
+// distinguish runs.
 func (d *digest) String() string { return hex.EncodeToString(d.sum.Sum(nil)[:16]) }

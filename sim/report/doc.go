@@ -1,22 +1,11 @@
-// Package report makes of a run's events what people and programs read: text,
-// JSON, one HTML page, a trace, and the difference between runs.
+// Package report summarizes the events of a simulator run as text, JSON, a self-contained
+// HTML page or a trace.
 //
-// # Vocabulary
+// A [Collector] counts, measures and hashes events and produces a [Result]. The Result
+// includes the invariant checks from package check and the metrics listed in [Figures].
+// Scenario budgets limit these metrics, and [Diff] compares them between sets of runs. A
+// [Trace] writes one line per event.
 //
-//   - Collector: a sink of events that counts, measures and hashes them.
-//   - Result: all that is kept of a run.
-//   - Figure: a number of a Result with a stable name, which budgets limit and
-//     Diff compares. Figures has them all.
-//   - Verdict: whether an invariant was broken, and whether a budget was missed.
-//   - Trace: one line per event.
-//
-// # Goroutines
-//
-// None. A Collector and a Trace take events from one at a time, as event.Log
-// hands them out.
-//
-// # What it refuses to do
-//
-// It does not judge: the checks come from package check. It reads no clock and
-// no file.
+// The package starts no goroutines and does not read the clock or any files. A Collector or
+// Trace must receive events one at a time, as an [event.Log] delivers them.
 package report

@@ -1,51 +1,51 @@
 package report
 
-// Figure is one number of a Result.
+// Figure describes one metric in a [Result].
 type Figure struct {
 	Name    string
-	Unit    string // "s", "%", "" for counts and shares
+	Unit    string // "s", "%", or "" for counts and ratios
 	Better  Better
 	Explain string
 }
 
-// Better says which way a figure improves.
+// Better is the direction in which a metric improves.
 type Better int8
 
-// The ways.
+// Directions of improvement.
 const (
 	Neither Better = 0
 	Lower   Better = -1
 	Higher  Better = 1
 )
 
-// Figures has every figure, in the order in which reports have them. Names are
-// for ever: budgets in scenario files and old results use them.
+// Figures lists all metrics in report order. The names must never change, because scenario
+// budgets and saved results refer to them.
 var Figures = []Figure{
-	{"disconnect.rate", "%", Lower, "closes that no client wanted ÷ (mean online × 5-minute windows)"},
-	{"disconnect.fabric", "%", Lower, "of it, caused by hawser, its machines or its NATS"},
-	{"disconnect.operator", "%", Lower, "of it, during planned work only"},
-	{"disconnect.network", "%", Lower, "of it, caused by a broken path"},
-	{"disconnect.client", "%", Lower, "of it, caused by the client"},
-	{"disconnect.unknown", "%", Lower, "of it, without a known cause"},
-	{"disconnects", "", Lower, "number of closes in disconnect.rate"},
-	{"reconnect.p50", "s", Lower, "from the application's notice of a disconnect until it is connected again, median"},
-	{"reconnect.p99", "s", Lower, "99th percentile"},
-	{"reconnect.p999", "s", Lower, "99.9th percentile"},
-	{"reconnect.max", "s", Lower, "longest"},
-	{"offline.p50", "s", Lower, "from the end of the last socket until connected again, median"},
-	{"offline.p99", "s", Lower, "99th percentile"},
-	{"offline.max", "s", Lower, "longest"},
-	{"recovered", "", Higher, "share of the resumed subscriptions that missed nothing; 1 without any"},
-	{"resumed", "", Higher, "share of the reconnects that kept their session; 1 without any"},
-	{"published", "", Neither, "publications sent"},
-	{"acked", "", Neither, "publications stored"},
-	{"delivered", "", Neither, "publications that clients' applications got"},
-	{"lost", "", Lower, "breaches of I1"},
-	{"duplicates", "", Lower, "breaches of I4"},
-	{"gaps", "", Lower, "gaps reported to clients"},
-	{"moves", "", Neither, "sessions that changed their node without a disconnect"},
-	{"evictions", "", Lower, "reports of an evicted node, one from each node that learns of it"},
-	{"online.mean", "", Neither, "clients connected, over the whole run"},
-	{"ring.converged", "s", Lower, "longest time from the first node with a ring version until all live nodes follow it"},
-	{"ready.red", "s", Lower, "time that nodes were up and not ready, summed"},
+	{"disconnect.rate", "%", Lower, "Unwanted disconnects per connected client per five minutes."},
+	{"disconnect.fabric", "%", Lower, "The part of disconnect.rate caused by hawser, its machines or NATS."},
+	{"disconnect.operator", "%", Lower, "The part of disconnect.rate caused by planned work."},
+	{"disconnect.network", "%", Lower, "The part of disconnect.rate caused by network faults."},
+	{"disconnect.client", "%", Lower, "The part of disconnect.rate caused by clients."},
+	{"disconnect.unknown", "%", Lower, "The part of disconnect.rate with no known cause."},
+	{"disconnects", "", Lower, "Number of unwanted disconnects."},
+	{"reconnect.p50", "s", Lower, "Median reconnect time, measured from when the application is notified of the disconnect."},
+	{"reconnect.p99", "s", Lower, "99th percentile of the reconnect time."},
+	{"reconnect.p999", "s", Lower, "99.9th percentile of the reconnect time."},
+	{"reconnect.max", "s", Lower, "Longest reconnect time."},
+	{"offline.p50", "s", Lower, "Median offline time, measured from when a client's last socket closes until it reconnects."},
+	{"offline.p99", "s", Lower, "99th percentile of the offline time."},
+	{"offline.max", "s", Lower, "Longest offline time."},
+	{"recovered", "", Higher, "Fraction of resubscriptions that recovered all missed publications, or 1 if there were none."},
+	{"resumed", "", Higher, "Fraction of reconnects that resumed their session, or 1 if there were none."},
+	{"published", "", Neither, "Number of publications sent."},
+	{"acked", "", Neither, "Number of publications acknowledged as stored."},
+	{"delivered", "", Neither, "Number of publications delivered to client applications."},
+	{"lost", "", Lower, "Number of lost publications (violations of I1)."},
+	{"duplicates", "", Lower, "Number of duplicate deliveries (violations of I4)."},
+	{"gaps", "", Lower, "Number of gaps reported to clients."},
+	{"moves", "", Neither, "Number of times that a session moved to another node without a disconnect."},
+	{"evictions", "", Lower, "Number of eviction reports. Each node that observes an eviction reports it once."},
+	{"online.mean", "", Neither, "Mean number of connected clients during the run."},
+	{"ring.converged", "s", Lower, "Longest time for a ring version to spread from the first node to all running nodes."},
+	{"ready.red", "s", Lower, "Total time that nodes were running but not ready."},
 }

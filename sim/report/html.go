@@ -12,13 +12,14 @@ import (
 //go:embed report.html
 var source string
 
-// pageTemplate is parsed at start: a mistake in it is one of this package.
+// pageTemplate is parsed at startup. The template is embedded, so a parse error is a bug in
+// this package.
 var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
 	"style": Style, "count": Count[uint64], "short": short, "moment": moment, "dash": dash,
 }).Parse(source))
 
-// WriteHTML prints one page that needs nothing else: what WriteText has, a
-// timeline, and the events around the first breach.
+// WriteHTML writes a self-contained HTML report. In addition to the contents of the text
+// report, it shows a timeline and the events around the first violation.
 func (r *Result) WriteHTML(w io.Writer) error {
 	id, first, broken := r.First()
 	return pageTemplate.Execute(w, struct {
@@ -32,7 +33,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 	}{r, r.headline(), r.factor(), first, id, broken, r.draw(), r.values()})
 }
 
-// value is a figure as the page has it.
+// value is a metric formatted for the HTML report.
 type value struct {
 	Figure
 	Text string
@@ -47,41 +48,41 @@ func (r *Result) values() (all []value) {
 	return all
 }
 
-// Sizes of the timeline, in pixels of its view box.
+// Dimensions of the timeline, in SVG view box units.
 const (
 	drawingWidth = 1000
-	margin       = 110 // for the names of rows
+	margin       = 110 // space for the row labels
 	onlineHeight = 70
 	rowHeight    = 18
 )
 
-// drawing is the timeline as shapes.
+// drawing holds the SVG geometry of the timeline.
 type drawing struct {
 	Width, Height, Margin int
-	Online                string // path
-	OnlineY               int    // where its zero is
-	Most                  string // the highest of Online
+	Online                string // SVG path of the connected client count
+	OnlineY               int    // y coordinate of that path's baseline
+	Most                  string // highest connected client count
 	Rows                  []row
 	Ticks                 []tick
-	Break                 float64 // where the first breach is; 0: none
+	Break                 float64 // x coordinate of the first violation, or 0
 }
 
-// row is one node, the leaders, or the faults of one sort.
+// row is a timeline row for one node, the leader or one type of fault.
 type row struct {
 	Name string
 	Y    int
 	Bars []bar
 }
 
-// bar is a state that lasted.
+// bar is a period during which a row had one state.
 type bar struct {
 	X, Width float64
 	Class    string
-	Label    string // as far as there is room
+	Label    string // truncated to fit the bar
 	Title    string
 }
 
-// tick is a time on the axis.
+// tick is a label on the time axis.
 type tick struct {
 	X    float64
 	Text string
@@ -105,7 +106,7 @@ func (r *Result) draw() drawing {
 		y += rowHeight
 	}
 	d.Height = y + rowHeight
-	for _, at := range ticks(r.Virtual * 97 / 100) { // the last one needs room
+	for _, at := range ticks(r.Virtual * 97 / 100) { // leave room for the last label
 		d.Ticks = append(d.Ticks, tick{r.x(at), clock(at)})
 	}
 	if _, first, broken := r.First(); broken {
@@ -114,13 +115,13 @@ func (r *Result) draw() drawing {
 	return d
 }
 
-// x is where a moment is.
+// x returns the x coordinate of a time.
 func (r *Result) x(at time.Duration) float64 {
 	return margin + (drawingWidth-margin)*min(1, at.Seconds()/max(r.Virtual.Seconds(), 1e-9))
 }
 
-// rows are the names of the timeline's: nodes as they came, the leader, and
-// then the faults as they came.
+// rows returns the names of the timeline's rows: the nodes, the leader and then the faults.
+// Nodes and faults are in order of appearance.
 func (r *Result) rows() (names []string) {
 	seen := make(map[string]bool)
 	var faults []string
@@ -154,7 +155,7 @@ func (r *Result) bars(name string) (bars []bar) {
 			b.Class, b.Title = "fault", fmt.Sprintf("%s, %s to %s", s.State, clock(s.From), clock(s.To))
 		case name == "leader":
 			b.Class = "leader"
-			const letter = 5.5 // pixels
+			const letter = 5.5 // approximate character width
 			if room := int(b.Width / letter); room >= 2 {
 				b.Label = s.State[:min(room, len(s.State))]
 			}
@@ -164,7 +165,8 @@ func (r *Result) bars(name string) (bars []bar) {
 	return bars
 }
 
-// ticks are some five to ten round times within a length.
+// ticks returns evenly spaced axis times at a round interval, with about ten or fewer in
+// the given length.
 func ticks(length time.Duration) (all []time.Duration) {
 	step := time.Second
 	for _, factor := range []time.Duration{5, 2, 3, 2, 5, 2, 3, 2, 6, 4} { // 5 s, 10 s, 30 s, 1 m, 5 m, 10 m, 30 m, 1 h, 6 h, 1 d
@@ -179,7 +181,7 @@ func ticks(length time.Duration) (all []time.Duration) {
 	return all
 }
 
-// clock is a time as 1:05 or 2:01:05.
+// clock formats a duration as 1:05 or 2:01:05.
 func clock(d time.Duration) string {
 	s := int(d.Seconds())
 	if s >= 3600 {

@@ -6,19 +6,21 @@ import (
 	"io"
 )
 
-// WriteJSON prints all of the result; times are nanoseconds.
+// WriteJSON writes the complete result as JSON. Fields whose names end in _ns are in
+// nanoseconds.
 func (r *Result) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(r)
 }
 
-// ReadJSON reads what WriteJSON wrote. It refuses results of another Schema.
+// ReadJSON reads one result written by [Result.WriteJSON]. It rejects a result with a
+// different [Schema].
 func ReadJSON(r io.Reader) (*Result, error) {
 	d := json.NewDecoder(r)
 	all, err := decode(d)
 	if err == nil && len(all) != 1 {
-		err = fmt.Errorf("report: got %d results, want one", len(all))
+		err = fmt.Errorf("report: found %d results, expected one", len(all))
 	}
 	if err != nil {
 		return nil, err
@@ -26,7 +28,7 @@ func ReadJSON(r io.Reader) (*Result, error) {
 	return all[0], nil
 }
 
-// ReadAll reads results that stand one after the other, as a soak writes them.
+// ReadAll reads a sequence of concatenated JSON results, such as the output of a soak test.
 func ReadAll(r io.Reader) ([]*Result, error) { return decode(json.NewDecoder(r)) }
 
 func decode(d *json.Decoder) (all []*Result, err error) {
@@ -36,7 +38,7 @@ func decode(d *json.Decoder) (all []*Result, err error) {
 			return nil, fmt.Errorf("report: result %d: %w", len(all)+1, err)
 		}
 		if r.Schema != Schema {
-			return nil, fmt.Errorf("report: result %d has schema %d: want %d, that of this version", len(all)+1, r.Schema, Schema)
+			return nil, fmt.Errorf("report: result %d has schema version %d, but this version of hawser requires %d", len(all)+1, r.Schema, Schema)
 		}
 		all = append(all, r)
 	}

@@ -10,14 +10,14 @@ import (
 	"hawser/sim/scenario"
 )
 
-// window is the reference's unit of disconnect rates.
+// window is the period over which disconnect rates are expressed.
 const window = 5 * time.Minute
 
-// figures has a value for each of Figures.
+// figures computes the value of every metric in [Figures].
 func (c *Collector) figures(r *Result) map[string]float64 {
 	f := map[string]float64{
-		"reconnect.p50": c.told.Quantile(.5).Seconds(), "reconnect.p99": c.told.Quantile(.99).Seconds(),
-		"reconnect.p999": c.told.Quantile(.999).Seconds(), "reconnect.max": c.told.Max().Seconds(),
+		"reconnect.p50": c.reconnect.Quantile(.5).Seconds(), "reconnect.p99": c.reconnect.Quantile(.99).Seconds(),
+		"reconnect.p999": c.reconnect.Quantile(.999).Seconds(), "reconnect.max": c.reconnect.Max().Seconds(),
 		"offline.p50": c.offline.Quantile(.5).Seconds(), "offline.p99": c.offline.Quantile(.99).Seconds(), "offline.max": c.offline.Max().Seconds(),
 		"recovered": c.recovered.share(), "resumed": c.resumed.share(),
 		"published": c.count(event.Published), "acked": c.count(event.Acked), "delivered": c.count(event.Delivered),
@@ -26,13 +26,13 @@ func (c *Collector) figures(r *Result) map[string]float64 {
 		"ring.converged": c.converged.Seconds(), "ready.red": c.red.Seconds(),
 		"online.mean": c.online / max(r.Virtual.Seconds(), 1e-9),
 	}
-	windows := max(c.online/window.Seconds(), 1e-9) // mean online × windows
+	windows := max(c.online/window.Seconds(), 1e-9) // mean connected clients × number of windows
 	for _, who := range []string{Fabric, Operator, Path, Client, Unknown} {
 		f["disconnect."+who] = 0
 	}
 	for _, row := range r.Closes {
 		if row.Cause == cause.ClientClosed.String() {
-			continue // it was wanted
+			continue // the client closed the connection deliberately
 		}
 		f["disconnects"] += float64(row.Count)
 		f["disconnect."+row.Who] += 100 * float64(row.Count) / windows
@@ -52,19 +52,19 @@ func (r *Result) breaches(id string) float64 {
 	return 0
 }
 
-// proofs has a missed budget for each invariant that the run was to prove and
-// did not put to the test.
+// proofs returns a missed budget for each invariant in the scenario's proves statement that
+// was never evaluated.
 func proofs(ids []string, checks []Check) (missed []Budget) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id && c.Judged+c.Count > 0 }) {
-			missed = append(missed, Budget{Text: "proves " + id + ": judged at least once"})
+			missed = append(missed, Budget{Text: "proves " + id + ": must be checked at least once"})
 		}
 	}
 	return missed
 }
 
-// budgets compares limits with what was measured. One on a figure that does not
-// exist is missed.
+// budgets compares each limit with its measured value. A budget for an unknown metric
+// counts as missed.
 func budgets(limits []scenario.Budget, figures map[string]float64) (all []Budget) {
 	for _, b := range limits {
 		value, ok := figures[b.Figure]

@@ -2,73 +2,73 @@ package report
 
 import "time"
 
-// Schema is the version of Result's JSON form.
+// Schema is the version of the JSON encoding of [Result].
 const Schema = 1
 
-// Result is all that is kept of a run. Everything in it comes from events.
+// Result summarizes a run. It is derived entirely from the run's events.
 type Result struct {
 	Schema   int    `json:"schema"`
 	Scenario string `json:"scenario"`
 	File     string `json:"file,omitempty"`
 	Tier     string `json:"tier"`
 	Seed     uint64 `json:"seed"`
-	Version  string `json:"version"` // of hawser
-	Replay   string `json:"replay"`  // the command that runs it again
+	Version  string `json:"version"` // hawser version
+	Replay   string `json:"replay"`  // command that repeats the run
 
-	Virtual time.Duration `json:"virtual_ns"` // length of the run
-	Real    time.Duration `json:"real_ns"`    // what it took
+	Virtual time.Duration `json:"virtual_ns"` // simulated duration
+	Real    time.Duration `json:"real_ns"`    // wall-clock duration
 	Events  uint64        `json:"events"`
-	Digest  string        `json:"digest"` // of all events in order: equal for equal runs
+	Digest  string        `json:"digest"` // hash of all events; equal for identical runs
 
 	Checks  []Check            `json:"checks"`
-	Figures map[string]float64 `json:"figures"` // seconds for durations: "reconnect.p99"
-	Closes  []Close            `json:"closes"`  // by cause
-	Faults  []Injected         `json:"faults"`  // by F-id
+	Figures map[string]float64 `json:"figures"` // metric values by name; durations are in seconds
+	Closes  []Close            `json:"closes"`  // disconnect counts by cause
+	Faults  []Injected         `json:"faults"`  // fault counts by fault ID
 	Skipped []Skipped          `json:"skipped,omitempty"`
 	Budgets []Budget           `json:"budgets"`
-	Void    string             `json:"void,omitempty"` // why the run is no verdict
+	Void    string             `json:"void,omitempty"` // why the run is inconclusive, if it is
 
 	Timeline Timeline `json:"timeline"`
-	Last     []Line   `json:"last,omitempty"` // of the events, around the first breach where there is one
+	Last     []Line   `json:"last,omitempty"` // events around the first violation, or else the final events
 }
 
-// Check is one invariant's verdict.
+// Check is the result for one invariant.
 type Check struct {
-	ID     string   `json:"id"` // "I2"
+	ID     string   `json:"id"` // for example "I2"
 	Title  string   `json:"title"`
-	Judged uint64   `json:"judged"`           // how often it was tested; 0 proves nothing
-	Broken []Broken `json:"broken,omitempty"` // the first few
-	Count  uint64   `json:"count"`            // of all breaches
+	Judged uint64   `json:"judged"`           // number of evaluations; 0 means untested
+	Broken []Broken `json:"broken,omitempty"` // the first few violations
+	Count  uint64   `json:"count"`            // total number of violations
 }
 
-// Broken is one breach.
+// Broken describes one violation of an invariant.
 type Broken struct {
 	At   time.Duration `json:"at_ns"`
-	Step uint64        `json:"step"` // of the event that showed it
+	Step uint64        `json:"step"` // number of the event that revealed the violation
 	Text string        `json:"text"`
 }
 
-// Close counts disconnects by cause.
+// Close counts the disconnects with one cause.
 type Close struct {
 	Cause string `json:"cause"`
-	Who   string `json:"who"` // the side that answers for it: fabric, network, client, operator
+	Who   string `json:"who"` // responsible party: fabric, network, client, operator or unknown
 	Count uint64 `json:"count"`
 }
 
-// Injected counts faults by F-id.
+// Injected counts the injected faults with one fault ID and verb.
 type Injected struct {
 	Code  string `json:"code"`
 	Verb  string `json:"verb"`
 	Count uint64 `json:"count"`
 }
 
-// Skipped counts steps that were not played, as there was nothing to hit.
+// Skipped counts the occurrences of a step that were skipped because it had no target.
 type Skipped struct {
-	Text  string `json:"text"` // the step's words, and why
+	Text  string `json:"text"` // the step and the reason
 	Count uint64 `json:"count"`
 }
 
-// Budget is a limit and whether it was kept.
+// Budget records a limit, the measured value and whether the limit was met.
 type Budget struct {
 	Text  string  `json:"text"`
 	Value float64 `json:"value"`

@@ -8,8 +8,7 @@ import (
 //go:embed style.css
 var style string
 
-// Style returns the style sheet of the simulators' HTML reports, which load
-// nothing, so that they can be kept, sent and opened anywhere. Paths of the
-// classes a, b, c and d have the colours of the same names: the thing itself,
-// trouble, a second thing, the background.
+// Style returns the inline style sheet for the simulator's HTML reports, which load no
+// external resources. SVG paths use class a for the main series, b for problems, c for a
+// second series and d for background data.
 func Style() template.CSS { return template.CSS(style) }

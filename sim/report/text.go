@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// WriteText prints the result for a terminal, in at most 40 lines.
+// WriteText writes a summary of at most 40 lines for display in a terminal.
 func (r *Result) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "%s: %s, tier %s, seed %d%s\n", r.headline(), r.Scenario, r.Tier, r.Seed, prefixed(", ", r.Version))
 	fmt.Fprintf(t, "replay: %s\n", r.Replay)
-	r.writeTrouble(t)
+	r.writeProblems(t)
 	r.writeChecks(t)
 	r.writeCloses(t)
 	r.writeFigures(t)
@@ -23,7 +23,7 @@ func (r *Result) WriteText(w io.Writer) error {
 	return t.Flush()
 }
 
-// headline is the verdict in a word or two.
+// headline returns the outcome of the run in one or two words.
 func (r *Result) headline() string {
 	broken, missed := r.Verdict()
 	switch {
@@ -38,15 +38,17 @@ func (r *Result) headline() string {
 	return "ok"
 }
 
-// shown is how many lines of one sort a text has.
-const shown = 3
+// maxLines is the number of violations, missed budgets or skipped steps that the text
+// report lists.
+const maxLines = 3
 
-// writeTrouble is what is wrong, before all else.
-func (r *Result) writeTrouble(w io.Writer) {
+// writeProblems writes the reason for an inconclusive run, the violations and the missed
+// budgets.
+func (r *Result) writeProblems(w io.Writer) {
 	if r.Void != "" {
-		fmt.Fprintf(w, "no verdict: %s\n", r.Void)
+		fmt.Fprintf(w, "inconclusive: %s\n", r.Void)
 	}
-	left := shown
+	left := maxLines
 	for _, c := range r.Checks {
 		if c.Count > 0 && len(c.Broken) > 0 && left > 0 {
 			left--
@@ -54,7 +56,7 @@ func (r *Result) writeTrouble(w io.Writer) {
 			fmt.Fprintf(w, "  %s at %s, step %d: %s\n", c.ID, moment(b.At), b.Step, b.Text)
 		}
 	}
-	left = shown
+	left = maxLines
 	for _, b := range r.Budgets {
 		if !b.Kept && left > 0 && r.Void == "" {
 			left--
@@ -63,9 +65,9 @@ func (r *Result) writeTrouble(w io.Writer) {
 	}
 }
 
-// writeChecks has two invariants in a row.
+// writeChecks writes the invariant results in two columns.
 func (r *Result) writeChecks(w io.Writer) {
-	fmt.Fprint(w, "\n\tinvariant\tjudged\tbroken\t\tinvariant\tjudged\tbroken\t\n")
+	fmt.Fprint(w, "\n\tinvariant\tchecks\tviolations\t\tinvariant\tchecks\tviolations\t\n")
 	half := (len(r.Checks) + 1) / 2
 	for i := range half {
 		for _, k := range []int{i, i + half} {
@@ -83,7 +85,7 @@ func (r *Result) writeCloses(w io.Writer) {
 		return
 	}
 	var all []string
-	for _, c := range r.Closes[:min(len(r.Closes), 2*shown)] {
+	for _, c := range r.Closes[:min(len(r.Closes), 2*maxLines)] {
 		all = append(all, fmt.Sprintf("%s %s (%s)", Count(c.Count), c.Cause, c.Who))
 	}
 	if more := len(r.Closes) - len(all); more > 0 {
@@ -92,7 +94,7 @@ func (r *Result) writeCloses(w io.Writer) {
 	fmt.Fprintf(w, "\ndisconnects: %s\n", strings.Join(all, ", "))
 }
 
-// writeFigures has three in a row, without those that are zero.
+// writeFigures writes the nonzero metrics in three columns.
 func (r *Result) writeFigures(w io.Writer) {
 	const columns = 3
 	n := 0
@@ -112,7 +114,7 @@ func (r *Result) writeFigures(w io.Writer) {
 	}
 }
 
-// injected is the faults in a line.
+// injected summarizes the injected faults on one line.
 func (r *Result) injected() string {
 	var all []string
 	for _, f := range r.Faults {
@@ -124,23 +126,23 @@ func (r *Result) injected() string {
 	return strings.Join(all, ", ")
 }
 
-// writeSkipped is what the scenario wanted and did not get.
+// writeSkipped lists the steps that were skipped.
 func (r *Result) writeSkipped(w io.Writer) {
 	for i, s := range r.Skipped {
-		if i == shown {
+		if i == maxLines {
 			fmt.Fprintf(w, "  and %d other steps\n", len(r.Skipped)-i)
 			return
 		}
-		fmt.Fprintf(w, "  not played: %s ×%d\n", s.Text, s.Count)
+		fmt.Fprintf(w, "  skipped: %s ×%d\n", s.Text, s.Count)
 	}
 }
 
-// factor is how much faster than the clock it was.
+// factor formats the speed of the run relative to real time.
 func (r *Result) factor() string {
 	return fmt.Sprintf("%.3g× real time", r.Virtual.Seconds()/max(r.Real.Seconds(), 1e-9))
 }
 
-// Format is the value with its unit.
+// Format formats a value with the metric's unit.
 func (f Figure) Format(value float64) string {
 	switch f.Unit {
 	case "s":
@@ -161,7 +163,7 @@ func prefixed(prefix, s string) string {
 	return prefix + s
 }
 
-// Count returns a number that is not negative with its digits in groups: 1,270,000.
+// Count formats a nonnegative number with thousands separators, as in 1,270,000.
 func Count[N int | int64 | uint64](n N) string {
 	s := fmt.Sprint(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
@@ -170,7 +172,7 @@ func Count[N int | int64 | uint64](n N) string {
 	return s
 }
 
-// dash is Count with 0 as "-".
+// dash is like Count, but formats 0 as "-".
 func dash(n uint64) string {
 	if n == 0 {
 		return "-"
@@ -178,10 +180,10 @@ func dash(n uint64) string {
 	return Count(n)
 }
 
-// moment is a time since the run began.
+// moment formats a time since the start of the run.
 func moment(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }
 
-// short is a duration with three digits or so.
+// short formats a duration with about three significant digits.
 func short(d time.Duration) string {
 	switch {
 	case d < time.Second:

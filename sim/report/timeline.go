@@ -7,38 +7,38 @@ import (
 	"hawser/sim/event"
 )
 
-// Timeline is the run at a glance.
+// Timeline shows how the clients, nodes and faults changed during a run.
 type Timeline struct {
-	Part   time.Duration `json:"part_ns"` // length of each part of Online
-	Online []float64     `json:"online"`  // clients connected, mean of the part
+	Part   time.Duration `json:"part_ns"` // length of each interval in Online
+	Online []float64     `json:"online"`  // mean number of connected clients per interval
 	Spans  []Span        `json:"spans"`
 }
 
-// Span is a state that lasted.
+// Span is a period during which one timeline row had one state.
 type Span struct {
-	Row   string        `json:"row"`   // "n1", "leader", or "F20 crash" for faults
-	State string        `json:"state"` // up, red, paused; the leader's node; a fault's words
+	Row   string        `json:"row"`   // a node, "leader", or a fault such as "F20 crash"
+	State string        `json:"state"` // up, red or paused for a node; otherwise the leader's ID or the fault's step
 	From  time.Duration `json:"from_ns"`
 	To    time.Duration `json:"to_ns"`
 	Fault bool          `json:"fault,omitempty"`
 }
 
-// Bounds of a Timeline.
+// Size limits of a Timeline.
 const (
-	maxParts = 512  // then two become one
-	maxSpans = 4096 // later ones are not drawn
+	maxParts = 512  // beyond this, adjacent intervals are merged
+	maxSpans = 4096 // later spans are dropped
 )
 
-// timeline makes one.
+// timeline builds a [Timeline] from events.
 type timeline struct {
 	part  time.Duration
-	parts []float64      // client seconds
-	open  map[string]int // of rows, and of faults by id: index of the span that lasts
+	parts []float64      // client-seconds per interval
+	open  map[string]int // index of the open span for each row or fault
 	spans []Span
 }
 
-// pass adds d from at on, with so many clients connected.
-func (t *timeline) pass(at, d time.Duration, online int) {
+// advance records the number of connected clients for the period from at to at+d.
+func (t *timeline) advance(at, d time.Duration, online int) {
 	if t.part == 0 {
 		t.part = time.Second
 	}
@@ -57,7 +57,7 @@ func (t *timeline) pass(at, d time.Duration, online int) {
 	}
 }
 
-// halve makes one part of each two.
+// halve merges adjacent pairs of intervals.
 func (t *timeline) halve() {
 	half := t.parts[:0]
 	for i := 0; i < len(t.parts); i += 2 {
@@ -70,7 +70,7 @@ func (t *timeline) halve() {
 	t.parts, t.part = half, 2*t.part
 }
 
-func (t *timeline) take(e *event.Event, s *event.State) {
+func (t *timeline) observe(e *event.Event, s *event.State) {
 	switch e.Kind {
 	case event.NodeStarted, event.NodeCrashed, event.NodeStopped, event.NodePaused, event.NodeResumed, event.Ready:
 		t.enter(e.Node, e.Node, state(s.Node(e.Node)), e.At)
@@ -78,7 +78,7 @@ func (t *timeline) take(e *event.Event, s *event.State) {
 		t.enter("leader", "leader", s.Leader, e.At)
 	case event.FaultBegan:
 		if strings.Contains(e.ID, ".") {
-			return // a part of another
+			return // part of a composite fault
 		}
 		t.enter("fault "+e.ID, strings.TrimSpace(e.Fault+" "+verb(e)), e.Text, e.At)
 	case event.FaultEnded:
@@ -104,7 +104,7 @@ func state(n *event.Node) string {
 	return "up"
 }
 
-// enter ends the span of key, and begins another one unless state is empty.
+// enter closes the open span for key. It then opens a new span unless state is empty.
 func (t *timeline) enter(key, row, state string, at time.Duration) {
 	if t.open == nil {
 		t.open = make(map[string]int)

@@ -10,16 +10,16 @@ import (
 	"hawser/sim/event"
 )
 
-// Line is an event in a trace's columns.
+// Line is an event formatted for a trace.
 type Line struct {
 	At   time.Duration `json:"at_ns"`
 	Step uint64        `json:"step"`
 	Kind string        `json:"kind"`
-	Who  string        `json:"who"` // node, or client, or both
+	Who  string        `json:"who"` // node, client or client@node
 	What string        `json:"what"`
 }
 
-// LineOf puts e in columns.
+// LineOf formats e for a trace.
 func LineOf(e *event.Event) Line {
 	who := e.Client
 	switch {
@@ -28,11 +28,11 @@ func LineOf(e *event.Event) Line {
 	case e.Node != "":
 		who += "@" + e.Node
 	}
-	return Line{e.At, e.Step, e.Kind.String(), who, what(e)}
+	return Line{e.At, e.Step, e.Kind.String(), who, formatDetails(e)}
 }
 
-// what tells the fields that are set, in a fixed order.
-func what(e *event.Event) string {
+// formatDetails formats the nonzero fields of e in a fixed order.
+func formatDetails(e *event.Event) string {
 	var b strings.Builder
 	add := func(format string, args ...any) {
 		if b.Len() > 0 {
@@ -51,7 +51,7 @@ func what(e *event.Event) string {
 	if e.Epoch != "" || e.Seq != 0 {
 		add("%s", strings.TrimPrefix(fmt.Sprintf("%s:%d", e.Epoch, e.Seq), ":"))
 	}
-	if e.N != 0 && e.Fault == "" { // a fault's words have its time
+	if e.N != 0 && e.Fault == "" { // a fault's N is its start time, which the line already shows
 		add("n=%d", e.N)
 	}
 	if e.Size != 0 {
@@ -66,22 +66,21 @@ func what(e *event.Event) string {
 	return b.String()
 }
 
-// String returns the line as a trace has it: seconds, step, kind, actor, event.
+// String returns the trace line with the columns time, step, kind, actor and details.
 func (l Line) String() string {
 	return strings.TrimRight(fmt.Sprintf("%12.6f %8d  %-9s %-12s %s", l.At.Seconds(), l.Step, l.Kind, l.Who, l.What), " ")
 }
 
-// Trace writes a line for each event, after a legend. It is a sink of
-// event.Log.
+// Trace writes a legend followed by one line per event. It is a sink for an [event.Log].
 type Trace struct {
 	w   *bufio.Writer
 	err error
 }
 
-// NewTrace begins a trace of what title names.
+// NewTrace returns a Trace that writes to w, starting with the title and the legend.
 func NewTrace(w io.Writer, title string) *Trace {
 	t := &Trace{w: bufio.NewWriterSize(w, 1<<16)}
-	fmt.Fprintf(t.w, "# %s\n# columns: seconds since the run began, step, kind, client@node, what. Kinds:\n", title)
+	fmt.Fprintf(t.w, "# %s\n# Columns: seconds since the start, step, kind, client@node, details. Event kinds:\n", title)
 	for _, k := range event.Kinds() {
 		fmt.Fprintf(t.w, "#   %-9s %s\n", k, k.Means())
 	}
@@ -95,7 +94,7 @@ func (t *Trace) Take(e *event.Event) {
 	}
 }
 
-// Flush writes what is buffered, and returns the first error there was.
+// Flush writes any buffered output and returns the first write error.
 func (t *Trace) Flush() error {
 	if t.err == nil {
 		t.err = t.w.Flush()
@@ -103,21 +102,21 @@ func (t *Trace) Flush() error {
 	return t.err
 }
 
-// Bounds of a tail.
+// Size limits of a tail.
 const (
 	tailLen   = 200
-	tailAfter = 50 // of them after the breach
+	tailAfter = 50 // events retained after the violation
 )
 
-// tail keeps the last events, or those around a breach.
+// tail retains the most recent events, or the events around the first violation.
 type tail struct {
 	broken func() bool // may be nil
 	ring   [tailLen]event.Event
 	next   int
-	left   int // events to take after the breach, plus one; 0 before it
+	left   int // one more than the number of events still to retain; 0 before a violation
 }
 
-func (t *tail) take(e *event.Event) {
+func (t *tail) observe(e *event.Event) {
 	if t.left == 1 {
 		return
 	}

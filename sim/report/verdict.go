@@ -1,20 +1,20 @@
 package report
 
-// Exit is what a command that ran scenarios ends with.
+// Exit is the exit code of a command that runs scenarios.
 type Exit int
 
-// The exits. The greatest trouble wins: a broken invariant hides a missed
-// budget.
+// Exit codes. If a run both violates an invariant and misses a budget, the code is
+// ExitBroken.
 const (
 	ExitOK           Exit = 0
-	ExitBroken       Exit = 1 // an invariant
-	ExitUsage        Exit = 2 // nothing ran, or the run is no verdict
-	ExitMissed       Exit = 3 // a budget
-	ExitIrreplicable Exit = 4 // the same seed made other events
+	ExitBroken       Exit = 1 // an invariant was violated
+	ExitUsage        Exit = 2 // nothing ran, or the run was inconclusive
+	ExitMissed       Exit = 3 // a budget was missed
+	ExitIrreplicable Exit = 4 // the same seed produced different events
 )
 
-// Verdict reports whether an invariant was broken, and whether a budget was
-// missed. A void run has neither.
+// Verdict reports whether an invariant was violated and whether a budget was missed. Both
+// are false for an inconclusive run.
 func (r *Result) Verdict() (broken, missed bool) {
 	if r.Void != "" {
 		return false, false
@@ -28,7 +28,7 @@ func (r *Result) Verdict() (broken, missed bool) {
 	return broken, missed
 }
 
-// Exit is the exit code for the run alone.
+// Exit returns the exit code for this run.
 func (r *Result) Exit() Exit {
 	broken, missed := r.Verdict()
 	switch {
@@ -42,7 +42,8 @@ func (r *Result) Exit() Exit {
 	return ExitOK
 }
 
-// First is the earliest breach and the id of its check; false without any.
+// First returns the earliest violation and the ID of its invariant. It returns false if
+// there were no violations.
 func (r *Result) First() (id string, first Broken, ok bool) {
 	for _, c := range r.Checks {
 		for _, b := range c.Broken {

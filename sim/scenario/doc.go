@@ -1,23 +1,15 @@
-// Package scenario is the language of the simulator's files: what runs, what
-// is done to it and when, and what must hold. A file is one promise.
+// Package scenario parses, prints and shrinks simulator scenarios. A scenario file
+// describes a cluster, its clients, the faults to inject and the invariants to test. See
+// deploy/manual/operate/simulator.md for the language reference.
 //
-// # Vocabulary
+// Each line of a file is a statement. The at and every statements define steps, which are
+// faults or planned operations. A step has a verb from [Verbs] and usually a target.
+// Package fault resolves targets such as "leader", "random" and "30%" at run time.
 //
-//   - Scenario: a file, read. Its String is the canonical form.
-//   - Statement: a line, by its first word.
-//   - Step: a fault or an operation, at a moment or again and again.
-//   - Verb: what a step does, of the table Verbs. Kind: a sort of client, of Kinds.
-//   - Target: what a step hits. What a file leaves open ("leader", "random",
-//     "30%") is decided by package fault.
-//   - Swarm: faults by chance.
+// [Parse] reports all errors in a file at once, each with its line and column.
+// [Scenario.String] returns the canonical form of a scenario. [Shrink] reduces a failing
+// scenario to a smaller one that fails in the same way.
 //
-// # Errors
-//
-// Parse reports all mistakes of a file at once, each with its line, column and
-// word. A file with one is not run.
-//
-// # What it refuses to do
-//
-// It opens no file, draws nothing, and knows neither hawser.yml nor the figures
-// of reports: Rules brings those.
+// The package does not open files or use random numbers. It relies on [Rules] to validate
+// configuration keys, invariant IDs and metric names.
 package scenario

@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// Error is one mistake in a scenario file.
+// Error describes one error in a scenario file.
 type Error struct {
 	File   string
-	Line   int    // from 1
-	Column int    // of the word, in characters from 1
-	Word   string // "" when one is missing
-	Text   string // what is wrong and what is wanted
+	Line   int    // starting at 1
+	Column int    // in characters, starting at 1
+	Word   string // the offending word; empty if a word is missing
+	Text   string // the error message
 
-	source string // the line
+	source string // text of the line
 }
 
-// Error has the place, the mistake, the line and a mark below the word.
+// Error returns the position and message, followed by the source line with the offending
+// word underlined.
 func (e *Error) Error() string {
 	if e.source == "" {
 		return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text)
@@ -25,8 +26,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d:%d: %s\n%s\n%s", e.File, e.Line, e.Column, e.Text, e.source, e.mark())
 }
 
-// mark is spaces up to the word and "^~~" below it. Tabs stay tabs, so that
-// the mark is below the word whatever a tab is wide.
+// mark returns the line that underlines the offending word with "^~~". It preserves tabs so
+// that the alignment does not depend on the tab width.
 func (e *Error) mark() string {
 	var b strings.Builder
 	for _, r := range []rune(e.source)[:e.Column-1] {
@@ -38,10 +39,10 @@ func (e *Error) mark() string {
 	return b.String() + "^" + strings.Repeat("~", max(len([]rune(e.Word))-1, 0))
 }
 
-// Errors is all that is wrong with a file, in its order.
+// Errors lists the errors in a scenario file, sorted by position.
 type Errors []*Error
 
-// Error has one paragraph for each.
+// Error returns the messages of all errors, separated by newlines.
 func (e Errors) Error() string {
 	texts := make([]string, len(e))
 	for i, one := range e {
@@ -50,7 +51,7 @@ func (e Errors) Error() string {
 	return strings.Join(texts, "\n")
 }
 
-// sorted is nil without errors.
+// sorted returns the errors sorted by position, or nil if there are none.
 func (e Errors) sorted() error {
 	if len(e) == 0 {
 		return nil

@@ -5,18 +5,20 @@ import (
 	"strings"
 )
 
-// Joins reports whether l is the network between two hosts, in either direction.
+// Joins reports whether l applies to the traffic between hosts a and b, in either
+// direction.
 func (l Link) Joins(a, b string) bool {
 	return Fits(l.From, a) && Fits(l.To, b) || Fits(l.From, b) && Fits(l.To, a)
 }
 
-// Lossy reports whether a link loses segments without a fault.
+// Lossy reports whether any link loses segments even when no fault is active.
 func (s *Scenario) Lossy() bool {
 	return slices.ContainsFunc(s.Links, func(l Link) bool { return l.Loss > 0 })
 }
 
-// Fits reports whether a scenario's word for hosts, such as "node*", includes one.
-// Clients are c0, c1, …, nodes n1, n2, …, and NATS servers nats, or nats1, nats2, ….
+// Fits reports whether a host pattern such as "node*" matches a host. Clients are named c0,
+// c1 and so on, and nodes n1, n2 and so on. NATS servers are named nats, or nats1, nats2
+// and so on.
 func Fits(word, host string) bool {
 	switch word {
 	case "*", host:
@@ -31,7 +33,7 @@ func Fits(word, host string) bool {
 	return false
 }
 
-// isNumbered reports whether a host is one of a kind, such as "n3".
+// isNumbered reports whether host consists of the prefix kind and a number, as in "n3".
 func isNumbered(host, kind string) bool {
 	rest, ok := strings.CutPrefix(host, kind)
 	return ok && rest != "" && strings.Trim(rest, "0123456789") == ""

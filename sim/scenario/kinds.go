@@ -2,32 +2,31 @@ package scenario
 
 import "slices"
 
-// Kind is a sort of client.
+// Kind describes the behavior of a simulated client.
 type Kind struct {
 	Name    string
-	Code    string // the F-id of what it does wrong; "" for the well-behaved
+	Code    string // fault ID of the misbehavior; empty for well-behaved clients
 	Tiers   []Tier
-	Hostile bool // its own closes and losses are no breach: it asked for them
+	Hostile bool // the client's own disconnects and losses are not violations
 	Doc     string
 }
 
-// Kinds is all that a line of clients can have, in the order of the
-// documentation.
+// Kinds lists the client kinds in documentation order.
 var Kinds = []Kind{
-	{Name: "sdk", Tiers: everywhere, Doc: "The Go SDK, as applications use it."},
-	{Name: "json", Tiers: wired, Doc: "The same with the JSON codec."},
-	{Name: "no-backoff", Code: "F61", Tiers: everywhere, Hostile: true, Doc: "Reconnects at once, whatever delay it is told."},
-	{Name: "slow-reader", Code: "F62", Tiers: everywhere, Hostile: true, Doc: "Reads almost nothing."},
-	{Name: "never-pong", Code: "F63", Tiers: everywhere, Hostile: true, Doc: "Answers no ping."},
-	{Name: "ping-flood", Code: "F64", Tiers: wired, Hostile: true, Doc: "Sends pings as fast as it can."},
-	{Name: "forged-token", Code: "F65", Tiers: wired, Hostile: true, Doc: "Resumes with tokens that are stale, forged or another client's."},
-	{Name: "twin-session", Code: "F66", Tiers: everywhere, Hostile: true, Doc: "Resumes one session with two sockets."},
-	{Name: "half-handshake", Code: "F68", Tiers: wired, Hostile: true, Doc: "Sends its upgrade byte by byte, and never completes it."},
-	{Name: "fragment-flood", Code: "F69", Tiers: wired, Hostile: true, Doc: "Sends messages of tiny fragments without end."},
-	{Name: "bad-frames", Code: "F17", Tiers: wired, Hostile: true, Doc: "Sends invalid frames."},
+	{Name: "sdk", Tiers: allTiers, Doc: "Uses the Go SDK as a normal application would."},
+	{Name: "json", Tiers: socketTiers, Doc: "Uses the Go SDK with the JSON codec."},
+	{Name: "no-backoff", Code: "F61", Tiers: allTiers, Hostile: true, Doc: "Reconnects immediately and ignores the delay that the server requests."},
+	{Name: "slow-reader", Code: "F62", Tiers: allTiers, Hostile: true, Doc: "Reads very slowly."},
+	{Name: "never-pong", Code: "F63", Tiers: allTiers, Hostile: true, Doc: "Never responds to pings."},
+	{Name: "ping-flood", Code: "F64", Tiers: socketTiers, Hostile: true, Doc: "Sends pings as fast as possible."},
+	{Name: "forged-token", Code: "F65", Tiers: socketTiers, Hostile: true, Doc: "Resumes with tokens that are stale, forged or taken from another client."},
+	{Name: "twin-session", Code: "F66", Tiers: allTiers, Hostile: true, Doc: "Resumes the same session on two sockets."},
+	{Name: "half-handshake", Code: "F68", Tiers: socketTiers, Hostile: true, Doc: "Sends its upgrade request one byte at a time and never finishes it."},
+	{Name: "fragment-flood", Code: "F69", Tiers: socketTiers, Hostile: true, Doc: "Sends an endless stream of tiny message fragments."},
+	{Name: "bad-frames", Code: "F17", Tiers: socketTiers, Hostile: true, Doc: "Sends invalid WebSocket frames."},
 }
 
-// KindNamed finds a kind; nil: there is none of that name.
+// KindNamed returns the client kind with the given name, or nil.
 func KindNamed(name string) *Kind {
 	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Name == name }); i >= 0 {
 		return &Kinds[i]

@@ -13,44 +13,46 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Limits of a file. Beyond them it is refused.
+// Limits on a scenario file.
 const (
 	maxFile   = 1 << 18 // bytes
 	maxLine   = 1 << 12 // bytes
-	maxErrors = 50      // the rest of the file is not read
-	maxTimes  = 10000   // that a step may happen
+	maxErrors = 50      // parsing stops after this many errors
+	maxTimes  = 10000   // repetitions of one step
 )
 
-// Rules are the names that a scenario uses and others define. Nil takes any.
+// Rules validates the names in a scenario that other packages define. A nil function
+// accepts any name.
 type Rules struct {
-	// Set judges a line of set: a key of hawser.yml, by all that the file sets, as
-	// one value can need another.
+	// Set validates one hawser.yml key. It also receives all keys that the scenario sets,
+	// because one value can depend on another.
 	Set func(key string, all map[string]string) error
-	// Invariant judges the id of one that a scenario proves.
+	// Invariant validates an invariant ID in a proves statement.
 	Invariant func(id string) error
-	// Figure judges the name of a figure that a budget limits, and gives its unit:
-	// "s", "%" or "" for plain numbers.
+	// Figure validates the metric name in a budget statement and returns its unit: "s",
+	// "%", or "" for a plain number.
 	Figure func(name string) (unit string, err error)
 }
 
-// Parse reads a scenario. name is the file's, for errors, which are Errors.
+// Parse parses a scenario. The file name is used in error messages. Syntax errors are
+// returned as [Errors].
 func Parse(name string, text []byte) (*Scenario, error) { return Rules{}.Parse(name, text) }
 
-// Parse is the function Parse with names checked.
+// Parse is like the [Parse] function, but also validates names with r.
 func (r Rules) Parse(name string, text []byte) (*Scenario, error) {
 	p := &parser{rules: r, first: map[string]int{}, s: &Scenario{
 		File: name, Tiers: []Tier{S1}, Nodes: 3, Length: 5 * time.Minute, Settle: time.Minute,
 	}}
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s: %d bytes: want at most %d", name, len(text), maxFile)
+		return nil, fmt.Errorf("%s: file is %d bytes; the limit is %d", name, len(text), maxFile)
 	}
 	for i, source := range strings.Split(string(text), "\n") {
 		if p.read(&line{i + 1, strings.TrimSuffix(source, "\r")}); len(p.errors) >= maxErrors {
 			return nil, p.errors.sorted()
 		}
 	}
-	if p.first["scenario"] == 0 && !p.unsure("scenario") {
-		p.fail(word{line: &line{number: 1}}, "no line %q: want the name of the scenario", "scenario NAME")
+	if p.first["scenario"] == 0 && !p.maybeMisspelled("scenario") {
+		p.fail(word{line: &line{number: 1}}, "missing required statement %q", "scenario NAME")
 	}
 	for _, check := range p.atEnd {
 		check()
@@ -61,77 +63,78 @@ func (r Rules) Parse(name string, text []byte) (*Scenario, error) {
 	return p.s, nil
 }
 
-// line is where words are.
+// line is one line of a scenario file.
 type line struct {
 	number int
 	text   string
 }
 
-// word is what spaces are around. An empty one is the end of its line.
+// word is a whitespace-delimited token. An empty word marks the end of its line.
 type word struct {
 	text string
-	at   int // offset in the line
+	at   int // byte offset in the line
 	line *line
 }
 
 type parser struct {
-	rules  Rules
-	s      *Scenario
-	errors Errors
-	first  map[string]int // statement to the line that it was first on
-	atEnd  []func()       // checks that need the whole file
-	doubt  []string       // statements that a misspelt word may stand for
-	line   *line
-	words  []word // of the line, those not yet read
+	rules      Rules
+	s          *Scenario
+	errors     Errors
+	first      map[string]int // line number of each statement seen so far
+	atEnd      []func()       // checks that run after the whole file is parsed
+	misspelled []string       // statements that a misspelled word may have meant
+	line       *line
+	words      []word // unread words of the current line
 }
 
-// statement is a line's first word, and what follows it.
+// statement defines the syntax and documentation of one kind of line.
 type statement struct {
-	name  string
-	again bool // it may be there more than once
-	read  func(*parser)
-	form  string // for people
-	doc   string
-	args  []Arg
+	name       string
+	repeatable bool // the statement may be repeated
+	read       func(*parser)
+	form       string // example shown in the reference
+	doc        string
+	args       []Arg
 }
 
-// statements is filled by init, as its functions use it for suggestions.
+// statements is assigned in init to avoid an initialization cycle, because the parse
+// functions use it to suggest corrections.
 var statements []statement
 
 func init() {
 	statements = []statement{
-		{"scenario", false, func(p *parser) { p.s.Name = p.name("the scenario's name") },
+		{"scenario", false, func(p *parser) { p.s.Name = p.name("the scenario name") },
 			"scenario NAME", "Required.", nil},
-		{"promise", false, func(p *parser) { p.s.Promise = p.rest("what it rehearses, in words") },
-			"promise TEXT", "The promise, in words.", nil},
+		{"promise", false, func(p *parser) { p.s.Promise = p.rest("a description of the guarantee") },
+			"promise TEXT", "Describes the guarantee that the scenario tests.", nil},
 		{"proves", false, (*parser).proves,
-			"proves I1 L2", "Invariants that the run must test. The others are judged too.", nil},
+			"proves I1 L2", "Lists the invariants that the run must evaluate at least once. All other invariants are also checked.", nil},
 		{"tier", false, (*parser).tiers,
-			"tier S1 S3", "Tiers that can run it. Without `--tier` the first does. Default S1.", nil},
+			"tier S1 S3", "Lists the tiers that can run the scenario. The first is used unless you pass `--tier`. The default is S1.", nil},
 		{"nodes", false, (*parser).nodes,
-			"nodes 3", "Nodes at the start: n1, n2, … Default 3.", nodesArgs},
+			"nodes 3", "Sets the initial number of nodes, which are named n1, n2 and so on. The default is 3.", nodesArgs},
 		{"clients", true, (*parser).clients,
-			"clients 100", "A crowd: c0, c1, …", clientsArgs},
+			"clients 100", "Adds a group of clients, which are named c0, c1 and so on.", clientsArgs},
 		{"app", true, (*parser).app,
-			"app", "An application that publishes with plain NATS.", appArgs},
+			"app", "Adds a backend application that publishes directly to NATS.", appArgs},
 		{"link", true, (*parser).link,
-			"link client* <-> nats", "The network between two groups; the last line that fits counts. A group is `*`, `client*`, `node*`, `nats` or a node.", linkArgs},
+			"link client* <-> nats", "Configures the network between two groups of hosts. A group is `*`, `client*`, `node*`, `nats` or a node name. The last matching line applies.", linkArgs},
 		{"set", true, (*parser).set,
-			"set KEY VALUE", "A key of `hawser.yml`, for all nodes.", nil},
+			"set KEY VALUE", "Sets a `hawser.yml` key on all nodes.", nil},
 		{"at", true, (*parser).step,
-			"at 2m~10s VERB …", "A step, 2 minutes after all clients are connected, 10 s more or less.", stepArgs},
+			"at 2m~10s VERB …", "Runs a step 2 minutes (±10 s) after all clients have connected.", stepArgs},
 		{"every", true, (*parser).step,
-			"every 90s VERB …", "A repeated step; `at 2m every 90s` begins later.", nil},
+			"every 90s VERB …", "Repeats a step. Write `at 2m every 90s` to set the time of the first occurrence.", nil},
 		{"random", false, (*parser).random,
-			"random", "Random faults, besides the steps.", swarmArgs},
-		{"heal", false, func(p *parser) { p.skip("at"); p.s.Heal = p.time("when all faults end", time.Second) },
-			"heal 4m", "All faults end, and none begins later. Default: at the end of `length`.", nil},
-		{"length", false, func(p *parser) { p.s.Length = p.time("how long it runs", time.Second) },
-			"length 5m", "Length of the run. Default 5m.", nil},
-		{"settle", false, func(p *parser) { p.s.Settle = p.time("how long it may take to recover", 0) },
-			"settle 1m", "The least time after `heal`, for the cluster to recover. Default 1m.", nil},
+			"random", "Injects random faults in addition to the steps.", swarmArgs},
+		{"heal", false, func(p *parser) { p.skip("at"); p.s.Heal = p.time("the time at which all faults end", time.Second) },
+			"heal 4m", "Ends all faults at this time and starts no new ones. The default is the value of `length`.", nil},
+		{"length", false, func(p *parser) { p.s.Length = p.time("the length of the run", time.Second) },
+			"length 5m", "Sets the length of the run. The default is 5m.", nil},
+		{"settle", false, func(p *parser) { p.s.Settle = p.time("the recovery time", 0) },
+			"settle 1m", "Sets the minimum time that the cluster is given to recover after `heal`. The default is 1m.", nil},
 		{"budget", true, (*parser).budget,
-			"budget reconnect.p99 <= 2s", "A limit on a figure of the report; also `>=`.", nil},
+			"budget reconnect.p99 <= 2s", "Sets an upper (`<=`) or lower (`>=`) limit on a metric in the report.", nil},
 	}
 }
 
@@ -144,8 +147,8 @@ func statementNames() []string {
 }
 
 func (p *parser) read(l *line) {
-	if len(l.text) > maxLine || !utf8.ValidString(l.text) || strings.ContainsFunc(l.text, unseen) {
-		p.fail(word{line: &line{number: l.number}}, "want a line of UTF-8 without control characters, of at most %d bytes", maxLine)
+	if len(l.text) > maxLine || !utf8.ValidString(l.text) || strings.ContainsFunc(l.text, isInvisible) {
+		p.fail(word{line: &line{number: l.number}}, "line must be valid UTF-8 without control characters and at most %d bytes long", maxLine)
 		return
 	}
 	p.line, p.words = l, split(l)
@@ -155,12 +158,12 @@ func (p *parser) read(l *line) {
 	first := p.words[0]
 	i := slices.IndexFunc(statements, func(s statement) bool { return s.name == first.text })
 	if i < 0 {
-		p.fail(first, "unknown word %q%s", first.text, spell.OneOf(first.text, statementNames()))
-		p.doubt = append(p.doubt, spell.Nearest(first.text, statementNames()))
+		p.fail(first, "unknown statement %q%s", first.text, spell.OneOf(first.text, statementNames()))
+		p.misspelled = append(p.misspelled, spell.Nearest(first.text, statementNames()))
 		return
 	}
-	if before := p.first[first.text]; before > 0 && !statements[i].again {
-		p.fail(first, "%s is on line %d already", first.text, before)
+	if before := p.first[first.text]; before > 0 && !statements[i].repeatable {
+		p.fail(first, "%s already appears on line %d", first.text, before)
 		return
 	}
 	p.first[first.text] = p.line.number
@@ -170,15 +173,16 @@ func (p *parser) read(l *line) {
 	failed := len(p.errors)
 	statements[i].read(p)
 	if len(p.words) > 0 && len(p.errors) == failed {
-		p.fail(p.words[0], "%q is one word too many", p.words[0].text)
+		p.fail(p.words[0], "unexpected word %q", p.words[0].text)
 	}
 }
 
-// unseen is true for control characters but tabs: people would look for an
-// error they cannot see.
-func unseen(r rune) bool { return unicode.IsControl(r) && r != '\t' }
+// isInvisible reports whether r is a control character other than a tab. Such characters
+// are rejected because they cause errors that are hard to see.
+func isInvisible(r rune) bool { return unicode.IsControl(r) && r != '\t' }
 
-// split cuts a line at spaces, up to a word that begins with "#".
+// split splits a line into words at spaces and tabs. A word that starts with "#" begins a
+// comment.
 func split(l *line) []word {
 	var words []word
 	for at := 0; at < len(l.text); {
@@ -206,28 +210,29 @@ func (p *parser) fail(w word, format string, args ...any) {
 	})
 }
 
-// unsure reports whether a misspelt word may be one of these statements: what
-// follows from its absence is no mistake of its own.
-func (p *parser) unsure(statements ...string) bool {
-	return slices.ContainsFunc(statements, func(name string) bool { return slices.Contains(p.doubt, name) })
+// maybeMisspelled reports whether an unknown word may be a misspelling of one of the
+// statements. The parser uses it to suppress follow-on errors.
+func (p *parser) maybeMisspelled(statements ...string) bool {
+	return slices.ContainsFunc(statements, func(name string) bool { return slices.Contains(p.misspelled, name) })
 }
 
-// end is the place after the line's last word.
+// end returns the position after the last word of the current line.
 func (p *parser) end() word {
 	return word{"", len(strings.TrimRight(p.line.text, " \t")), p.line}
 }
 
-// next takes a word; ok is false, and it has failed, when there is none.
+// next consumes the next word. At the end of the line, it records an error and returns
+// false.
 func (p *parser) next(what string) (w word, ok bool) {
 	if len(p.words) == 0 {
-		p.fail(p.end(), "want %s here", what)
+		p.fail(p.end(), "expected %s", what)
 		return w, false
 	}
 	w, p.words = p.words[0], p.words[1:]
 	return w, true
 }
 
-// skip takes the next word if it is text.
+// skip consumes the next word if it equals text, and reports whether it did.
 func (p *parser) skip(text string) bool {
 	if len(p.words) == 0 || p.words[0].text != text {
 		return false
@@ -236,18 +241,18 @@ func (p *parser) skip(text string) bool {
 	return true
 }
 
-// plainName is what scenarios, zones and channels are called.
+// plainName matches a valid scenario name.
 var plainName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 
 func (p *parser) name(what string) string {
 	w, ok := p.next(what)
 	if ok && !plainName.MatchString(w.text) {
-		p.fail(w, "%q: want lower-case letters, digits and dashes", w.text)
+		p.fail(w, "invalid name %q: use lowercase letters, digits and hyphens", w.text)
 	}
 	return w.text
 }
 
-// rest takes all words of the line as one text.
+// rest consumes the remaining words of the line and joins them with spaces.
 func (p *parser) rest(what string) string {
 	first, ok := p.next(what)
 	if !ok {
@@ -261,7 +266,7 @@ func (p *parser) rest(what string) string {
 	return text
 }
 
-// time takes a duration of at least least; 0 after an error.
+// time consumes a duration and checks its range. It returns 0 after an error.
 func (p *parser) time(what string, least time.Duration) time.Duration {
 	w, ok := p.next(what)
 	if !ok {
@@ -269,7 +274,7 @@ func (p *parser) time(what string, least time.Duration) time.Duration {
 	}
 	d, ok := parseDuration(w.text)
 	if !ok || d < least || d > maxTime {
-		p.fail(w, "%q: want %s, from %s to %s", w.text, what, textfile.Duration(least), textfile.Duration(maxTime))
+		p.fail(w, "invalid value %q: %s must be between %s and %s", w.text, what, textfile.Duration(least), textfile.Duration(maxTime))
 		return 0
 	}
 	return d

@@ -11,39 +11,39 @@ import (
 	"hawser/proto/textfile"
 )
 
-// What the lines take. Their defaults are filled in by fields.get.
+// Arguments of the statements. The fields.get method applies their defaults.
 var (
 	nodesArgs = []Arg{
-		{Name: "zones", Kind: List, Doc: "their zones in turn: a,b,c"},
-		{Name: "voters", Kind: Count, Min: 1, Max: 9, Doc: "voters; 3, or all where there are fewer"},
-		{Name: "embedded", Doc: "each node runs its own NATS server; S3 only, and without faults of NATS"},
+		{Name: "zones", Kind: List, Doc: "zones assigned to the nodes in rotation, such as a,b,c"},
+		{Name: "voters", Kind: Count, Min: 1, Max: 9, Doc: "number of voters (default 3, or all nodes in a smaller cluster)"},
+		{Name: "embedded", Doc: "run a NATS server inside each node (S3 only; NATS faults are not allowed)"},
 	}
 	clientsArgs = []Arg{
-		{Name: "kind", Kind: Word, Words: kindNames(), Default: "sdk", Doc: "a kind of the table below"},
-		{Name: "channels", Kind: Count, Min: 1, Max: 100000, Default: "10", Doc: "channels of the crowd"},
-		{Name: "each", Kind: Count, Min: 0, Max: 1000, Default: "1", Doc: "subscriptions of each client"},
-		{Name: "history", Doc: "the channels keep history"},
-		{Name: "keep", Kind: Count, Min: 1, Max: 100000, Doc: "publications that each channel keeps; default `history_messages`"},
-		{Name: "publish", Kind: Rate, Min: 0, Max: 1000, Default: "0/s", Doc: "publications of each client"},
-		{Name: "session", Kind: Duration, Max: maxTime.Seconds(), Default: "0s", Doc: "mean time until a client is replaced by another; 0s: never"},
+		{Name: "kind", Kind: Word, Words: kindNames(), Default: "sdk", Doc: "client kind"},
+		{Name: "channels", Kind: Count, Min: 1, Max: 100000, Default: "10", Doc: "number of channels that the group uses"},
+		{Name: "each", Kind: Count, Min: 0, Max: 1000, Default: "1", Doc: "subscriptions per client"},
+		{Name: "history", Doc: "enable history on the channels"},
+		{Name: "keep", Kind: Count, Min: 1, Max: 100000, Doc: "publications retained per channel (default `history_messages`)"},
+		{Name: "publish", Kind: Rate, Min: 0, Max: 1000, Default: "0/s", Doc: "publication rate per client"},
+		{Name: "session", Kind: Duration, Max: maxTime.Seconds(), Default: "0s", Doc: "mean time until a client is replaced by a new one (0s means never)"},
 	}
 	appArgs = []Arg{
-		{Name: "rate", Kind: Rate, Min: 0, Max: 100000, Default: "10/s", Doc: "publications, over all channels"},
-		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "of each publication"},
-		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "which channels get them"},
+		{Name: "rate", Kind: Rate, Min: 0, Max: 100000, Default: "10/s", Doc: "total publication rate across all channels"},
+		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "bytes per publication"},
+		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "channels to publish to"},
 	}
 	linkArgs = []Arg{
-		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "one way"},
-		{Name: "jitter", Kind: Duration, Max: 60, Default: "0s", Doc: "up to this, added to each segment"},
-		{Name: "loss", Kind: Share, Max: 1, Default: "0%", Doc: "lost segments; each costs a retransmission's time"},
-		{Name: "bandwidth", Kind: Bytes, Max: 1 << 30, Default: "0", Doc: "bytes a second; 0: no limit"},
+		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "one-way delay"},
+		{Name: "jitter", Kind: Duration, Max: 60, Default: "0s", Doc: "maximum random delay added to each segment"},
+		{Name: "loss", Kind: Share, Max: 1, Default: "0%", Doc: "fraction of segments that are lost and retransmitted"},
+		{Name: "bandwidth", Kind: Bytes, Max: 1 << 30, Default: "0", Doc: "bytes per second (0 means unlimited)"},
 	}
 )
 
-// fields are the arguments of a line, in their canonical form.
+// fields maps the argument names on a line to their canonical values.
 type fields map[string]string
 
-// args takes the rest of the line, which must be of specs.
+// args parses the rest of the line as arguments from specs.
 func (p *parser) args(specs []Arg) fields {
 	found := fields{}
 	for len(p.words) > 0 {
@@ -52,7 +52,7 @@ func (p *parser) args(specs []Arg) fields {
 	return found
 }
 
-// arg takes one word as one of specs.
+// arg parses the next word as one of the arguments in specs.
 func (p *parser) arg(specs []Arg, found fields) {
 	w := p.words[0]
 	p.words = p.words[1:]
@@ -60,15 +60,15 @@ func (p *parser) arg(specs []Arg, found fields) {
 	spec := argNamed(specs, name)
 	switch {
 	case spec == nil && len(specs) == 0:
-		p.fail(w, "unknown word %q", name)
+		p.fail(w, "unknown argument %q", name)
 	case spec == nil:
-		p.fail(w, "unknown word %q%s", name, spell.OneOf(name, argNames(specs)))
+		p.fail(w, "unknown argument %q%s", name, spell.OneOf(name, argNames(specs)))
 	case found[name] != "":
-		p.fail(w, "%s is there already", name)
+		p.fail(w, "duplicate argument %s", name)
 	case spec.Kind == Flag && !valued:
 		found[name] = "true"
 	case !valued:
-		p.fail(w, "want %s=…: %s", name, spec.wants())
+		p.fail(w, "%s requires a value: %s", name, spec.describeValues())
 	default:
 		canonical, _, err := spec.parse(text)
 		if err != nil {
@@ -86,7 +86,7 @@ func argNames(args []Arg) []string {
 	return names
 }
 
-// get is what was given or else the default.
+// get returns the value of an argument, or its default if it was omitted.
 func (f fields) get(specs []Arg, name string) string {
 	if text := f[name]; text != "" {
 		return text
@@ -95,7 +95,7 @@ func (f fields) get(specs []Arg, name string) string {
 }
 
 func (f fields) number(specs []Arg, name string) float64 {
-	_, n, _ := argNamed(specs, name).parse(f.get(specs, name)) // canonical, or 0 after an error
+	_, n, _ := argNamed(specs, name).parse(f.get(specs, name)) // already validated; 0 after an error
 	return n
 }
 
@@ -103,24 +103,24 @@ func (f fields) duration(specs []Arg, name string) time.Duration {
 	return seconds(f.number(specs, name))
 }
 
-// invariant is the form of an id; see package check.
+// invariant matches the syntax of an invariant ID. Package check defines the IDs.
 var invariant = regexp.MustCompile(`^[ILR][1-9][0-9]?$`)
 
 func (p *parser) proves() {
-	for w, ok := p.next("ids of invariants, as I1 L2"); ok; w, ok = p.more() {
+	for w, ok := p.next("invariant IDs, such as I1 L2"); ok; w, ok = p.more() {
 		switch {
 		case !invariant.MatchString(w.text):
-			p.fail(w, "%q is no id of an invariant: want one such as I1, L2 or R1", w.text)
+			p.fail(w, "invalid invariant ID %q: expected an ID such as I1, L2 or R1", w.text)
 		case p.rules.Invariant != nil && p.rules.Invariant(w.text) != nil:
 			p.fail(w, "%v", p.rules.Invariant(w.text))
 		case slices.Contains(p.s.Proves, w.text):
-			p.fail(w, "%s is there already", w.text)
+			p.fail(w, "duplicate invariant %s", w.text)
 		}
 		p.s.Proves = append(p.s.Proves, w.text)
 	}
 }
 
-// more takes a word if there is one.
+// more consumes the next word, if there is one.
 func (p *parser) more() (w word, ok bool) {
 	if len(p.words) == 0 {
 		return w, false
@@ -133,37 +133,38 @@ func (p *parser) tiers() {
 	for w, ok := p.next("S0, S1 or S3"); ok; w, ok = p.more() {
 		tier := Tier(w.text)
 		switch {
-		case !slices.Contains(everywhere, tier):
-			p.fail(w, "no tier %q runs scenarios: want S0, S1 or S3", w.text)
+		case !slices.Contains(allTiers, tier):
+			p.fail(w, "invalid tier %q: scenarios run on S0, S1 or S3", w.text)
 		case slices.Contains(p.s.Tiers, tier):
-			p.fail(w, "%s is there already", w.text)
+			p.fail(w, "duplicate tier %s", w.text)
 		default:
 			p.s.Tiers = append(p.s.Tiers, tier)
 		}
 	}
 }
 
-// knownTiers are those that must be able to do what the file says.
+// knownTiers returns the tiers that must support the scenario, or nil if the tier statement
+// may be misspelled.
 func (p *parser) knownTiers() []Tier {
-	if p.unsure("tier") {
+	if p.maybeMisspelled("tier") {
 		return nil
 	}
 	return p.s.Tiers
 }
 
-// count takes a number of something; 0 after an error.
+// count consumes an integer and checks its range. It returns 0 after an error.
 func (p *parser) count(what string, least, most int) int {
 	w, ok := p.next(what)
 	n, err := strconv.Atoi(w.text)
 	if ok && (err != nil || n < least || n > most) {
-		p.fail(w, "%q: want %s, from %d to %d", w.text, what, least, most)
+		p.fail(w, "invalid value %q: %s must be between %d and %d", w.text, what, least, most)
 		return 0
 	}
 	return n
 }
 
 func (p *parser) nodes() {
-	p.s.Nodes = p.count("how many nodes there are", 1, 100)
+	p.s.Nodes = p.count("the number of nodes", 1, 100)
 	found := p.args(nodesArgs)
 	if found["zones"] != "" {
 		p.s.Zones = strings.Split(found["zones"], ",")
@@ -180,13 +181,13 @@ func (p *parser) nodes() {
 	}
 	p.s.Voters = int(found.number(nodesArgs, "voters"))
 	if p.s.Nodes > 0 && p.s.Voters > p.s.Nodes {
-		p.fail(word{line: p.line}, "%d voters of %d nodes: want at most as many", p.s.Voters, p.s.Nodes)
+		p.fail(word{line: p.line}, "voters=%d exceeds the number of nodes (%d)", p.s.Voters, p.s.Nodes)
 	}
 }
 
 func (p *parser) clients() {
 	begin, before := p.line, len(p.errors)
-	crowd := Crowd{Count: p.count("how many clients there are", 1, 100000)}
+	crowd := Crowd{Count: p.count("the number of clients", 1, 100000)}
 	found := p.args(clientsArgs)
 	crowd.Kind = found.get(clientsArgs, "kind")
 	crowd.Channels = int(found.number(clientsArgs, "channels"))
@@ -196,18 +197,18 @@ func (p *parser) clients() {
 	crowd.Publish = found.number(clientsArgs, "publish")
 	crowd.Session = found.duration(clientsArgs, "session")
 	switch {
-	case len(p.errors) > before: // of its words: what they mean together is not known
+	case len(p.errors) > before: // skip the combined checks if an argument is invalid
 	case crowd.Each > crowd.Channels:
-		p.fail(word{line: begin}, "each client wants %d of %d channels: want at most as many", crowd.Each, crowd.Channels)
+		p.fail(word{line: begin}, "each=%d exceeds the number of channels (%d)", crowd.Each, crowd.Channels)
 	case crowd.Keep > 0 && !crowd.History:
-		p.fail(word{line: begin}, "keep=%d: the channels have no history; want the word history too", crowd.Keep)
+		p.fail(word{line: begin}, "keep=%d requires the history argument", crowd.Keep)
 	}
 	p.s.Clients = append(p.s.Clients, crowd)
 	p.atEnd = append(p.atEnd, func() {
 		kind := KindNamed(crowd.Kind)
 		for _, tier := range p.knownTiers() {
 			if kind != nil && !slices.Contains(kind.Tiers, tier) {
-				p.fail(word{line: begin}, "%s has no clients of kind %s", tier, kind.Name)
+				p.fail(word{line: begin}, "tier %s does not support client kind %s", tier, kind.Name)
 			}
 		}
 	})
@@ -222,7 +223,7 @@ func (p *parser) app() {
 	p.s.Apps = append(p.s.Apps, app)
 }
 
-// end of a link: all, all of a sort, or one.
+// linkEnd matches a link endpoint: all hosts, all hosts of one type, or one node.
 var linkEnd = regexp.MustCompile(`^(\*|client\*|node\*|nats|n[1-9][0-9]?)$`)
 
 func (p *parser) link() {
@@ -237,19 +238,19 @@ func (p *parser) link() {
 }
 
 func (p *parser) linkEnd() string {
-	w, ok := p.next("an end of the link")
+	w, ok := p.next("a link endpoint")
 	if ok && !linkEnd.MatchString(w.text) {
-		p.fail(w, "%q: want *, client*, node*, nats or a node such as n1", w.text)
+		p.fail(w, "invalid link endpoint %q: expected *, client*, node*, nats or a node such as n1", w.text)
 	}
 	return w.text
 }
 
 func (p *parser) set() {
-	key, ok := p.next("a key of hawser.yml")
+	key, ok := p.next("a hawser.yml key")
 	if !ok {
 		return
 	}
-	value := p.rest("its value")
+	value := p.rest("a value")
 	if value == "" {
 		return
 	}
@@ -257,7 +258,7 @@ func (p *parser) set() {
 		p.s.Set = map[string]string{}
 	}
 	if _, again := p.s.Set[key.text]; again {
-		p.fail(key, "%s is set already", key.text)
+		p.fail(key, "%s is already set", key.text)
 		return
 	}
 	p.s.Set[key.text] = value
@@ -271,36 +272,36 @@ func (p *parser) set() {
 	})
 }
 
-// limit is a budget without its spaces.
+// limit matches a budget expression after spaces have been removed.
 var limit = regexp.MustCompile(`^([a-z][a-z0-9_.]*)([<>]=)([0-9].*)$`)
 
 func (p *parser) budget() {
 	if len(p.words) == 0 {
-		p.fail(p.end(), "want a figure and its limit, as reconnect.p99 <= 2s")
+		p.fail(p.end(), "expected a metric and a limit, such as reconnect.p99 <= 2s")
 		return
 	}
 	at := p.words[0]
 	parts := limit.FindStringSubmatch(strings.ReplaceAll(p.rest(""), " ", ""))
 	if parts == nil {
-		p.fail(at, "want a figure and its limit, as reconnect.p99 <= 2s")
+		p.fail(at, "expected a metric and a limit, such as reconnect.p99 <= 2s")
 		return
 	}
 	figure, sign, text := parts[1], parts[2], parts[3]
 	value, canonical, unit, ok := parseLimit(text)
 	if !ok {
-		p.fail(at, "limit %q: want a number, or one with %%, or a duration such as 2s", text)
+		p.fail(at, "invalid limit %q: expected a number, a percentage or a duration such as 2s", text)
 	} else if p.rules.Figure != nil {
 		if own, err := p.rules.Figure(figure); err != nil {
 			p.fail(at, "%v", err)
 		} else if own != unit && value != 0 {
-			p.fail(at, "limit %q: %s has %s", text, figure, map[string]string{"": "plain numbers", "s": "durations", "%": "percent"}[own])
+			p.fail(at, "invalid limit %q: the limit for %s must be %s", text, figure, map[string]string{"": "a plain number", "s": "a duration", "%": "a percentage"}[own])
 		}
 	}
 	p.s.Budgets = append(p.s.Budgets, Budget{Line: p.line.number, Figure: figure, Limit: value, Text: figure + " " + sign + " " + canonical})
 }
 
-// parseLimit reads a number in the unit of its figure: "", "%" or "s". Percent
-// stay percent.
+// parseLimit parses a budget limit and returns its unit: "", "%" or "s". A percentage is
+// not converted to a fraction.
 func parseLimit(text string) (value float64, canonical, unit string, ok bool) {
 	digits, percent := strings.CutSuffix(text, "%")
 	if n, ok := parseNumber(digits); ok {

@@ -11,20 +11,20 @@ import (
 	"hawser/proto/textfile"
 )
 
-// step reads "at 2m~10s pause n2 for 8s" without its first word, or "every …"
-// with it.
+// step parses an at or every statement. The caller has already consumed "at", but leaves
+// "every" unread.
 func (p *parser) step() {
 	step := Step{Line: p.line.number, Chance: 1}
 	begin := p.line
 	if len(p.words) == 0 || p.words[0].text != "every" {
-		step.At, step.Jitter = p.moment("when it happens")
+		step.At, step.Jitter = p.moment("the time of the step")
 	}
 	if p.skip("every") {
 		before := step.Jitter
 		failed := len(p.errors)
-		step.Every, step.Jitter = p.moment("how often it happens")
+		step.Every, step.Jitter = p.moment("the interval")
 		if step.Every < 100*time.Millisecond && len(p.errors) == failed {
-			p.fail(word{line: begin}, "want it at most every 100ms")
+			p.fail(word{line: begin}, "the interval must be at least 100ms")
 			step.Every = 0
 		}
 		step.Jitter = max(step.Jitter, before)
@@ -40,7 +40,7 @@ func (p *parser) step() {
 	if verb == nil {
 		p.fail(w, "unknown verb %q%s", w.text, spell.OneOf(w.text, verbNames()))
 		if spell.Nearest(w.text, verbNames()) == "join" {
-			p.doubt = append(p.doubt, "nodes")
+			p.misspelled = append(p.misspelled, "nodes")
 		}
 		p.words = nil
 		return
@@ -51,7 +51,8 @@ func (p *parser) step() {
 	p.atEnd = append(p.atEnd, func() { p.checkStep(w, verb, step) })
 }
 
-// moment takes "2m" or "2m~10s"; 0 after an error.
+// moment parses a time with optional jitter, such as "2m" or "2m~10s". It returns zeros
+// after an error.
 func (p *parser) moment(what string) (at, jitter time.Duration) {
 	w, ok := p.next(what)
 	if !ok {
@@ -63,16 +64,16 @@ func (p *parser) moment(what string) (at, jitter time.Duration) {
 		jitter, ok = parseDuration(spread)
 	}
 	if !ok || at > maxTime || jitter > at {
-		p.fail(w, "%q: want %s, as 2m, or as 2m~10s for 10s more or less", w.text, what)
+		p.fail(w, "invalid value %q: expected %s, such as 2m, or 2m~10s for 2m ± 10s", w.text, what)
 		return 0, 0
 	}
 	return at, jitter
 }
 
-// stepArgs are of every verb.
-var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "its probability each time"}}
+// stepArgs lists the arguments that every verb accepts.
+var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "probability of each occurrence"}}
 
-// effect reads what follows the verb.
+// effect parses the targets, duration and arguments that follow a verb.
 func (p *parser) effect(verb *Verb, step *Step) {
 	specs := append(slices.Clone(verb.Args), stepArgs...)
 	found := fields{}
@@ -83,17 +84,17 @@ func (p *parser) effect(verb *Verb, step *Step) {
 		switch {
 		case w.text == "for":
 			p.words = p.words[1:]
-			if step.For = p.time("how long it lasts", time.Millisecond); !verb.Lasts {
-				p.fail(w, "%s is over at once: want no \"for\"", verb.Name)
+			if step.For = p.time("the duration", time.Millisecond); !verb.Lasts {
+				p.fail(w, "%s has no duration; remove \"for\"", verb.Name)
 			}
 		case w.text == "<->" || w.text == "->":
 			p.words = p.words[1:]
 			if verb.Scope != Neighbour || side == &step.Other {
-				p.fail(w, "%s has no %s here", verb.Name, w.text)
+				p.fail(w, "%s does not accept %s here", verb.Name, w.text)
 			}
 			side, step.OneWay = &step.Other, w.text == "->"
 			if len(p.words) == 0 {
-				p.fail(p.end(), "want the other side here")
+				p.fail(p.end(), "expected the other side of the link")
 			}
 		case valued || argNamed(specs, name) != nil:
 			p.arg(specs, found)
@@ -108,7 +109,7 @@ func (p *parser) effect(verb *Verb, step *Step) {
 		}
 	}
 	if wants := scopes[verb.Scope]; len(step.Target) == 0 && wants.match != nil && verb.Name != "deploy" {
-		p.fail(p.end(), "want what %s hits here: %s", verb.Name, wants.words)
+		p.fail(p.end(), "%s requires a target: %s", verb.Name, wants.words)
 	}
 	step.Chance = found.number(stepArgs, "p")
 	delete(found, "p")
@@ -117,21 +118,21 @@ func (p *parser) effect(verb *Verb, step *Step) {
 	}
 }
 
-// targets is what one word of a scope may be.
+// targets defines the valid target words for one scope.
 type targets struct {
-	match *regexp.Regexp // nil: nothing
+	match *regexp.Regexp // nil if the verb takes no target
 	words string
 }
 
 var (
 	nodeTarget = targets{regexp.MustCompile(`^(n[1-9][0-9]{0,2}|leader|random|all|[1-9][0-9]?|(100|[1-9][0-9]?)%)$`),
-		"a node such as n2, leader, random, all, a number, or a share such as 30%"}
+		"a node such as n2, leader, random, all, a count, or a percentage such as 30%"}
 	endTarget = targets{regexp.MustCompile(`^(n[1-9][0-9]{0,2}|leader|random|all|nats|clients|[1-9][0-9]?|(100|[1-9][0-9]?)%)$`),
-		"a node such as n2, leader, random, all, nats, clients, a number, or a share such as 30%"}
+		"a node such as n2, leader, random, all, nats, clients, a count, or a percentage such as 30%"}
 	otherSide = targets{regexp.MustCompile(`^(n[1-9][0-9]{0,2}|leader|random|others|nats|clients|[1-9][0-9]?|(100|[1-9][0-9]?)%)$`),
-		"a node such as n2, leader, random, others, nats, clients, a number, or a share such as 30%"}
+		"a node such as n2, leader, random, others, nats, clients, a count, or a percentage such as 30%"}
 	clientTarget = targets{regexp.MustCompile(`^(c[0-9]{1,6}(-c[0-9]{1,6})?|random|all|[1-9][0-9]{0,5}|(100|[1-9][0-9]?)%)$`),
-		"a client such as c5, clients such as c10-c19, random, all, a number, or a share such as 30%"}
+		"a client such as c5, a range such as c10-c19, random, all, a count, or a percentage such as 30%"}
 
 	scopes = map[Scope]targets{Nodes: nodeTarget, Neighbour: endTarget, Clients: clientTarget}
 )
@@ -139,22 +140,22 @@ var (
 func (p *parser) target(w word, verb *Verb, t targets) {
 	switch {
 	case t.match == nil:
-		p.fail(w, "%s hits nothing in particular: unknown word %q", verb.Name, w.text)
+		p.fail(w, "%s takes no target; unexpected word %q", verb.Name, w.text)
 	case !t.match.MatchString(w.text):
-		p.fail(w, "%q: want %s%s", w.text, t.words, spell.DidYouMean(w.text, append(argNames(verb.Args), "leader", "random", "for")))
+		p.fail(w, "invalid target %q: expected %s%s", w.text, t.words, spell.DidYouMean(w.text, append(argNames(verb.Args), "leader", "random", "for")))
 	}
 	if id, named := strings.CutPrefix(w.text, "n"); named {
 		number, err := strconv.Atoi(id)
 		p.atEnd = append(p.atEnd, func() {
 			_, known := p.healAt()
-			if most := p.s.mostNodes(); err == nil && number > most && known && p.s.Nodes > 0 && !p.unsure("nodes") {
-				p.fail(w, "no node %s: the last is n%d", w.text, most)
+			if most := p.s.mostNodes(); err == nil && number > most && known && p.s.Nodes > 0 && !p.maybeMisspelled("nodes") {
+				p.fail(w, "node %s does not exist; the last node is n%d", w.text, most)
 			}
 		})
 	}
 }
 
-// mostNodes is how many there are at the end if none leaves.
+// mostNodes returns the initial number of nodes plus the number that join during the run.
 func (s *Scenario) mostNodes() int {
 	n := s.Nodes
 	for _, step := range s.Steps {
@@ -165,7 +166,7 @@ func (s *Scenario) mostNodes() int {
 	return n
 }
 
-// HealAt is when all faults end, with the default filled in.
+// HealAt returns the time at which all faults end. It defaults to the length of the run.
 func (s *Scenario) HealAt() time.Duration {
 	if s.Heal > 0 {
 		return s.Heal
@@ -173,13 +174,14 @@ func (s *Scenario) HealAt() time.Duration {
 	return s.Length
 }
 
-// healAt is when all faults end; known is false when a mistake hides it.
+// healAt returns the time at which all faults end. It reports false if an earlier error
+// makes that time unknown.
 func (p *parser) healAt() (at time.Duration, known bool) {
 	mistaken := p.s.Length == 0 || p.s.Heal == 0 && p.first["heal"] > 0
-	return p.s.HealAt(), !mistaken && !p.unsure("heal", "length")
+	return p.s.HealAt(), !mistaken && !p.maybeMisspelled("heal", "length")
 }
 
-// times is how often a step happens before end.
+// times returns the number of times that the step occurs up to end.
 func (s *Step) times(end time.Duration) int {
 	switch {
 	case s.At > end:
@@ -190,26 +192,26 @@ func (s *Step) times(end time.Duration) int {
 	return 1 + int((end-s.At)/s.Every)
 }
 
-// checkStep finds mistakes that need the whole file.
+// checkStep runs the checks on a step that depend on the rest of the file.
 func (p *parser) checkStep(w word, verb *Verb, step Step) {
 	for _, tier := range p.knownTiers() {
 		if !verb.In(tier) {
-			p.fail(w, "%s cannot do %s", tier, verb.Name)
+			p.fail(w, "tier %s does not support %s", tier, verb.Name)
 		}
 	}
 	heal, known := p.healAt()
 	switch times := step.times(heal); {
 	case !known:
 	case step.At >= heal:
-		p.fail(w, "at %s all has healed, at %s: want it before", textfile.Duration(step.At), textfile.Duration(heal))
+		p.fail(w, "the step at %s must occur before all faults end at %s", textfile.Duration(step.At), textfile.Duration(heal))
 	case times > maxTimes:
-		p.fail(w, "it would happen %d times: want at most %d", times, maxTimes)
+		p.fail(w, "the step would occur %d times; the limit is %d", times, maxTimes)
 	}
 }
 
 var swarmArgs = []Arg{
-	{Name: "faults", Kind: List, Doc: "verbs, as crash,cut; default all of the tier"},
-	{Name: "rate", Kind: Rate, Min: 1.0 / 36000, Max: 10, Default: "1/m", Doc: "of all together"},
+	{Name: "faults", Kind: List, Doc: "verbs to choose from, such as crash,cut (default: all eligible verbs of the tier)"},
+	{Name: "rate", Kind: Rate, Min: 1.0 / 36000, Max: 10, Default: "1/m", Doc: "combined rate of all faults"},
 }
 
 func (p *parser) random() {
@@ -228,7 +230,7 @@ func (p *parser) random() {
 			case verb == nil:
 				p.fail(at, "unknown verb %q%s", name, spell.OneOf(name, swarmNames()))
 			case verb.Swarm == "":
-				p.fail(at, "%s does not come by chance: want some of %s", name, strings.Join(swarmNames(), ", "))
+				p.fail(at, "%s cannot be a random fault; choose from %s", name, strings.Join(swarmNames(), ", "))
 			default:
 				p.checkSwarm(at, verb)
 			}
@@ -239,7 +241,7 @@ func (p *parser) random() {
 func (p *parser) checkSwarm(at word, verb *Verb) {
 	for _, tier := range p.knownTiers() {
 		if !verb.In(tier) {
-			p.fail(at, "%s cannot do %s", tier, verb.Name)
+			p.fail(at, "tier %s does not support %s", tier, verb.Name)
 		}
 	}
 }
@@ -254,7 +256,7 @@ func swarmNames() []string {
 	return names
 }
 
-// ParseStep reads one step as String of a Step writes it.
+// ParseStep parses a single step in the format of [Step.String].
 func ParseStep(text string) (Step, error) {
 	p := &parser{first: map[string]int{}, s: &Scenario{File: "step"}}
 	p.read(&line{1, text})
@@ -262,7 +264,7 @@ func ParseStep(text string) (Step, error) {
 		return Step{}, err
 	}
 	if len(p.s.Steps) != 1 {
-		return Step{}, Errors{{File: "step", Line: 1, Column: 1, Text: "want a step, as at 2m pause n2 for 8s", source: text}}
+		return Step{}, Errors{{File: "step", Line: 1, Column: 1, Text: "expected a step, such as: at 2m pause n2 for 8s", source: text}}
 	}
 	return p.s.Steps[0], nil
 }

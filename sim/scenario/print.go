@@ -10,8 +10,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// String is the scenario in its canonical form, without comments. It parses
-// to an equal one, but for the numbers of lines.
+// String returns the scenario in canonical form, without comments. Parsing the result
+// yields an equal scenario, except for line numbers.
 func (s *Scenario) String() string {
 	var b strings.Builder
 	put := func(statement string, words ...string) {
@@ -31,7 +31,7 @@ func (s *Scenario) String() string {
 		put("proves", s.Proves...)
 	}
 	put("tier", texts(s.Tiers)...)
-	nodes := []string{fmt.Sprint(s.Nodes), given("zones", strings.Join(s.Zones, ",")), given("voters", nonZero(s.Voters))}
+	nodes := []string{fmt.Sprint(s.Nodes), formatArg("zones", strings.Join(s.Zones, ",")), formatArg("voters", nonZero(s.Voters))}
 	if s.Embedded {
 		nodes = append(nodes, "embedded")
 	}
@@ -40,7 +40,7 @@ func (s *Scenario) String() string {
 		put("clients", c.words()...)
 	}
 	for _, a := range s.Apps {
-		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), given("channels", a.Channels))
+		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), formatArg("channels", a.Channels))
 	}
 	for _, l := range s.Links {
 		put("link", l.words()...)
@@ -52,7 +52,7 @@ func (s *Scenario) String() string {
 		put(step.String())
 	}
 	if r := s.Random; r != nil {
-		put("random", given("faults", strings.Join(r.Verbs, ",")), "rate="+formatRate(r.Rate))
+		put("random", formatArg("faults", strings.Join(r.Verbs, ",")), "rate="+formatRate(r.Rate))
 	}
 	if s.Heal > 0 {
 		put("heal", textfile.Duration(s.Heal))
@@ -73,8 +73,8 @@ func texts[T ~string](all []T) []string {
 	return words
 }
 
-// given is "name=value", or "" for no value.
-func given(name, value string) string {
+// formatArg returns "name=value", or "" if value is empty.
+func formatArg(name, value string) string {
 	if value == "" {
 		return ""
 	}
@@ -106,7 +106,7 @@ func (c Crowd) words() []string {
 	if c.Publish > 0 {
 		words = append(words, "publish="+formatRate(c.Publish))
 	}
-	return append(words, given("session", lasting(c.Session)))
+	return append(words, formatArg("session", lasting(c.Session)))
 }
 
 func (l Link) words() []string {
@@ -114,7 +114,7 @@ func (l Link) words() []string {
 	if l.To != "*" {
 		words = append(words, "<->", l.To)
 	}
-	words = append(words, given("latency", lasting(l.Latency)), given("jitter", lasting(l.Jitter)))
+	words = append(words, formatArg("latency", lasting(l.Latency)), formatArg("jitter", lasting(l.Jitter)))
 	if l.Loss > 0 {
 		words = append(words, "loss="+formatShare(l.Loss))
 	}
@@ -124,7 +124,7 @@ func (l Link) words() []string {
 	return words
 }
 
-// String is the line of a step.
+// String returns the step as a line of a scenario file.
 func (s *Step) String() string {
 	when := "at " + textfile.Duration(s.At)
 	switch {
@@ -143,7 +143,8 @@ func (s *Step) String() string {
 	return text
 }
 
-// Words is what a step does, without when and how likely.
+// Words returns the step's verb, targets, duration and arguments, without its time or
+// probability.
 func (s *Step) Words() string {
 	words := append([]string{s.Verb}, s.Target...)
 	if len(s.Other) > 0 {

@@ -6,26 +6,26 @@ import (
 	"strings"
 )
 
-// Reference is the tables of the language in Markdown: lines, verbs and kinds
-// of clients. DESIGN.md has them too.
+// Reference returns Markdown tables of the statements, verbs and client kinds. A test keeps
+// the copy in deploy/manual/operate/simulator.md up to date.
 func Reference() string {
 	var b strings.Builder
-	b.WriteString("| line | |\n|---|---|\n")
+	b.WriteString("| Statement | Description |\n|---|---|\n")
 	for _, s := range statements {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", s.form, sentence(s.doc, s.args))
 	}
-	b.WriteString("\n| verb | hits | tiers | F-id | |\n|---|---|---|---|---|\n")
+	b.WriteString("\n| Verb | Target | Tiers | Fault ID | Description |\n|---|---|---|---|---|\n")
 	for _, v := range Verbs {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", v.Name, v.hits(), strings.Join(texts(v.Tiers), " "), v.codes(), sentence(v.Doc, v.Args))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", v.Name, v.describeTarget(), strings.Join(texts(v.Tiers), " "), v.codes(), sentence(v.Doc, v.Args))
 	}
-	b.WriteString("\n| kind of client | tiers | F-id | |\n|---|---|---|---|\n")
+	b.WriteString("\n| Client kind | Tiers | Fault ID | Behavior |\n|---|---|---|---|\n")
 	for _, k := range Kinds {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.Name, strings.Join(texts(k.Tiers), " "), k.Code, k.Doc)
 	}
 	return b.String()
 }
 
-// sentence adds to doc what there is to say of arguments.
+// sentence appends a description of each argument to doc.
 func sentence(doc string, args []Arg) string {
 	for _, a := range args {
 		form := a.Name
@@ -33,7 +33,7 @@ func sentence(doc string, args []Arg) string {
 			form += "=" + a.Default
 		}
 		doc += fmt.Sprintf(" `%s`: %s", form, a.Doc)
-		if a.Kind == Word && len(a.Words) <= len(everywhere)+1 {
+		if a.Kind == Word && len(a.Words) <= len(allTiers)+1 {
 			doc += " (" + strings.Join(a.Words, ", ") + ")"
 		}
 		doc += "."
@@ -41,8 +41,9 @@ func sentence(doc string, args []Arg) string {
 	return doc
 }
 
-// hits is the scope in words, and whether it lasts.
-func (v *Verb) hits() string {
+// describeTarget returns the verb's target type, and "`for`" if the verb accepts a
+// duration.
+func (v *Verb) describeTarget() string {
 	scope := map[Scope]string{Nothing: "", NewNode: "", Nodes: "nodes", Clients: "clients", Neighbour: "two sides"}[v.Scope]
 	if v.Lasts {
 		return strings.TrimPrefix(scope+", `for`", ", ")
@@ -50,12 +51,13 @@ func (v *Verb) hits() string {
 	return scope
 }
 
-// codes are all F-ids that it may count as.
+// codes lists the verb's fault IDs. The syntax that selects each alternative ID follows it
+// in parentheses.
 func (v *Verb) codes() string {
 	codes := []string{v.Code}
-	for _, code := range v.Codes {
-		codes = append(codes, code)
+	for syntax, code := range v.Codes {
+		codes = append(codes, fmt.Sprintf("%s (`%s`)", code, syntax))
 	}
-	slices.SortFunc(codes, func(a, b string) int { return len(a) - len(b) + strings.Compare(a, b) })
-	return strings.Join(codes, " ")
+	slices.Sort(codes[1:])
+	return strings.Join(codes, ", ")
 }

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// TestDesignTables wants sim/DESIGN.md to have the tables as they are. Rewrite
-// them with -update.
-func TestDesignTables(t *testing.T) {
-	const path, begin, end = "../DESIGN.md", "<!-- scenario.Reference -->\n", "<!-- end -->\n"
+// TestManualTables verifies that the tables in the manual match the code. Regenerate
+// them with -rewrite.
+func TestManualTables(t *testing.T) {
+	const path, begin, end = "../../deploy/manual/operate/simulator.md", "<!-- scenario.Reference -->\n", "<!-- end -->\n"
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -19,11 +19,11 @@ func TestDesignTables(t *testing.T) {
 	if !found || !ends {
 		t.Fatalf("%s: want the tables between %q and %q", path, begin, end)
 	}
-	if want := Reference(); have != want && *update {
+	if want := Reference(); have != want && *rewrite {
 		if err := os.WriteFile(path, []byte(before+begin+want+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if have != want {
-		t.Errorf("%s: the tables are old: run go test ./sim/scenario -update", path)
+		t.Errorf("%s: the tables are out of date; run go test ./sim/scenario -rewrite", path)
 	}
 }

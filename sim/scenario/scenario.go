@@ -2,105 +2,106 @@ package scenario
 
 import "time"
 
-// Tier says what runs a scenario. See sim/DESIGN.md.
+// Tier identifies a simulator implementation. See deploy/manual/operate/simulator.md.
 type Tier string
 
-// The tiers that run scenarios. S2, the fleet, has parameters instead.
+// These tiers run scenarios. Tier S2, the fleet model, takes parameters instead.
 const (
-	S0 Tier = "S0" // pure rules under a seeded scheduler
-	S1 Tier = "S1" // the wiring of hawser serve over a simulated network
-	S3 Tier = "S3" // real processes
+	S0 Tier = "S0" // production logic under a seeded scheduler
+	S1 Tier = "S1" // complete nodes over a simulated network
+	S3 Tier = "S3" // real processes and sockets
 )
 
-// Scenario is one file: what runs, what is done to it, and what must hold.
+// Scenario is a parsed scenario file. It describes a cluster, the faults to inject and the
+// expected results.
 type Scenario struct {
 	Name    string
 	File    string
-	Promise string   // what it rehearses, in words: "P4 a drain is invisible"
-	Proves  []string // checkers that must have judged something, "I1"; all others are armed too
-	Tiers   []Tier   // the first is what runs unless the caller says otherwise
-	Nodes   int      // those at the start; "n1", "n2", …
-	Zones   []string // of the nodes, in turn; empty: none
-	Voters  int      // 0: as many of 3 as there are nodes
-	// Embedded runs the NATS servers inside the nodes, which only S3 can do.
+	Promise string   // the guarantee under test, such as "P4 a drain is invisible"
+	Proves  []string // IDs of the invariants that must be evaluated at least once
+	Tiers   []Tier   // supported tiers; the first is the default
+	Nodes   int      // initial number of nodes
+	Zones   []string // assigned to the nodes in rotation; may be empty
+	Voters  int      // 0 means 3, or all nodes in a smaller cluster
+	// Embedded runs a NATS server inside each node. Only tier S3 supports it.
 	Embedded bool
 
 	Clients []Crowd
 	Apps    []App
 	Links   []Link
 
-	// Set has keys of the nodes' hawser.yml, as "edge.ping_interval": "10s".
+	// Set overrides hawser.yml keys on all nodes, for example "edge.ping_interval": "10s".
 	Set map[string]string
 
 	Steps   []Step
-	Random  *Swarm        // faults by chance, besides Steps; nil: none
-	Heal    time.Duration // faults end and none begins after; 0: at the end of Length
-	Length  time.Duration // from when all are connected until Heal's checks begin
-	Settle  time.Duration // virtual time for what must come true after Heal
+	Random  *Swarm        // random faults in addition to Steps; may be nil
+	Heal    time.Duration // when all faults end; 0 means at Length
+	Length  time.Duration // length of the run, measured from when all clients are connected
+	Settle  time.Duration // minimum recovery time after Heal
 	Budgets []Budget
 }
 
-// Crowd is a number of clients of one kind.
+// Crowd is a group of clients with the same behavior.
 type Crowd struct {
 	Count    int
-	Kind     string        // of Kinds
-	Channels int           // how many channels there are for the crowd to pick from
-	Each     int           // how many of them each client subscribes to
-	History  bool          // whether those channels have history
-	Keep     int           // how many publications of each of them are kept; 0: as in hawser.yml
-	Publish  float64       // publications a second and client
-	Session  time.Duration // mean time after which one leaves for good and another comes; 0: they stay
+	Kind     string        // a name from Kinds
+	Channels int           // number of channels that the group uses
+	Each     int           // subscriptions per client
+	History  bool          // whether the channels have history
+	Keep     int           // publications retained per channel; 0 uses the hawser.yml value
+	Publish  float64       // publications per second per client
+	Session  time.Duration // mean time until a client is replaced by a new one; 0 means never
 }
 
-// App publishes with plain NATS.
+// App is a backend application that publishes directly to NATS.
 type App struct {
-	Rate     float64 // publications a second, over all channels that clients use
-	Size     int     // bytes
+	Rate     float64 // publications per second across all channels that clients use
+	Size     int     // bytes per publication
 	Channels string  // "history", "fire" or "" for both
 }
 
-// Link is how the network is between two groups. The last that fits counts.
+// Link configures the network between two groups of hosts. If several links match, the last
+// one applies.
 type Link struct {
 	From, To  string // "*", "client*", "node*", "nats", "n1"
 	Latency   time.Duration
-	Jitter    time.Duration // uniform, added
-	Loss      float64       // of segments, 0 to 1: each costs a retransmission's time
-	Bandwidth int           // bytes a second; 0: any
+	Jitter    time.Duration // maximum of a uniformly distributed extra delay
+	Loss      float64       // fraction of segments that are lost and retransmitted
+	Bandwidth int           // bytes per second; 0 means unlimited
 }
 
-// Step is a fault or an operation, once or again and again.
+// Step is a fault or planned operation that occurs once or repeatedly.
 type Step struct {
-	Line   int           // in the file; 0 for one that was made otherwise
-	At     time.Duration // since all are connected
-	Jitter time.Duration // the moment is drawn from At ± Jitter
-	Every  time.Duration // 0: once
-	Verb   string        // of Verbs
+	Line   int           // line number; 0 for a generated step
+	At     time.Duration // measured from when all clients are connected
+	Jitter time.Duration // the actual time is drawn from At ± Jitter
+	Every  time.Duration // repeat interval; 0 if the step occurs once
+	Verb   string        // a name from Verbs
 	Target []string      // as written: "n2", "leader", "random", "2", "30%"
-	Other  []string      // the other side of a cut
-	OneWay bool          // only what Target sends to Other is hit, not the way back
-	For    time.Duration // how long it lasts; 0: until Heal, or by nature of the verb
-	Chance float64       // that it happens each time; 1 unless given
+	Other  []string      // the other side of a network fault
+	OneWay bool          // only traffic from Target to Other is affected
+	For    time.Duration // duration; 0 means until Heal, or until the operation completes
+	Chance float64       // probability of each occurrence; defaults to 1
 	Args   map[string]string
 }
 
-// Swarm is faults by chance. Each seed turns each class of them on or off, so
-// that a run has few classes and much of each; see package fault.
+// Swarm configures random faults. Each seed enables a random subset of the verbs, so that a
+// run injects many faults of a few types. See package fault.
 type Swarm struct {
 	Line  int
-	Verbs []string // the classes; empty: all that the tier does and that have Verb.Swarm
-	Rate  float64  // faults a second, over all classes
+	Verbs []string // candidate verbs; empty means all verbs of the tier that have Verb.Swarm
+	Rate  float64  // total faults per second
 }
 
-// Budget is a limit on a figure of the report, as "reconnect.p99 <= 2s" or
-// "recovered >= 1".
+// Budget is a limit on a report metric, such as "reconnect.p99 <= 2s" or "recovered >= 1".
 type Budget struct {
 	Line   int
 	Figure string
-	Limit  float64 // in the figure's unit; seconds for durations
-	Text   string  // in its canonical form
+	Limit  float64 // in the metric's unit; durations are in seconds
+	Text   string  // the expression in canonical form
 }
 
-// VoterCount is how many nodes vote at the start, with the default filled in.
+// VoterCount returns the initial number of voters, applying the default if none is set.
 func (s *Scenario) VoterCount() int {
 	if s.Voters > 0 {
 		return s.Voters

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata/mistakes.txt with what Parse says")
+var rewrite = flag.Bool("rewrite", false, "regenerate testdata/mistakes.txt and the tables in the manual")
 
 // strict has a few names, as those who know them would.
 var strict = Rules{
@@ -36,7 +36,7 @@ var strict = Rules{
 }
 
 // TestMistakes holds what people are told against testdata. Rewrite it with
-// -update and read the diff.
+// -rewrite and read the diff.
 func TestMistakes(t *testing.T) {
 	text, err := os.ReadFile("testdata/mistakes.sim")
 	if err != nil {
@@ -46,7 +46,7 @@ func TestMistakes(t *testing.T) {
 	if s != nil || err == nil {
 		t.Fatalf("got %v and %v, want errors only", s, err)
 	}
-	if *update {
+	if *rewrite {
 		if err := os.WriteFile("testdata/mistakes.txt", []byte(err.Error()+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}

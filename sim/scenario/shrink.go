@@ -5,57 +5,43 @@ import (
 	"time"
 )
 
-// This file makes a failing scenario small: what is left is what it takes
-// to break the same promise.
-//
-// # Vocabulary
-//
-//   - Trial: whether a smaller scenario still fails in the same way.
-//   - Frozen: a scenario that leaves nothing open; see package fault. Only that
-//     can lose a line and do the rest as before.
-//
-// # Goroutines
-//
-// None. Trials run one at a time.
-//
-// # What it refuses to do
-//
-// It runs nothing itself, and does not promise the smallest: only that no single
-// step can go any more.
-
-// Trial reports whether s still fails in the way that is looked for. An error
-// ends the search.
+// A Trial runs s and reports whether it still shows the failure being investigated. An
+// error stops [Shrink].
 type Trial func(s *Scenario) (fails bool, err error)
 
-// Shrink gives the smallest scenario that it finds for which trial is true,
-// given one that fails. It drops faults, then clients and applications, then
-// time, and goes round until nothing more can go, or trials of them have been
-// made. With an error it gives the best so far as well.
+// Shrink reduces the failing scenario s to a smaller scenario for which trial still reports
+// a failure. It removes steps, then clients and applications, and then shortens durations.
+// It repeats until it makes no progress or has run the given number of trials. If trial
+// returns an error, Shrink returns that error with the best scenario so far.
+//
+// The scenario should be frozen (see fault.Freeze), so that removing a step does not change
+// the other steps. Trials run sequentially. The result is a local minimum, not necessarily
+// the smallest failing scenario.
 func Shrink(s *Scenario, trials int, trial Trial) (*Scenario, error) {
-	search := &search{best: s, left: trials, trial: trial}
-	for round := -1; round != search.found && search.open(); {
+	search := &shrinker{best: s, left: trials, trial: trial}
+	for round := -1; round != search.found && search.canContinue(); {
 		round = search.found
-		search.steps()
-		search.crowds()
-		search.time()
+		search.removeSteps()
+		search.removeClients()
+		search.shortenTimes()
 	}
 	return search.best, search.err
 }
 
-// search is one run of Shrink.
-type search struct {
+// shrinker holds the state of one call to [Shrink].
+type shrinker struct {
 	best  *Scenario
-	left  int // trials
-	found int // smaller ones
+	left  int // remaining trials
+	found int // number of successful reductions
 	trial Trial
 	err   error
 }
 
-func (s *search) open() bool { return s.err == nil && s.left > 0 }
+func (s *shrinker) canContinue() bool { return s.err == nil && s.left > 0 }
 
-// try keeps a copy of the best with change, if it still fails.
-func (s *search) try(change func(*Scenario)) bool {
-	if !s.open() {
+// try applies change to a copy of the best scenario and keeps the copy if it still fails.
+func (s *shrinker) try(change func(*Scenario)) bool {
+	if !s.canContinue() {
 		return false
 	}
 	smaller := *s.best
@@ -71,16 +57,16 @@ func (s *search) try(change func(*Scenario)) bool {
 	return true
 }
 
-// steps is delta debugging (Zeller and Hildebrandt, 2002) over complements:
-// halves of the steps go first, then ever smaller parts, then single ones.
-func (s *search) steps() {
-	for size := len(s.best.Steps); size >= 1 && s.open(); size /= 2 {
+// removeSteps applies delta debugging (Zeller and Hildebrandt, 2002) to the steps. It tries
+// to remove chunks of decreasing size, down to single steps.
+func (s *shrinker) removeSteps() {
+	for size := len(s.best.Steps); size >= 1 && s.canContinue(); size /= 2 {
 		for from := 0; from < len(s.best.Steps); {
 			to := min(from+size, len(s.best.Steps))
 			if !s.try(func(c *Scenario) { c.Steps = without(c.Steps, from, to) }) {
 				from = to
 			}
-			if !s.open() {
+			if !s.canContinue() {
 				return
 			}
 		}
@@ -89,8 +75,9 @@ func (s *search) steps() {
 
 func without[T any](all []T, from, to int) []T { return slices.Delete(slices.Clone(all), from, to) }
 
-// crowds drops whole lines of clients and applications, then halves crowds.
-func (s *search) crowds() {
+// removeClients tries to remove applications and client groups, and to halve the remaining
+// groups.
+func (s *shrinker) removeClients() {
 	for i := len(s.best.Apps) - 1; i >= 0; i-- {
 		s.try(func(c *Scenario) { c.Apps = without(c.Apps, i, i+1) })
 	}
@@ -107,8 +94,9 @@ func (s *search) crowds() {
 	}
 }
 
-// time has the run end soon after its last fault, and faults be shorter.
-func (s *search) time() {
+// shortenTimes tries to end the run soon after the last fault, and to shorten the settle
+// period and each fault.
+func (s *shrinker) shortenTimes() {
 	last := time.Duration(0)
 	for _, step := range s.best.Steps {
 		last = max(last, step.At+step.For)

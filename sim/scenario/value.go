@@ -13,59 +13,59 @@ import (
 	"hawser/proto/textfile"
 )
 
-// ValueKind says how the value of an Arg is written.
+// ValueKind identifies the syntax of an argument's value.
 type ValueKind uint8
 
-// The kinds of values.
+// Value kinds, with examples.
 const (
-	Flag     ValueKind = iota // it is there or not
+	Flag     ValueKind = iota // no value
 	Duration                  // 200ms, 10s, 1m30s
 	Share                     // 30% or 0.3
 	Count                     // 5
 	Bytes                     // 64KiB, 1500
 	Rate                      // 20/s, 3/m, 1/h
 	Word                      // one of Arg.Words
-	List                      // words with commas between them
+	List                      // comma-separated words
 )
 
-// Arg is a word with a value that a verb or a line takes: "latency=200ms".
+// Arg describes an argument of a verb or statement, such as "latency=200ms".
 type Arg struct {
 	Name     string
 	Kind     ValueKind
-	Words    []string // of a Word; the first is the default
-	Min, Max float64  // of a number, in seconds, shares, bytes or events a second
-	Default  string   // "" when leaving it out means something of its own
+	Words    []string // allowed values of a Word; the first is the default
+	Min, Max float64  // numeric range in seconds, fractions, bytes or events per second
+	Default  string   // empty if omitting the argument has a special meaning
 	Doc      string
 }
 
 var plainList = regexp.MustCompile(`^[a-z0-9-]+(,[a-z0-9-]+)*$`)
 
-// sizes is in the order that formatting tries.
+// sizes lists the size units in the order that formatBytes tries them.
 var sizes = []struct {
 	name  string
 	bytes int
 }{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
 
-// rates is in the order that formatting tries.
+// rates lists the rate units in the order that formatRate tries them.
 var rates = []struct {
 	name    string
 	seconds float64
 }{{"/s", 1}, {"/m", 60}, {"/h", 3600}}
 
-// parse gives text in its canonical form, and as a number where it is one.
+// parse validates text and returns its canonical form and, for numeric kinds, its value.
 func (a *Arg) parse(text string) (canonical string, number float64, err error) {
 	var ok bool
 	switch a.Kind {
 	case Flag:
-		return "", 0, fmt.Errorf("want %s without a value", a.Name)
+		return "", 0, fmt.Errorf("%s does not take a value", a.Name)
 	case Word:
 		if slices.Contains(a.Words, text) {
 			return text, 0, nil
 		}
-		return "", 0, fmt.Errorf("%s is %s%s", a.Name, strings.Join(a.Words, ", "), spell.DidYouMean(text, a.Words))
+		return "", 0, fmt.Errorf("%s must be one of %s%s", a.Name, strings.Join(a.Words, ", "), spell.DidYouMean(text, a.Words))
 	case List:
 		if !plainList.MatchString(text) {
-			return "", 0, fmt.Errorf("%s is %s", a.Name, a.wants())
+			return "", 0, fmt.Errorf("%s must be %s", a.Name, a.describeValues())
 		}
 		return text, 0, nil
 	case Duration:
@@ -87,26 +87,26 @@ func (a *Arg) parse(text string) (canonical string, number float64, err error) {
 		canonical = formatRate(number)
 	}
 	if !ok || number < a.Min || number > a.Max {
-		return "", 0, fmt.Errorf("%s is %s", a.Name, a.wants())
+		return "", 0, fmt.Errorf("%s must be %s", a.Name, a.describeValues())
 	}
 	return canonical, number, nil
 }
 
-// wants says what values there are, for errors and tables.
-func (a *Arg) wants() string {
+// describeValues describes the accepted values for use in error messages.
+func (a *Arg) describeValues() string {
 	switch a.Kind {
 	case Flag:
-		return "there or not"
+		return "given without a value"
 	case Word:
 		return strings.Join(a.Words, ", ")
 	case List:
-		return "words with commas between them"
+		return "a comma-separated list"
 	case Duration:
 		return "a duration from " + textfile.Duration(seconds(a.Min)) + " to " + textfile.Duration(seconds(a.Max))
 	case Share:
-		return "a share from " + formatShare(a.Min) + " to " + formatShare(a.Max)
+		return "a percentage from " + formatShare(a.Min) + " to " + formatShare(a.Max)
 	case Bytes:
-		return "bytes from " + formatBytes(int(a.Min)) + " to " + formatBytes(int(a.Max))
+		return "a size from " + formatBytes(int(a.Min)) + " to " + formatBytes(int(a.Max))
 	case Rate:
 		return "a rate from " + formatRate(a.Min) + " to " + formatRate(a.Max)
 	}
@@ -129,7 +129,7 @@ func parseShare(text string) (float64, bool) {
 	return share, ok
 }
 
-// formatShare is percent where that reads back as the same share.
+// formatShare formats a fraction as a percentage if that form is short and exact.
 func formatShare(share float64) string {
 	text := strconv.FormatFloat(share*100, 'f', -1, 64) + "%"
 	if again, _ := parseShare(text); again != share || len(text) > 8 {
@@ -138,7 +138,7 @@ func formatShare(share float64) string {
 	return text
 }
 
-// parseNumber takes plain decimals only: no signs, exponents, infinities.
+// parseNumber parses a plain decimal number. It rejects signs, exponents and infinities.
 func parseNumber(text string) (float64, bool) {
 	if text == "" || strings.Trim(text, "0123456789.") != "" {
 		return 0, false
@@ -178,7 +178,7 @@ func parseRate(text string) (float64, bool) {
 	return 0, false
 }
 
-// formatRate is the first short form that reads back as the same rate.
+// formatRate formats a rate in the first unit that gives a short, exact representation.
 func formatRate(perSecond float64) string {
 	for _, rate := range rates {
 		text := strconv.FormatFloat(perSecond*rate.seconds, 'f', -1, 64) + rate.name

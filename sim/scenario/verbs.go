@@ -6,149 +6,151 @@ import (
 	"time"
 )
 
-// Scope says what a verb's target may be.
+// Scope identifies the targets that a verb accepts.
 type Scope uint8
 
-// The scopes, with the words that each takes.
+// Scopes, with examples of their targets.
 const (
-	Nothing   Scope = iota // no target: the verb says it all
+	Nothing   Scope = iota // no target
 	Nodes                  // n2, leader, random, others, all, 2, 30%
-	NewNode                // none in the file; a Fault names the one that comes
+	NewNode                // no target in the file; the Fault names the new node
 	Clients                // c5, c10-c19, all, 20, 30%
-	Ends                   // as Nodes, and nats and clients
-	Neighbour              // as Ends, and "<->" or "->" with the other end; without: all others
+	Ends                   // like Nodes, plus nats and clients
+	Neighbour              // like Ends, optionally followed by "<->" or "->" and the other side
 )
 
-// Verb is one thing that can be done to a cluster.
+// Verb describes a fault or planned operation that a step can perform.
 type Verb struct {
 	Name  string
-	Code  string            // its F-id, as reports count it
-	Codes map[string]string // the F-id with an argument, as "disk=empty", or "->"
+	Code  string            // fault ID shown in reports, such as "F20"
+	Codes map[string]string // alternative fault IDs, keyed by an argument such as "disk=empty" or by "->"
 	Scope Scope
 	Args  []Arg
 	Tiers []Tier
 
-	// Lasts: World.End undoes it, after "for" or when the run heals. Otherwise it
-	// is over when World.Begin returns, and takes no "for".
+	// Lasts indicates that the fault stays active until World.End is called, after the
+	// "for" duration or when the run heals. Other verbs are complete when World.Begin
+	// returns and do not accept "for".
 	Lasts bool
-	// Slow: World.Begin may take long, as it waits for nodes that stop or sessions
-	// that move. No such verb Lasts.
+	// Slow indicates that World.Begin may block while nodes stop or sessions move. A verb
+	// cannot be both Slow and Lasts.
 	Slow bool
-	// Hurts: a node that it hits may not vote meanwhile.
+	// Hurts indicates that a targeted node may be unable to vote while the fault is active.
 	Hurts bool
-	// Planned: an operator does this on purpose, so P4 says that no client
-	// notices.
+	// Planned indicates deliberate work by an operator. Under guarantee P4, such work must
+	// not disconnect clients.
 	Planned bool
-	// As is the verb that a World sees instead, "" for this one: package fault makes
-	// the one of the other.
+	// As names the simpler verb from which package fault builds this verb. It is empty if a
+	// World implements the verb directly.
 	As string
-	// Swarm is the step that a swarm makes of it; "" keeps it out of swarms.
+	// Swarm is the step template used for random faults. If it is empty, the verb is never
+	// chosen at random.
 	Swarm string
 	Doc   string
 }
 
 var (
-	everywhere = []Tier{S0, S1, S3}
-	wired      = []Tier{S1, S3}
+	allTiers    = []Tier{S0, S1, S3}
+	socketTiers = []Tier{S1, S3}
 )
 
-// Verbs is all that a step can do, in the order of the documentation.
+// Verbs lists all verbs in documentation order.
 var Verbs = []Verb{
 	{Name: "crash", Code: "F20", Codes: map[string]string{"disk=unsynced-lost": "F21", "disk=empty": "F28", "disk=old": "F29"},
-		Scope: Nodes, Tiers: everywhere, Lasts: true, Hurts: true, Swarm: "crash random for 20s",
+		Scope: Nodes, Tiers: allTiers, Lasts: true, Hurts: true, Swarm: "crash random for 20s",
 		Args: []Arg{
-			{Name: "disk", Kind: Word, Words: []string{"kept", "unsynced-lost", "empty", "old"}, Default: "kept", Doc: "its disk at the new start"},
-			{Name: "power", Doc: "the machine dies too: peers see silence, and no close"},
+			{Name: "disk", Kind: Word, Words: []string{"kept", "unsynced-lost", "empty", "old"}, Default: "kept", Doc: "state of the disk at restart"},
+			{Name: "power", Doc: "the machine also loses power, so peers see timeouts instead of closed connections"},
 		},
-		Doc: "A node dies, and starts again when the fault ends."},
-	{Name: "pause", Code: "F22", Scope: Nodes, Tiers: everywhere, Lasts: true, Hurts: true, Swarm: "pause random for 4s",
-		Doc: "A node stops, and goes on as if no time had passed."},
-	{Name: "twin", Code: "F30", Scope: Nodes, Tiers: wired, Lasts: true,
-		Doc: "A second process runs with a node's id and a copy of its disk."},
-	{Name: "ragged", Code: "F87", Scope: Nodes, Tiers: everywhere, Lasts: true, As: "slow-link", Swarm: "ragged random for 1m",
-		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "2s", Doc: "the longest delay"}},
-		Doc:  "What a node sends to NATS, heartbeats too, is delayed unevenly."},
+		Doc: "Kills a node and restarts it when the fault ends."},
+	{Name: "pause", Code: "F22", Scope: Nodes, Tiers: allTiers, Lasts: true, Hurts: true, Swarm: "pause random for 4s",
+		Doc: "Suspends a node's process and resumes it when the fault ends."},
+	{Name: "twin", Code: "F30", Scope: Nodes, Tiers: socketTiers, Lasts: true,
+		Doc: "Starts a second process with a node's ID and a copy of its disk."},
+	{Name: "ragged", Code: "F87", Scope: Nodes, Tiers: allTiers, Lasts: true, As: "slow-link", Swarm: "ragged random for 1m",
+		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "2s", Doc: "maximum delay"}},
+		Doc:  "Randomly delays a node's traffic to NATS, including its heartbeats."},
 	{Name: "slow-pongs", Code: "F87", Scope: Nodes, Tiers: []Tier{S0}, Lasts: true,
-		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "1.5s", Doc: "added to each round trip"}},
-		Doc:  "A node runs another release, and reports that its clients answer pings late."},
+		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "1.5s", Doc: "delay added to each round trip"}},
+		Doc:  "Switches a node to a different release that reports slow client ping times."},
 
-	{Name: "cut", Code: "F3", Codes: map[string]string{"->": "F4"}, Scope: Neighbour, Tiers: everywhere, Lasts: true, Hurts: true, Swarm: "cut random <-> others for 20s",
-		Doc: "Nothing gets through between two sides; connections stay open and silent."},
-	{Name: "flap", Code: "F13", Scope: Neighbour, Tiers: everywhere, Lasts: true, Hurts: true, As: "cut", Swarm: "flap random <-> others for 30s",
+	{Name: "cut", Code: "F3", Codes: map[string]string{"->": "F4"}, Scope: Neighbour, Tiers: allTiers, Lasts: true, Hurts: true, Swarm: "cut random <-> others for 20s",
+		Doc: "Silently drops all traffic between two sides. Connections stay open."},
+	{Name: "flap", Code: "F13", Scope: Neighbour, Tiers: allTiers, Lasts: true, Hurts: true, As: "cut", Swarm: "flap random <-> others for 30s",
 		Args: []Arg{
-			{Name: "down", Kind: Duration, Min: 0.01, Max: 600, Default: "2s", Doc: "mean length of a cut"},
+			{Name: "down", Kind: Duration, Min: 0.01, Max: 600, Default: "2s", Doc: "mean duration of a cut"},
 			{Name: "up", Kind: Duration, Min: 0.01, Max: 600, Default: "3s", Doc: "mean time between cuts"},
 		},
-		Doc: "Two sides are cut and joined repeatedly."},
-	{Name: "swizzle-clog", Code: "F14", Scope: Nodes, Tiers: everywhere, Lasts: true, Hurts: true, As: "cut", Swarm: "swizzle-clog random for 20s",
-		Args: []Arg{{Name: "step", Kind: Duration, Min: 0.01, Max: 60, Default: "1s", Doc: "the time between two nodes"}},
-		Doc:  "Nodes are cut off one by one, and joined again in another order."},
-	{Name: "slow-link", Code: "F1", Scope: Neighbour, Tiers: everywhere, Lasts: true, Swarm: "slow-link random for 1m latency=150ms jitter=100ms",
+		Doc: "Repeatedly cuts and restores the network between two sides."},
+	{Name: "swizzle-clog", Code: "F14", Scope: Nodes, Tiers: allTiers, Lasts: true, Hurts: true, As: "cut", Swarm: "swizzle-clog random for 20s",
+		Args: []Arg{{Name: "step", Kind: Duration, Min: 0.01, Max: 60, Default: "1s", Doc: "interval between nodes"}},
+		Doc:  "Cuts off nodes one at a time and reconnects them in a different order."},
+	{Name: "slow-link", Code: "F1", Scope: Neighbour, Tiers: allTiers, Lasts: true, Swarm: "slow-link random for 1m latency=150ms jitter=100ms",
 		Args: []Arg{
-			{Name: "latency", Kind: Duration, Min: 0, Max: 60, Default: "200ms", Doc: "one way, added to the link's own"},
-			{Name: "jitter", Kind: Duration, Min: 0, Max: 60, Default: "0s", Doc: "up to this, added to each segment"},
+			{Name: "latency", Kind: Duration, Min: 0, Max: 60, Default: "200ms", Doc: "extra one-way delay"},
+			{Name: "jitter", Kind: Duration, Min: 0, Max: 60, Default: "0s", Doc: "maximum random delay added to each segment"},
 		},
-		Doc: "Data between two sides is late, but in order."},
-	{Name: "lossy", Code: "F2", Scope: Neighbour, Tiers: everywhere, Lasts: true, Swarm: "lossy random for 1m loss=3%",
-		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "5%", Doc: "their share; each costs a retransmission's time"}},
-		Doc:  "Segments get lost between two sides."},
-	{Name: "throttle", Code: "F10", Scope: Neighbour, Tiers: everywhere, Lasts: true,
-		Args: []Arg{{Name: "rate", Kind: Bytes, Min: 0, Max: 1 << 30, Default: "16KiB", Doc: "bytes a second of each connection; 0 stops them"}},
-		Doc:  "The bandwidth between two sides is small."},
-	{Name: "slice", Code: "F11", Scope: Neighbour, Tiers: wired, Lasts: true, Swarm: "slice random for 1m",
-		Args: []Arg{{Name: "size", Kind: Bytes, Min: 1, Max: 65536, Default: "1", Doc: "the largest piece"}},
-		Doc:  "Data arrives in small pieces."},
-	{Name: "drop-clients", Code: "F7", Codes: map[string]string{"how=fin": "F8", "how=silent": "F6"}, Scope: Clients, Tiers: everywhere, Swarm: "drop-clients 20%",
-		Args: []Arg{{Name: "how", Kind: Word, Words: []string{"rst", "fin", "silent"}, Default: "rst", Doc: "a reset, a FIN, or an open path that loses all"}},
-		Doc:  "Clients' sockets break at the same moment."},
+		Doc: "Delays traffic between two sides without reordering it."},
+	{Name: "lossy", Code: "F2", Scope: Neighbour, Tiers: allTiers, Lasts: true, Swarm: "lossy random for 1m loss=3%",
+		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "5%", Doc: "fraction of segments that are lost and retransmitted"}},
+		Doc:  "Drops TCP segments between two sides."},
+	{Name: "throttle", Code: "F10", Scope: Neighbour, Tiers: allTiers, Lasts: true,
+		Args: []Arg{{Name: "rate", Kind: Bytes, Min: 0, Max: 1 << 30, Default: "16KiB", Doc: "bytes per second for each connection (0 blocks all traffic)"}},
+		Doc:  "Limits the bandwidth between two sides."},
+	{Name: "slice", Code: "F11", Scope: Neighbour, Tiers: socketTiers, Lasts: true, Swarm: "slice random for 1m",
+		Args: []Arg{{Name: "size", Kind: Bytes, Min: 1, Max: 65536, Default: "1", Doc: "maximum chunk size in bytes"}},
+		Doc:  "Delivers data in small chunks."},
+	{Name: "drop-clients", Code: "F7", Codes: map[string]string{"how=fin": "F8", "how=silent": "F6"}, Scope: Clients, Tiers: allTiers, Swarm: "drop-clients 20%",
+		Args: []Arg{{Name: "how", Kind: Word, Words: []string{"rst", "fin", "silent"}, Default: "rst", Doc: "how the connections fail"}},
+		Doc:  "Breaks client connections simultaneously with a reset, a FIN or silent packet loss."},
 	{Name: "offline", Code: "F3", Scope: Clients, Tiers: []Tier{S3}, Lasts: true,
-		Doc: "Clients lose their sockets, and cannot connect until the fault ends."},
+		Doc: "Disconnects clients and blocks reconnects until the fault ends."},
 	{Name: "stall", Code: "F10", Scope: Clients, Tiers: []Tier{S3}, Lasts: true,
-		Doc: "Clients read nothing, so their sockets and then their outboxes fill."},
+		Doc: "Stops clients from reading, which fills their socket buffers and then their outboxes."},
 
-	{Name: "nats-stop", Code: "F50", Tiers: everywhere, Lasts: true, Swarm: "nats-stop for 20s",
-		Args: []Arg{{Name: "servers", Kind: Word, Words: []string{"all", "one", "leader"}, Default: "all", Doc: "which servers; the leader is that of the history. S0 and S1 have one server"}},
-		Doc:  "NATS servers end, and start again with their disks."},
+	{Name: "nats-stop", Code: "F50", Tiers: allTiers, Lasts: true, Swarm: "nats-stop for 20s",
+		Args: []Arg{{Name: "servers", Kind: Word, Words: []string{"all", "one", "leader"}, Default: "all", Doc: "the servers to stop"}},
+		Doc:  "Stops NATS servers and restarts them with their data. `leader` means the leader of the history stream. S0 and S1 have only one server."},
 	{Name: "nats-pause", Code: "F50", Tiers: []Tier{S3}, Lasts: true,
-		Doc: "One NATS server stops, and goes on as if no time had passed."},
-	{Name: "nats-cut", Code: "F51", Scope: Nodes, Tiers: everywhere, Lasts: true, As: "cut", Swarm: "nats-cut random for 20s",
-		Doc: "A node and NATS do not reach each other."},
+		Doc: "Suspends one NATS server and resumes it when the fault ends."},
+	{Name: "nats-cut", Code: "F51", Scope: Nodes, Tiers: allTiers, Lasts: true, As: "cut", Swarm: "nats-cut random for 20s",
+		Doc: "Cuts the network between a node and NATS."},
 	{Name: "nats-split", Code: "F51", Tiers: []Tier{S3}, Lasts: true,
-		Doc: "One NATS server is cut off from the others."},
+		Doc: "Isolates one NATS server from the other servers."},
 	{Name: "nats-leader", Code: "F52", Tiers: []Tier{S3},
-		Doc: "The leader of the history stream steps down."},
+		Doc: "Makes the leader of the history stream step down."},
 	{Name: "nats-loss", Code: "F53", Scope: Nodes, Tiers: []Tier{S0, S1}, Lasts: true, Swarm: "nats-loss all for 1m",
-		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "1%", Doc: "share of those to each node"}},
-		Doc:  "Live messages from NATS get lost without a report."},
-	{Name: "purge-stream", Code: "F55", Tiers: everywhere,
-		Doc: "The history is deleted while clients have positions in it, and begins anew."},
+		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "1%", Doc: "fraction of each node's messages to drop"}},
+		Doc:  "Silently drops live messages from NATS."},
+	{Name: "purge-stream", Code: "F55", Tiers: allTiers,
+		Doc: "Deletes the history while clients still hold positions in it."},
 
-	{Name: "drain", Code: "F82", Scope: Nodes, Tiers: everywhere, Lasts: true, Planned: true,
-		Doc: "A node's sessions move to others, and it gets no new ones until the step ends."},
-	{Name: "restart", Code: "F80", Scope: Nodes, Tiers: everywhere, Slow: true, Hurts: true, Planned: true, Swarm: "restart random",
-		Doc: "A node moves its sessions away, stops as on SIGTERM, and starts again."},
-	{Name: "deploy", Code: "F80", Scope: Nodes, Tiers: everywhere, Slow: true, Planned: true, As: "restart",
+	{Name: "drain", Code: "F82", Scope: Nodes, Tiers: allTiers, Lasts: true, Planned: true,
+		Doc: "Moves a node's sessions to other nodes. The node accepts no new sessions until the step ends."},
+	{Name: "restart", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, Hurts: true, Planned: true, Swarm: "restart random",
+		Doc: "Drains a node, stops it as SIGTERM would, and starts it again."},
+	{Name: "deploy", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, Planned: true, As: "restart",
 		Args: []Arg{
-			{Name: "batch", Kind: Count, Min: 1, Max: 100, Default: "1", Doc: "nodes at a time"},
-			{Name: "gap", Kind: Duration, Min: 0, Max: 3600, Default: "5s", Doc: "from the end of one batch to the next"},
+			{Name: "batch", Kind: Count, Min: 1, Max: 100, Default: "1", Doc: "nodes per batch"},
+			{Name: "gap", Kind: Duration, Min: 0, Max: 3600, Default: "5s", Doc: "pause between batches"},
 		},
-		Doc: "All nodes restart, batch by batch."},
-	{Name: "join", Code: "F42", Scope: NewNode, Tiers: everywhere, Slow: true, Planned: true,
-		Doc: "A new node joins."},
-	{Name: "leave", Code: "F42", Scope: Nodes, Tiers: everywhere, Slow: true, Hurts: true, Planned: true,
-		Doc: "A node is drained and removed."},
+		Doc: "Restarts all nodes in batches."},
+	{Name: "join", Code: "F42", Scope: NewNode, Tiers: allTiers, Slow: true, Planned: true,
+		Doc: "Adds a new node."},
+	{Name: "leave", Code: "F42", Scope: Nodes, Tiers: allTiers, Slow: true, Hurts: true, Planned: true,
+		Doc: "Drains a node and removes it from the cluster."},
 	{Name: "replace", Code: "F28", Scope: Nodes, Tiers: []Tier{S1}, Slow: true, Hurts: true,
-		Doc: "A node dies and is removed. It joins again under the same name, with an empty disk and a new token."},
-	{Name: "restore", Code: "F83", Tiers: wired, Lasts: true, Planned: true,
-		Doc: "A backup of the ring is saved, and restored when the step ends."},
-	{Name: "weight", Code: "F83", Scope: Nodes, Tiers: everywhere, Planned: true,
-		Args: []Arg{{Name: "to", Kind: Count, Min: 0, Max: 1000, Default: "50", Doc: "the new weight; the default is 100"}},
-		Doc:  "A node gets another weight."},
-	{Name: "rebalance", Code: "F83", Tiers: everywhere, Slow: true, Planned: true,
-		Doc: "Sessions move until each node has its share."},
+		Doc: "Kills and removes a node, and then adds a node with the same name, an empty disk and a new join token."},
+	{Name: "restore", Code: "F83", Tiers: socketTiers, Lasts: true, Planned: true,
+		Doc: "Backs up the ring and restores the backup when the step ends."},
+	{Name: "weight", Code: "F83", Scope: Nodes, Tiers: allTiers, Planned: true,
+		Args: []Arg{{Name: "to", Kind: Count, Min: 0, Max: 1000, Default: "50", Doc: "new weight (nodes start at 100)"}},
+		Doc:  "Changes a node's weight."},
+	{Name: "rebalance", Code: "F83", Tiers: allTiers, Slow: true, Planned: true,
+		Doc: "Moves sessions until each node has its weighted share."},
 }
 
-// VerbNamed finds a verb; nil: there is none of that name.
+// VerbNamed returns the verb with the given name, or nil.
 func VerbNamed(name string) *Verb {
 	if i := slices.IndexFunc(Verbs, func(v Verb) bool { return v.Name == name }); i >= 0 {
 		return &Verbs[i]
@@ -156,13 +158,13 @@ func VerbNamed(name string) *Verb {
 	return nil
 }
 
-// Value is an argument as a number, with the default filled in: in seconds,
-// bytes, or a share from 0 to 1; for a flag 1 or 0. It panics when the verb has
-// no such argument.
+// Value returns the numeric value of an argument, or its default. The unit is seconds,
+// bytes or a fraction from 0 to 1. A flag is 1 if present and 0 otherwise. Value panics if
+// the verb has no such argument.
 func (v *Verb) Value(args map[string]string, name string) float64 {
 	arg := v.Arg(name)
 	if arg == nil {
-		panic("scenario: " + v.Name + " has no " + name)
+		panic("scenario: " + v.Name + " has no argument " + name)
 	}
 	if arg.Kind == Flag {
 		return float64(len(args[name])) / float64(max(len(args[name]), 1))
@@ -170,7 +172,7 @@ func (v *Verb) Value(args map[string]string, name string) float64 {
 	return fields(args).number(v.Args, name)
 }
 
-// Complete is args with the defaults of those that are left out. Flags have no
+// Complete returns a copy of args with defaults added for omitted arguments. Flags have no
 // default.
 func (v *Verb) Complete(args map[string]string) map[string]string {
 	all := maps.Clone(args)
@@ -185,7 +187,7 @@ func (v *Verb) Complete(args map[string]string) map[string]string {
 	return all
 }
 
-// CodeOf is the F-id of a step.
+// CodeOf returns the fault ID for a step that uses this verb.
 func (v *Verb) CodeOf(s *Step) string {
 	if code := v.Codes["->"]; code != "" && s.OneWay {
 		return code
@@ -198,10 +200,10 @@ func (v *Verb) CodeOf(s *Step) string {
 	return v.Code
 }
 
-// In is whether a tier can do it.
+// In reports whether tier t supports the verb.
 func (v *Verb) In(t Tier) bool { return slices.Contains(v.Tiers, t) }
 
-// Arg finds what a verb takes by name; nil: nothing of that name.
+// Arg returns the verb's argument with the given name, or nil.
 func (v *Verb) Arg(name string) *Arg { return argNamed(v.Args, name) }
 
 func argNamed(args []Arg, name string) *Arg {
@@ -219,5 +221,5 @@ func verbNames() []string {
 	return names
 }
 
-// maxTime is the longest of all times in a scenario: a month.
+// maxTime is the longest duration allowed in a scenario.
 const maxTime = 30 * 24 * time.Hour

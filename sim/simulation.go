@@ -14,36 +14,37 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Runner plays a scenario with a seed and adds what was seen to log. cfg is the
-// nodes' configuration, before what the scenario sets. An error says that the
-// run is void: it is no verdict on the cluster. Each tier has one.
+// A Runner runs a scenario on one simulator tier and adds the observed events to log. The
+// scenario's set statements are applied on top of cfg, the node configuration. An error
+// means that the run is inconclusive, not that the cluster misbehaved.
 type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error
 
-// Rehearsal is one run.
+// Rehearsal describes one run of a scenario.
 type Rehearsal struct {
 	Run      Runner
-	Scenario *scenario.Scenario // its first tier is that of Run
+	Scenario *scenario.Scenario // its first tier must match Run
 	Seed     uint64
 	Config   config.Config
-	Trace    *report.Trace // gets all events; nil: none
-	Hasty    bool          // end as soon as an invariant is broken, as nothing can mend it
+	Trace    *report.Trace // receives every event; may be nil
+	Hasty    bool          // stop at the first invariant violation
 }
 
-// Outcome is what came of a run.
+// Outcome is the result of a run.
 type Outcome struct {
 	Result *report.Result
-	// Frozen is the scenario with all decided that was left open; see package fault.
+	// Frozen is the scenario with every random choice replaced by the value used in this
+	// run. See [fault.Freeze].
 	Frozen *scenario.Scenario
 }
 
-// Do plays the scenario and judges it by its events. It blocks for as long as
-// the tier takes, or until ctx ends, which makes the run void. Result.Real is
-// the caller's to set.
+// Do runs the scenario and checks its events against the invariants. It blocks until the
+// run finishes or ctx is canceled. A canceled run is inconclusive. The caller must set
+// Result.Real.
 func (r *Rehearsal) Do(ctx context.Context) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := voting(r.Scenario, r.Config)
-	var last time.Duration // guarded by the log, as all that sinks use
+	s := withConfiguredVoters(r.Scenario, r.Config)
+	var last time.Duration // guarded by the log's mutex, like all sink state
 	var began []event.Event
 	judges := check.Of(s, timesOf(r.Config))
 	collector := report.NewCollector(s, s.Tiers[0], r.Seed)
@@ -78,10 +79,11 @@ func (r *Rehearsal) Do(ctx context.Context) Outcome {
 	return Outcome{result, frozen}
 }
 
-// voting returns s with as many voters as the nodes' configuration has, where s leaves
-// that open. All parts must know the number: faults spare the majority of the voters.
-func voting(s *scenario.Scenario, c config.Config) *scenario.Scenario {
-	odd := func(n int) int { return n - (n+1)%2 } // as clusters have it
+// withConfiguredVoters returns s with the number of voters taken from the node
+// configuration, unless s specifies it. The fault scheduler needs the number to avoid
+// disabling a quorum.
+func withConfiguredVoters(s *scenario.Scenario, c config.Config) *scenario.Scenario {
+	odd := func(n int) int { return n - (n+1)%2 } // a cluster has an odd number of voters
 	want := c.Cluster.Voters
 	if n, err := strconv.Atoi(s.Set["cluster.voters"]); err == nil {
 		want = n
@@ -95,7 +97,7 @@ func voting(s *scenario.Scenario, c config.Config) *scenario.Scenario {
 	return &with
 }
 
-// timesOf is what judges must know of the nodes' configuration.
+// timesOf extracts the timeouts that the checkers need from the node configuration.
 func timesOf(c config.Config) check.Times {
 	return check.Times{Ping: c.Edge.PingInterval, Pong: c.Edge.PongTimeout, Close: c.Edge.CloseTimeout, Drain: c.Node.DrainTimeout,
 		Leader: c.Cluster.LeaderTimeout, MoveWithin: c.Cluster.MoveWithin}

@@ -8,26 +8,28 @@ import (
 	"hawser/sim/event"
 )
 
-// The sides that answer for a disconnect.
+// The parties to which a disconnect can be attributed.
 const (
-	Fabric   = "fabric"   // hawser, its nodes, its NATS
+	Fabric   = "fabric"   // hawser, its machines or NATS
 	Operator = "operator" // planned work
-	Path     = "network"  // between
+	Path     = "network"  // the network
 	Client   = "client"
-	Unknown  = "unknown" // nothing that is known explains it
+	Unknown  = "unknown" // no known explanation
 )
 
-// aftermath is how long a fault that ended still explains disconnects: longer
-// than ping interval and pong timeout together, as some notice by silence only.
+// aftermath is how long after a fault ends disconnects are still attributed to it. It
+// exceeds the default ping interval plus pong timeout, because some clients detect a fault
+// only by timeout.
 const aftermath = time.Minute
 
-// own are causes that a client brings upon itself, whichever side closes.
-var own = []cause.Code{cause.ProtocolError, cause.WrongDataType, cause.BadUTF8, cause.TooBig, cause.BadToken, cause.BadRequest, cause.TokenExpired,
+// clientCauses lists the close causes for which the client is responsible, regardless of
+// which side closes the connection.
+var clientCauses = []cause.Code{cause.ProtocolError, cause.WrongDataType, cause.BadUTF8, cause.TooBig, cause.BadToken, cause.BadRequest, cause.TokenExpired,
 	cause.Forbidden, cause.Replaced, cause.SlowConsumer, cause.RateLimited, cause.SessionLimit, cause.ConnectTimeout}
 
-// answers returns the side that answers for a disconnect: its cause decides where it
-// can, and else what was broken at the time.
-func (c *Collector) answers(e *event.Event) string {
+// attribute returns the party responsible for a disconnect. It uses the close cause if that
+// is conclusive, and recent faults otherwise.
+func (c *Collector) attribute(e *event.Event) string {
 	row := cause.Of(cause.Code(e.Code))
 	node := e.Node
 	if node == "" {
@@ -37,7 +39,7 @@ func (c *Collector) answers(e *event.Event) string {
 	switch {
 	case int(row.Code) != e.Code:
 		return Unknown
-	case row.Who == cause.Client, slices.Contains(own, row.Code):
+	case row.Who == cause.Client, slices.Contains(clientCauses, row.Code):
 		return Client
 	case row.Code == cause.Kicked, felt&event.Planned != 0 && (row.Code == cause.Shutdown || row.Code == cause.Moved):
 		return Operator

@@ -7,11 +7,10 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// noStorm is the storm of clients that come back by themselves.
+// noStorm is the storm index of clients whose disconnect is not part of a storm.
 const noStorm = -1
 
-// cut closes count connections of a node, at most those it has, and sends
-// their clients on their way back.
+// cut closes up to count connections on node i and schedules their reconnects.
 func (f *fleet) cut(i int, kind uint8, count int, cause Cause, storm int16) {
 	n := f.nodes[i]
 	count = min(count, n.online[kind])
@@ -26,21 +25,20 @@ func (f *fleet) cut(i int, kind uint8, count int, cause Cause, storm int16) {
 	if storm >= 0 {
 		f.storms[storm].clients += count
 	}
-	f.sendAway(cohort{count: count, kind: kind, cause: cause, storm: storm, cut: f.now})
+	f.scheduleDetection(cohort{count: count, kind: kind, cause: cause, storm: storm, cut: f.now})
 }
 
-// cutAll is cut for all connections of a node.
+// cutAll closes all connections on node i.
 func (f *fleet) cutAll(i int, cause Cause, storm int16) {
 	for kind, online := range f.nodes[i].online {
 		f.cut(i, uint8(kind), online, cause, storm)
 	}
 }
 
-// sendAway plans when the clients of c know that they are cut off. A reset and
-// a close frame say so at once; a dead machine does not, and a client hears
-// nothing until its own patience ends: the last byte came up to a ping interval
-// before the cut.
-func (f *fleet) sendAway(c cohort) {
+// scheduleDetection schedules the time at which the clients in c detect their disconnect. A
+// reset or close frame is detected immediately. A dead machine is detected only by the ping
+// timeout, which started up to one ping interval before the failure.
+func (f *fleet) scheduleDetection(c cohort) {
 	e, k := f.cfg.Edge, f.cfg.Clients.Kinds[c.kind]
 	switch c.cause {
 	case MachineLost:
@@ -50,35 +48,36 @@ func (f *fleet) sendAway(c cohort) {
 	case NetworkChanged:
 		f.gap(c, k.NetworkGap)
 	case PathCut:
-		// It tried all the while, so it is somewhere in a wait when the path is back.
-		c.knew = f.pathBack
+		// The clients kept retrying during the outage, so they are partway through a
+		// backoff when the path recovers.
+		c.detectedAt = f.pathBack
 		f.spread(c, f.pathBack, min(f.cfg.Costs.BackoffMost, max(f.cfg.Costs.backoff(0), (f.pathBack-f.now)/2)), false)
 	case DeployClosed, RebalanceClosed, MoveMissed:
-		c.knew = f.now
+		c.detectedAt = f.now
 		f.spread(c, f.now+f.cfg.Costs.RetryAfter, f.cfg.Costs.backoff(0), false)
 	default:
-		c.knew = f.now
+		c.detectedAt = f.now
 		f.spread(c, f.now, f.cfg.Costs.AtOnce, false)
 	}
 }
 
-// spreadParts is into how many cohorts a large one is cut.
+// spreadParts is the number of cohorts into which a large cohort is split.
 const spreadParts = 64
 
-// crowded is from how many cohorts on a new one is not cut up: its clients come
-// back together, at a moment drawn for all. It bounds the memory of a storm over
-// many nodes to some 200 MB.
-const crowded = 1 << 20
+// maxCohorts is the number of waiting cohorts at which new cohorts are no longer split. All
+// clients of an unsplit cohort reconnect at one random time. This limits a large storm to
+// about 200 MB of memory.
+const maxCohorts = 1 << 20
 
-// spread plans a cohort for uniformly drawn moments: one by one while they are
-// few, else by parts.
+// spread schedules a cohort's clients uniformly over an interval. A small cohort is
+// scheduled client by client, and a large cohort in spreadParts groups.
 func (f *fleet) spread(c cohort, from, over time.Duration, notices bool) {
 	c.notices = notices
 	each := func(count int, at time.Duration) {
 		c.at, c.count = at, count
 		f.away.add(c)
 	}
-	if len(f.away.heap) >= crowded {
+	if len(f.away.heap) >= maxCohorts {
 		each(c.count, from+f.shape.below(over))
 		return
 	}
@@ -94,14 +93,14 @@ func (f *fleet) spread(c cohort, from, over time.Duration, notices bool) {
 	})
 }
 
-// gap plans a cohort for the end of exponential times without a network, and
-// the wait after that. The device knows at once, so the gap counts as
-// detection: nothing could be done in it.
+// gap schedules a cohort's reconnects after an exponentially distributed time without a
+// network, plus the SDK's initial delay. The time without a network counts as detection
+// time, because the client cannot reconnect during it.
 func (f *fleet) gap(c cohort, mean time.Duration) {
 	wait := f.cfg.Costs.AtOnce
 	each := func(count int, gap time.Duration) {
-		c.count, c.knew = count, f.now+gap
-		c.at = c.knew + f.shape.below(wait)
+		c.count, c.detectedAt = count, f.now+gap
+		c.at = c.detectedAt + f.shape.below(wait)
 		f.away.add(c)
 	}
 	if c.count <= spreadParts {
@@ -116,8 +115,7 @@ func (f *fleet) gap(c cohort, mean time.Duration) {
 	})
 }
 
-// parts cuts count into spreadParts, each client being in any with the same
-// chance.
+// parts distributes count clients uniformly at random over spreadParts groups.
 func (f *fleet) parts(count int, part func(i, n int)) {
 	for i := range spreadParts {
 		n := f.shape.binomial(count, 1/float64(spreadParts-i))
@@ -128,20 +126,22 @@ func (f *fleet) parts(count int, part func(i, n int)) {
 	}
 }
 
-// comeBack is the moment of a cohort.
-func (f *fleet) comeBack(c cohort) {
+// runCohort performs a cohort's next action, which is either detecting the disconnect or
+// dialing.
+func (f *fleet) runCohort(c cohort) {
 	if c.notices {
-		c.knew = f.now
+		c.detectedAt = f.now
 		f.spread(c, f.now, f.cfg.Costs.AtOnce, false)
 		return
 	}
 	f.dial(c)
 }
 
-// dial has a cohort try: each client at the node that a balancer gives it.
+// dial makes a connection attempt for each client in the cohort, at a node chosen by the
+// load balancer.
 func (f *fleet) dial(c cohort) {
 	f.ledger.attempts += int64(c.count)
-	f.tellStorm(c)
+	f.countStormAttempts(c)
 	if f.stale {
 		f.refresh()
 	}
@@ -149,26 +149,26 @@ func (f *fleet) dial(c cohort) {
 		f.retry(c, c.count, 0)
 		return
 	}
-	var slots [maxSlotSeconds + 1]int // refused clients by the second of their slot
+	var slots [maxSlotSeconds + 1]int // rejected clients by Retry-After value in seconds
 	f.entries.split(f.pick, c.count, func(entry, count int) {
 		n := f.nodes[entry]
 		admitted, full := n.admit(f.now, count)
-		f.land(c, entry, admitted)
+		f.establish(c, entry, admitted)
 		f.refuse(n, count-admitted-full, &slots)
 		slots[fullRetry] += full
 		n.refused += int64(count - admitted)
 	})
-	f.refused(c, &slots)
+	f.scheduleRejected(c, &slots)
 }
 
-// maxSlotSeconds is the longest Retry-After of a slot, and fullRetry that of
-// admission.RefuseFull.
+// Retry-After values in seconds. A rate-limited client waits at most maxSlotSeconds, and a
+// client rejected by a full node waits fullRetry.
 const (
 	maxSlotSeconds = int(admission.MaxSlotWait / time.Second)
 	fullRetry      = 5
 )
 
-// refuse gives clients that came too fast for a node a slot each.
+// refuse assigns a retry slot to each client that exceeded the node's accept rate.
 func (f *fleet) refuse(n *node, count int, slots *[maxSlotSeconds + 1]int) {
 	for range count {
 		wait := n.slots.Next(epoch.Add(f.now), f.cfg.Edge.AcceptRate)
@@ -176,9 +176,9 @@ func (f *fleet) refuse(n *node, count int, slots *[maxSlotSeconds + 1]int) {
 	}
 }
 
-// refused sends the refused of a cohort away, those with one Retry-After
-// together.
-func (f *fleet) refused(c cohort, slots *[maxSlotSeconds + 1]int) {
+// scheduleRejected schedules retries for a cohort's rejected clients, grouped by
+// Retry-After value.
+func (f *fleet) scheduleRejected(c cohort, slots *[maxSlotSeconds + 1]int) {
 	for seconds, count := range slots {
 		if count == 0 {
 			continue
@@ -193,7 +193,8 @@ func (f *fleet) refused(c cohort, slots *[maxSlotSeconds + 1]int) {
 	}
 }
 
-// retry plans the next attempt of clients that failed: after floor at least.
+// retry schedules the next attempt for count clients after a delay of at least floor plus
+// backoff.
 func (f *fleet) retry(c cohort, count int, floor time.Duration) {
 	if count == 0 {
 		return
@@ -207,25 +208,25 @@ func (f *fleet) retry(c cohort, count int, floor time.Duration) {
 	f.spread(c, f.now+floor, ceiling, false)
 }
 
-// land gives admitted clients their session back, or a new one.
-func (f *fleet) land(c cohort, entry, count int) {
+// establish resumes or creates the sessions of admitted clients.
+func (f *fleet) establish(c cohort, entry, count int) {
 	if count == 0 {
 		return
 	}
 	if c.cause == noCause {
 		f.queue(entry, count, false)
-		f.settleNew(entry, c.kind, count)
+		f.placeNew(entry, c.kind, count)
 		return
 	}
 	first, last := f.queue(entry, count, true)
-	f.stormBack(c, count)
+	f.countStormReconnects(c, count)
 	if f.now-c.cut > f.cfg.Edge.ResumeWindow {
 		f.ledger.lost += int64(count)
 	}
 	if f.now < f.natsEnd {
 		f.ledger.degradedResumes += int64(count)
 	}
-	if f.takes(entry) {
+	if f.servesLocally(entry) {
 		f.open(entry, c.kind, count)
 		f.measure(c, count, first, last)
 		return
@@ -237,7 +238,8 @@ func (f *fleet) land(c cohort, entry, count int) {
 	})
 }
 
-// queue has an entry's CPU do the handshakes.
+// queue charges count handshakes to the entry node's CPU and returns the delays of the
+// first and last.
 func (f *fleet) queue(entry, count int, resumes bool) (first, last time.Duration) {
 	costs := f.cfg.Costs
 	each := costs.Handshake
@@ -248,24 +250,23 @@ func (f *fleet) queue(entry, count int, resumes bool) (first, last time.Duration
 	return f.nodes[entry].work(f.now, each, count)
 }
 
-// relay is the way from the entry to a home: its node and what it takes. A
-// home that does not answer costs a refusal, or all of the patience with it,
-// and then the session is on the entry.
+// relay returns the node that serves a session and the delay that relaying adds. If the
+// home node refuses the connection or times out, the entry node serves the session.
 func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	costs := f.cfg.Costs
 	switch {
 	case home == entry || home < 0:
 		return entry, 0
-	case f.nodes[home].answers(f.now):
-		return home, 3 * costs.PeerRTT // TCP, TLS, and the answer to RelayOpen
+	case f.nodes[home].responds(f.now):
+		return home, 3 * costs.PeerRTT // TCP handshake, TLS handshake and RelayOpen
 	case f.nodes[home].machine && !f.nodes[home].up:
 		return entry, costs.PeerRTT
 	}
 	return entry, costs.RelayTimeout
 }
 
-// measure counts how long clients took: their turns at the CPU are spread from
-// first to last, their paths over all of their kind.
+// measure records the reconnect times of count clients. Their CPU delays are spread between
+// first and last, and their round-trip times follow the distribution for their kind.
 func (f *fleet) measure(c cohort, count int, first, last time.Duration) {
 	l := f.ledger.of(c.cause)
 	paths := &f.rtt[c.kind]
@@ -273,8 +274,8 @@ func (f *fleet) measure(c cohort, count int, first, last time.Duration) {
 	add := func(n int, stratum int, turn float64) {
 		attempt := trips*paths[stratum] + first + time.Duration(turn*float64(last-first))
 		l.attempt.Add(attempt, n)
-		l.reconnect.Add(f.now-c.knew+attempt, n)
-		l.detection.Add(c.knew-c.cut, n)
+		l.reconnect.Add(f.now-c.detectedAt+attempt, n)
+		l.detection.Add(c.detectedAt-c.cut, n)
 	}
 	if whole := count / rttStrata; whole > 0 {
 		for i := range rttStrata {

@@ -28,7 +28,7 @@ func TestVoting(t *testing.T) {
 		cfg := config.Default()
 		cfg.Cluster.Voters = c.config
 		s := &scenario.Scenario{Nodes: c.nodes, Voters: c.scenario, Set: map[string]string{"cluster.voters": c.set}}
-		if got := voting(s, cfg).Voters; got != c.want {
+		if got := withConfiguredVoters(s, cfg).Voters; got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

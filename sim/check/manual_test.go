@@ -11,14 +11,14 @@ import (
 	"hawser/sim/report"
 )
 
-// rewrite writes the tables that are made from code into their document.
-var rewrite = flag.Bool("rewrite", false, "write the tables of invariants and figures into sim/DESIGN.md")
+// rewrite regenerates the tables in the manual.
+var rewrite = flag.Bool("rewrite", false, "regenerate the invariant and metric tables in the manual")
 
-const designFile = "../DESIGN.md"
+const manualPage = "../../deploy/manual/operate/simulator.md"
 
-// TestDesign compares the tables of sim/DESIGN.md with the code.
-func TestDesign(t *testing.T) {
-	text, err := os.ReadFile(designFile)
+// TestManualTables compares the tables in the manual with the code.
+func TestManualTables(t *testing.T) {
+	text, err := os.ReadFile(manualPage)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestDesign(t *testing.T) {
 	for name, table := range map[string]string{"check.Invariants": invariantTable(), "report.Figures": figureTable()} {
 		block := regexp.MustCompile(`(?s)(<!-- ` + regexp.QuoteMeta(name) + `[^\n]*-->\n).*?(<!-- end -->)`)
 		if !block.MatchString(want) {
-			t.Fatalf("%s has no table %s", designFile, name)
+			t.Fatalf("%s has no table %s", manualPage, name)
 		}
 		want = block.ReplaceAllString(want, "${1}\n"+strings.ReplaceAll(table, "$", "$$")+"\n${2}")
 	}
@@ -34,16 +34,16 @@ func TestDesign(t *testing.T) {
 		return
 	}
 	if !*rewrite {
-		t.Fatalf("%s: a table is not what the code says: run go test ./sim/check -run TestDesign -rewrite and read the diff", designFile)
+		t.Fatalf("%s: a table is out of date; run go test ./sim/check -run TestManualTables -rewrite and read the diff", manualPage)
 	}
-	if err := os.WriteFile(designFile, []byte(want), 0o644); err != nil {
+	if err := os.WriteFile(manualPage, []byte(want), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func invariantTable() string {
 	var b strings.Builder
-	b.WriteString("| id | invariant | promise | what is judged |\n|---|---|---|---|\n")
+	b.WriteString("| ID | Invariant | Guarantee | Check |\n|---|---|---|---|\n")
 	for _, i := range Invariants {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", i.ID, i.Title, i.Promise, i.Explain)
 	}
@@ -52,7 +52,7 @@ func invariantTable() string {
 
 func figureTable() string {
 	var b strings.Builder
-	b.WriteString("| figure | unit | better | what it is |\n|---|---|---|---|\n")
+	b.WriteString("| Metric | Unit | Better | Description |\n|---|---|---|---|\n")
 	for _, f := range report.Figures {
 		better := map[report.Better]string{report.Lower: "lower", report.Higher: "higher"}[f.Better]
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, f.Unit, better, f.Explain)

@@ -1,0 +1,69 @@
+package check
+
+import (
+	"time"
+
+	"hawser/sim/event"
+)
+
+// clientAcks tracks publications sent by clients. A node acknowledges them without a
+// position, so the ledger learns the position only on delivery. Only the first maxPosted
+// publications of a run are tracked.
+type clientAcks struct {
+	*runState
+	when map[string]time.Duration    // acknowledgment time by ID; 0 if unacknowledged, or seen if delivered
+	gaps map[[2]string]time.Duration // time of the last reported gap by client and channel
+}
+
+// seen marks a publication that at least one client has received.
+const seen time.Duration = -1
+
+func newClientAcks(s *runState) *clientAcks {
+	return &clientAcks{s, make(map[string]time.Duration), make(map[[2]string]time.Duration)}
+}
+
+func (c *clientAcks) observe(e *event.Event) {
+	switch e.Kind {
+	case event.Published:
+		if _, again := c.when[e.ID]; !again && len(c.when) < maxPosted {
+			c.when[e.ID] = 0
+		}
+	case event.Delivered:
+		if _, known := c.when[e.ID]; known {
+			c.when[e.ID] = seen
+		}
+	case event.Acked:
+		if at, known := c.when[e.ID]; known && at == 0 && e.Seq == 0 {
+			c.when[e.ID] = e.At
+		}
+	case event.Gap:
+		c.gaps[[2]string{e.Client, e.Channel}] = e.At
+	}
+}
+
+// expectedReader returns a reader that should have received p, or nil. Such a reader
+// subscribed to the channel's history before p was sent, has had time to receive it, and
+// has not been notified of a gap since.
+func (c *clientAcks) expectedReader(p *posted) *reader {
+	for _, r := range c.ledger.all() {
+		who := c.Client(r.client)
+		if r.channel == p.channel && r.at.epoch != "" && r.subscribed && r.since < p.sent && c.gaps[[2]string{r.client, r.channel}] < p.sent &&
+			!c.hostile[r.client] && !who.Cut.Yes && c.Now-who.Since >= lateness {
+			return r
+		}
+	}
+	return nil
+}
+
+// reportLost calls lost for each acknowledged publication that is overdue for some reader.
+func (c *clientAcks) reportLost(lost func(*posted, *reader, time.Duration)) {
+	for _, id := range sortedKeys(c.when) {
+		at, p := c.when[id], c.ledger.posts[id]
+		if at <= 0 || p == nil || c.Now-at < lateness {
+			continue
+		}
+		if r := c.expectedReader(p); r != nil {
+			lost(p, r, c.Now-at)
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package check
+
+import (
+	"time"
+)
+
+// readyWithin is how long a node may take to become ready. The time for an election is
+// added to it.
+const readyWithin = 25 * time.Second
+
+// readiness checks L5: nodes become ready after the last fault.
+type readiness struct {
+	*runState
+	*verdict
+	once
+}
+
+func newReadiness(s *runState, v *verdict) Checker {
+	c := &readiness{runState: s, verdict: v}
+	c.once = once{verdict: v, within: readyWithin + s.times.electionLimit(), check: c.all}
+	return c
+}
+
+func (c *readiness) all() {
+	for _, n := range c.Nodes {
+		if !n.Up || max(n.Changed, n.RedAt) > c.Healed.At && c.Now-max(n.Changed, n.RedAt) < c.within {
+			continue
+		}
+		c.countChecks(1)
+		if n.Red {
+			c.violate("%s has not been ready since %.3fs, although the last fault ended at %.3fs", n.ID, n.RedAt.Seconds(), c.Healed.At.Seconds())
+		}
+	}
+}
