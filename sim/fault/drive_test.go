@@ -129,7 +129,7 @@ func TestDrive(t *testing.T) {
 		{"what has one target is done to it once at a time", false, []string{
 			"at 10s nats-stop for 10s", "at 15s nats-stop for 30s", "length 1m", "settle 0s"}, `
 10s + f1 F50 nats-stop for 10s
-15s #   skipped nats-stop for 30s: it is under way
+15s #   skipped nats-stop for 30s: the fault is already active
 20s - f1 F50 nats-stop for 10s
 1m0s healed
 1m0s settled`},

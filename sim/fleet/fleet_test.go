@@ -111,7 +111,7 @@ func TestLawIsChecked(t *testing.T) {
 	f.step(step)
 	f.nodes[3].total++
 	defer func() {
-		if why, _ := recover().(string); !strings.Contains(why, "were opened") {
+		if why, _ := recover().(string); !strings.Contains(why, "inconsistent connection counts") {
 			t.Errorf("got %q, want the panic of the law", why)
 		}
 	}()

@@ -83,7 +83,7 @@ func (w *world) terminate(ctx context.Context, n *member) {
 	if nodes := n.view.Ring.Nodes(); len(nodes) > 1 || len(nodes) == 1 && nodes[0] != n.id {
 		id := fmt.Sprintf("stop-%s-%d", n.id, n.start)
 		w.group.propose(n, &clusterv1.Command{IdempotencyKey: []byte(id), Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{
-			Id: n.id, Reason: "the process received a stop signal", Drain: &clusterv1.Drain{Id: id, Rate: uint32(w.cfg.Node.DrainRate), DeadlineMs: epoch.Add(end).UnixMilli(), Leave: true}}}},
+			Id: n.id, Reason: "the process is shutting down", Drain: &clusterv1.Drain{Id: id, Rate: uint32(w.cfg.Node.DrainRate), DeadlineMs: epoch.Add(end).UnixMilli(), Leave: true}}}},
 			func(r *clusterv1.Result, err error) {
 				asked, refused = true, err
 				if err == nil && !ring.IsDone(r) {

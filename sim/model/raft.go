@@ -34,7 +34,7 @@ const (
 	commitTimeout = 3 * time.Second // time limit for a proposal
 )
 
-var errNoLeader = errors.New("no Raft leader is reachable")
+var errNoLeader = errors.New("cannot reach the Raft leader")
 
 func newGroup(w *world) *raftGroup {
 	size := w.scenario.Voters

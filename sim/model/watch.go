@@ -172,7 +172,7 @@ func (n *member) confirm(e health.Confirm) {
 	}
 	c := &clusterv1.Command{Automatic: true, Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: e.Node, Incarnation: e.Incarnation, State: clusterv1.NodeState_NODE_STATE_DOWN,
-		Reason: fmt.Sprintf("%d of %d voters cannot reach it; %s", down, len(g.voters), e.Why)}}}
+		Reason: fmt.Sprintf("%d of %d voters cannot reach the node; %s", down, len(g.voters), e.Why)}}}
 	g.propose(n, c, func(r *clusterv1.Result, err error) {
 		if err != nil || !ring.IsDone(r) {
 			outcome(health.Unsure)

@@ -49,7 +49,7 @@ func TestDiffBroken(t *testing.T) {
 	whole, broken := &Result{Checks: []Check{{ID: "I2"}}}, &Result{Checks: []Check{{ID: "I2", Count: 1}}}
 	var b strings.Builder
 	d := Diff([]*Result{whole}, []*Result{broken})
-	if err := d.WriteText(&b); err != nil || !d.Worse() || !strings.Contains(b.String(), "I2 is broken now") {
+	if err := d.WriteText(&b); err != nil || !d.Worse() || !strings.Contains(b.String(), "I2 is now violated") {
 		t.Errorf("got worse %v, %q, %v; want I2 broken now", d.Worse(), b.String(), err)
 	}
 	if d := Diff([]*Result{broken}, []*Result{whole}); d.Worse() || !slices.Equal(d.Mended, []string{"I2"}) {
@@ -64,7 +64,7 @@ func TestDiffVoid(t *testing.T) {
 	after[1].Void, after[1].Figures = "no answer in time", nil
 	var b strings.Builder
 	d := Diff(before, after)
-	if err := d.WriteText(&b); err != nil || !d.Worse() || !strings.Contains(b.String(), "no verdict: 0 runs before, 1 after") {
+	if err := d.WriteText(&b); err != nil || !d.Worse() || !strings.Contains(b.String(), "inconclusive runs excluded: 0 before, 1 after") {
 		t.Errorf("got worse %v, %q, %v; want a void run told", d.Worse(), b.String(), err)
 	}
 	if i := slices.IndexFunc(d.Changes, func(c Change) bool { return c.Figure.Name == "gaps" }); d.Changes[i].Verdict() != "" || d.Changes[i].Pairs != 2 {

@@ -27,14 +27,14 @@ func TestText(t *testing.T) {
 			"ok: made-up, tier S1, seed 7, v1.2.3", "replay: hawser sim run scenarios/made-up.sim --seed 7\n",
 			"disconnects: 14 peer_lost (fabric)", "faults: F20 crash ×1, F51 nats-cut ×1, F80 restart ×1", "10m1s in 700 ms (859× real time)"}},
 		{"broken", func(*report.Result) {}, true, report.ExitBroken, []string{
-			"BROKEN I1: made-up", "I1 at 307.000s, step 6585: c17 on acme/news got a0-153 after x:303, and never a0-152"}},
+			"BROKEN I1: made-up", "I1 at 307.000s, step 6585: c17 on acme/news received a0-153 after x:303 but never received a0-152"}},
 		{"missed", func(r *report.Result) { r.Budgets[1].Kept, r.Budgets[1].Value = false, 3 }, false, report.ExitMissed, []string{
 			"BUDGET MISSED: made-up", "missed: gaps <= 0, got 3"}},
 		{"skipped", func(r *report.Result) {
 			r.Skipped = []report.Skipped{{Text: "crash random: no node is left", Count: 2}}
 		}, false, report.ExitOK, []string{
-			"  not played: crash random: no node is left ×2\n"}},
-		{"void", func(r *report.Result) { r.Void = "n2 does not start" }, true, report.ExitUsage, []string{"VOID: made-up", "no verdict: n2 does not start"}},
+			"  skipped: crash random: no node is left ×2\n"}},
+		{"void", func(r *report.Result) { r.Void = "n2 does not start" }, true, report.ExitUsage, []string{"VOID: made-up", "inconclusive: n2 does not start"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := run(t, 7, c.loss)
@@ -167,7 +167,7 @@ func TestUnproven(t *testing.T) {
 			missed = append(missed, b.Text)
 		}
 	}
-	if want := []string{"online.mean >= 3", "proves I5: judged at least once"}; !slices.Equal(missed, want) {
+	if want := []string{"online.mean >= 3", "proves I5: must be checked at least once"}; !slices.Equal(missed, want) {
 		t.Errorf("got %q missed, want %q", missed, want)
 	}
 }
