@@ -188,7 +188,7 @@ func TestTrace(t *testing.T) {
 	if err := trace.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	_, lines, _ := strings.Cut(b.String(), "for people\n")
+	_, lines, _ := strings.Cut(b.String(), "an informational message\n")
 	want := `    0.000000        1  connect   c7@n2        session=ab ok
     1.500000        2  got       c7           a0-1 acme/news x:12
     3.000000        3  lost      c7@n2        peer_lost 1006 read: EOF

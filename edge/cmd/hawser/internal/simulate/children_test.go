@@ -82,7 +82,7 @@ func TestChildrenRefuse(t *testing.T) {
 	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: time.Minute, crashLog: t.Output(),
 		onResult: func(one *seedResult) { t.Errorf("seed %d has an answer: %+v", one.Seed, one.Result) }}
 	err := p.play(t.Context(), s, batch{Name: "x.sim", Text: "scenario X", Seeds: []uint64{1}})
-	if err == nil || !strings.Contains(err.Error(), `"X": want lower-case letters`) {
+	if err == nil || !strings.Contains(err.Error(), `"X": use lowercase letters`) {
 		t.Errorf("got %v, want what is wrong with the file", err)
 	}
 }

@@ -134,7 +134,7 @@ func TestSimRun(t *testing.T) {
 		{"run calm.sim dear.sim grim.sim", 1, []string{"ok: calm", "BUDGET MISSED: dear", "BROKEN: grim"}},
 		{"run fickle.sim", 4, []string{"is not reproducible"}},
 		{"run calm.sim --tier S3", 2, []string{"tier S3 is not supported"}},
-		{"run calm.sim --tier S9", 2, []string{`no tier "S9"`}},
+		{"run calm.sim --tier S9", 2, []string{`invalid tier "S9"`}},
 		{"run clam.sim", 2, []string{"clam.sim is neither a file"}},
 		{"run calm.sim -o htlm", 2, []string{`did you mean "html"?`}},
 		{"run calm.sim -o html", 0, []string{"<html"}},
