@@ -170,7 +170,7 @@ func TestBreaches(t *testing.T) {
 		{"I7", "no cause",
 			story{closed(3, "n1", "sc0", 1, "replaced")},
 			story{closed(3, "n1", "sc0", 1, "whatever")},
-			`cause "whatever", which is not in the table`},
+			`with unknown cause "whatever"`},
 		{"I7", "closed twice",
 			story{closed(3, "n1", "sc0", 1, "replaced")},
 			story{closed(3, "n1", "sc0", 1, "replaced"), closed(4, "n1", "sc0", 1, "node_lost")},

@@ -104,7 +104,7 @@ var statements []statement
 func init() {
 	statements = []statement{
 		{"scenario", false, func(p *parser) { p.s.Name = p.name("the scenario name") },
-			"scenario NAME", "Required.", nil},
+			"scenario NAME", "Names the scenario. This statement is required.", nil},
 		{"promise", false, func(p *parser) { p.s.Promise = p.rest("a description of the guarantee") },
 			"promise TEXT", "Describes the guarantee that the scenario tests.", nil},
 		{"proves", false, (*parser).proves,

@@ -65,9 +65,9 @@ func TestSimFleet_Usage(t *testing.T) {
 	for want, args := range map[string][]string{
 		"must be on or off":               {"--moves", "maybe"},
 		"did you mean \"mobile\"?":        {"--clients", "mobil"},
-		"want 1 to 2000":                  {"--nodes", "0"},
-		"want at most 396000":             {"--conns", "1M"},
-		"want at least 18":                {"--conns", "100k", "--clients", "web", "--accept-rate", "1"},
+		"must be between 1 and 2000":                  {"--nodes", "0"},
+		"must be at most 396000":             {"--conns", "1M"},
+		"set it to at least 18":                {"--conns", "100k", "--clients", "web", "--accept-rate", "1"},
 		"want html, json, text":           {"-o", "pdf"},
 		"50000, 50k or 1.27M":             {"--conns", "many"},
 		"12h, 30d or 32w":                 {"--crash-mtbf", "3y"},
