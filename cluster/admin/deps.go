@@ -54,8 +54,8 @@ type Members interface {
 	Remove(ctx context.Context, id string, prevIndex uint64) error
 }
 
-// Inner exposes the status of this node's Raft instance and transfers leadership.
-type Inner interface {
+// RaftNode exposes the status of this node's Raft instance and transfers leadership.
+type RaftNode interface {
 	// Stats returns human-readable Raft statistics.
 	Stats() map[string]string
 	// Autopilot returns the leader's assessment of each member's health. The result is
@@ -84,7 +84,7 @@ type Snapshots interface {
 type Voter struct {
 	Group     Group     // commands and reads
 	Members   Members   // group membership
-	Inner     Inner     // statistics and leadership
+	RaftNode  RaftNode  // statistics and leadership
 	Snapshots Snapshots // backup and restore
 }
 
@@ -138,7 +138,7 @@ type Servers interface {
 
 // Tickets manages the TLS session ticket keys that all nodes share.
 type Tickets interface {
-	// Rotated returns a command that schedules a new key for issuing tickets. Revoked
+	// Rotated returns a command that schedules a new key for issuing tickets. RevokeCommand
 	// returns a command that invalidates all issued tickets. Neither method changes any
 	// state.
 	Rotated(s *clusterv1.State) (*clusterv1.Command, error)

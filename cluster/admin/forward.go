@@ -132,12 +132,12 @@ func (c *call) relay(leader, target string) error {
 		}
 	})
 	stopWatching := c.watchLeader(ctx, leader, cancel)
-	answer, err := c.s.deps.Forward.RoundTrip(request.WithContext(ctx))
+	response, err := c.s.deps.Forward.RoundTrip(request.WithContext(ctx))
 	silence.Stop()
 	stopWatching()
 	if errors.Is(context.Cause(ctx), errNotLeader) {
 		if err == nil {
-			_ = answer.Body.Close() // the cancellation has already aborted the body
+			_ = response.Body.Close() // the cancellation has already aborted the body
 		}
 		return errNotLeader
 	}
@@ -147,11 +147,11 @@ func (c *call) relay(leader, target string) error {
 	if err != nil {
 		return c.forwardError(leader, err)
 	}
-	defer answer.Body.Close()
-	if c.op.place == reading && c.param("consistency") == "" && answer.StatusCode == http.StatusMisdirectedRequest {
+	defer response.Body.Close()
+	if c.op.place == reading && c.param("consistency") == "" && response.StatusCode == http.StatusMisdirectedRequest {
 		return api.Errorf(api.ReasonNotLeader, "%s is no longer the leader", leader)
 	}
-	return c.copyResponse(answer)
+	return c.copyResponse(response)
 }
 
 // leaderCheck is the interval at which a forwarded read checks that its target is still the
@@ -225,7 +225,7 @@ func (c *call) signForward(h http.Header) {
 	h.Set(headerVia, c.s.cfg.NodeID)
 	h.Set(headerClient, c.r.RemoteAddr)
 	if h.Get("Authorization") == "" && c.actor.Role > access.None {
-		c.actor.Vouch(h)
+		c.actor.SetForwardHeaders(h)
 	}
 }
 
@@ -235,16 +235,16 @@ var copiedHeaders = []string{"Content-Type", "Content-Disposition", "Retry-After
 
 // copyResponse passes the leader's response on to the caller. If that response is an error,
 // copyResponse also returns it, for use in the audit log only.
-func (c *call) copyResponse(answer *http.Response) error {
+func (c *call) copyResponse(response *http.Response) error {
 	for _, name := range copiedHeaders {
-		if value := answer.Header.Get(name); value != "" {
+		if value := response.Header.Get(name); value != "" {
 			c.w.Header().Set(name, value)
 		}
 	}
 	c.wrote = true
-	c.w.WriteHeader(answer.StatusCode)
-	refused := answer.StatusCode >= http.StatusBadRequest
-	body, said := io.Reader(answer.Body), new(bytes.Buffer)
+	c.w.WriteHeader(response.StatusCode)
+	refused := response.StatusCode >= http.StatusBadRequest
+	body, said := io.Reader(response.Body), new(bytes.Buffer)
 	if refused {
 		body = io.TeeReader(body, said)
 	}
@@ -256,7 +256,7 @@ func (c *call) copyResponse(answer *http.Response) error {
 	}
 	var f api.Failure
 	if err := json.Unmarshal(said.Bytes(), &f); err != nil || f.Error.Reason == "" {
-		return api.Errorf(api.ReasonForwardFailed, "response %s did not come from hawser; check for a proxy between this node and the leader", answer.Status)
+		return api.Errorf(api.ReasonForwardFailed, "response %s did not come from hawser; check for a proxy between this node and the leader", response.Status)
 	}
 	return &f.Error
 }

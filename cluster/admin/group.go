@@ -13,7 +13,7 @@ func VoterOf(g *placement.Group) *Voter {
 	if g == nil {
 		return nil
 	}
-	return &Voter{Group: g, Members: g, Inner: g, Snapshots: g}
+	return &Voter{Group: g, Members: g, RaftNode: g, Snapshots: g}
 }
 
 var _ Feed = (*placement.Follower)(nil)

@@ -66,7 +66,7 @@ func (s *Server) getCluster(c *call) (any, error) {
 	}
 	out.Survives = s.failureTolerance(out.NATS)
 	if v := s.voterIfLeader(); v != nil {
-		out.Zones = zones.Assess(c.view, v.Inner.Autopilot().Members, out.NATS)
+		out.Zones = zones.Assess(c.view, v.RaftNode.Autopilot().Members, out.NATS)
 	}
 	return out, nil
 }
@@ -78,7 +78,7 @@ func (s *Server) failureTolerance(nats *api.NATS) *int {
 	if v == nil {
 		return nil
 	}
-	least := min(v.Inner.Autopilot().Tolerance, spareNodes(s.deps.Feed.View()))
+	least := min(v.RaftNode.Autopilot().Tolerance, spareNodes(s.deps.Feed.View()))
 	if nats != nil && nats.Survives != nil {
 		least = min(least, *nats.Survives)
 	}

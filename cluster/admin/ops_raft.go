@@ -75,7 +75,7 @@ func (s *Server) getServers(c *call) (any, error) {
 
 func (s *Server) healthOfMembers(v *Voter) map[string]bool {
 	health := map[string]bool{}
-	for _, m := range v.Inner.Autopilot().Members {
+	for _, m := range v.RaftNode.Autopilot().Members {
 		health[m.ID] = m.Healthy
 	}
 	return health
@@ -87,7 +87,7 @@ func (s *Server) getStats(c *call) (any, error) {
 		return nil, err
 	}
 	c.setView(s.deps.Feed.View(), placement.ReadInfo{}, placement.Stale)
-	return api.RaftStats{Stats: v.Inner.Stats(), Source: c.source}, nil
+	return api.RaftStats{Stats: v.RaftNode.Stats(), Source: c.source}, nil
 }
 
 func (s *Server) getAutopilot(c *call) (any, error) {
@@ -95,7 +95,7 @@ func (s *Server) getAutopilot(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	pilot := v.Inner.Autopilot()
+	pilot := v.RaftNode.Autopilot()
 	out := api.RaftAutopilot{Healthy: pilot.Healthy, FailureTolerance: pilot.Tolerance, Servers: []api.AutopilotServer{}, Source: c.source}
 	for _, m := range pilot.Members {
 		out.Servers = append(out.Servers, api.AutopilotServer{ID: m.ID, Voter: m.Voter, Healthy: m.Healthy, Reason: m.Reason})
@@ -206,7 +206,7 @@ func (s *Server) transferLeadership(c *call) (any, error) {
 	if c.dryRun() {
 		return raftDone(false, true), nil
 	}
-	if err := v.Inner.TransferLeadership(c.r.Context(), input.To); err != nil {
+	if err := v.RaftNode.TransferLeadership(c.r.Context(), input.To); err != nil {
 		return nil, err
 	}
 	return raftDone(false, false), nil

@@ -85,7 +85,7 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 			return false, err
 		}
 	}
-	leader, err := v.Inner.HandOver(c.r.Context(), c.dryRun())
+	leader, err := v.RaftNode.HandOver(c.r.Context(), c.dryRun())
 	if errors.Is(err, placement.ErrNoSuccessor) {
 		return false, api.Errorf(api.ReasonConflict, "%s is the leader and no other node can take over: %s", id, explainNoSuccessor(c.view, id))
 	}
@@ -137,7 +137,7 @@ func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error 
 	if err != nil {
 		return err
 	}
-	return checkQuorumWithout(members, v.Inner.Autopilot(), id)
+	return checkQuorumWithout(members, v.RaftNode.Autopilot(), id)
 }
 
 // checkQuorumWithout returns an error if the remaining voters would have no healthy

@@ -29,7 +29,7 @@ func TestConsoleReportsApplications(t *testing.T) {
 	tab := b.Open("console", "http://"+n.addrs.Admin+"/console/")
 	tab.Wait(id("findings"), "API calls are rejected")
 	tab.Wait(id("findings"), "hook requests")
-	tab.Wait(id("part-application/api")+`[data-state="warning"]`, "API calls fail")
+	tab.Wait(id("part-application/api")+`[data-state="warning"]`, "API calls are failing")
 	tab.Wait(id("part-application/hooks")+`[data-state="failed"]`, "503")
 	tab.Wait(id("curves")+":not([hidden])", "")
 	for _, curve := range []struct{ chart, tone, name string }{ // a curve has its colour only if it has been above 0

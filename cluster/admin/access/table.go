@@ -33,9 +33,9 @@ type Actor struct {
 	Node string // set if the caller is a node, whether direct or forwarded
 }
 
-// Vouch adds the actor's name and role to the headers of a forwarded request. It is used
+// SetForwardHeaders adds the actor's name and role to the headers of a forwarded request. It is used
 // for actors that have no bearer token.
-func (a Actor) Vouch(h http.Header) {
+func (a Actor) SetForwardHeaders(h http.Header) {
 	h.Set(headerActor, a.Name)
 	h.Set(headerRole, a.Role.String())
 }

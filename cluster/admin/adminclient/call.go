@@ -58,13 +58,13 @@ func call[T any](ctx context.Context, c *Client, method, path string, query url.
 		}
 		r.body = body
 	}
-	answer, err := c.do(ctx, &r)
+	response, err := c.do(ctx, &r)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	out := new(T)
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxResponseBytes)).Decode(out); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes)).Decode(out); err != nil {
 		return nil, fmt.Errorf("adminclient: %s %s: cannot decode response: %w", method, path, err)
 	}
 	return out, nil
@@ -77,17 +77,17 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 	attempts, patience := cmp.Or(r.attempts, c.cfg.Attempts), headStart
 	var last error
 	for try := 1; ; try++ {
-		var answer *http.Response
+		var response *http.Response
 		var err error
 		if r.method == http.MethodGet {
-			answer, err = c.tryRead(ctx, r, at, patience)
+			response, err = c.tryRead(ctx, r, at, patience)
 		} else {
 			at = c.findResponsive(ctx, at, patience)
-			answer, err = c.tryChange(ctx, r, at)
+			response, err = c.tryChange(ctx, r, at)
 		}
 		if err == nil {
 			c.remember(at)
-			return answer, nil
+			return response, nil
 		}
 		if isResponseError(err) || !isResponseError(last) { // an error response is more informative than a connection error
 			last = err
@@ -122,15 +122,15 @@ func (c *Client) try(ctx context.Context, r *request, at string) (*http.Response
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.http.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("adminclient: %w", err)
 	}
-	if answer.StatusCode == http.StatusOK {
-		return answer, nil
+	if response.StatusCode == http.StatusOK {
+		return response, nil
 	}
-	defer answer.Body.Close()
-	return nil, readError(answer)
+	defer response.Body.Close()
+	return nil, readError(response)
 }
 
 // build creates the HTTP request for one attempt.
@@ -206,15 +206,15 @@ func (f *responseError) Unwrap() error { return f.apiErr }
 
 // readError parses an error response. It also handles responses in other formats, such as
 // those from a proxy.
-func readError(answer *http.Response) error {
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // a partial body is sufficient
+func readError(response *http.Response) error {
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10)) // a partial body is sufficient
 	var f api.Failure
 	if err := json.Unmarshal(text, &f); err != nil || f.Error.Reason == "" {
-		proxy := answer.StatusCode == 502 || answer.StatusCode == 503 || answer.StatusCode == 504
-		f.Error = api.Error{Code: answer.StatusCode, Reason: api.ReasonUnavailable, Temporary: proxy,
-			Message: fmt.Sprintf("response %s did not come from hawser: %s", answer.Status, strings.TrimSpace(string(text[:min(len(text), 200)])))}
+		proxy := response.StatusCode == 502 || response.StatusCode == 503 || response.StatusCode == 504
+		f.Error = api.Error{Code: response.StatusCode, Reason: api.ReasonUnavailable, Temporary: proxy,
+			Message: fmt.Sprintf("response %s did not come from hawser: %s", response.Status, strings.TrimSpace(string(text[:min(len(text), 200)])))}
 	}
-	seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After"))
+	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 	return &responseError{&f.Error, time.Duration(max(0, seconds)) * time.Second}
 }
 

@@ -58,12 +58,12 @@ func (c *Client) MakeSnapshot(ctx context.Context) (*api.RaftDone, error) {
 // Snapshot writes a backup of the cluster state to w. If it returns an error, the data
 // written to w is incomplete.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
-	answer, err := c.do(ctx, &request{method: get, path: "/v1/raft/snapshot", accept: "application/octet-stream"})
+	response, err := c.do(ctx, &request{method: get, path: "/v1/raft/snapshot", accept: "application/octet-stream"})
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if _, err := io.Copy(w, answer.Body); err != nil {
+	defer response.Body.Close()
+	if _, err := io.Copy(w, response.Body); err != nil {
 		return fmt.Errorf("adminclient: snapshot download is incomplete: %w", err)
 	}
 	return nil
@@ -79,13 +79,13 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader) (*api.RaftDone, 
 	r := request{method: put, path: "/v1/raft/snapshot", body: body, media: "application/octet-stream"}
 	at := c.findResponsive(ctx, c.current(), headStart)
 	c.remember(at)
-	answer, err := c.try(ctx, &r, at)
+	response, err := c.try(ctx, &r, at)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	done := new(api.RaftDone)
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxResponseBytes)).Decode(done); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes)).Decode(done); err != nil {
 		return nil, fmt.Errorf("adminclient: the backup was restored, but the response cannot be read: %w", err)
 	}
 	return done, nil
@@ -106,13 +106,13 @@ func (c *Client) RingUpdate(ctx context.Context, from uint64, wait time.Duration
 	var errs []error
 	for i := range c.urls {
 		at := c.urls[(int(c.next.Load())+i)%len(c.urls)]
-		answer, err := c.try(ctx, &r, at)
+		response, err := c.try(ctx, &r, at)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		c.remember(at)
-		return readUpdate(answer.Body)
+		return readUpdate(response.Body)
 	}
 	return nil, errors.Join(errs...)
 }

@@ -45,12 +45,12 @@ func stream[E any](ctx context.Context, c *Client, path string, query url.Values
 	for _, o := range opts {
 		o(&r.option)
 	}
-	answer, err := c.do(ctx, &r)
+	response, err := c.do(ctx, &r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	return readEvents(answer.Body, fn)
+	defer response.Body.Close()
+	return readEvents(response.Body, fn)
 }
 
 // readEvents parses the subset of the SSE format that the server uses, in which each event

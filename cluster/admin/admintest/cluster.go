@@ -179,7 +179,7 @@ func (m *Member) Deps() admin.Deps {
 	deps.Sessions, deps.Channels, deps.Messages, deps.Tracer = clients, clients, clients, clients
 	if m.votes {
 		deps.Fleet = m.Fleet
-		deps.Voter = func() *admin.Voter { return &admin.Voter{Group: m, Members: m, Inner: m, Snapshots: m} }
+		deps.Voter = func() *admin.Voter { return &admin.Voter{Group: m, Members: m, RaftNode: m, Snapshots: m} }
 	}
 	return deps
 }
@@ -284,12 +284,12 @@ func (m *Member) Remove(_ context.Context, id string, _ uint64) error {
 	return nil
 }
 
-// Stats implements admin.Inner.
+// Stats implements admin.RaftNode.
 func (m *Member) Stats() map[string]string {
 	return map[string]string{"state": "Leader", "term": "1"}
 }
 
-// Autopilot implements admin.Inner.
+// Autopilot implements admin.RaftNode.
 func (m *Member) Autopilot() placement.Autopilot {
 	servers, _, _ := m.Servers()
 	pilot := placement.Autopilot{Healthy: true, Tolerance: (len(servers) - 1) / 2}
@@ -299,7 +299,7 @@ func (m *Member) Autopilot() placement.Autopilot {
 	return pilot
 }
 
-// TransferLeadership implements admin.Inner.
+// TransferLeadership implements admin.RaftNode.
 func (m *Member) TransferLeadership(_ context.Context, to string) error {
 	servers, _, _ := m.Servers()
 	for _, s := range servers {
@@ -311,7 +311,7 @@ func (m *Member) TransferLeadership(_ context.Context, to string) error {
 	return fmt.Errorf("no voter %q", to)
 }
 
-// HandOver implements admin.Inner.
+// HandOver implements admin.RaftNode.
 func (m *Member) HandOver(_ context.Context, dry bool) (string, error) {
 	servers, _, _ := m.Servers()
 	for _, s := range servers {
