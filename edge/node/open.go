@@ -110,6 +110,7 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	}
 	router, broker, err := n.openRoutes(cfg, m, &webhookFabric{Fabric: n.fabric, Journal: n.journal, Patterns: &n.heldPatterns})
 	if err != nil {
+		n.closeHooks()
 		return err
 	}
 	var checker ports.Grants // stays nil if resuming is disabled
@@ -128,6 +129,7 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	})
 	if err != nil {
 		n.closeRoutes()
+		n.closeHooks()
 		return err
 	}
 	n.openRegistry(cfg, grants)
