@@ -179,9 +179,10 @@ edge:
   # Default 1MiB. It is in addition to outbox_bytes. If a subscription needs more, the
   # subscribe reply has recovered set to false. Accepts 0B to 1GiB.
   recovery_bytes: 1MiB
-  # The maximum number of missed publications that a client can recover in one channel.
-  # Default 1000. If the client missed more, the subscribe reply has recovered set to
-  # false. Accepts 1 to 1000000.
+  # The maximum number of missed publications that are read from JetStream to recover
+  # one channel for a client. Default 1000. If more would have to be read, the subscribe
+  # reply has recovered set to false. The limit does not apply to recovery from the
+  # node's in-memory history cache. Accepts 1 to 1000000.
   recovery_messages: 1000
   # The size of the in-memory history cache of one channel. Default 1MiB. The cache
   # holds up to the last minute of publications for reconnecting clients. Anything else

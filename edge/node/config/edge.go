@@ -131,9 +131,10 @@ type Edge struct {
 	// publications. Default 1MiB. It is in addition to outbox_bytes. If a subscription
 	// needs more, the subscribe reply has recovered set to false.
 	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB"`
-	// RecoveryMessages is the maximum number of missed publications that a client can
-	// recover in one channel. Default 1000. If the client missed more, the subscribe reply
-	// has recovered set to false.
+	// RecoveryMessages is the maximum number of missed publications that are read from
+	// JetStream to recover one channel for a client. Default 1000. If more would have to be
+	// read, the subscribe reply has recovered set to false. The limit does not apply to
+	// recovery from the node's in-memory history cache.
 	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000"`
 	// HotBytes is the size of the in-memory history cache of one channel. Default 1MiB. The
 	// cache holds up to the last minute of publications for reconnecting clients. Anything
