@@ -5,13 +5,13 @@ import (
 	"sync"
 
 	"hawser/actors/ports"
-	"hawser/actors/session"
+	"hawser/proto/support/status"
 )
 
 // maxInvalidations is the capacity of each of the two maps in invalidations.
 const maxInvalidations = 1 << 15
 
-var errApprovalOutdated = session.Refused(503, "the user's access changed during login; try again", true)
+var errApprovalOutdated = status.Temporary(status.Unavailable, "the user's access changed during login; try again")
 
 // invalidations records when the backend last changed the access of a user or a session. A
 // client that is still logging in has no session yet, so the change cannot be applied to it

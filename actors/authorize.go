@@ -3,6 +3,7 @@ package actors
 import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
+	"hawser/proto/support/status"
 )
 
 // requestDecision asks the backend to authorize a command. A subscribe command with a valid
@@ -36,15 +37,15 @@ func (noDecider) Decide(_ ports.Question, done func([]byte, error)) { done(nil, 
 
 // Errors that originate in this package.
 var (
-	errNoDecider = session.Refused(503, "no hook is configured to authorize this request", true)
+	errNoDecider = status.Temporary(status.Unavailable, "no hook is configured to authorize this request")
 	// errInvalidGrant rejects a subscribe command that depends on a grant that is no longer
 	// valid.
-	errInvalidGrant = session.Refused(403, "the grant is no longer valid: the subscription was revoked or its session has ended", false)
+	errInvalidGrant = status.Permanent(status.Forbidden, "the grant is no longer valid: the subscription was revoked or its session has ended")
 	// errRefreshNeedsToken rejects a refresh without a token. The backend identified such a
 	// client by its handshake, which is not sent again.
-	errRefreshNeedsToken = session.Refused(401, "refresh requires a token; reconnect to authenticate without one", false)
-	errNoPresence        = session.Refused(503, "presence is not available on this node", false)
-	errChangeTimeout     = session.Refused(504, "timed out applying the change; try again", false)
+	errRefreshNeedsToken = status.Permanent(status.Unauthorized, "refresh requires a token; reconnect to authenticate without one")
+	errNoPresence        = status.Permanent(status.Unavailable, "presence is not available on this node")
+	errChangeTimeout     = status.Permanent(status.Timeout, "timed out applying the change; try again")
 	// errTooManyViews rejects a subscription that would exceed maxViews.
-	errTooManyViews = session.Refused(503, "too many distinct filters for this channel on this node; use the same filter for more clients", true)
+	errTooManyViews = status.Temporary(status.Unavailable, "too many distinct filters for this channel on this node; use the same filter for more clients")
 )

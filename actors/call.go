@@ -4,6 +4,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
+	"hawser/proto/support/status"
 )
 
 // startRPC sends an RPC to the router, or to the broker if the method has no route.
@@ -36,8 +37,8 @@ func (c *Conn) forwardResponse(id uint32, a ports.Answer) {
 // These errors do not use code 409. SDKs retry a command after a temporary 409, and a
 // retried streaming RPC would deliver its first messages twice.
 var (
-	errStreamMoved    = session.Refused(503, "the stream ended because the session moved to another connection; call the method again", true)
-	errStreamShutdown = session.Refused(503, "the stream ended because the node is shutting down; reconnect and call the method again", true)
+	errStreamMoved    = status.Temporary(status.Unavailable, "the stream ended because the session moved to another connection; call the method again")
+	errStreamShutdown = status.Temporary(status.Unavailable, "the stream ended because the node is shutting down; reconnect and call the method again")
 )
 
 // endStreams ends the connection's streaming RPCs with an error and returns their ids.

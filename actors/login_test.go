@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"hawser/actors/ports"
-	"hawser/actors/session"
 	"hawser/proto/cause"
+	"hawser/proto/support/status"
 )
 
 // cookieApp admits clients for eight seconds. A test changes its fields between ticks.
@@ -68,7 +68,7 @@ func TestLoginIsRenewed(t *testing.T) {
 
 func TestFailingHookIsNotCountedAsOverload(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.ConnectByApp = true })
-	w.system.decider = &cookieApp{clock: w.clock, connect: session.Refused(503, "the application is unavailable", true)}
+	w.system.decider = &cookieApp{clock: w.clock, connect: status.Temporary(status.Unavailable, "the application is unavailable")}
 	c := w.dial("ann")
 	w.settle()
 	if !strings.Contains(c.got(), `"code":1013`) || w.recorder.closedBy(cause.AuthUnavailable) != 1 {

@@ -5,10 +5,6 @@ import (
 	"hawser/proto/cause"
 )
 
-// ErrUnauthenticated rejects an RPC from a connection that no service has authenticated
-// yet.
-var ErrUnauthenticated = session.ErrUnauthenticated
-
 // needsLogin reports whether a service must authenticate c before its session opens. Until
 // then, c does not appear in the journal, the directory or presence, and does not replace
 // an older connection of its session. Config.ConnectTimeout also continues to apply.

@@ -163,27 +163,9 @@ type Identity struct {
 }
 
 // StatusError is an error that specifies the error reply for the client. Any other error in
-// an event is reported to the client as code 500.
+// an event is reported to the client as code 500. Most implementations are a
+// status.Error.
 type StatusError interface {
 	error
 	Status() (code uint32, message string, temporary bool)
-}
-
-// Refused returns a StatusError with the given code, message and temporary flag.
-func Refused(code uint32, message string, temporary bool) StatusError {
-	return clientError{code, message, temporary}
-}
-
-type clientError struct {
-	code      uint32
-	message   string
-	temporary bool
-}
-
-// Error implements error.
-func (r clientError) Error() string { return r.message }
-
-// Status implements StatusError.
-func (r clientError) Status() (code uint32, message string, temporary bool) {
-	return r.code, r.message, r.temporary
 }

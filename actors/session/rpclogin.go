@@ -5,6 +5,7 @@ import (
 
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/status"
 )
 
 // These events and effects implement login by RPC. The client must receive the connected
@@ -53,7 +54,7 @@ func (CompleteLogin) effect() {}
 // ErrUnauthenticated rejects a command from a client that has not logged in yet. It is
 // marked temporary so that SDKs, which resubscribe immediately after reconnecting, will
 // retry.
-var ErrUnauthenticated = Refused(401, "not authenticated: call the authentication method first", true)
+var ErrUnauthenticated = status.Temporary(status.Unauthorized, "not authenticated: call the authentication method first")
 
 // login holds the state of a login by RPC between Reserved and Opened.
 type login struct {
@@ -98,7 +99,7 @@ func (s *Session) handleAccepted(e Accepted, out []Effect) []Effect {
 		return append(out, Register{Open: open, Resumed: l.reserved.Resumed, From: l.reserved.From})
 	}
 	if e.User != "" && e.User != s.user {
-		e.Response.Err = Refused(403, "the service authenticated a different user; reconnect to switch users", false)
+		e.Response.Err = status.Permanent(status.Forbidden, "the service authenticated a different user; reconnect to switch users")
 		return s.close(cause.BadToken, 0, s.handleResponded(e.Response, out))
 	}
 	return s.handleResponded(e.Response, out)

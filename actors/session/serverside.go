@@ -6,6 +6,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/status"
 )
 
 // These events carry changes that the backend requests through its API. Each produces a
@@ -43,14 +44,14 @@ func (ChangeDone) effect()       {}
 
 // ErrSessionGone is the result of a change to a session that has ended or moved to another
 // connection.
-var ErrSessionGone = Refused(404, "the session is no longer connected to this node", false)
+var ErrSessionGone = status.Permanent(status.NotFound, "the session is no longer connected to this node")
 
 var (
-	errNotSubscribed = Refused(404, "the session is not subscribed", false)
-	errSubscribing   = Refused(409, "the client's own subscribe request for this channel is in progress; try again", true)
+	errNotSubscribed = status.Permanent(status.NotFound, "the session is not subscribed")
+	errSubscribing   = status.Temporary(status.Conflict, "the client's own subscribe request for this channel is in progress; try again")
 	// errUnsubscribedEarly and errUnsubscribedByServer are sent to clients.
-	errUnsubscribedEarly    = Refused(409, UnsubscribedEarly, false)
-	errUnsubscribedByServer = Refused(403, "the application has ended the subscription", false)
+	errUnsubscribedEarly    = status.Permanent(status.Conflict, UnsubscribedEarly)
+	errUnsubscribedByServer = status.Permanent(status.Forbidden, "the application has ended the subscription")
 )
 
 // TicketOf returns the ticket of a backend change. ok is false for any other event.
@@ -74,16 +75,16 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 	case s.phase != phaseOpen || s.superseded:
 		return settle(ErrSessionGone)
 	case !known:
-		return settle(Refused(404, "unknown channel: no channel rule matches it", false))
+		return settle(status.Permanent(status.NotFound, "unknown channel: no channel rule matches it"))
 	case i >= 0 && s.subs[i].joined:
 		return settle(nil)
 	case i >= 0:
 		return settle(errSubscribing)
 	case len(s.subs) >= s.config.MaxChannels:
-		return settle(Refused(429, fmt.Sprintf("the session has reached the limit of %d channels (edge.max_channels)", len(s.subs)), false))
+		return settle(status.Permanent(status.TooManyRequests, fmt.Sprintf("the session has reached the limit of %d channels (edge.max_channels)", len(s.subs))))
 	}
 	if reply, rejected := s.rejectIfDegraded(0, rule); rejected {
-		return settle(Refused(503, reply.Message.GetError().GetMessage(), true))
+		return settle(status.Temporary(status.Unavailable, reply.Message.GetError().GetMessage()))
 	}
 	s.attempts++
 	s.subs = append(s.subs, subscription{channel: e.Channel, attempt: s.attempts, id: e.Ticket, byServer: true, present: rule.Presence})

@@ -1,10 +1,12 @@
 package presence
 
 import (
+	"fmt"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/status"
 )
 
 // maxMembers is the maximum number of members in a response, as specified in PROTOCOL.md.
@@ -15,22 +17,17 @@ const maxMembers = 1000
 // code 503.
 const maxPendingRequests = 16384
 
-// Error explains why a Members request failed. It implements the actors' StatusError
-// interface.
-type Error struct{ message string }
-
-// Error implements the error interface.
-func (e *Error) Error() string { return "presence: " + e.message }
-
-// Status returns the fields to send to a client. The error is always temporary, with code
-// 503.
-func (e *Error) Status() (code uint32, message string, temporary bool) { return 503, e.message, true }
+// unavailable returns an error that wraps a temporary status.Error with code 503. The client
+// receives the message without the package prefix.
+func unavailable(message string) error {
+	return fmt.Errorf("presence: %w", status.Temporary(status.Unavailable, message))
+}
 
 // Predefined errors.
 var (
-	errTimeout = &Error{"the node that tracks this channel's presence is not responding"}
-	errTooMany = &Error{"too many pending presence requests"}
-	errClosing = &Error{"the node is shutting down"}
+	errTimeout = unavailable("the node that tracks this channel's presence is not responding")
+	errTooMany = unavailable("too many pending presence requests")
+	errClosing = unavailable("the node is shutting down")
 )
 
 // A membersRequest is a pending request for the members of a channel.
@@ -47,8 +44,8 @@ type membersRequest struct {
 // PresenceChanged calls made so far.
 //
 // done runs on the same goroutine as the Sink, in order with its calls. If the request is
-// rejected immediately, done runs on the caller's goroutine instead. Errors are of type
-// *Error.
+// rejected immediately, done runs on the caller's goroutine instead. Every error wraps a
+// temporary status.Error with code 503.
 func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
 	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.Answer), done: done}
 	s.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/status"
 )
 
 // Reason is the result of a verification. The set of values is fixed, so that it can be
@@ -76,12 +77,6 @@ func (r Reason) Sentence() string {
 	return reasons[r].sentence
 }
 
-// The status codes of an Error. They have the same meaning as in HTTP.
-const (
-	codeUnauthorized = 401
-	codeUnavailable  = 503
-)
-
 // Error describes why a token was rejected.
 type Error struct {
 	Reason Reason
@@ -102,9 +97,9 @@ func (e *Error) Error() string { return e.Message }
 // otherwise.
 func (e *Error) Status() (code uint32, message string, temporary bool) {
 	if e.Temporary {
-		return codeUnavailable, e.Message, true
+		return status.Unavailable, e.Message, true
 	}
-	return codeUnauthorized, e.Message, false
+	return status.Unauthorized, e.Message, false
 }
 
 // ReasonOf returns the Reason of a verification error, or ReasonOK if err is nil. All

@@ -11,9 +11,8 @@ import (
 
 // Compile-time checks for interfaces whose packages do not import each other.
 var (
-	_ ports.Presence    = (*presence.Service)(nil)
-	_ presence.Sink     = (*receiver)(nil)
-	_ ports.StatusError = (*presence.Error)(nil)
+	_ ports.Presence = (*presence.Service)(nil)
+	_ presence.Sink  = (*receiver)(nil)
 )
 
 // PresenceChanged implements presence.Sink.

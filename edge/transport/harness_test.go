@@ -33,6 +33,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/status"
 	"hawser/tests/wsconform"
 )
 
@@ -155,7 +156,7 @@ type anyone struct{}
 
 func (anyone) Verify(_, token string, done func(ports.Identity, error)) {
 	if token == "expired" {
-		done(ports.Identity{}, session.Refused(401, "the token has expired", false))
+		done(ports.Identity{}, status.Permanent(status.Unauthorized, "the token has expired"))
 		return
 	}
 	if token == "bad" {

@@ -5,21 +5,24 @@ import (
 	"fmt"
 
 	"github.com/nats-io/nats.go"
+
+	"hawser/proto/support/status"
 )
 
-// Values of Error.Code. Like the client protocol, they follow HTTP status codes.
+// Values of Error.Code. Each maps a NATS failure to a code of the client protocol.
 const (
-	CodeBadName     = 400 // invalid tenant, channel, method, user or session name
-	CodeForbidden   = 403 // NATS denies this node access to the subject
-	CodeNotFound    = 404 // the channel has no history
-	CodeTooLarge    = 413 // the payload exceeds the server's max_payload
-	CodeService     = 500 // a service failed without a valid error code
-	CodeUnavailable = 503 // NATS or the service is unavailable, or a queue is full
-	CodeTimeout     = 504 // the service did not respond in time
+	CodeBadName     = status.BadRequest  // invalid tenant, channel, method, user or session name
+	CodeForbidden   = status.Forbidden   // NATS denies this node access to the subject
+	CodeNotFound    = status.NotFound    // the channel has no history
+	CodeTooLarge    = status.TooLarge    // the payload exceeds the server's max_payload
+	CodeService     = status.Internal    // a service failed without a valid error code
+	CodeUnavailable = status.Unavailable // NATS or the service is unavailable, or a queue is full
+	CodeTimeout     = status.Timeout     // the service did not respond in time
 )
 
 // Error is an error that can be sent to a client. Fabric methods return errors of this type
-// and pass them to callbacks.
+// and pass them to callbacks. It is a separate type from the shared status.Error because
+// callers use errors.As to recognize a failure of NATS or of a NATS service.
 type Error struct {
 	Code      uint32 // HTTP status code
 	Message   string // shown to the client, so it must not reveal internals

@@ -8,33 +8,21 @@ import (
 	"connectrpc.com/connect"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/status"
 )
 
-// statusError is an error that carries the status to return to the caller. The fabric's
-// errors implement it.
+// statusError is an error that carries the status to return to the caller. It is
+// implemented by status.Error and by the fabric's errors.
 type statusError interface {
 	error
 	Status() (code uint32, message string, temporary bool)
 }
 
-// apiError is an error with one of the codes that are listed under "Errors" in
-// proto/PROTOCOL.md.
-type apiError struct {
-	code    uint32
-	message string
+// newError returns an error with one of the codes that are listed under "Errors" in
+// proto/PROTOCOL.md. The code determines whether the error is temporary.
+func newError(code uint32, message string) error {
+	return status.Error{Code: code, Message: message, Temporary: code == status.TooManyRequests || code >= status.Unavailable}
 }
-
-var _ statusError = (*apiError)(nil)
-
-// Error implements the error interface.
-func (f *apiError) Error() string { return f.message }
-
-// Status implements statusError.
-func (f *apiError) Status() (code uint32, message string, temporary bool) {
-	return f.code, f.message, f.code == 429 || f.code >= 503
-}
-
-func newError(code uint32, message string) error { return &apiError{code, message} }
 
 var (
 	errBusy       = newError(503, "too many calls are in progress on this node (applications.max_calls); retry, or call another node")
@@ -46,12 +34,12 @@ var (
 // statusOf converts err to the error that the caller receives. An error without a status
 // indicates a bug, so its text is not revealed to the caller.
 func statusOf(err error) *clientv1.Error {
-	var status statusError
+	var e statusError
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &status):
-		code, message, temporary := status.Status()
+	case errors.As(err, &e):
+		code, message, temporary := e.Status()
 		return &clientv1.Error{Code: code, Message: strings.ToValidUTF8(message, "\uFFFD"), Temporary: temporary} // protobuf requires UTF-8
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return statusOf(errTimeout)
@@ -62,13 +50,13 @@ func statusOf(err error) *clientv1.Error {
 // codes maps hawser's error codes to gRPC and Connect codes. Any other code maps to
 // invalid_argument if it is below 500, and to internal otherwise.
 var codes = map[uint32]connect.Code{
-	401: connect.CodeUnauthenticated,
-	403: connect.CodePermissionDenied,
-	404: connect.CodeNotFound,
-	409: connect.CodeAborted,
-	429: connect.CodeResourceExhausted,
-	503: connect.CodeUnavailable,
-	504: connect.CodeDeadlineExceeded,
+	status.Unauthorized:    connect.CodeUnauthenticated,
+	status.Forbidden:       connect.CodePermissionDenied,
+	status.NotFound:        connect.CodeNotFound,
+	status.Conflict:        connect.CodeAborted,
+	status.TooManyRequests: connect.CodeResourceExhausted,
+	status.Unavailable:     connect.CodeUnavailable,
+	status.Timeout:         connect.CodeDeadlineExceeded,
 }
 
 // wireError converts e to the error response for an entire call.

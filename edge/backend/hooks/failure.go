@@ -7,6 +7,7 @@ import (
 
 	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/status"
 )
 
 // Reason classifies a failure.
@@ -48,7 +49,9 @@ var (
 	errOwnQueueFull  = &Failure{Busy, errors.New("too many requests are queued for one user or IP address")}
 )
 
-// denial is the error that a client receives when its request is not approved.
+// denial is the error that a client receives when the backend denies its request. Error
+// returns the backend's message unchanged for logs and traces. Status fills in a default
+// code and message if the backend omitted them.
 type denial struct{ err *clientv1.Error }
 
 var _ ports.StatusError = denial{}
@@ -58,7 +61,7 @@ func (r denial) Error() string { return r.err.GetMessage() }
 
 // Status implements ports.StatusError.
 func (r denial) Status() (code uint32, message string, temporary bool) {
-	return cmp.Or(r.err.Code, 403), cmp.Or(r.err.Message, "the application refused the request"), r.err.Temporary
+	return cmp.Or(r.err.Code, status.Forbidden), cmp.Or(r.err.Message, "the application refused the request"), r.err.Temporary
 }
 
 // clientError returns the error to send to the client. It omits the details, which go to
@@ -71,5 +74,5 @@ func (f *Failure) clientError() error {
 	case Busy:
 		message = "too many requests are waiting for the application; try again later"
 	}
-	return denial{&clientv1.Error{Code: 503, Message: message, Temporary: true}}
+	return status.Temporary(status.Unavailable, message)
 }

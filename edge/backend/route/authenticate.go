@@ -8,9 +8,10 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
+	"hawser/proto/support/status"
 )
 
-var errAuthenticating = failure{401, "authentication is in progress; wait for the response before making another call", true}
+var errAuthenticating = status.Temporary(status.Unauthorized, "authentication is in progress; wait for the response before making another call")
 
 // Authenticates implements ports.Router.
 func (t *Table) Authenticates() bool { return t.authenticates.Load() }
@@ -49,8 +50,8 @@ func (c *call) fail(err error) ports.Answer {
 		return answer
 	}
 	answer.Close = cause.Overload // the credentials may be valid
-	if status, ok := errors.AsType[ports.StatusError](err); ok && err != errNoSchema {
-		if _, _, temporary := status.Status(); !temporary {
+	if e, ok := errors.AsType[ports.StatusError](err); ok && err != errNoSchema {
+		if _, _, temporary := e.Status(); !temporary {
 			answer.Close = cause.BadToken
 		}
 	}

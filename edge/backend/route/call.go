@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/status"
 )
 
 // errEnded is the cancellation cause of a call that the client has ended.
@@ -86,15 +87,15 @@ func (c *call) invoke() (data []byte, metadata []http.Header, err error) {
 	}
 	switch {
 	case errors.As(err, &wrong):
-		return nil, nil, failure{400, wrong.Error(), false}
+		return nil, nil, status.Permanent(status.BadRequest, wrong.Error())
 	case errors.Is(err, errNoMethod):
-		return nil, nil, failure{404, err.Error(), false}
+		return nil, nil, status.Permanent(status.NotFound, err.Error())
 	case err != nil:
 		return nil, nil, orTimeout(ctx, err)
 	case method.IsStreamingClient():
-		return nil, nil, failure{400, "client-streaming methods are not supported", false}
+		return nil, nil, status.Permanent(status.BadRequest, "client-streaming methods are not supported")
 	case method.IsStreamingServer() && c.Stream == 0:
-		return nil, nil, failure{400, "this is a server-streaming method; call it as a stream", false}
+		return nil, nil, status.Permanent(status.BadRequest, "this is a server-streaming method; call it as a stream")
 	}
 	procedure := c.route.backend.client(fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()))
 	request := connect.NewRequest(&raw{message})
@@ -108,7 +109,7 @@ func (c *call) invoke() (data []byte, metadata []http.Header, err error) {
 		return nil, nil, orTimeout(ctx, err)
 	}
 	if data, err = s.decode(response.Msg.bytes, method, packed); err != nil {
-		return nil, nil, failure{500, err.Error(), false}
+		return nil, nil, status.Permanent(status.Internal, err.Error())
 	}
 	return data, []http.Header{response.Header(), response.Trailer()}, nil
 }

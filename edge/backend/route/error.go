@@ -8,32 +8,16 @@ import (
 	"connectrpc.com/connect"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/status"
 )
 
-// failure is an error in the form that a client receives.
-type failure struct {
-	code      uint32
-	message   string
-	temporary bool
-}
-
-var _ ports.StatusError = failure{}
-
-// Error implements the error interface.
-func (f failure) Error() string { return f.message }
-
-// Status implements ports.StatusError.
-func (f failure) Status() (code uint32, message string, temporary bool) {
-	return f.code, f.message, f.temporary
-}
-
 var (
-	errStopping     = failure{503, "the node is stopping; call the method again after reconnecting", true}
-	errUnavailable  = failure{503, "the service is unavailable; try again later", true}
-	errStreamBroken = failure{503, "the connection to the service was lost during the stream", true}
-	errTimeout      = failure{504, "the service did not respond in time", true}
-	errTooLarge     = failure{500, fmt.Sprintf("the service's response is larger than %d bytes", maxResponseBytes), false}
-	errNoSchema     = failure{500, "the node has no usable schema for this service; the operator must correct the route or set its descriptor_file", false}
+	errStopping     = status.Temporary(status.Unavailable, "the node is stopping; call the method again after reconnecting")
+	errUnavailable  = status.Temporary(status.Unavailable, "the service is unavailable; try again later")
+	errStreamBroken = status.Temporary(status.Unavailable, "the connection to the service was lost during the stream")
+	errTimeout      = status.Temporary(status.Timeout, "the service did not respond in time")
+	errTooLarge     = status.Permanent(status.Internal, fmt.Sprintf("the service's response is larger than %d bytes", maxResponseBytes))
+	errNoSchema     = status.Permanent(status.Internal, "the node has no usable schema for this service; the operator must correct the route or set its descriptor_file")
 )
 
 // schemaError reports that the schema of a service is missing or invalid.
@@ -49,18 +33,18 @@ func IsPermanent(err error) bool {
 // codes maps gRPC codes to error codes of the client protocol. CANCELLED, UNKNOWN, INTERNAL
 // and DATA_LOSS are not listed and map to 500.
 var codes = map[connect.Code]uint32{
-	connect.CodeInvalidArgument:    400,
-	connect.CodeOutOfRange:         400,
-	connect.CodeUnauthenticated:    401,
-	connect.CodePermissionDenied:   403,
-	connect.CodeNotFound:           404,
-	connect.CodeUnimplemented:      404,
-	connect.CodeAlreadyExists:      409,
-	connect.CodeAborted:            409,
-	connect.CodeFailedPrecondition: 409,
-	connect.CodeResourceExhausted:  429,
-	connect.CodeUnavailable:        503,
-	connect.CodeDeadlineExceeded:   504,
+	connect.CodeInvalidArgument:    status.BadRequest,
+	connect.CodeOutOfRange:         status.BadRequest,
+	connect.CodeUnauthenticated:    status.Unauthorized,
+	connect.CodePermissionDenied:   status.Forbidden,
+	connect.CodeNotFound:           status.NotFound,
+	connect.CodeUnimplemented:      status.NotFound,
+	connect.CodeAlreadyExists:      status.Conflict,
+	connect.CodeAborted:            status.Conflict,
+	connect.CodeFailedPrecondition: status.Conflict,
+	connect.CodeResourceExhausted:  status.TooManyRequests,
+	connect.CodeUnavailable:        status.Unavailable,
+	connect.CodeDeadlineExceeded:   status.Timeout,
 }
 
 // failureOf converts err to the error that the client receives. A status that the service
@@ -74,8 +58,8 @@ func failureOf(err error) ports.StatusError {
 	case IsPermanent(err):
 		return errNoSchema
 	case connect.IsWireError(err):
-		status, _ := errors.AsType[*connect.Error](err)
-		return failure{cmp.Or(codes[code], 500), cmp.Or(status.Message(), "the service returned "+code.String()), isTemporary(code)}
+		wire, _ := errors.AsType[*connect.Error](err)
+		return status.Error{Code: cmp.Or(codes[code], status.Internal), Message: cmp.Or(wire.Message(), "the service returned "+code.String()), Temporary: isTemporary(code)}
 	case code == connect.CodeDeadlineExceeded:
 		return errTimeout
 	case code == connect.CodeResourceExhausted:

@@ -19,6 +19,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
+	"hawser/proto/support/status"
 	"hawser/tests/testkit"
 )
 
@@ -157,7 +158,7 @@ func TestEndStreamsSparesUnaryCalls(t *testing.T) {
 	unary := callAs(routes, ports.Call{Conn: t, ID: 1, Method: "shop.order", Data: []byte(`{"item": "slow"}`), Stream: 1})
 	stream := begin(t, routes, "shop.prices", `{"item": "endless", "messages": 2}`, 1)
 	<-stream
-	why := failure{503, "moved", true}
+	why := status.Temporary(status.Unavailable, "moved")
 	if ids := routes.EndStreams(t, why); fmt.Sprint(ids) != "[7]" {
 		t.Errorf("got the ids %v, want only that of the stream", ids)
 	}
@@ -191,7 +192,7 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 	}
 	login := ports.Call{Conn: "new", Method: "login.now", Unauthenticated: true}
 	answers := callAs(routes, login)
-	pending[len(pending)-1](nil, failure{401, "no", false})
+	pending[len(pending)-1](nil, status.Permanent(status.Unauthorized, "no"))
 	if a := <-answers; a.Authenticated || a.Close != cause.BadToken {
 		t.Errorf("a rejected login: got %+v", a)
 	}

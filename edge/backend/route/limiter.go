@@ -1,6 +1,10 @@
 package route
 
-import "sync"
+import (
+	"sync"
+
+	"hawser/proto/support/status"
+)
 
 // Limit identifies a limit on concurrent calls.
 type Limit string
@@ -144,9 +148,9 @@ func (l *Limiter) reject(limit Limit) error {
 	return limitErrors[limit]
 }
 
-var limitErrors = map[Limit]failure{
-	LimitTotal:     {503, "too many calls are in progress on this node; try again later", true},
-	LimitUser:      {503, "too many calls are in progress for this user; try again later", true},
-	LimitAnonymous: {503, "too many calls are in progress for anonymous clients; try again later", true},
-	LimitTenant:    {503, "too many calls are in progress for this tenant; try again later", true},
+var limitErrors = map[Limit]status.Error{
+	LimitTotal:     status.Temporary(status.Unavailable, "too many calls are in progress on this node; try again later"),
+	LimitUser:      status.Temporary(status.Unavailable, "too many calls are in progress for this user; try again later"),
+	LimitAnonymous: status.Temporary(status.Unavailable, "too many calls are in progress for anonymous clients; try again later"),
+	LimitTenant:    status.Temporary(status.Unavailable, "too many calls are in progress for this tenant; try again later"),
 }

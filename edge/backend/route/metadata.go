@@ -11,6 +11,7 @@ import (
 
 	"hawser/proto/claims"
 	"hawser/proto/names"
+	"hawser/proto/support/status"
 	"hawser/proto/trace"
 )
 
@@ -65,7 +66,7 @@ func readUser(metadata []http.Header) (string, error) {
 	}
 	switch values = slices.Compact(values); {
 	case len(values) > 1:
-		return "", failure{500, "the service returned several different values of hw-user", false}
+		return "", status.Permanent(status.Internal, "the service returned several different values of hw-user")
 	case len(values) == 0 || values[0] == "":
 		return "", nil
 	}
@@ -74,7 +75,7 @@ func readUser(metadata []http.Header) (string, error) {
 		err = names.CheckUser(user)
 	}
 	if err != nil {
-		return "", failure{500, "the service returned an invalid hw-user: " + err.Error(), false}
+		return "", status.Permanent(status.Internal, "the service returned an invalid hw-user: "+err.Error())
 	}
 	return user, nil
 }

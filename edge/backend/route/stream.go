@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/status"
 )
 
 // firstPause and maxPause are the initial and maximum intervals at which a streaming RPC
@@ -37,7 +38,7 @@ func (c *call) forwardStream(procedure *client, request *connect.Request[raw], d
 	for p.atMessage = true; stream.Receive(); p.atMessage = true {
 		data, err := decode(stream.Msg().bytes)
 		if err != nil {
-			return nil, failure{500, err.Error(), false}
+			return nil, status.Permanent(status.Internal, err.Error())
 		}
 		if err := c.awaitRoom(len(data)); err != nil {
 			return nil, err

@@ -1,0 +1,47 @@
+// Package status defines the error that the server returns to a client or a backend. The
+// error has a code, a message, and a flag that indicates whether a retry may succeed.
+//
+// Callers should read these values through an interface with the Status method, because
+// errors that carry more data have their own types. This package is not public API.
+package status
+
+// The error codes that are listed under "Errors" in proto/PROTOCOL.md. They follow HTTP
+// status codes.
+const (
+	BadRequest      = 400
+	Unauthorized    = 401
+	Forbidden       = 403
+	NotFound        = 404
+	Conflict        = 409
+	TooLarge        = 413
+	TooManyRequests = 429
+	Internal        = 500
+	Unavailable     = 503
+	Timeout         = 504
+)
+
+// Error is an error that can be sent to a client. Two Errors are equal if their fields are
+// equal.
+type Error struct {
+	Code      uint32
+	Message   string // shown to the client, so it must not reveal internals
+	Temporary bool   // a retry may succeed
+}
+
+// Permanent returns an Error for a request that should not be retried unchanged.
+func Permanent(code uint32, message string) Error {
+	return Error{Code: code, Message: message}
+}
+
+// Temporary returns an Error for a request that may succeed if it is retried.
+func Temporary(code uint32, message string) Error {
+	return Error{Code: code, Message: message, Temporary: true}
+}
+
+// Error returns e.Message.
+func (e Error) Error() string { return e.Message }
+
+// Status returns the fields to send to the client.
+func (e Error) Status() (code uint32, message string, temporary bool) {
+	return e.Code, e.Message, e.Temporary
+}
