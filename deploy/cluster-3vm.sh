@@ -1,31 +1,31 @@
 #!/usr/bin/env bash
-# cluster-3vm.sh: a cluster of three nodes, each on a machine of its own. The machines are
-# network namespaces of this one, joined by a bridge (Linux, root, iproute2), or with
-# SSH=1 real VMs. Both get the same files: hawser-cluster.yml, a node.env of their own,
-# certificates of one authority, and secrets that all share.
+# cluster-3vm.sh runs a three-node cluster. By default, each node runs in a network namespace
+# on this machine, which requires Linux, root and iproute2. With SSH=1, the nodes run on VMs.
+# In both modes, each node gets hawser-cluster.yml, its own node.env, a certificate from a
+# common CA, and the shared secrets.
 #
-#   cluster-3vm.sh up            make what is missing and start all nodes
-#   cluster-3vm.sh status        what the cluster says of itself
-#   cluster-3vm.sh hawser ARG…   any command of hawser, as an admin of this cluster
-#   cluster-3vm.sh env           the variables of this cluster, for eval
-#   cluster-3vm.sh start|stop|kill N     one node: start, drain and stop, kill -9
-#   cluster-3vm.sh cut|heal N    pull the network cable of a node, and plug it in again
-#   cluster-3vm.sh exec N CMD…   a command on the machine of node N
-#   cluster-3vm.sh down          stop all nodes; namespaces are gone after it, files stay
+#   cluster-3vm.sh up            create any missing files and start all nodes
+#   cluster-3vm.sh status        show the status of the cluster
+#   cluster-3vm.sh hawser ARG…   run a hawser command as an admin of this cluster
+#   cluster-3vm.sh env           print this cluster's environment variables, for eval
+#   cluster-3vm.sh start|stop|kill N     start node N, drain and stop it, or send it SIGKILL
+#   cluster-3vm.sh cut|heal N    disconnect node N from the network, or reconnect it
+#   cluster-3vm.sh exec N CMD…   run a command on the machine of node N
+#   cluster-3vm.sh down          stop all nodes and delete the namespaces, but keep the files
 #
 # Environment:
-#   HAWSER   the binary to run; default hawser in the PATH
-#   DIR      where certificates, secrets and logs go; default ./hawser-vms
-#   CONFIG   the configuration of all nodes; default hawser-cluster.yml beside this script
-#   SETTINGS more lines for each node.env, such as HAWSER_NODE_LOG_LEVEL=debug; where a
-#            balancer ends TLS, HAWSER_CLUSTER_PUBLIC_URL=wss:// and its name
-#   NAME     prefix of namespaces, at most 8 characters; default hw
-#   SUBNET   first three numbers of their addresses; default 10.78.0
-#   SSH=1    real VMs, in
-#   HOSTS    their addresses, as this machine and they themselves reach them
-#   SSH_USER who may become root there without a password; default root
+#   HAWSER   the binary to run; default: hawser in PATH
+#   DIR      the directory for certificates, secrets and logs; default: ./hawser-vms
+#   CONFIG   the configuration file; default: hawser-cluster.yml next to this script
+#   SETTINGS extra lines for each node.env, such as HAWSER_NODE_LOG_LEVEL=debug; if a load
+#            balancer terminates TLS, set HAWSER_CLUSTER_PUBLIC_URL to its wss:// URL
+#   NAME     the prefix of the namespace names, at most 8 characters; default: hw
+#   SUBNET   the first three octets of the namespaces' addresses; default: 10.78.0
+#   SSH      set to 1 to use the VMs in HOSTS
+#   HOSTS    three VM addresses that are reachable from this machine and from each VM
+#   SSH_USER root, or a user with passwordless sudo on the VMs; default: root
 #
-# On VMs the nodes run as hawser.service; ca.key stays here.
+# On VMs, the nodes run as hawser.service. ca.key never leaves this machine.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -44,18 +44,18 @@ fail() {
   exit 1
 }
 
-# address of node N.
+# address prints the address of node N.
 address() {
   if [ -n "$SSH" ]; then
     local hosts
-    read -ra hosts <<<"${HOSTS:?want the addresses of three VMs}"
-    echo "${hosts[$1 - 1]:?HOSTS: want three addresses}"
+    read -ra hosts <<<"${HOSTS:?set it to the addresses of three VMs}"
+    echo "${hosts[$1 - 1]:?HOSTS must contain three addresses}"
   else
     echo "$SUBNET.$1"
   fi
 }
 
-# list prints one entry for each node, with commas between: prefix, suffix.
+# list prints the comma-separated node addresses, each with the given prefix and suffix.
 list() {
   local entries=() n
   for n in "${nodes[@]}"; do entries+=("$1$(address "$n")$2"); done
@@ -63,7 +63,7 @@ list() {
   echo "${entries[*]}"
 }
 
-# quote prints words for any shell: that of the other side may be no bash.
+# quote quotes its arguments for a POSIX shell, because the remote shell may not be bash.
 quote() {
   local word
   for word in "$@"; do printf "'%s' " "${word//\'/\'\\\'\'}"; done
@@ -74,7 +74,7 @@ on() {
   local n=$1
   shift
   if [ -n "$SSH" ]; then
-    # shellcheck disable=SC2029 # it is to be expanded here
+    # shellcheck disable=SC2029 # the command is meant to expand locally
     ssh -o BatchMode=yes "$SSH_USER@$(address "$n")" "$(quote "$@")"
   else
     ip netns exec "$NAME-$n" "$@"
@@ -92,7 +92,7 @@ admin() {
   "$HAWSER" "$@" --admin "$(list https:// :8090)" --ca "$DIR/pki/ca.crt" --token-file "$DIR/secrets/admin.token"
 }
 
-# make_files makes what is not there yet; nothing is replaced.
+# make_files creates any missing secrets and certificates, and writes the node.env files.
 make_files() {
   mkdir -p "$DIR/secrets"
   chmod 700 "$DIR" "$DIR/secrets"
@@ -112,10 +112,10 @@ make_files() {
   done
 }
 
-# field is one of the admin token's.
+# field prints the named field of the admin token's JSON file.
 field() { sed -n "s/.*\"$1\": \"\([^\"]*\)\".*/\1/p" "$DIR/secrets/admin.json"; }
 
-# node_env is what differs from node to node, and what this cluster is called.
+# node_env prints the node.env file for node N.
 node_env() {
   local at
   at=$(address "$1")
@@ -132,7 +132,7 @@ ENV
   [ -z "$SETTINGS" ] || echo "$SETTINGS"
 }
 
-# local_env moves what has a place of its own on a VM below DIR.
+# local_env prints the settings that replace the system paths with paths in DIR.
 local_env() {
   local dir
   dir=$(cd "$DIR" && pwd)
@@ -149,7 +149,8 @@ HAWSER_ADMIN_TLS_KEY_FILE=$dir/pki/node-$1.key
 ENV
 }
 
-# install_on puts the files on a VM. Files that are there are replaced, data is not.
+# install_on copies the files to the VM of node N. It replaces existing files but keeps the
+# node's data.
 install_on() {
   local n=$1 at stage
   at=$SSH_USER@$(address "$n")
@@ -178,8 +179,8 @@ install_on() {
     systemctl enable hawser"
 }
 
-# make_network makes the namespaces: one with the bridge, one for each node, and
-# a leg of this machine.
+# make_network creates a namespace with a bridge and a namespace for each node. It connects
+# the nodes and the host to the bridge.
 make_network() {
   local sw=$NAME-sw n
   ip netns add "$sw"
@@ -205,7 +206,7 @@ remove_network() {
   for n in sw "${nodes[@]}"; do ip netns delete "$NAME-$n" 2>/dev/null || true; done
 }
 
-# pid of node N's process, when it runs.
+# pid prints the process ID of node N, and fails if the node is not running.
 pid() {
   local file=$DIR/node-$1.pid
   [ -e "$file" ] && kill -0 "$(cat "$file")" 2>/dev/null && cat "$file"
@@ -219,7 +220,7 @@ start_node() {
   pid "$1" >/dev/null && return
   local settings
   mapfile -t settings <"$DIR/node-$1.env"
-  # exec all the way, so that the process is the one that is known here.
+  # Each command execs the next, so the recorded PID is the node's own.
   (exec setsid ip netns exec "$NAME-$1" env "${settings[@]}" "$HAWSER" serve --config "$CONFIG" \
     </dev/null >>"$DIR/node-$1.log" 2>&1) &
   echo $! >"$DIR/node-$1.pid"
@@ -240,8 +241,8 @@ stop_node() { # N, signal
   rm -f "$DIR/node-$1.pid"
 }
 
-# cable cuts node N off, or connects it again. On a VM only traffic of the cluster is
-# dropped: ssh must go on.
+# cable disconnects or reconnects node N. On a VM, it blocks only the cluster's ports, so that
+# SSH keeps working.
 cable() { # N, cut or heal
   local ports=4222,6222,8070,8080,8090
   case ${SSH:-0}$2 in
@@ -258,7 +259,7 @@ cable() { # N, cut or heal
   esac
 }
 
-# active counts the nodes that are in the ring and answer.
+# active prints the number of nodes that are active and ready.
 active() { admin node ls --timeout 5s 2>/dev/null | grep -cE '^node-[0-9]+( \*)? +active .* yes ' || true; }
 
 await_active() {
@@ -266,14 +267,14 @@ await_active() {
   while [ "$(active)" -lt ${#nodes[@]} ]; do
     tries=$((tries - 1))
     for n in "${nodes[@]}"; do
-      [ -n "$SSH" ] || pid "$n" >/dev/null || fail "node-$n has ended: $(tail -n 3 "$DIR/node-$n.log")"
+      [ -n "$SSH" ] || pid "$n" >/dev/null || fail "node-$n exited: $(tail -n 3 "$DIR/node-$n.log")"
     done
     [ $tries -gt 0 ] || fail "not all nodes are active and ready after a minute: see $DIR/node-N.log, or journalctl -u hawser on the VMs"
     sleep 0.5
   done
 }
 
-# each calls a function for all nodes at once, and fails when one does.
+# each calls a function for all nodes in parallel, and fails if any call fails.
 each() {
   local n jobs=()
   for n in "${nodes[@]}"; do
@@ -284,11 +285,11 @@ each() {
 }
 
 up() {
-  command -v "$HAWSER" >/dev/null || fail "no binary $HAWSER: set HAWSER (go build ./edge/cmd/hawser makes it)"
+  command -v "$HAWSER" >/dev/null || fail "cannot find $HAWSER; build it with go build ./edge/cmd/hawser and set HAWSER to its path"
   HAWSER=$(command -v "$HAWSER")
   if [ -z "$SSH" ]; then
-    [ "$(id -u)" = 0 ] || fail "namespaces need root; for real VMs set SSH=1 and HOSTS"
-    command -v ip >/dev/null || fail "no ip: install iproute2"
+    [ "$(id -u)" = 0 ] || fail "network namespaces require root; to use VMs, set SSH=1 and HOSTS"
+    command -v ip >/dev/null || fail "cannot find the ip command; install iproute2"
     ip netns list | grep -q "^$NAME-sw\b" || make_network
   fi
   make_files
@@ -320,10 +321,10 @@ case $command in
   status) admin cluster status && admin node ls && admin raft servers ;;
   hawser) admin "$@" ;;
   env) show_env ;;
-  start) start_node "${1:?which node: 1, 2 or 3}" ;;
-  stop) stop_node "${1:?which node: 1, 2 or 3}" TERM ;;
-  kill) stop_node "${1:?which node: 1, 2 or 3}" KILL ;;
-  cut | heal) cable "${1:?which node: 1, 2 or 3}" "$command" ;;
+  start) start_node "${1:?specify node 1, 2 or 3}" ;;
+  stop) stop_node "${1:?specify node 1, 2 or 3}" TERM ;;
+  kill) stop_node "${1:?specify node 1, 2 or 3}" KILL ;;
+  cut | heal) cable "${1:?specify node 1, 2 or 3}" "$command" ;;
   exec) on "$@" ;;
   *)
     sed -n '2,/^set -e/{/^set -e/!s/^# \{0,1\}//p}' "${BASH_SOURCE[0]}"

@@ -1,22 +1,22 @@
-// Package deploy has the files that operators copy. The command release packs them, and the
-// variable Runbook embeds one of them. Its tests check that the files fit the program and each other.
+// Package deploy contains the files that operators need to run hawser. They are included
+// in the release archives, and this package's tests verify that they are consistent with
+// the binary and with each other.
 //
-//   - RUNBOOK.md: what to do, by occasion, with the commands. A test of package cli parses each
-//     of them.
-//   - hawser.yml: every setting with its default, as `hawser config default` prints it. `go test
-//     ./deploy -update` rewrites it after a change of config.Config.
-//   - CONFIG.md: every setting with its meaning, as `hawser config doc` prints it. `go test
-//     ./edge/node/config -run Golden -update` rewrites it. PROVIDERS.md: tokens of identity providers.
-//   - hawser-cluster.yml: a cluster on VMs, to start from.
+//   - manual: the user manual.
+//   - RUNBOOK.md: incident procedures, embedded as [Runbook]. A test in package cli parses
+//     the commands in it and in manual/operate.
+//   - hawser.yml: every setting with its default, as printed by "hawser config default".
+//     Run "go test ./deploy -rewrite" to regenerate it after changing config.Config.
+//   - hawser-cluster.yml: an example configuration for a cluster of VMs.
 //   - hawser-container.yml: the configuration of the container image.
-//   - release: makes the archives and the container images. pack.sh makes only the archive that
-//     cloud-init installs.
-//   - systemd, sysctl.d, cloud-init: a VM that runs a node.
-//   - cluster-3vm.sh: starts three nodes, in network namespaces of one machine or on VMs.
-//     TestPartition of package tests runs it.
-//   - machines: tests on machines with systemd.
-//   - front: balancers in front of the nodes. nats: a NATS cluster of its own with permissions
-//     per tenant. prometheus, grafana: alarms and a dashboard.
+//   - release: the command that builds the archives and container images.
+//   - pack.sh: a script that builds only the archive that cloud-init installs.
+//   - systemd, sysctl.d, cloud-init: the files that set up a node on a VM.
+//   - cluster-3vm.sh: a script that starts three nodes in network namespaces or on VMs.
+//     TestPartition in package tests runs it.
+//   - front: example load balancer configurations.
+//   - nats: the configuration of an external NATS cluster with per-tenant permissions.
+//   - prometheus, grafana: alert rules and a dashboard.
 //
-// The package has no goroutines, and imports no other package.
+// The package starts no goroutines and imports no other hawser package.
 package deploy

@@ -133,9 +133,8 @@ func TestLabelValuesExist(t *testing.T) {
 // summary.
 func TestAlarmsAreExplained(t *testing.T) {
 	sections := map[string]bool{}
-	for _, title := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(read(t, "RUNBOOK.md"), -1) {
-		anchor := regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(strings.ToLower(title[1]), "")
-		sections["RUNBOOK.md#"+strings.ReplaceAll(anchor, " ", "-")] = true
+	for anchor := range runbookAnchors() {
+		sections["RUNBOOK.md#"+anchor] = true
 	}
 	alarms := 0
 	for _, group := range loadRules(t).Groups {

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# pack.sh: builds hawser-linux-ARCH.tar.gz, which deploy/cloud-init/user-data.yml installs,
-# and prints its checksum. "go run ./deploy/release" makes it too, with all else of a
-# release.
+# pack.sh builds hawser-linux-ARCH.tar.gz for deploy/cloud-init/user-data.yml and prints its
+# checksum. To build a complete release instead, run "go run ./deploy/release".
 #
-#   deploy/pack.sh [ARCH…]     default amd64 arm64
+#   deploy/pack.sh [ARCH…]     the default is amd64 arm64
 #
-# Environment: OUT, the directory to write to; default the current one. BINARY, one that is
-# built already, for a single ARCH; default built here.
+# Environment:
+#   OUT      the output directory; the default is the current directory
+#   BINARY   a prebuilt binary to pack, for a single ARCH; by default the script builds one
 set -euo pipefail
 OUT=$(cd "${OUT:-.}" && pwd)
 BINARY=${BINARY:+$(realpath "$BINARY")}

@@ -1,29 +1,29 @@
 #cloud-config
-# user-data.yml: makes a VM (Debian 12, Ubuntu 24.04 or later) a node of a cluster at its
-# first boot. Fill it in with envsubst:
+# user-data.yml sets up a VM as a hawser node on its first boot. It requires Debian 12,
+# Ubuntu 24.04 or later. Set the variables below, and fill in the template with envsubst:
 #
 #   share='$share' envsubst < user-data.yml > node-1.yml
 #
-#   share              stays as it is: the script below sets it on the VM
-#   ARCHIVE_URL        where hawser-linux-amd64.tar.gz is (deploy/pack.sh makes it)
-#   ARCHIVE_SHA256     its checksum, which pack.sh prints
-#   NODE_ID            such as node-1
-#   ADDRESS            of the VM, as the other nodes reach it
-#   ZONE               failure domain
-#   PUBLIC_URL         where clients reach this very node, such as wss://node-1.example.org;
-#                      empty when they only come by a balancer
-#   ORIGINS            pages that may connect, such as https://app.example.org
-#   JOIN               admin URLs of the nodes, with commas, this one included
-#   ROUTES             the same for NATS, such as nats://10.0.0.1:6222,nats://10.0.0.2:6222
-#   BOOTSTRAP_EXPECT   3 on each of the first three; 0 on a node that is added later
-#   JOIN_TOKEN         empty for the first three; later of "hawser token join"
-#   ADMIN_TOKENS       of "hawser token admin", with commas
-#   HMAC_SECRET, RESUME_SECRET, NATS_SECRET   the same on all nodes: hawser token keygen
-#   CA_CRT, NODE_CRT, NODE_KEY                of hawser cert, each by base64 -w0
+#   share              must stay unexpanded, because the script below sets it on the VM
+#   ARCHIVE_URL        the URL of hawser-linux-amd64.tar.gz, built by deploy/pack.sh
+#   ARCHIVE_SHA256     the archive's checksum, printed by pack.sh
+#   NODE_ID            the node's name, such as node-1
+#   ADDRESS            the address at which other nodes reach this VM
+#   ZONE               the VM's failure domain
+#   PUBLIC_URL         this node's URL for clients, such as wss://node-1.example.org;
+#                      empty if clients connect only through a load balancer
+#   ORIGINS            the allowed web origins, such as https://app.example.org
+#   JOIN               the comma-separated admin URLs of all nodes, including this one
+#   ROUTES             the NATS routes, such as nats://10.0.0.1:6222,nats://10.0.0.2:6222
+#   BOOTSTRAP_EXPECT   3 for the first three nodes; 0 for nodes that are added later
+#   JOIN_TOKEN         empty for the first three nodes; otherwise from "hawser token join"
+#   ADMIN_TOKENS       comma-separated entries from "hawser token admin"
+#   HMAC_SECRET, RESUME_SECRET, NATS_SECRET   from "hawser token keygen"; the same on all nodes
+#   CA_CRT, NODE_CRT, NODE_KEY                from "hawser cert", encoded with base64 -w0
 #
-# Every process on the VM can ask the cloud for this file, with the secrets in it. Block
-# 169.254.169.254 for others than root, or copy the secrets by other means and leave the
-# entries out: the node waits for them, as systemd starts it again and again.
+# Any process on the VM can read this file, including its secrets, from the cloud's metadata
+# service. Block 169.254.169.254 for all users except root. Alternatively, remove the secrets
+# from this file and copy them separately, and then start the service.
 
 package_update: true
 packages: [ca-certificates, curl, chrony]
@@ -73,7 +73,7 @@ write_files:
     encoding: b64
     content: ${NODE_KEY}
 
-# In order; one that fails does not stop the next, so what belongs together is one script.
+# cloud-init continues after a failed command, so all steps are in one script that stops on error.
 runcmd:
   - - sh
     - -euc

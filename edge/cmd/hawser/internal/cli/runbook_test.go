@@ -13,36 +13,42 @@ import (
 
 var (
 	shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+	codeBlock  = regexp.MustCompile("(?s)```.*?```")
 	inlineCode = regexp.MustCompile("`([^`]+)`")
 )
 
-// TestRunbookCommands parses each command line of the RUNBOOK with the real
-// commands: an operator at three in the morning types what is there.
+// TestRunbookCommands parses every hawser command line in the runbook and in the operator's
+// manual with the real commands.
 func TestRunbookCommands(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "..", "deploy", "RUNBOOK.md"))
+	deploy := filepath.Join("..", "..", "..", "..", "..", "deploy")
+	pages, err := filepath.Glob(filepath.Join(deploy, "manual", "operate", "*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := 0
-	for _, block := range shellBlock.FindAllStringSubmatch(string(text), -1) {
-		for line := range strings.Lines(block[1]) {
+	for _, page := range append(pages, filepath.Join(deploy, "RUNBOOK.md")) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check := func(line string, prose bool) {
 			if words := hawserWords(line); words != nil {
 				found++
-				if err := parses(words, false); err != nil {
-					t.Errorf("%s: %v", strings.TrimSpace(line), err)
+				if err := parses(words, prose); err != nil {
+					t.Errorf("%s: %s: %v", filepath.Base(page), strings.TrimSpace(line), err)
 				}
 			}
 		}
-	}
-	for _, code := range inlineCode.FindAllStringSubmatch(shellBlock.ReplaceAllString(string(text), ""), -1) {
-		if words := hawserWords(code[1]); words != nil {
-			found++
-			if err := parses(words, true); err != nil {
-				t.Errorf("%s: %v", strings.Join(words, " "), err)
+		for _, block := range shellBlock.FindAllStringSubmatch(string(text), -1) {
+			for line := range strings.Lines(block[1]) {
+				check(line, false)
 			}
 		}
+		for _, code := range inlineCode.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
+			check(code[1], true)
+		}
 	}
-	if found < 40 {
+	if found < 150 {
 		t.Errorf("found %d commands only: the patterns of this test are wrong", found)
 	}
 }
@@ -99,6 +105,8 @@ func parses(args []string, prose bool) error {
 		return fmt.Errorf("unknown command %q of %s", rest[0], cmd.CommandPath())
 	case cmd.HasSubCommands() && !prose:
 		return fmt.Errorf("%s alone: want one of its commands", cmd.CommandPath())
+	case prose && len(rest) == 0 && cmd.Flags().NFlag() == 0:
+		return nil // prose may name a command without its arguments
 	}
 	return cmd.ValidateArgs(rest)
 }
