@@ -1,11 +1,11 @@
-# alertmanager.yml: the part for hawser's alarms. One cause raises several; these rules
-# keep all but the first from paging. Put them into your own file.
+# Alertmanager inhibition rules for hawser. A single failure can trigger several alerts, and
+# these rules suppress the secondary alerts. Copy them into your own alertmanager.yml.
 inhibit_rules:
-  # A node that is down, or without NATS, is red and degraded as well.
+  # A node that is down, disconnected from NATS or out of disk space also triggers these alerts.
   - source_matchers: [alertname =~ "HawserDown|HawserNatsLink|HawserDiskFull"]
     target_matchers: [alertname =~ "HawserNotReady|HawserDegraded|HawserHistoryDown|HawserNatsSlow|HawserUnhealthy"]
     equal: [instance]
-  # Without a leader no node is evicted, and no ring is new. With several clusters, add
-  # the label that tells them apart: equal: [cluster].
+  # Without a leader, the cluster cannot evict nodes or update the placement ring. If you monitor
+  # several clusters, add the label that distinguishes them, such as equal: [cluster].
   - source_matchers: [alertname = "HawserNoLeader"]
     target_matchers: [alertname =~ "HawserVoterMissing|HawserNoSpare|HawserZoneAtRisk|HawserRingBehind|HawserEvictionsBlocked"]

@@ -1,5 +1,5 @@
-# hawser.rules.yml: alarms and a few figures for Prometheus. Each alarm has a section in the
-# RUNBOOK. The job is named hawser:
+# Prometheus alerting and recording rules for hawser. Each alert links to a section of
+# RUNBOOK.md. The rules assume that the scrape job is named hawser:
 #
 #   scrape_configs:
 #     - job_name: hawser
@@ -7,14 +7,15 @@
 #       tls_config: {ca_file: /etc/prometheus/hawser-ca.crt}
 #       static_configs: [{targets: [10.0.0.1:8090, 10.0.0.2:8090, 10.0.0.3:8090]}]
 #
-# page: clients feel it, now. ticket: they will, if nobody looks.
+# The severity "page" means that clients are affected now. The severity "ticket" means that
+# they may be affected if the problem is not fixed.
 groups:
   - name: hawser-figures
     rules:
       - record: hawser:connections:sum
         expr: sum(hawser_actors_connections)
-      # The budget of DESIGN: 0.0027 % of the connections per 5 minutes, beside those that
-      # clients and operators end.
+      # Fraction of connections lost in 5 minutes, excluding connections closed by clients or
+      # operators. The error budget is 0.0027%.
       - record: hawser:lost_connections:ratio5m
         expr: >-
           sum(increase(hawser_actors_closed_total{cause!~"client_closed|client_gone|moved|shutdown|kicked|replaced|session_limit|no_status"}[5m]))
@@ -29,7 +30,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer on its admin port"
+          summary: "{{ $labels.instance }} is not responding on its admin port"
           runbook: RUNBOOK.md#a-node-does-not-answer
       - alert: HawserNotReady
         expr: >-
@@ -37,7 +38,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not deliver: its /readyz says why"
+          summary: "{{ $labels.instance }} is not ready; check its /readyz endpoint for the reason"
           runbook: RUNBOOK.md#a-node-is-not-ready
       - alert: HawserNoLeader
         expr: >-
@@ -45,7 +46,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The cluster has no leader: the ring stays as it is, and nobody can change it"
+          summary: "The cluster has no leader, so the placement ring cannot be changed"
           runbook: RUNBOOK.md#lost-quorum
       - alert: HawserTwoLeaders
         expr: >-
@@ -53,7 +54,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Two nodes think that they lead: one is cut off, or another cluster has the same job"
+          summary: "More than one node reports being the leader; either a node is partitioned or two clusters share this Prometheus job"
           runbook: RUNBOOK.md#lost-quorum
       - alert: HawserVoterMissing
         expr: >-
@@ -61,7 +62,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} voters do not answer: one failure less may happen"
+          summary: "{{ $value }} Raft voters are unavailable, which reduces the cluster's failure tolerance"
           runbook: RUNBOOK.md#replace-a-node
       - alert: HawserNoSpare
         expr: >-
@@ -69,7 +70,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "The next node that fails stops history, or changes of the ring"
+          summary: "One more node failure would make history unavailable or prevent changes to the placement ring"
           runbook: RUNBOOK.md#what-survives
       - alert: HawserZoneAtRisk
         expr: >-
@@ -77,7 +78,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "The loss of one zone would stop history or changes of the ring"
+          summary: "The loss of one zone would make history unavailable or prevent changes to the placement ring"
           runbook: RUNBOOK.md#what-survives
       - alert: HawserFrozen
         expr: >-
@@ -85,7 +86,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The ring is frozen: nobody is evicted, and nobody's weight changes by itself"
+          summary: "The placement ring is frozen; automatic evictions and health changes are suspended"
           runbook: RUNBOOK.md#frozen-ring
       - alert: HawserEvictionsBlocked
         expr: >-
@@ -93,14 +94,14 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The leader cannot trust what it sees and evicts nobody"
+          summary: "The leader has suspended evictions because its failure detection is unreliable"
           runbook: RUNBOOK.md#evictions-are-blocked
       - alert: HawserEvicted
         expr: >-
           sum(increase(hawser_cluster_evictions_total[5m])) > 0
         labels: {severity: page}
         annotations:
-          summary: "A node was declared down in the last 5 minutes"
+          summary: "A node was evicted from the cluster in the last 5 minutes"
           runbook: RUNBOOK.md#a-node-was-evicted
       - alert: HawserUnhealthy
         expr: >-
@@ -108,7 +109,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Only {{ $value | humanizePercentage }} of the weight of {{ $labels.instance }} counts"
+          summary: "{{ $labels.instance }} is unhealthy; its effective weight is reduced to {{ $value | humanizePercentage }}"
           runbook: RUNBOOK.md#a-node-is-unwell
       - alert: HawserRingBehind
         expr: >-
@@ -116,21 +117,21 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} goes by an older ring"
+          summary: "{{ $labels.instance }} is using an outdated version of the placement ring"
           runbook: RUNBOOK.md#a-ring-is-behind
       - alert: HawserRingRefused
         expr: >-
           increase(hawser_cluster_rings_refused_total[10m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} refused a ring: of another cluster, or damaged"
+          summary: "{{ $labels.instance }} rejected a placement ring update that was corrupt or came from another cluster"
           runbook: RUNBOOK.md#a-ring-is-behind
       - alert: HawserLeaderFlaps
         expr: >-
           max(increase(hawser_cluster_leader_changes_total[30m])) > 6
         labels: {severity: ticket}
         annotations:
-          summary: "The leader changed often: look at disks and clocks of the voters"
+          summary: "The leader changed more than 6 times in 30 minutes; check the voters' disks and clocks"
           runbook: RUNBOOK.md#leadership-flaps
       - alert: HawserDegraded
         expr: >-
@@ -138,7 +139,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} told its clients that it cannot deliver"
+          summary: "{{ $labels.instance }} is degraded and has notified its clients that it cannot deliver messages"
           runbook: RUNBOOK.md#nats-loss
       - alert: HawserNatsLink
         expr: >-
@@ -146,7 +147,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has lost connections to NATS"
+          summary: "{{ $labels.instance }} has lost one or more connections to NATS"
           runbook: RUNBOOK.md#nats-loss
       - alert: HawserNatsSlow
         expr: >-
@@ -154,7 +155,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A round trip of {{ $labels.instance }} through NATS takes {{ $value | humanizeDuration }}"
+          summary: "The p99 round-trip time through NATS on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: RUNBOOK.md#nats-loss
       - alert: HawserHistoryDown
         expr: >-
@@ -162,21 +163,21 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} cannot use a stream: publications to it fail, and resumes are not recovered"
+          summary: "A history stream is unavailable on {{ $labels.instance }}; publishing to its channels fails and clients cannot recover missed messages"
           runbook: RUNBOOK.md#nats-loss
       - alert: HawserLost
         expr: >-
           increase(hawser_fabric_dropped_total[5m]) + increase(hawser_fabric_publishes_lost_total[5m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} lost {{ $value | humanize }} messages without history"
+          summary: "{{ $labels.instance }} lost {{ $value | humanize }} messages on channels without history"
           runbook: RUNBOOK.md#messages-were-lost
       - alert: HawserHistoryLost
         expr: >-
           increase(hawser_fabric_history_lost_total[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Channels lost publications for good; their clients were told"
+          summary: "Publications were permanently lost on channels with history; subscribers were notified of the gap"
           runbook: RUNBOOK.md#messages-were-lost
       - alert: HawserSlowReaders
         expr: >-
@@ -184,7 +185,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} closes {{ $value | humanize }} slow clients per second"
+          summary: "{{ $labels.instance }} is disconnecting {{ $value | humanize }} slow clients per second"
           runbook: RUNBOOK.md#slow-clients
       - alert: HawserClientsLost
         expr: >-
@@ -192,14 +193,14 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} clients were lost in the same way within ten minutes: hawser why names what they have in common"
+          summary: "{{ $value }} clients lost their connections in the same way within 10 minutes; run hawser why to see what they have in common"
           runbook: RUNBOOK.md#clients-are-lost
       - alert: HawserDefect
         expr: >-
           increase(hawser_actors_dropped_total{reason="panic"}[15m]) > 0 or increase(hawser_actors_closed_total{cause="internal"}[15m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} caught a defect: its log has the stack"
+          summary: "{{ $labels.instance }} encountered an internal error; see its log for the stack trace"
           runbook: RUNBOOK.md#a-defect
       - alert: HawserGoroutines
         expr: >-
@@ -207,7 +208,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} goroutines more than its connections need: its log names the code that holds them"
+          summary: "{{ $labels.instance }} has {{ $value }} more goroutines than expected; its log shows where they are running"
           runbook: RUNBOOK.md#goroutines-pile-up
       - alert: HawserRefuses
         expr: >-
@@ -215,7 +216,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} turns {{ $value | humanize }} clients per second away: {{ $labels.reason }}"
+          summary: "{{ $labels.instance }} is rejecting {{ $value | humanize }} connections per second (reason: {{ $labels.reason }})"
           runbook: RUNBOOK.md#clients-are-turned-away
       - alert: HawserAcceptQueue
         expr: >-
@@ -223,7 +224,7 @@ groups:
         for: 3m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} drops {{ $value | humanize }} connection attempts per second because its accept queue is full"
+          summary: "{{ $labels.instance }} is dropping {{ $value | humanize }} connection attempts per second because its accept queue is full"
           runbook: RUNBOOK.md#clients-are-turned-away
       - alert: HawserFiles
         expr: >-
@@ -231,7 +232,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptors"
+          summary: "{{ $labels.instance }} is using {{ $value | humanizePercentage }} of its file descriptor limit"
           runbook: RUNBOOK.md#clients-are-turned-away
       - alert: HawserDiskLow
         expr: >-
@@ -239,17 +240,17 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the disk with {{ $labels.setting }} of {{ $labels.instance }} is free"
+          summary: "The disk for {{ $labels.setting }} on {{ $labels.instance }} has only {{ $value | humanizePercentage }} free space"
           runbook: RUNBOOK.md#disk-full
-      # Both, as a tenth is plenty on a large disk, and a gigabyte on a small one. Streams
-      # are closed at 64 MiB.
+      # Both thresholds must be crossed, because 10% is plenty on a large disk and 1 GB is plenty
+      # on a small disk. JetStream streams stop accepting writes when 64 MiB remain.
       - alert: HawserDiskFull
         expr: >-
           hawser_node_disk_free_bytes < 1e9 and hawser_node_disk_free_bytes / hawser_node_disk_size_bytes < 0.1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanize1024 }}B are free on the disk with {{ $labels.setting }} of {{ $labels.instance }}: history stops when it is full"
+          summary: "The disk for {{ $labels.setting }} on {{ $labels.instance }} has only {{ $value | humanize1024 }}B free; history becomes unavailable when it is full"
           runbook: RUNBOOK.md#disk-full
       - alert: HawserDrainStuck
         expr: >-
@@ -257,24 +258,24 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} sessions to move and moves none"
+          summary: "{{ $labels.instance }} has {{ $value }} sessions left to move but is making no progress"
           runbook: RUNBOOK.md#a-drain-does-not-end
       - alert: HawserCrashes
         expr: >-
           changes(process_start_time_seconds{job="hawser"}[15m]) > 2
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} starts again and again"
+          summary: "{{ $labels.instance }} restarted more than twice in 15 minutes"
           runbook: RUNBOOK.md#a-node-does-not-answer
-      # For a day, as certificates of 90 days are mostly renewed by programs when 30 are left. For
-      # shorter ones take a smaller number.
+      # The alert waits a day because 90-day certificates are usually renewed automatically when
+      # 30 days remain. Lower the threshold if your certificates have a shorter lifetime.
       - alert: HawserCertificateEnds
         expr: >-
           hawser_node_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 1d
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.setting }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "The certificate for {{ $labels.setting }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: RUNBOOK.md#certificates
       - alert: HawserWebhookDown
         expr: >-
@@ -282,7 +283,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} webhook receivers accept no events from {{ $labels.instance }}"
+          summary: "{{ $value }} webhook receivers are not accepting events from {{ $labels.instance }}"
           runbook: RUNBOOK.md#a-webhook-is-late
       - alert: HawserWebhookFailing
         expr: >-
@@ -290,21 +291,21 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "webhook events of {{ $value }} users have been failing on {{ $labels.instance }}"
+          summary: "Webhook deliveries for {{ $value }} users are failing on {{ $labels.instance }}"
           runbook: RUNBOOK.md#a-webhook-is-late
       - alert: HawserAccessListFull
         expr: >-
           increase(hawser_node_revocations_overflow_total[1h]) + increase(hawser_node_blocks_rejected_total[1h]) + increase(hawser_node_list_save_errors_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "a list of blocks, revocations or kicks on {{ $labels.instance }} is full or cannot be written"
+          summary: "A list of blocks, revocations or kicks on {{ $labels.instance }} is full or cannot be saved"
           runbook: RUNBOOK.md#an-access-list-is-full
       - alert: HawserWebhookGivenUp
         expr: >-
           increase(hawser_webhook_dead_total[1h]) + increase(hawser_webhook_lost_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has given up {{ $value | humanize }} events of webhooks"
+          summary: "{{ $labels.instance }} permanently failed to deliver {{ $value | humanize }} webhook events"
           runbook: RUNBOOK.md#a-webhook-is-late
       - alert: HawserHooksFail
         expr: >-
@@ -312,7 +313,7 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} gets no valid response to {{ $value | humanizePercentage }} of its hook requests"
+          summary: "{{ $value | humanizePercentage }} of hook requests from {{ $labels.instance }} are not receiving a valid response"
           runbook: RUNBOOK.md#the-application-does-not-decide
       - alert: HawserAPICallsFail
         expr: >-
@@ -320,7 +321,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} API calls or items per second fail on {{ $labels.instance }}"
+          summary: "{{ $value | humanize }} application API calls or items per second are failing on {{ $labels.instance }}"
           runbook: RUNBOOK.md#api-calls-fail
       - alert: HawserClock
         expr: >-
@@ -328,7 +329,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The clock of {{ $labels.instance }} differs from the others' by {{ $value | humanizeDuration }}"
+          summary: "The clock on {{ $labels.instance }} differs from the cluster's median by {{ $value | humanizeDuration }}"
           runbook: RUNBOOK.md#a-clock-is-wrong
       - alert: HawserRelease
         expr: >-
@@ -336,5 +337,5 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "The release on {{ $value }} nodes makes round trips of clients jitter"
+          summary: "The release running on {{ $value }} nodes increases the jitter of client round-trip times"
           runbook: RUNBOOK.md#a-release-makes-clients-jitter

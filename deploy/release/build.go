@@ -16,11 +16,12 @@ import (
 	"time"
 )
 
-type platform struct{ system, arch string } // as GOOS and GOARCH
+type platform struct{ system, arch string } // GOOS and GOARCH values
 
 func (p platform) String() string { return p.system + "/" + p.arch }
 
-// variant is the one of the processor that images name: Go's default.
+// variant returns the CPU variant to declare in container images. It matches Go's default
+// for the architecture.
 func (p platform) variant() string {
 	if p.arch == "arm64" {
 		return "v8"
@@ -28,20 +29,20 @@ func (p platform) variant() string {
 	return ""
 }
 
-// build is the command for one platform.
+// build holds the hawser binary for one platform and its metadata.
 type build struct {
 	platform
 	binary   []byte
 	info     *debug.BuildInfo
-	version  string    // v0.1.0, or "devel" outside of a repository
-	revision string    // of the commit; "" without
-	time     time.Time // of the commit; the files of the release have it
-	root     string    // of the repository
-	licences []file    // hawser's and those of all that is compiled in
+	version  string    // such as v0.1.0, or "devel" outside a repository
+	revision string    // commit hash, or "" if unknown
+	time     time.Time // commit time, used as the timestamp of archived files
+	root     string    // repository root
+	licences []file    // licenses of hawser and its dependencies
 }
 
-// buildAll builds first and writes nothing: a new file in the work tree would
-// make the version of the next build a dirty one.
+// buildAll builds the binaries for all platforms without writing to the work tree. A new
+// file in the work tree would cause later builds to be marked as dirty.
 func buildAll(ctx context.Context, o options) ([]*build, error) {
 	root, err := moduleRoot(ctx)
 	if err != nil {
@@ -74,13 +75,13 @@ func moduleRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Path}} {{.Dir}}").Output()
 	root, ours := strings.CutPrefix(strings.TrimSpace(string(out)), "hawser ")
 	if err != nil || !ours {
-		return "", fmt.Errorf("go list -m says %q: run this in the repository of hawser", bytes.TrimSpace(out))
+		return "", fmt.Errorf("this command must be run in the hawser repository (go list -m printed %q)", bytes.TrimSpace(out))
 	}
 	return root, nil
 }
 
-// compile builds without cgo, so that the binary needs no library, and without
-// what differs between machines. The flags win over GOFLAGS.
+// compile builds a reproducible binary. It disables cgo, so the binary needs no shared
+// libraries. The explicit flags override GOFLAGS.
 func compile(ctx context.Context, root string, p platform, path string) error {
 	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s", "-o", path, "./edge/cmd/hawser")
 	c.Dir = root
@@ -121,7 +122,7 @@ func newBuild(root string, p platform, path string) (*build, error) {
 		}
 	}
 	if built != p {
-		return nil, fmt.Errorf("%s is for %s, and -platforms says %s", path, built, p)
+		return nil, fmt.Errorf("%s was built for %s, but -platforms specifies %s", path, built, p)
 	}
 	if b.time.IsZero() {
 		b.time = time.Unix(0, 0)
@@ -133,8 +134,8 @@ func newBuild(root string, p platform, path string) (*build, error) {
 
 var tagged = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+$`)
 
-// checkVersion refuses a release whose JavaScript SDK says another version:
-// each node serves it to npm.
+// checkVersion returns an error if the release tag differs from the JavaScript SDK's
+// version. They must match because every node serves the SDK as an npm package.
 func (b *build) checkVersion() error {
 	text, err := os.ReadFile(filepath.Join(b.root, "edge/client/js/package.json"))
 	if err != nil {
@@ -145,13 +146,13 @@ func (b *build) checkVersion() error {
 		return fmt.Errorf("edge/client/js/package.json: %w", err)
 	}
 	if tagged.MatchString(b.version) && b.version != "v"+sdk.Version {
-		return fmt.Errorf("the tag is %s, and edge/client/js/package.json has %s: make them equal", b.version, sdk.Version)
+		return fmt.Errorf("the tag is %s, but edge/client/js/package.json has version %s; the versions must match", b.version, sdk.Version)
 	}
 	return nil
 }
 
-// files are those of the archive. deploy/cloud-init/user-data.yml knows their
-// places.
+// files returns the contents of the release archive. The file
+// deploy/cloud-init/user-data.yml depends on their paths.
 func (b *build) files() ([]file, error) {
 	all := append([]file{{name: "hawser", mode: 0o755, body: b.binary}}, b.licences...)
 	for _, name := range []string{"README.md", "CHANGELOG.md"} {
@@ -172,7 +173,8 @@ func (b *build) files() ([]file, error) {
 	return all, err
 }
 
-// file reads one of the repository. Its mode does not depend on the umask of the clone.
+// file reads a file from the repository. It normalizes the mode, so that the result does
+// not depend on the umask of the checkout.
 func (b *build) file(name string) (file, error) {
 	path := filepath.Join(b.root, filepath.FromSlash(name))
 	info, err := os.Stat(path)

@@ -14,20 +14,20 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// What is in the image, beside the command.
+// Paths and the user ID in the container image.
 const (
 	imageBinary = "/usr/local/bin/hawser"
 	imageConfig = "/etc/hawser/hawser.yml"
 	imageData   = "/data"
-	imageUser   = 65532 // that of the usual images without a distribution; a number, as Kubernetes' runAsNonRoot asks
+	imageUser   = 65532 // the distroless nonroot user; Kubernetes' runAsNonRoot needs a numeric ID
 )
 
 // image is the container image of one platform, with a single layer.
 type image struct {
 	platform
-	name   string // hawser:0.1.0
+	name   string // such as hawser:0.1.0
 	time   time.Time
-	layer  []byte // tar, compressed
+	layer  []byte // gzip-compressed tar archive
 	config []byte // imageSpec as JSON
 }
 
@@ -44,7 +44,7 @@ type imageSpec struct {
 	History      []history     `json:"history"`
 }
 
-// imageDefaults are what a container runs with unless it is told otherwise.
+// imageDefaults holds the default settings for containers that run the image.
 type imageDefaults struct {
 	User         string
 	ExposedPorts map[string]struct{}
@@ -81,17 +81,17 @@ func newImage(b *build) (*image, error) {
 	}
 	var layer bytes.Buffer
 	z := gzip.NewWriter(&layer)
-	diff := sha256.New() // of the layer before compression
+	diff := sha256.New() // digest of the uncompressed layer
 	if err := pack(io.MultiWriter(z, diff), files, b.time); err != nil {
 		return nil, err
 	}
 	if err := z.Close(); err != nil {
 		return nil, err
 	}
-	version := strings.ReplaceAll(strings.TrimPrefix(b.version, "v"), "+", "-") // a tag has no +
+	version := strings.ReplaceAll(strings.TrimPrefix(b.version, "v"), "+", "-") // image tags cannot contain "+"
 	labels := map[string]string{
 		"org.opencontainers.image.title":       "hawser",
-		"org.opencontainers.image.description": "Holds WebSockets for applications, which publish with any NATS client",
+		"org.opencontainers.image.description": "Clustered WebSocket server for backends that publish with any NATS client",
 		"org.opencontainers.image.licenses":    "Apache-2.0",
 		"org.opencontainers.image.version":     version,
 		"org.opencontainers.image.created":     b.time.Format(time.RFC3339),
@@ -108,9 +108,9 @@ func newImage(b *build) (*image, error) {
 			Entrypoint:   []string{imageBinary},
 			Cmd:          []string{"serve", "--config", imageConfig},
 			Volumes:      map[string]struct{}{imageData: {}},
-			WorkingDir:   imageData, // node.data_dir is below it by default
+			WorkingDir:   imageData, // the default node.data_dir is relative to this directory
 			Labels:       labels,
-			StopSignal:   "SIGTERM", // drains
+			StopSignal:   "SIGTERM", // starts a drain
 			Healthcheck: healthcheck{Test: []string{"CMD", imageBinary, "ready", "--config", imageConfig},
 				Interval: 10 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, Retries: 3},
 		},
@@ -121,22 +121,23 @@ func newImage(b *build) (*image, error) {
 	return &image{platform: b.platform, name: "hawser:" + version, time: b.time, layer: layer.Bytes(), config: config}, err
 }
 
-// imageFiles are those of the layer.
+// imageFiles returns the contents of the image's layer.
 func (b *build) imageFiles() ([]file, error) {
 	config, err := b.file("deploy/hawser-container.yml")
 	if err != nil {
 		return nil, err
 	}
 	config.name = imageConfig[1:]
-	// Where key sets and NATS have certificates of public authorities.
+	// Include the public root CAs, which are needed to verify JWKS endpoints and NATS
+	// servers.
 	authorities := file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644}
 	for root := range bundle.Roots() {
-		if root.Constraint == nil { // the file cannot say for which certificates the authority is trusted
+		if root.Constraint == nil { // a PEM bundle cannot express constraints on a CA
 			authorities.body = append(authorities.body, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
 		}
 	}
 	all := []file{
-		{name: "data/", mode: 0o700, owner: imageUser}, // a new volume has the owner and mode of what it covers
+		{name: "data/", mode: 0o700, owner: imageUser}, // a new volume inherits this directory's owner and mode
 		config, authorities,
 		{name: "tmp/", mode: 0o1777},
 		{name: imageBinary[1:], mode: 0o755, body: b.binary},
@@ -148,9 +149,9 @@ func (b *build) imageFiles() ([]file, error) {
 	return withParents(all), nil
 }
 
-// withParents puts each file behind the directories that it is in. Docker makes
-// those that a layer lacks for root alone, and our user could not run the
-// command.
+// withParents inserts an entry for each parent directory before the files in it. Otherwise
+// Docker would create the missing directories with access for root only, and the image's
+// user could not run the binary.
 func withParents(files []file) []file {
 	var all []file
 	made := map[string]bool{}

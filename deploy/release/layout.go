@@ -17,7 +17,7 @@ const (
 	typeLayer    = "application/vnd.oci.image.layer.v1.tar+gzip"
 )
 
-// descriptor points to a blob by its hash.
+// descriptor refers to a blob by its digest.
 type descriptor struct {
 	MediaType   string            `json:"mediaType"`
 	Digest      string            `json:"digest"`
@@ -59,8 +59,8 @@ func (l *layout) addJSON(mediaType string, v any) (descriptor, error) {
 	return l.add(mediaType, text), err
 }
 
-// writeLayout writes the images as one for all their platforms, which is what
-// a registry gets.
+// writeLayout writes the images as one multi-platform OCI layout that can be pushed to a
+// registry.
 func writeLayout(w io.Writer, images []*image) error {
 	l := &layout{files: []file{{name: "oci-layout", mode: 0o644, body: []byte(`{"imageLayoutVersion":"1.0.0"}`)}}}
 	all := index{SchemaVersion: 2, MediaType: typeIndex}
@@ -86,8 +86,8 @@ func writeLayout(w io.Writer, images []*image) error {
 	return pack(w, append(l.files, file{name: "index.json", mode: 0o644, body: top}), images[0].time)
 }
 
-// writeDocker writes the image as docker save does, for docker load and podman
-// load. Only in this form podman keeps the health check.
+// writeDocker writes the image in the format of "docker save", for use with "docker load"
+// and "podman load". Podman preserves the health check only in this format.
 func (i *image) writeDocker(w io.Writer) error {
 	l := &layout{}
 	l.add(typeConfig, i.config)

@@ -13,10 +13,10 @@ import (
 	"slices"
 )
 
-// licenceName matches the files that a licence wants to be passed on.
+// licenceName matches the names of license files that must be redistributed.
 var licenceName = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)(\.(txt|md))?$`)
 
-// findLicences collects hawser's own and those of all that is compiled into it.
+// findLicences returns the licenses of hawser and of all code compiled into it.
 func (b *build) findLicences() ([]file, error) {
 	own, err := b.file("LICENSE")
 	if err != nil {
@@ -31,7 +31,7 @@ func (b *build) findLicences() ([]file, error) {
 		return nil, err
 	}
 	modules = append([]module{{Path: "The Go programming language", Version: b.info.GoVersion, Dir: string(bytes.TrimSpace(goroot))}}, modules...)
-	others := bytes.NewBufferString("hawser is made with the software below. \"go mod download PATH@VERSION\" gets the source of each module.\n")
+	others := bytes.NewBufferString("hawser includes the software listed below. To get the source code of a module, run \"go mod download PATH@VERSION\".\n")
 	for _, m := range modules {
 		if err := m.addLicences(others); err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ func (b *build) findLicences() ([]file, error) {
 	return []file{own, {name: "LICENSES-THIRD-PARTY.txt", mode: 0o644, body: others.Bytes()}}, nil
 }
 
-// module is one that is compiled in, as go mod download -json prints it.
+// module describes a dependency, as printed by "go mod download -json".
 type module struct{ Path, Version, Dir, Error string }
 
 func (b *build) modules() ([]module, error) {
@@ -76,7 +76,7 @@ func (m module) addLicences(w *bytes.Buffer) error {
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.IsDir() || !licenceName.MatchString(e.Name()) })
 	title := m.Path + " " + m.Version
 	if len(entries) == 0 {
-		return fmt.Errorf("%s: no licence in %s: see whether it may be passed on, and have licenceName match its file", title, m.Dir)
+		return fmt.Errorf("%s: no license file in %s; check that the module may be redistributed, and update licenceName to match its license file", title, m.Dir)
 	}
 	fmt.Fprintf(w, "\n%s\n%s\n", title, bytes.Repeat([]byte("="), len(title)))
 	for _, e := range entries {

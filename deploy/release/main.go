@@ -1,17 +1,19 @@
-// Command release makes what people install without Go, in one go:
+// Command release builds the files for installing hawser without a Go toolchain. Run it
+// with:
 //
-//		go run ./deploy/release
+//	go run ./deploy/release
 //
-//	  - hawser-OS-ARCH.tar.gz: the command, the licences, and the files of deploy.
-//	  - hawser-image-ARCH.tar: a container image for docker load and podman load.
-//	  - hawser-image.oci.tar: the image of all architectures, as an OCI layout.
-//	  - SHA256SUMS, written last.
+// It writes these files:
 //
-// One commit and one Go release give the same bytes anywhere. The version is that
-// of the tag; of a commit without one, it is Go's pseudo-version. It needs neither
-// Docker nor a registry.
+//   - hawser-OS-ARCH.tar.gz: the binary, the licenses and the contents of the deploy
+//     directory.
+//   - hawser-image-ARCH.tar: a container image for "docker load" and "podman load".
+//   - hawser-image.oci.tar: a multi-architecture image as an OCI layout.
+//   - SHA256SUMS: the checksums, written last.
 //
-// Goroutines: none. It publishes nothing.
+// The output is reproducible for a given commit and Go version. The release version is the
+// commit's tag, or Go's pseudo-version if the commit has no tag. The command needs neither
+// Docker nor a registry, and it does not publish anything.
 package main
 
 import (
@@ -37,43 +39,43 @@ func main() {
 	}
 }
 
-// options are the flags.
+// options holds the command-line flags.
 type options struct {
-	out       string // directory
+	out       string // output directory
 	platforms []platform
-	binary    string // built already; "" builds one for each platform
+	binary    string // path of a prebuilt binary; "" builds one per platform
 	images    bool
 }
 
 func parse(args []string) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("release", flag.ContinueOnError)
-	flags.StringVar(&o.out, "out", "dist", "`directory` to write to")
-	flags.StringVar(&o.binary, "binary", "", "`file` of the command for a single platform, instead of building it")
-	flags.BoolVar(&o.images, "images", true, "make container images too")
-	list := flags.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "`OS/ARCH` to build for, with commas between")
+	flags.StringVar(&o.out, "out", "dist", "output `directory`")
+	flags.StringVar(&o.binary, "binary", "", "use this prebuilt binary `file` instead of building one (requires a single platform)")
+	flags.BoolVar(&o.images, "images", true, "also build container images")
+	list := flags.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "comma-separated list of `OS/ARCH` platforms to build for")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
 	if flags.NArg() > 0 {
-		return o, fmt.Errorf("%q: want flags only", flags.Arg(0))
+		return o, fmt.Errorf("unexpected argument %q; this command accepts only flags", flags.Arg(0))
 	}
 	for name := range strings.SplitSeq(*list, ",") {
 		system, arch, ok := strings.Cut(name, "/")
 		if !ok || system == "" || arch == "" {
-			return o, fmt.Errorf("-platforms %q: want OS/ARCH, such as linux/amd64", name)
+			return o, fmt.Errorf("-platforms %q: must be OS/ARCH, such as linux/amd64", name)
 		}
 		if p := (platform{system, arch}); !slices.Contains(o.platforms, p) {
 			o.platforms = append(o.platforms, p)
 		}
 	}
 	if o.binary != "" && len(o.platforms) != 1 {
-		return o, errors.New("-binary: want one of -platforms beside it")
+		return o, errors.New("-binary requires exactly one platform in -platforms")
 	}
 	return o, nil
 }
 
-// run makes everything, and prints a checksum and a name for each file.
+// run builds the release and prints the checksum and name of each file.
 func run(ctx context.Context, args []string, stdout io.Writer) error {
 	o, err := parse(args)
 	if err != nil {
@@ -94,7 +96,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 		if err != nil {
 			return err
 		}
-		d.write("hawser-"+b.system+"-"+b.arch+".tar.gz", func(w io.Writer) error { return compressed(w, files, b.time) })
+		d.write("hawser-"+b.system+"-"+b.arch+".tar.gz", func(w io.Writer) error { return packGzip(w, files, b.time) })
 		if !o.images || b.system != "linux" {
 			continue
 		}
@@ -117,11 +119,10 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	return err
 }
 
-// dist is the directory of a release. After the first error it writes nothing
-// more.
+// dist writes files to the release directory. After an error, it ignores further writes.
 type dist struct {
 	dir  string
-	sums strings.Builder // as sha256sum prints them
+	sums strings.Builder // in sha256sum format
 	err  error
 }
 

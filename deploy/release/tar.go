@@ -8,16 +8,15 @@ import (
 	"time"
 )
 
-// file is one of an archive or a layer; a directory has a name with / at its
-// end.
+// file is an entry in an archive or image layer. The name of a directory ends in a slash.
 type file struct {
 	name  string
 	mode  int64
-	owner int // user and group
+	owner int // user ID and group ID
 	body  []byte
 }
 
-// pack writes files as a tar archive, each with the time t.
+// pack writes files as a tar archive, using t as the modification time of every entry.
 func pack(w io.Writer, files []file, t time.Time) error {
 	archive := tar.NewWriter(w)
 	for _, f := range files {
@@ -35,8 +34,8 @@ func pack(w io.Writer, files []file, t time.Time) error {
 	return archive.Close()
 }
 
-// compressed is pack through gzip.
-func compressed(w io.Writer, files []file, t time.Time) error {
+// packGzip is like pack, but compresses the archive with gzip.
+func packGzip(w io.Writer, files []file, t time.Time) error {
 	z := gzip.NewWriter(w)
 	return errors.Join(pack(z, files, t), z.Close())
 }

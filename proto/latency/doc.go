@@ -1,13 +1,10 @@
-// Package latency counts durations and returns their quantiles, for what measures
-// many: the benchmark, the simulator and the detector of jitter. Histogram is the fine
-// one. Shared takes a thirtieth of the room and any goroutine, for a node with many groups
-// of clients; Sum adds up what several of them counted.
+// Package latency provides histograms for computing quantiles of large numbers of
+// durations. It is used by the benchmark, the simulator and the jitter detector.
 //
-// # Goroutines
+// Histogram has high resolution. Shared is about one thirtieth of the size and is safe for
+// concurrent use, so a node can keep one for each group of clients. Sum combines the counts
+// of several Shared histograms.
 //
-// None.
-//
-// # What it refuses to do
-//
-// It keeps no single duration. Where an exact quantile of few is wanted, sort them.
+// Individual durations are not stored. To get exact quantiles of a small sample, sort the
+// sample instead. The package starts no goroutines.
 package latency

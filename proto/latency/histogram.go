@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Histogram counts durations in buckets of at most 1.6 % width, as HdrHistogram
-// does: 64 buckets for each power of two, 30 KB. The zero value is empty. It is not
-// for concurrent use.
+// Histogram counts durations with a relative error of at most 1.6%. Like HdrHistogram, it
+// uses 64 buckets per power of two, and it occupies 30 KB. The zero value is an empty
+// histogram. It is not safe for concurrent use.
 type Histogram struct {
 	counts [buckets]uint64
 	total  uint64
@@ -19,13 +19,13 @@ const (
 	buckets = (64 - subBits + 1) << subBits
 )
 
-// bucketOf is the index of the bucket that v is in.
+// bucketOf returns the index of the bucket that contains v.
 func bucketOf(v uint64) int { return bucketIn(v, subBits) }
 
-// bucketEnd is the largest value in bucket i.
+// bucketEnd returns the largest value in bucket i.
 func bucketEnd(i int) uint64 { return endIn(i, subBits) }
 
-// bucketIn is bucketOf with 2^sub buckets for each power of two.
+// bucketIn is like bucketOf, but uses 2^sub buckets per power of two.
 func bucketIn(v uint64, sub int) int {
 	if v < 1<<sub {
 		return int(v)
@@ -34,7 +34,7 @@ func bucketIn(v uint64, sub int) int {
 	return shift<<sub + int(v>>shift)
 }
 
-// endIn is bucketEnd with 2^sub buckets for each power of two.
+// endIn is like bucketEnd, but uses 2^sub buckets per power of two.
 func endIn(i, sub int) uint64 {
 	if i < 2<<sub {
 		return uint64(i)
@@ -43,7 +43,7 @@ func endIn(i, sub int) uint64 {
 	return (uint64(i-shift<<sub)+1)<<shift - 1
 }
 
-// Add counts a duration n times; a negative one counts as 0.
+// Add records n occurrences of d. A negative duration is recorded as 0.
 func (h *Histogram) Add(d time.Duration, n int) {
 	d = max(d, 0)
 	h.counts[bucketOf(uint64(d))] += uint64(n)
@@ -51,13 +51,13 @@ func (h *Histogram) Add(d time.Duration, n int) {
 	h.max = max(h.max, d)
 }
 
-// Total is how many durations were counted.
+// Total returns the number of recorded durations.
 func (h *Histogram) Total() uint64 { return h.total }
 
-// Max is the longest duration.
+// Max returns the longest recorded duration.
 func (h *Histogram) Max() time.Duration { return h.max }
 
-// Merge adds all of other.
+// Merge adds the counts of other to h.
 func (h *Histogram) Merge(other *Histogram) {
 	for i, n := range other.counts {
 		h.counts[i] += n
@@ -66,8 +66,8 @@ func (h *Histogram) Merge(other *Histogram) {
 	h.max = max(h.max, other.max)
 }
 
-// Quantile is the least duration that the share q of all durations does not
-// exceed, to the width of a bucket; 0 of an empty histogram.
+// Quantile returns the q-quantile of the recorded durations, accurate to the width of a
+// bucket. It returns 0 if the histogram is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := uint64(q * float64(h.total))
 	if float64(rank) < q*float64(h.total) {

@@ -5,42 +5,44 @@ import (
 	"time"
 )
 
-// Shared and Sum have 16 buckets for each power of two of 65.5 µs, up to a minute.
+// Shared and Sum count in units of 65.5 µs, with 16 buckets per power of two, up to about
+// one minute.
 const (
 	sharedBits = 4
-	unitBits   = 16 // of nanoseconds
+	unitBits   = 16 // one unit is 2^16 ns
 	sharedMost = 1<<20 - 1
 	sharedSize = (20 - sharedBits + 1) << sharedBits
 )
 
-// Shared counts durations from any goroutine, in 1 KB: to 65 µs, or to 6 % above a
-// millisecond. The zero value is empty.
+// Shared is a 1 KB histogram that is safe for concurrent use. Its resolution is 65 µs up to
+// one millisecond and 6% above that. The zero value is an empty histogram.
 type Shared struct{ counts [sharedSize]atomic.Uint32 }
 
-// Add counts a duration; a negative one counts as 0, and one above a minute as that.
+// Add records a duration. Durations are clamped to the range from 0 to about one minute.
 func (s *Shared) Add(d time.Duration) { s.counts[sharedOf(d)].Add(1) }
 
 func sharedOf(d time.Duration) int {
 	return bucketIn(min(uint64(max(d, 0))>>unitBits, sharedMost), sharedBits)
 }
 
-// sharedEnd is the longest duration in bucket i.
+// sharedEnd returns the longest duration in bucket i.
 func sharedEnd(i int) time.Duration {
 	return time.Duration((endIn(i, sharedBits)+1)<<unitBits - 1)
 }
 
-// Clear makes s empty.
+// Clear resets all counts to zero.
 func (s *Shared) Clear() {
 	for i := range s.counts {
 		s.counts[i].Store(0)
 	}
 }
 
-// Mark is what a Shared had counted at some time.
+// Mark is a snapshot of the counts of a Shared.
 type Mark [sharedSize]uint32
 
-// Since returns what s has counted since m, and brings m up to date. It is in pairs: how
-// many buckets to go on by, and what that bucket has. Sum.AddPairs takes them.
+// Since returns the counts added since the snapshot m was taken, and updates m. The result
+// is a sequence of pairs for Sum.AddPairs. Each pair holds the distance from the previous
+// bucket index and the count in that bucket.
 func (s *Shared) Since(m *Mark) (pairs []uint32) {
 	last := 0
 	for i := range s.counts {
@@ -54,13 +56,14 @@ func (s *Shared) Since(m *Mark) (pairs []uint32) {
 	return pairs
 }
 
-// Sum is what several Shared have counted, each with a weight. The zero value is empty.
+// Sum is a weighted sum of Shared histograms. The zero value is empty.
 type Sum struct {
 	counts [sharedSize]float64
 	total  float64
 }
 
-// AddPairs adds what Shared.Since returned. It ignores what that cannot have returned.
+// AddPairs adds counts returned by Shared.Since. It ignores an incomplete pair and stops at
+// a bucket index that is out of range.
 func (s *Sum) AddPairs(pairs []uint32) {
 	at := uint64(0)
 	for ; len(pairs) >= 2; pairs = pairs[2:] {
@@ -72,7 +75,7 @@ func (s *Sum) AddPairs(pairs []uint32) {
 	}
 }
 
-// Merge adds all of other, weight times.
+// Merge adds the counts of other to s, multiplied by weight.
 func (s *Sum) Merge(other *Sum, weight float64) {
 	for i, n := range other.counts {
 		s.counts[i] += n * weight
@@ -80,15 +83,15 @@ func (s *Sum) Merge(other *Sum, weight float64) {
 	s.total += other.total * weight
 }
 
-// Total is how many durations were counted.
+// Total returns the weighted number of recorded durations.
 func (s *Sum) Total() float64 { return s.total }
 
-// Quantile is the least duration that the share q of all does not exceed, to the width of
-// a bucket; 0 of an empty Sum.
+// Quantile returns the q-quantile of the recorded durations, accurate to the width of a
+// bucket. It returns 0 if s is empty.
 func (s *Sum) Quantile(q float64) time.Duration {
 	seen := 0.0
 	for i, n := range s.counts {
-		// The weights do not add up to the last bit.
+		// Allow for floating-point rounding in the weighted counts.
 		if seen += n; n > 0 && seen >= q*s.total*(1-1e-9) {
 			return sharedEnd(i)
 		}
@@ -96,7 +99,8 @@ func (s *Sum) Quantile(q float64) time.Duration {
 	return 0
 }
 
-// AtLeast is how many durations were d or more, to the width of a bucket.
+// AtLeast returns the number of durations greater than or equal to d, accurate to the width
+// of a bucket.
 func (s *Sum) AtLeast(d time.Duration) (n float64) {
 	for i := len(s.counts) - 1; i >= 0 && sharedEnd(i) >= d; i-- {
 		n += s.counts[i]
@@ -104,8 +108,8 @@ func (s *Sum) AtLeast(d time.Duration) (n float64) {
 	return n
 }
 
-// UpTo returns how many durations were at most each of bounds, which grow, and about how
-// long all were together.
+// UpTo returns the cumulative count for each of the bounds, which must be in ascending
+// order. It also returns the total count and the approximate sum of all durations.
 func (m *Mark) UpTo(bounds []time.Duration) (counts []uint64, total uint64, sum time.Duration) {
 	counts = make([]uint64, len(bounds))
 	next := 0
@@ -122,7 +126,7 @@ func (m *Mark) UpTo(bounds []time.Duration) (counts []uint64, total uint64, sum 
 	return counts, total, sum
 }
 
-// Now returns all that s has counted.
+// Now returns a snapshot of the current counts.
 func (s *Shared) Now() (m Mark) {
 	for i := range s.counts {
 		m[i] = s.counts[i].Load()

@@ -1,13 +1,12 @@
-// Package origin compares web origins: where a browser says that a page comes
-// from, with what an operator allows and with the host of a request. Browsers
-// leave a default port out, write other letters as xn-- and have "null" for
-// pages without an origin, so that text alone must not be compared.
+// Package origin compares a browser's Origin header with the operator's list of allowed
+// origins and with the request's host. Plain string comparison is not enough, because
+// browsers omit default ports, encode non-ASCII names as Punycode, and send "null" for
+// pages without an origin.
 //
-// Vocabulary: an origin is scheme, host and port, RFC 6454 §4. A rule is one
-// entry of a list of pages that are allowed. A page is local when only this
-// machine can have served it.
+// An origin consists of a scheme, a host and a port (RFC 6454 §4). A rule is one entry in a
+// list of allowed origins. A page is local if it can only have been served by this machine.
 //
-// Goroutines: none; all values are immutable.
+// All values are immutable, and the package starts no goroutines.
 package origin
 
 import (
@@ -16,21 +15,21 @@ import (
 	"strings"
 )
 
-// Null is the origin of pages that have none: files in most browsers, and
-// sandboxed frames of any site.
+// Null represents an opaque origin. Browsers send it for sandboxed frames of any site, and
+// most also send it for local files.
 var Null = Origin{Scheme: "null"}
 
-// Origin is where a page comes from. The zero value is no origin.
+// Origin is the scheme, host and port of a web page. The zero value is not a valid origin.
 type Origin struct {
 	Scheme string // lower case; "null" for Null
 	Host   string // lower case, without brackets; "" for file:// and Null
 	Port   string // "" for the default port of the scheme
 }
 
-// defaultPorts are those of the schemes that pages have, WHATWG URL §4.2.
+// defaultPorts maps the schemes of web pages to their default ports (WHATWG URL §4.2).
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
-// Parse reads an Origin header. It reports false for what no browser sends.
+// Parse parses an Origin header. It returns false if the value is not a valid origin.
 func Parse(header string) (Origin, bool) {
 	if header == "null" {
 		return Null, true
@@ -50,7 +49,7 @@ func Parse(header string) (Origin, bool) {
 	return o, true
 }
 
-// String is the origin as browsers write it.
+// String returns the origin in the form that browsers send.
 func (o Origin) String() string {
 	if o == Null {
 		return o.Scheme
@@ -65,35 +64,36 @@ func (o Origin) String() string {
 	return o.Scheme + "://" + host
 }
 
-// Local reports whether only this machine can have served the page. No name
-// that an attacker can register is among these, whatever DNS answers for it.
+// Local reports whether the page can only have been served by this machine. It does not use
+// DNS, so a domain registered by an attacker is never considered local.
 func (o Origin) Local() bool { return isLocal(o.Host) }
 
-// SameHost reports whether a request with this Host header came to the host and
-// port that served the page. Schemes are not compared, as TLS may end in a
-// proxy; so the default ports of both count as one.
+// SameHost reports whether the Host header matches the origin's host and port. It ignores
+// the scheme because a proxy may terminate TLS, so ports 80 and 443 both match a default
+// port.
 func (o Origin) SameHost(header string) bool {
 	host, port := splitHost(header)
 	return o.Host != "" && host == o.Host && (port == o.Port || o.Port == "" && (port == "80" || port == "443"))
 }
 
-// SameName is SameHost for a Host header without a port, whatever port the page
-// has: many proxies leave it out, such as nginx with $host.
+// SameName reports whether the Host header has no port and matches the origin's host. The
+// origin's port is ignored, because many proxies omit the port, as nginx does with $host.
 func (o Origin) SameName(header string) bool {
 	host, port := splitHost(header)
 	return o.Host != "" && host == o.Host && port == ""
 }
 
-// LocalHost reports whether a Host header names this machine. On a port that is
-// open to all local programs, another name is one whose DNS was pointed here to
-// make a foreign page one of the same host (DNS rebinding).
+// LocalHost reports whether a Host header refers to this machine. On a loopback listener,
+// any other name indicates DNS rebinding, in which an attacker points a domain at this
+// machine to pass the same-host check.
 func LocalHost(header string) bool {
 	host, _ := splitHost(header)
 	return isLocal(host)
 }
 
-// isLocal takes the loopback addresses and their names, RFC 6761 §6.3, and the
-// unspecified addresses, under which servers print their own URL.
+// isLocal reports whether host is a loopback address, a localhost name (RFC 6761 §6.3) or
+// an unspecified address. Unspecified addresses are included because servers often print
+// them in their own URLs.
 func isLocal(host string) bool {
 	name := strings.TrimSuffix(host, ".")
 	if name == "localhost" || strings.HasSuffix(name, ".localhost") {
@@ -103,13 +103,13 @@ func isLocal(host string) bool {
 	return err == nil && (ip.Unmap().IsLoopback() || ip.IsUnspecified())
 }
 
-// splitHost takes a Host header apart.
+// splitHost splits a Host header into a canonical host and a port.
 func splitHost(header string) (host, port string) {
 	u := url.URL{Host: header}
 	return canonical(u.Hostname()), u.Port()
 }
 
-// canonical gives each host one spelling.
+// canonical converts host to lower case and normalizes IP addresses.
 func canonical(host string) string {
 	host = strings.ToLower(host)
 	if ip, err := netip.ParseAddr(host); err == nil {

@@ -12,28 +12,29 @@ import (
 	"strings"
 )
 
-// What a rule may be beside an origin.
+// Keywords that can be used as rules instead of an origin.
 const (
-	Any   = "*"        // every page
-	Local = "loopback" // every page that is Origin.Local
+	Any   = "*"        // allows every origin
+	Local = "loopback" // allows every origin for which Origin.Local is true
 )
 
-// Rule allows some pages. The zero value allows none.
+// Rule matches a set of allowed origins. The zero value matches nothing.
 type Rule struct {
-	word   string // Any, Local or ""
-	origin Origin // where word is ""
-	below  bool   // the subdomains of origin.Host, and not itself
+	word       string // Any, Local or ""
+	origin     Origin // used if word is ""
+	subdomains bool   // match subdomains of origin.Host, but not the host itself
 }
 
-// example is for advice where there is nothing better to go by.
+// example is the origin shown in error messages if no better suggestion is available.
 const example = "https://app.example.org"
 
-// errStar is for a "*" in the wrong place.
-var errStar = fmt.Errorf(`%q for any page, %s for any of this machine, or "*." before a name for its subdomains, as in https://*.example.org`, Any, Local)
+// errStar is returned for a misplaced "*".
+var errStar = fmt.Errorf(`%q for any origin, %s for pages served by this machine, or a name with the prefix "*." for its subdomains, such as https://*.example.org`, Any, Local)
 
-// ParseRule reads an entry of a list of pages: an origin, https://*.example.org
-// for all subdomains, Local or Any. The error of an entry that could match no
-// page says what to write instead; it reads on after the word "want".
+// ParseRule parses one entry of a list of allowed origins. The entry is an origin, a
+// subdomain pattern such as https://*.example.org, Local or Any. If the entry cannot match
+// any page, the error describes the correct form. The error text is a noun phrase that can
+// follow the words "must be".
 func ParseRule(s string) (Rule, error) {
 	switch s {
 	case Any, Local:
@@ -43,14 +44,14 @@ func ParseRule(s string) (Rule, error) {
 	}
 	scheme, rest, found := strings.Cut(s, "://")
 	if !found {
-		return Rule{}, fmt.Errorf("scheme://host[:port], such as %s", guess(s))
+		return Rule{}, fmt.Errorf("scheme://host[:port], such as %s", suggestRule(s))
 	}
 	switch scheme = strings.ToLower(scheme); scheme {
 	case "ws", "wss":
-		return Rule{}, fmt.Errorf("http%s://%s, the address of the page and not of the socket", scheme[len("ws"):], rest)
+		return Rule{}, fmt.Errorf("http%s://%s (the origin of the web page, not the WebSocket URL)", scheme[len("ws"):], rest)
 	}
 	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
-		return Rule{}, fmt.Errorf("%s://%s without a path, which browsers do not send", scheme, rest[:end])
+		return Rule{}, fmt.Errorf("%s://%s without a path, because browsers do not send the path", scheme, rest[:end])
 	}
 	host, below := strings.CutPrefix(rest, "*.")
 	if strings.Contains(host, "*") {
@@ -60,29 +61,29 @@ func ParseRule(s string) (Rule, error) {
 }
 
 func parseHost(scheme, host string, below bool) (Rule, error) {
-	host, err := ascii(host)
+	host, err := toASCII(host)
 	if err != nil {
-		return Rule{}, fmt.Errorf("a host name, such as %s", example)
+		return Rule{}, fmt.Errorf("a valid host name, such as %s", example)
 	}
 	o, ok := Parse(scheme + "://" + host)
 	if !ok {
 		return Rule{}, fmt.Errorf("scheme://host[:port], such as %s", example)
 	}
 	if port, err := strconv.ParseUint(o.Port, 10, 16); o.Port != "" && (err != nil || port == 0) {
-		return Rule{}, errors.New("a port from 1 to 65535")
+		return Rule{}, errors.New("an origin with a port between 1 and 65535")
 	}
 	_, notIP := netip.ParseAddr(o.Host)
 	if last := o.Host[strings.LastIndexByte(o.Host, '.')+1:]; notIP != nil && last != "" && strings.Trim(last, "0123456789") == "" {
-		return Rule{}, errors.New("all four numbers of an address, such as http://127.0.0.1, as browsers write them")
+		return Rule{}, errors.New("an origin with all four numbers of the IPv4 address, such as http://127.0.0.1")
 	}
 	if below && (notIP == nil || o.Host == "") {
 		return Rule{}, errStar
 	}
-	return Rule{origin: o, below: below}, nil
+	return Rule{origin: o, subdomains: below}, nil
 }
 
-// guess is the likely meaning of a rule without a scheme.
-func guess(s string) string {
+// suggestRule returns the most likely intended form of a rule that has no scheme.
+func suggestRule(s string) string {
 	host, _, _ := strings.Cut(s, "/")
 	for _, scheme := range []string{"http", "https"} {
 		r, err := ParseRule(scheme + "://" + host)
@@ -93,30 +94,30 @@ func guess(s string) string {
 	return example
 }
 
-// Allows reports whether a page of o may come in.
+// Allows reports whether r matches the origin o.
 func (r Rule) Allows(o Origin) bool {
 	switch {
 	case r.word == Any:
 		return true
 	case r.word == Local:
 		return o.Local()
-	case r.below:
+	case r.subdomains:
 		return o.Scheme == r.origin.Scheme && o.Port == r.origin.Port && strings.HasSuffix(o.Host, "."+r.origin.Host)
 	}
 	return o != Origin{} && o == r.origin
 }
 
-// Names reports whether r allows pages by the name of their host, or all: not
-// those that any site can make a browser send.
+// Names reports whether r is Any or specifies a host name. It returns false for Local and
+// for origins without a host, such as Null, which any site can make a browser send.
 func (r Rule) Names() bool { return r.word == Any || r.word == "" && r.origin.Host != "" }
 
-// Secure reports whether r allows pages that were loaded by https alone.
+// Secure reports whether r allows only pages loaded over HTTPS.
 func (r Rule) Secure() bool { return r.origin.Scheme == "https" }
 
-// ascii is a host in the form in which browsers send it: xn-- for letters
-// beyond ASCII. net/http writes them so into the Host header of a request, and
-// brings the tables that we would need otherwise.
-func ascii(host string) (string, error) {
+// toASCII converts a host name to the Punycode form that browsers send. It relies on
+// net/http, which performs this conversion when it writes the Host header, to avoid a
+// dependency on separate IDNA tables.
+func toASCII(host string) (string, error) {
 	if strings.IndexFunc(host, func(r rune) bool { return r >= 0x80 }) < 0 {
 		return host, nil
 	}

@@ -1,7 +1,7 @@
-// Package page serves the files of a web page that a program holds: with their media
-// type, an ETag, and headers that let a browser do no more than the page needs.
+// Package page serves the files of an embedded web page with a media type, an ETag and
+// restrictive security headers.
 //
-// It starts no goroutine, and reads no file after Load.
+// It starts no goroutines and reads no files after Load returns.
 package page
 
 import (
@@ -15,8 +15,9 @@ import (
 	"time"
 )
 
-// mediaTypes are set by hand: mime.TypeByExtension asks the host's tables, and
-// X-Content-Type-Options makes browsers obey the given type.
+// mediaTypes maps file extensions to media types. It replaces mime.TypeByExtension, whose
+// result depends on the host's configuration. The type must be correct because
+// X-Content-Type-Options disables content sniffing.
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -27,15 +28,15 @@ var mediaTypes = map[string]string{
 	".tgz":  "application/gzip",
 }
 
-// File is one file of a page. It never changes.
+// File is one file of a web page. It is immutable.
 type File struct {
 	Body []byte
 
 	mediaType, etag string
 }
 
-// NewFile returns a file whose name says what it is. It panics for an extension without
-// a media type.
+// NewFile returns a File whose media type is determined by the extension of name. It panics
+// if the extension is unknown.
 func NewFile(name string, body []byte) File {
 	mediaType := mediaTypes[path.Ext(name)]
 	if mediaType == "" {
@@ -45,8 +46,9 @@ func NewFile(name string, body []byte) File {
 	return File{Body: body, mediaType: mediaType, etag: `"` + hex.EncodeToString(sum[:12]) + `"`}
 }
 
-// Load returns the files of an embedded directory by the paths at which they are served:
-// index.html at / only. It panics when one cannot be read, which is decided at build time.
+// Load returns the files in an embedded directory, keyed by URL path. The file index.html
+// is served only at "/". Load panics if a file cannot be read, because that indicates a
+// broken build.
 func Load(dir fs.FS, name string) map[string]File {
 	entries, err := fs.ReadDir(dir, name)
 	if err != nil {
@@ -67,12 +69,13 @@ func Load(dir fs.FS, name string) map[string]File {
 	return files
 }
 
-// Serve answers GET and HEAD with the file, under a Content-Security-Policy.
+// Serve responds to a GET or HEAD request with the file, using policy as the
+// Content-Security-Policy.
 func (f File) Serve(w http.ResponseWriter, r *http.Request, policy string) {
 	h := w.Header()
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		h.Set("Allow", "GET, HEAD")
-		http.Error(w, "method not allowed: want GET or HEAD", http.StatusMethodNotAllowed)
+		http.Error(w, "method not allowed; use GET or HEAD", http.StatusMethodNotAllowed)
 		return
 	}
 	h.Set("Content-Type", f.mediaType)
@@ -80,8 +83,8 @@ func (f File) Serve(w http.ResponseWriter, r *http.Request, policy string) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	// Names carry no version, so browsers must ask each time; the ETag makes
-	// that a 304. A page and a script of two releases never mix.
+	// File names are not versioned, so browsers must revalidate on every request. This
+	// prevents mixing files from different releases. The ETag allows a 304 response.
 	h.Set("Cache-Control", "no-cache")
 	h.Set("ETag", f.etag)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(f.Body))

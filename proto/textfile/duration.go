@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Duration writes d as people do, without the zero units that Duration.String adds:
-// 15m, not 15m0s.
+// Duration formats d like time.Duration.String, but omits trailing zero units. For example,
+// it returns 15m instead of 15m0s.
 func Duration(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {

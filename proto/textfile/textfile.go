@@ -1,8 +1,9 @@
-// Package textfile reads text files as people and their tools save them: with a
-// byte order mark, as Notepad does, or in UTF-16, as the > of older PowerShells
-// does. Secrets, certificates and configurations come so, and a mark in front of
-// a secret makes it another one. It also replaces the files of a program, safe from
-// a crash.
+// Package textfile reads text files that may have a byte order mark or use UTF-16. Notepad
+// can add a byte order mark, and the > operator of older PowerShell versions writes UTF-16.
+// Secrets, certificates and configuration files are often saved this way, and an unnoticed
+// mark would change the value of a secret.
+//
+// The package can also replace a file atomically.
 package textfile
 
 import (
@@ -17,11 +18,11 @@ import (
 	"unicode/utf16"
 )
 
-// Read returns the text of a file without a byte order mark.
+// Read returns the contents of a file, decoded as described for Decode.
 func Read(path string) (string, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
-		return "", err // names the path
+		return "", err // the error already includes the path
 	}
 	text, err := Decode(raw)
 	if err != nil {
@@ -30,8 +31,8 @@ func Read(path string) (string, error) {
 	return text, nil
 }
 
-// Replace writes a file, and the directory that it is in: after a crash it holds the
-// old text or the new one, whole.
+// Replace atomically replaces the file at path, creating its directory if necessary. After
+// a crash, the file contains either the complete old text or the complete new text.
 func Replace(path string, text []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -40,7 +41,7 @@ func Replace(path string, text []byte) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(file.Name()) // gone already when all went well
+	defer os.Remove(file.Name()) // has no effect after a successful rename
 	_, err = file.Write(text)
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return err
@@ -55,7 +56,7 @@ func Replace(path string, text []byte) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// KeyPair is tls.LoadX509KeyPair for such files.
+// KeyPair is like tls.LoadX509KeyPair, but reads the files with Read.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := Read(certFile)
 	if err != nil {
@@ -68,7 +69,7 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair([]byte(cert), []byte(key))
 }
 
-// AddAuthorities adds the certificates of a PEM file to pools.
+// AddAuthorities adds the certificates in a PEM file to each of the pools.
 func AddAuthorities(file string, pools ...*x509.CertPool) error {
 	text, err := Read(file)
 	if err != nil {
@@ -76,16 +77,17 @@ func AddAuthorities(file string, pools ...*x509.CertPool) error {
 	}
 	for _, pool := range pools {
 		if !pool.AppendCertsFromPEM([]byte(text)) {
-			return fmt.Errorf("%s: want certificates in PEM", file)
+			return fmt.Errorf("%s contains no PEM certificates", file)
 		}
 	}
 	return nil
 }
 
-var errBinary = errors.New("holds NUL bytes: want text in UTF-8 (older PowerShells write UTF-16 with >; Out-File -Encoding ascii does not)")
+var errBinary = errors.New("contains NUL bytes; save it as UTF-8 text (in older PowerShell versions, use Out-File -Encoding ascii instead of >, which writes UTF-16)")
 
-// Decode cuts off the byte order mark of UTF-8, and decodes UTF-16 that has one.
-// Text with NUL bytes is UTF-16 without a mark, or no text.
+// Decode removes a UTF-8 byte order mark, and converts UTF-16 text that starts with a byte
+// order mark. It returns an error if the result contains NUL bytes, which indicates binary
+// data or UTF-16 without a mark.
 func Decode(raw []byte) (string, error) {
 	text := string(bytes.TrimPrefix(raw, []byte("\ufeff")))
 	switch {
@@ -100,7 +102,8 @@ func Decode(raw []byte) (string, error) {
 	return text, nil
 }
 
-// decodeUTF16 takes pairs of bytes, the low one at index low.
+// decodeUTF16 decodes UTF-16 text. The argument low is the index of the low byte in each
+// pair: 0 for little-endian and 1 for big-endian.
 func decodeUTF16(raw []byte, low int) string {
 	units := make([]uint16, len(raw)/2)
 	for i := range units {

@@ -13,15 +13,16 @@ const StateHeader = "tracestate"
 // Limits of a tracestate, from W3C Trace Context §3.3.1.5.
 const (
 	maxStateMembers = 32
-	maxStateBytes   = 512 // vendors should propagate at least this many
-	longMemberBytes = 128 // longer members are the first to be removed
+	maxStateBytes   = 512 // vendors should propagate at least this many bytes
+	longMemberBytes = 128 // members longer than this are removed first
 )
 
 // stateMember is the grammar of one key=value member, from W3C Trace Context Level 2 §3.3.2.2.
 var stateMember = regexp.MustCompile(`^[a-z0-9][a-z0-9_*/@-]{0,255}=[ -+\--<>-~]{1,256}$`)
 
-// cleanState returns a tracestate that is safe to put into a header: "" if text is invalid, and
-// otherwise its members, shortened to maxStateBytes as the specification describes.
+// cleanState returns a tracestate that is safe to use in a header. It returns "" if text is
+// invalid. Otherwise it truncates the list of members to maxStateBytes, as the
+// specification describes.
 func cleanState(text string) string {
 	var members []string
 	size := -1 // the first member has no comma
@@ -45,8 +46,8 @@ func cleanState(text string) string {
 	return strings.Join(members, ",")
 }
 
-// Join validates a traceparent and a tracestate from outside and returns their carrier. The result
-// is "" if the traceparent is invalid. An invalid tracestate is dropped.
+// Join validates an untrusted traceparent and tracestate and combines them into a carrier.
+// It returns "" if the traceparent is invalid. An invalid tracestate is dropped.
 func Join(parent, state string) string {
 	if parent == "" {
 		return ""
@@ -72,7 +73,7 @@ func (c Context) Carrier() string {
 	return c.String() + " " + c.State
 }
 
-// Inject calls set for each header of a carrier. It does nothing for "".
+// Inject calls set for each header in a carrier. It does nothing if the carrier is empty.
 func Inject(carrier string, set func(name, value string)) {
 	parent, state := Split(carrier)
 	if parent != "" {
@@ -83,8 +84,8 @@ func Inject(carrier string, set func(name, value string)) {
 	}
 }
 
-// Extract returns the carrier of a request. values returns all values of a header, as
-// http.Header.Values does.
+// Extract returns the carrier for a request's headers. The function values must return all
+// values of a header, like http.Header.Values.
 func Extract(values func(name string) []string) string {
 	parents := values(Header)
 	if len(parents) == 0 {
@@ -93,7 +94,8 @@ func Extract(values func(name string) []string) string {
 	return Join(parents[0], strings.Join(values(StateHeader), ","))
 }
 
-// WithHeaders returns ctx with the trace that Extract finds in the headers of a request.
+// WithHeaders returns a copy of ctx that contains the trace context from a request's
+// headers. See Extract.
 func WithHeaders(ctx context.Context, values func(name string) []string) context.Context {
 	return withCarrier(ctx, Extract(values))
 }

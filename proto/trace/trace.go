@@ -1,12 +1,13 @@
-// Package trace reads and writes the traceparent and tracestate headers of W3C Trace Context,
-// https://www.w3.org/TR/trace-context/, which join the work of several programs into one trace.
+// Package trace parses and formats the traceparent and tracestate headers of W3C Trace
+// Context (https://www.w3.org/TR/trace-context/). These headers link the work of several
+// programs into one trace.
 //
-// Vocabulary: a trace consists of spans. The Context of a span is the data that the next program
-// needs to add a child span. A carrier is a Context as one string: the traceparent, followed by a
-// space and the tracestate if there is one. Carriers are passed between packages, and are never
-// written to a header as they are; use Inject or Split.
+// A trace consists of spans. A Context holds the data that a downstream program needs to
+// create a child span. A carrier is a Context encoded as one string: the traceparent,
+// optionally followed by a space and the tracestate. Carriers are only for passing between
+// packages. Use Inject or Split to convert a carrier to header values.
 //
-// Goroutines: none; all values are immutable.
+// All values are immutable, and the package starts no goroutines.
 package trace
 
 import (
@@ -14,19 +15,21 @@ import (
 	"encoding/hex"
 )
 
-// Header names the header of HTTP and of NATS, and the metadata of gRPC. NATS compares
-// names as they are written, so it is in lower case as OpenTelemetry has it.
+// Header is the name of the traceparent header in HTTP, NATS and gRPC metadata. It is lower
+// case, as in OpenTelemetry, because NATS header names are case-sensitive.
 const Header = "traceparent"
 
-// size is the length of version 00: 00-<32 hex digits>-<16>-<2>.
+// size is the length of a version 00 traceparent: 00-<32 hex digits>-<16 hex digits>-<2 hex
+// digits>.
 const size = 55
 
-// Context is a place in a trace. The zero value is none.
+// Context identifies a span within a trace. The zero value is not valid.
 type Context struct {
 	Trace   [16]byte
 	Span    [8]byte
-	Sampled bool // the program before records it, so all should
-	// Random is the flag of Trace Context Level 2 that declares the trace id to be random.
+	Sampled bool // the caller records this trace, so downstream programs should too
+	// Random is the Trace Context Level 2 flag that indicates a randomly generated trace
+	// ID.
 	Random bool
 	// State is the tracestate, or "".
 	State string
@@ -38,10 +41,10 @@ const (
 	flagRandom  = 2
 )
 
-// IsValid reports whether c is a place in a trace.
+// IsValid reports whether c has a nonzero trace ID and span ID.
 func (c Context) IsValid() bool { return c.Trace != [16]byte{} && c.Span != [8]byte{} }
 
-// String is c as traceparent has it; "" for none.
+// String returns c as a traceparent value, or "" if c is not valid.
 func (c Context) String() string {
 	if !c.IsValid() {
 		return ""
@@ -59,8 +62,9 @@ func (c Context) String() string {
 	return string(append(b, '-', '0', '0'+flags))
 }
 
-// Parse reads a traceparent of this or a later version, or a carrier. For any other text the
-// Context is not valid, and the caller starts a new trace as the specification requires.
+// Parse parses a carrier or a traceparent of version 00 or later. For any other text it
+// returns an invalid Context, and the specification then requires the caller to start a new
+// trace.
 func Parse(text string) Context {
 	parent, state := Split(text)
 	c := parseParent(parent)
@@ -86,7 +90,7 @@ func parseParent(text string) Context {
 	return c
 }
 
-// decode is hex.Decode for lower case only, as the standard has it.
+// decode is like hex.Decode, but rejects upper-case digits, as the specification requires.
 func decode(to []byte, text string) bool {
 	for i := range len(text) {
 		if text[i] >= 'A' && text[i] <= 'F' {
@@ -101,7 +105,8 @@ func decode(to []byte, text string) bool {
 // keep the tracestate as well.
 func Clean(text string) string { return Join(text, "") }
 
-// Sampled returns text, a traceparent or a carrier, if its trace is sampled, and "" otherwise.
+// Sampled returns text if it is the traceparent or carrier of a sampled trace, and ""
+// otherwise.
 func Sampled(text string) string {
 	if parent, _ := Split(text); parent == "" || !parseParent(parent).Sampled {
 		return ""
@@ -111,8 +116,8 @@ func Sampled(text string) string {
 
 type key struct{}
 
-// With returns ctx with a trace, given as a traceparent or a carrier. It returns ctx unchanged if
-// text is neither.
+// With returns a copy of ctx that contains the traceparent or carrier in text. It returns
+// ctx unchanged if text is invalid.
 func With(ctx context.Context, text string) context.Context {
 	return withCarrier(ctx, Parse(text).Carrier())
 }

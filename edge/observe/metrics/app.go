@@ -8,7 +8,8 @@ import (
 	"hawser/edge/backend/api"
 )
 
-// appMetrics are the metrics of the application API other than those of whole calls.
+// appMetrics holds the application API metrics, except for the per-call counts and
+// durations.
 type appMetrics struct {
 	appPublications                        prometheus.Counter
 	appItemErrors, appRejected, appEvicted *prometheus.CounterVec
@@ -16,10 +17,10 @@ type appMetrics struct {
 
 func newAppMetrics(f factory) appMetrics {
 	m := appMetrics{
-		appPublications: f.counter("app", "publications_total", "Publications accepted through the API. Each channel of a broadcast and each publish command of a batch counts."),
-		appItemErrors:   f.counters("app", "item_errors_total", "Failed items of broadcast, batch and count calls, by error code. The call itself has status 200.", "code"),
-		appRejected:     f.counters("app", "calls_rejected_total", "API requests rejected at a concurrency limit, by limit.", "reason"),
-		appEvicted:      f.counters("app", "connections_evicted_total", "API connections closed to make room for new ones, by the state of the closed connection.", "reason"),
+		appPublications: f.counter("app", "publications_total", "Number of publications accepted through the application API. Each channel of a broadcast and each publish command in a batch counts separately."),
+		appItemErrors:   f.counters("app", "item_errors_total", "Number of failed items in broadcast, batch and count calls to the application API, by error code. The call itself still returns status 200.", "code"),
+		appRejected:     f.counters("app", "calls_rejected_total", "Number of application API requests rejected by a concurrency limit, by the limit that was reached.", "reason"),
+		appEvicted:      f.counters("app", "connections_evicted_total", "Number of application API connections closed to make room for new connections, by the state of the closed connection.", "reason"),
 	}
 	for _, code := range errorCodes {
 		m.appItemErrors.WithLabelValues(strconv.Itoa(code))
@@ -33,18 +34,18 @@ func newAppMetrics(f factory) appMetrics {
 	return m
 }
 
-// AppPublished implements app.Recorder.
+// AppPublished implements api.Recorder.
 func (m *Metrics) AppPublished() { m.appPublications.Inc() }
 
-// AppItemFailed implements app.Recorder.
+// AppItemFailed implements api.Recorder.
 func (m *Metrics) AppItemFailed(code int) { m.appItemErrors.WithLabelValues(strconv.Itoa(code)).Inc() }
 
-// AppCallRejected implements app.Recorder.
+// AppCallRejected implements api.Recorder.
 func (m *Metrics) AppCallRejected(reason api.Rejection) {
 	m.appRejected.WithLabelValues(string(reason)).Inc()
 }
 
-// AppConnectionEvicted implements app.Recorder.
+// AppConnectionEvicted implements api.Recorder.
 func (m *Metrics) AppConnectionEvicted(reason api.Eviction) {
 	m.appEvicted.WithLabelValues(string(reason)).Inc()
 }

@@ -1,6 +1,16 @@
-// Package metrics has every Prometheus metric of a node, on the registry that the caller
-// passes. It implements the recorders that actors and edge declare, so these packages do not
-// import Prometheus. Values are in base units, and each label has a fixed set of values.
+// Package metrics defines a node's Prometheus metrics and registers them with the caller's
+// registry.
 //
-// METRICS.md lists the metrics; a test keeps it complete.
+// New creates the metrics that are updated as events occur. The returned Metrics implements
+// the Recorder interfaces of the actors, transport and backend packages, so those packages
+// do not import Prometheus. RegisterGauges adds the metrics that are read from the node's
+// components on each scrape.
+//
+// Values are in base units (seconds and bytes), and every label has a bounded set of
+// values. The package runs no background goroutines.
+//
+// The metrics are listed in deploy/manual/reference/metrics.md. After changing a metric,
+// update that page with:
+//
+//	go test ./edge/observe/metrics -rewrite
 package metrics

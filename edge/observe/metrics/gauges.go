@@ -12,148 +12,111 @@ import (
 	"hawser/edge/observe/rtt"
 )
 
-// This file has the metrics of a node that are read from its parts at each scrape.
-// Those that are counted as things happen are in edge/observe/metrics. METRICS.md there lists
-// all. The package has no goroutines.
-
-// GaugeSources are what the gauges are read from, at each scrape.
+// GaugeSources provides the values that are read from the node's components on each scrape.
 type GaugeSources struct {
 	Actors                func() actors.Stats
 	Fabric                func() fabric.Stats
-	Sockets               func() int            // of clients, handshakes included
-	Relayed               func() map[string]int // connections that came by another node, by its id
+	Sockets               func() int            // client sockets, including handshakes in progress
+	Relayed               func() map[string]int // number of relayed connections, by entry node ID
 	Cluster               func() Cluster
-	Journal               func() journal.Stats // all zero where no accounts are kept
-	Webhooks              func() webhook.Stats // all zero where none are sent
-	NATS                  func() *api.NATS     // nil while it is not known
+	Journal               func() journal.Stats // all zero if the journal is disabled
+	Webhooks              func() webhook.Stats // all zero if this node sends no webhooks
+	NATS                  func() *api.NATS     // returns nil while the state is unknown
 	Presence              func() presence.Stats
 	Lists                 func() Lists
-	Pending, Moved        func() int64 // sessions that the node has to move, and has moved
+	Pending, Moved        func() int64 // number of sessions still to move, and already moved
 	Evacuation            func() Evacuation
 	Trips                 func() []rtt.Group
-	Alike                 func() int64 // clients of all nodes that were lost in the same way
+	Alike                 func() int64 // size of the largest group of similar connection losses
 	Ready, Drains         func() error
-	Degraded              func() string  // why clients are told so, "" for not
-	Clock                 func() float64 // seconds ahead of the other nodes
-	Backend               string         // what tells how connections end
-	BreaksLost            func() uint64  // that it has not seen
+	Degraded              func() string  // reason reported to clients; empty if not degraded
+	Clock                 func() float64 // seconds ahead of the cluster's median clock
+	Backend               string         // mechanism that detects how TCP connections end
+	BreaksLost            func() uint64  // events dropped by the eBPF probe
 	Node, Version, Engine string         // labels of hawser_node_info
-	Release               string         // as the nodes compare it
+	Release               string         // release name used to compare nodes
 }
 
-// RegisterGauges registers the gauges and counters that other packages keep. edge/observe/metrics
-// cannot: it knows neither actors nor fabric.
+// RegisterGauges registers the gauges and counters whose values are maintained by other
+// packages. The values are read from s on each scrape.
 func RegisterGauges(r prometheus.Registerer, s GaugeSources) {
-	w := &watcher{sources: s}
-	w.info = prometheus.NewDesc("hawser_node_info", "Always 1; the labels say what this node is.", []string{"node", "version", "engine"}, nil)
-	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1; the label says what tells how connections end: tcp_info, or ebpf beside it.", []string{"backend"}, nil)
-	w.edges = prometheus.NewDesc("conn_topology_edges", "Connections from a source to a target: clients, nodes, and nats.", []string{"source", "target"}, nil)
-	w.trips = prometheus.NewDesc("hawser_edge_round_trip_seconds", "Time from a ping to a client's answer, in seconds, by tenant and network.", []string{"release", "tenant", "network"}, nil)
-	w.gauge("node", "ready", "1 while /readyz is green.", func(*scrape) float64 { return yes(s.Ready() == nil) })
-	w.gauge("node", "draining", "1 while the node drains, as its process ends or an operator said so.", func(*scrape) float64 { return yes(s.Drains() != nil) })
-	w.gauge("node", "degraded", "1 while clients are told that this node cannot deliver.", func(*scrape) float64 { return yes(s.Degraded() != "") })
-	w.gauge("node", "clock_offset_seconds", "How far this node's clock is ahead of the middle of all nodes' clocks; NaN while it is not known.", func(*scrape) float64 { return s.Clock() })
-	w.gauge("edge", "sockets", "Client sockets, handshakes included.", func(*scrape) float64 { return float64(s.Sockets()) })
-	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Breaks of TCP connections, and connections waiting for one, that eBPF had no room for.", func(*scrape) float64 { return float64(s.BreaksLost()) })
-	w.actors()
-	w.fabric()
-	w.cluster()
-	w.journal()
-	w.webhooks()
-	w.nats()
-	w.zones()
-	w.presence()
-	w.lists()
+	w := &gaugeCollector{sources: s}
+	w.info = prometheus.NewDesc("hawser_node_info", "Always 1. The labels give the node's ID, version and socket engine.", []string{"node", "version", "engine"}, nil)
+	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1. The label names the mechanism that detects how TCP connections end: tcp_info, or ebpf if eBPF is used in addition.", []string{"backend"}, nil)
+	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections from source to target. Each end is a node ID, clients or nats.", []string{"source", "target"}, nil)
+	w.trips = prometheus.NewDesc("hawser_edge_round_trip_seconds", "Round-trip time of pings to clients, in seconds, by release, tenant and client network.", []string{"release", "tenant", "network"}, nil)
+	w.gauge("node", "ready", "1 if the node is ready (/readyz succeeds), otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Ready() == nil) })
+	w.gauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Drains() != nil) })
+	w.gauge("node", "degraded", "1 if the node is reporting to its clients that it cannot deliver messages, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Degraded() != "") })
+	w.gauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. Positive if this node is ahead, and NaN if unknown.", func(*scrape) float64 { return s.Clock() })
+	w.gauge("edge", "sockets", "Number of open client sockets, including sockets with a handshake in progress.", func(*scrape) float64 { return float64(s.Sockets()) })
+	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Number of TCP connection failures that the eBPF probe could not record, plus connections that it could not track, because its buffers were full.", func(*scrape) float64 { return float64(s.BreaksLost()) })
+	w.addActors()
+	w.addFabric()
+	w.addCluster()
+	w.addJournal()
+	w.addWebhooks()
+	w.addNATS()
+	w.addZones()
+	w.addPresence()
+	w.addLists()
 	r.MustRegister(w)
 }
 
-// scrape is one reading of all sources, so that its numbers belong together.
+// scrape is a snapshot of the sources, taken once per scrape so that related values are
+// consistent.
 type scrape struct {
 	actors   actors.Stats
 	fabric   fabric.Stats
 	cluster  Cluster
 	journal  journal.Stats
 	webhooks webhook.Stats
-	nats     servers
+	nats     natsSummary
 	presence presence.Stats
 	lists    Lists
 }
 
-type watched struct {
+type scrapedMetric struct {
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType
 	value func(*scrape) float64
 }
 
-// watcher is a prometheus.Collector over sources.
-type watcher struct {
+// gaugeCollector is a prometheus.Collector that reads its values from GaugeSources.
+type gaugeCollector struct {
 	sources GaugeSources
 	info    *prometheus.Desc
 	backend *prometheus.Desc
-	edges   *prometheus.Desc // see topology
-	trips   *prometheus.Desc // see roundTrips
-	all     []watched
+	edges   *prometheus.Desc // see collectTopology
+	trips   *prometheus.Desc // see collectRoundTrips
+	all     []scrapedMetric
 }
 
-func (w *watcher) add(kind prometheus.ValueType, room, name, help string, value func(*scrape) float64) {
-	w.all = append(w.all, watched{prometheus.NewDesc(prometheus.BuildFQName("hawser", room, name), help, nil, nil), kind, value})
+func (w *gaugeCollector) add(kind prometheus.ValueType, subsystem, name, help string, value func(*scrape) float64) {
+	w.all = append(w.all, scrapedMetric{prometheus.NewDesc(prometheus.BuildFQName("hawser", subsystem, name), help, nil, nil), kind, value})
 }
 
-func (w *watcher) gauge(room, name, help string, value func(*scrape) float64) {
-	w.add(prometheus.GaugeValue, room, name, help, value)
+func (w *gaugeCollector) gauge(subsystem, name, help string, value func(*scrape) float64) {
+	w.add(prometheus.GaugeValue, subsystem, name, help, value)
 }
 
-func (w *watcher) counter(name, help string, value func(fabric.Stats) uint64) {
-	w.add(prometheus.CounterValue, "fabric", name, help, func(s *scrape) float64 { return float64(value(s.fabric)) })
-}
-
-func (w *watcher) level(name, help string, value func(fabric.Stats) int) {
-	w.gauge("fabric", name, help, func(s *scrape) float64 { return float64(value(s.fabric)) })
-}
-
-func (w *watcher) actors() {
+func (w *gaugeCollector) addActors() {
 	size := func(name, help string, value func(actors.Stats) int) {
 		w.gauge("actors", name, help, func(s *scrape) float64 { return float64(value(s.actors)) })
 	}
-	size("connections", "Connections that are up.", func(s actors.Stats) int { return s.Conns })
-	size("alive", "Actors of connections that have not stopped.", func(s actors.Stats) int { return s.Actors })
-	size("sessions", "Sessions with a connection.", func(s actors.Stats) int { return s.Sessions })
-	size("users", "Users with a session.", func(s actors.Stats) int { return s.Users })
-	size("channels", "Channels with a local subscriber.", func(s actors.Stats) int { return s.Channels })
-	size("backlog_messages", "Publications waiting for shards.", func(s actors.Stats) int { return s.Backlog })
-	size("hot_bytes", "Bytes of publications kept for clients that come back.", func(s actors.Stats) int { return s.HotBytes })
-	size("moving_connections", "Connections that were asked to move to another node.", func(s actors.Stats) int { return s.Moving })
-	size("stuck_bytes", "Bytes waiting behind full sockets, for clients that read slowly.", func(s actors.Stats) int { return s.StuckBytes })
-}
-
-func (w *watcher) fabric() {
-	w.counter("messages_in_total", "Messages received from NATS.", func(s fabric.Stats) uint64 { return s.MessagesIn })
-	w.counter("bytes_in_total", "Payload bytes received from NATS.", func(s fabric.Stats) uint64 { return s.BytesIn })
-	w.counter("dropped_total", "Messages lost because this node read NATS too slowly.", func(s fabric.Stats) uint64 { return s.Dropped })
-	w.counter("foreign_total", "Messages ignored because their subject is not one of ours.", func(s fabric.Stats) uint64 { return s.ForeignMessages })
-	w.counter("stray_total", "Messages published to hw.fire of a channel with history, or to hw.pub of one without, and passed on by this node.", func(s fabric.Stats) uint64 { return s.StrayMessages })
-	w.counter("published_total", "Messages given to NATS.", func(s fabric.Stats) uint64 { return s.Published })
-	w.counter("publishes_refused_total", "Publishes answered with an error.", func(s fabric.Stats) uint64 { return s.PublishesRefused })
-	w.counter("publishes_lost_total", "Publishes lost as the connection to NATS broke.", func(s fabric.Stats) uint64 { return s.PublishesLost })
-	w.counter("request_timeouts_total", "Requests that no service answered in time.", func(s fabric.Stats) uint64 { return s.RequestTimeouts })
-	w.counter("requests_refused_total", "Requests refused because too many were in flight.", func(s fabric.Stats) uint64 { return s.RequestsRefused })
-	w.counter("late_replies_total", "Answers that came after their request had timed out.", func(s fabric.Stats) uint64 { return s.LateReplies })
-	w.counter("gone_answers_total", "Direct messages answered gone by this node.", func(s fabric.Stats) uint64 { return s.GoneAnswers })
-	w.counter("verdicts_dropped_total", "Direct messages left without a gone answer, for lack of room.", func(s fabric.Stats) uint64 { return s.VerdictsDropped })
-	w.counter("reconnects_total", "Reconnects of the node's connections to NATS.", func(s fabric.Stats) uint64 { return s.Reconnects })
-	w.counter("interests_refused_total", "Channels refused over the limit of interests.", func(s fabric.Stats) uint64 { return s.InterestsRefused })
-	w.history()
-	w.level("pending_publishes", "Messages waiting for the control connection.", func(s fabric.Stats) int { return s.PendingPublishes })
-	w.level("requests_in_flight", "Requests waiting for an answer.", func(s fabric.Stats) int { return s.RequestsInFlight })
-	w.level("connections", "Connections to NATS.", func(s fabric.Stats) int { return s.Links })
-	w.level("connections_up", "Connections to NATS that are up.", func(s fabric.Stats) int { return s.LinksUp })
-	w.level("interests", "Channels subscribed to on NATS, lingering ones included.", func(s fabric.Stats) int { return s.Interests })
-	w.level("lingering", "Channels subscribed to without a local subscriber.", func(s fabric.Stats) int { return s.Lingering })
-	w.level("pending_messages", "Messages waiting in the fullest queue from NATS.", func(s fabric.Stats) int { return s.PendingMessages })
+	size("connections", "Number of open client connections.", func(s actors.Stats) int { return s.Conns })
+	size("alive", "Number of connection actors that are running or still stopping.", func(s actors.Stats) int { return s.Actors })
+	size("sessions", "Number of sessions connected to this node.", func(s actors.Stats) int { return s.Sessions })
+	size("users", "Number of users with at least one session on this node.", func(s actors.Stats) int { return s.Users })
+	size("channels", "Number of channels with at least one subscriber on this node.", func(s actors.Stats) int { return s.Channels })
+	size("backlog_messages", "Number of publications queued for fan-out by this node's shards.", func(s actors.Stats) int { return s.Backlog })
+	size("hot_bytes", "Size of the in-memory cache of recent publications (hot buffers) used to recover reconnecting clients, in bytes.", func(s actors.Stats) int { return s.HotBytes })
+	size("moving_connections", "Number of open connections whose clients have been asked to move to another node.", func(s actors.Stats) int { return s.Moving })
+	size("stuck_bytes", "Amount of data queued for slow clients whose socket buffers are full, in bytes.", func(s actors.Stats) int { return s.StuckBytes })
 }
 
 // Describe implements prometheus.Collector.
-func (w *watcher) Describe(ch chan<- *prometheus.Desc) {
+func (w *gaugeCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- w.info
 	ch <- w.backend
 	ch <- w.edges
@@ -164,37 +127,22 @@ func (w *watcher) Describe(ch chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (w *watcher) Collect(ch chan<- prometheus.Metric) {
+func (w *gaugeCollector) Collect(ch chan<- prometheus.Metric) {
 	from := w.sources
 	ch <- prometheus.MustNewConstMetric(w.info, prometheus.GaugeValue, 1, from.Node, from.Version, from.Engine)
 	ch <- prometheus.MustNewConstMetric(w.backend, prometheus.GaugeValue, 1, from.Backend)
 	now := &scrape{actors: from.Actors(), fabric: from.Fabric(), cluster: from.Cluster(), journal: from.Journal(), webhooks: from.Webhooks(), presence: from.Presence(), lists: from.Lists()}
-	now.nats = serversOf(from.NATS(), now.cluster)
-	w.topology(ch, now)
-	w.roundTrips(ch)
+	now.nats = summarizeNATS(from.NATS(), now.cluster)
+	w.collectTopology(ch, now)
+	w.collectRoundTrips(ch)
 	for _, m := range w.all {
 		ch <- prometheus.MustNewConstMetric(m.desc, m.kind, m.value(now))
 	}
 }
 
-// history watches what the fabric does for channels with history.
-func (w *watcher) history() {
-	w.counter("history_heals_total", "Reads of a stream for publications missing on a live channel.", func(s fabric.Stats) uint64 { return s.Heals })
-	w.counter("history_healed_total", "Publications that were missing on a live channel and were read from its stream.", func(s fabric.Stats) uint64 { return s.Healed })
-	w.counter("history_lost_total", "Times that a channel lost publications for good, and its clients were told.", func(s fabric.Stats) uint64 { return s.LostChannels })
-	w.counter("history_known_total", "Live publications dropped since they had been delivered before.", func(s fabric.Stats) uint64 { return s.KnownPublications })
-	w.counter("history_held_dropped_total", "Live publications dropped while they waited for others; read again.", func(s fabric.Stats) uint64 { return s.HeldDropped })
-	w.counter("history_checks_total", "Comparisons of a channel with its stream.", func(s fabric.Stats) uint64 { return s.HistoryChecks })
-	w.counter("history_fetches_total", "Reads of what a client missed.", func(s fabric.Stats) uint64 { return s.Fetches })
-	w.counter("history_fetches_refused_total", "Reads of what a client missed refused because too many waited.", func(s fabric.Stats) uint64 { return s.FetchesRefused })
-	w.counter("history_fetches_unproven_total", "Reads of what a client missed answered not recovered.", func(s fabric.Stats) uint64 { return s.FetchesUnproven })
-	w.counter("history_pages_total", "Pages of history that clients asked NATS for.", func(s fabric.Stats) uint64 { return s.HistoryPages })
-	w.counter("stream_reads_total", "Requests to streams.", func(s fabric.Stats) uint64 { return s.StreamReads })
-	w.counter("stream_read_errors_total", "Requests to streams without a whole answer.", func(s fabric.Stats) uint64 { return s.StreamReadErrors })
-	w.counter("ack_timeouts_total", "Publications to streams that were not acknowledged in time.", func(s fabric.Stats) uint64 { return s.AckTimeouts })
-	w.level("history_classes", "Channel rules with history.", func(s fabric.Stats) int { return s.HistoryClasses })
-	w.level("history_classes_usable", "Channel rules with history whose stream works.", func(s fabric.Stats) int { return s.HistoryUsable })
-	w.level("history_fetches_pending", "Reads of what a client missed without an answer yet.", func(s fabric.Stats) int { return s.FetchesPending })
-	w.counter("asks_refused_total", "Questions to other nodes over the limit.", func(s fabric.Stats) uint64 { return s.AsksRefused })
-	w.level("acks_pending", "Publications to streams without an acknowledgement yet.", func(s fabric.Stats) int { return s.AcksPending })
+func boolToFloat(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
 }

@@ -2,25 +2,23 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Evacuation has the fields of evacuate.Stats.
+// Evacuation mirrors evacuate.Stats.
 type Evacuation struct {
 	Active                                      bool
 	Invitations, Closed, Rejected, Applications uint64
 }
 
-// evacuation adds the metrics of a node that sends its clients away because it cannot deliver.
-func (w *watcher) evacuation() {
-	w.gauge("cluster", "evacuating", "1 while this node cannot deliver and invites its clients to move to other nodes, otherwise 0.", func(*scrape) float64 {
-		if w.sources.Evacuation().Active {
-			return 1
-		}
-		return 0
+// addEvacuation adds the metrics for evacuation, in which a node that cannot deliver
+// messages moves its clients to other nodes.
+func (w *gaugeCollector) addEvacuation() {
+	w.gauge("cluster", "evacuating", "1 if this node cannot deliver messages and is asking its clients to move to other nodes, otherwise 0.", func(*scrape) float64 {
+		return boolToFloat(w.sources.Evacuation().Active)
 	})
 	counter := func(name, help string, read func(Evacuation) uint64) {
 		w.add(prometheus.CounterValue, "cluster", name, help, func(*scrape) float64 { return float64(read(w.sources.Evacuation())) })
 	}
-	counter("evacuation_invitations_total", "Move messages that this node sent because it could not deliver.", func(s Evacuation) uint64 { return s.Invitations })
-	counter("evacuation_closes_total", "Connections that this node closed because it could not deliver and their clients did not move.", func(s Evacuation) uint64 { return s.Closed })
-	counter("evacuation_rejected_resumes_total", "Attempts to resume a session that this node rejected because it could not deliver.", func(s Evacuation) uint64 { return s.Rejected })
-	counter("evacuation_nats_closes_total", "NATS connections of applications that this node closed so that they fail over.", func(s Evacuation) uint64 { return s.Applications })
+	counter("evacuation_invitations_total", "Number of move requests sent to clients because this node could not deliver messages.", func(s Evacuation) uint64 { return s.Invitations })
+	counter("evacuation_closes_total", "Number of connections closed because this node could not deliver messages and the client did not move to another node.", func(s Evacuation) uint64 { return s.Closed })
+	counter("evacuation_rejected_resumes_total", "Number of attempts to resume a session that were rejected because this node could not deliver messages.", func(s Evacuation) uint64 { return s.Rejected })
+	counter("evacuation_nats_closes_total", "Number of backend connections to the embedded NATS server that this node closed to force a failover.", func(s Evacuation) uint64 { return s.Applications })
 }

@@ -6,32 +6,33 @@ import (
 	"hawser/cluster/fabric/journal"
 )
 
-// journal registers what the account of connections counts. Opened is closed,
-// and what is open: see hawser session audit for that over all nodes.
-func (w *watcher) journal() {
+// addJournal adds the session journal's metrics. The number of opened connections equals
+// the number closed plus the number still open. The command "hawser session audit" checks
+// this across all nodes.
+func (w *gaugeCollector) addJournal() {
 	counter := func(name, help string, value func(journal.Stats) uint64) {
 		w.add(prometheus.CounterValue, "journal", name, help, func(s *scrape) float64 { return float64(value(s.journal)) })
 	}
 	gauge := func(name, help string, value func(journal.Stats) float64) {
 		w.gauge("journal", name, help, func(s *scrape) float64 { return value(s.journal) })
 	}
-	counter("opened_total", "Connections that were given an account.", func(s journal.Stats) uint64 { return s.Opened })
-	counter("closed_total", "Accounts that ended, with one cause each.", func(s journal.Stats) uint64 { return s.Closed })
-	counter("unrecorded_total", "Connections without an account, over journal.queue.", func(s journal.Stats) uint64 { return s.Unrecorded })
-	counter("late_total", "Connections whose record was not written within journal.wait, or for want of a leader; refused by journal.mode require.", func(s journal.Stats) uint64 { return s.Late })
-	counter("batches_total", "Messages written to the journal's stream.", func(s journal.Stats) uint64 { return s.Batches })
-	counter("records_total", "Records of this node's connections written.", func(s journal.Stats) uint64 { return s.Records })
-	counter("retries_total", "Writes to the journal's stream that failed, and were tried again.", func(s journal.Stats) uint64 { return s.Retries })
-	counter("fenced_total", "Closings not written since other nodes had, holding this one for dead.", func(s journal.Stats) uint64 { return s.Fenced })
-	counter("sealed_total", "Accounts of lost nodes that this node completed.", func(s journal.Stats) uint64 { return s.Sealed })
-	counter("node_lost_total", "Connections of lost nodes that this node closed there.", func(s journal.Stats) uint64 { return s.NodeLost })
-	counter("events_total", "Events about sessions sent to applications.", func(s journal.Stats) uint64 { return s.Events })
-	counter("events_dropped_total", "Events about sessions not sent, over journal.event_rate or since NATS was away.", func(s journal.Stats) uint64 { return s.EventsDropped })
-	counter("unexplained_total", "Breaks of TCP connections that eBPF saw and the journal has not: it was full, or the connection's opening not written yet.", func(s journal.Stats) uint64 { return s.Unexplained })
-	counter("uncorrected_total", "Records of node_lost that this node could not correct after its eviction, because more than journal.queue were waiting.", func(s journal.Stats) uint64 { return s.Uncorrected })
-	gauge("pending_records", "Records that wait to be written.", func(s journal.Stats) float64 { return float64(s.Pending) })
-	gauge("waiting_connections", "Connections that wait for their record to be written.", func(s journal.Stats) float64 { return float64(s.Waiting) })
-	w.gauge("journal", "alike_losses", "Clients of all nodes that were lost in the same way in ten minutes: the largest such group, on the node that leads, from 100 on.",
+	counter("opened_total", "Number of connections that the session journal started tracking.", func(s journal.Stats) uint64 { return s.Opened })
+	counter("closed_total", "Number of connections tracked by the session journal that have closed.", func(s journal.Stats) uint64 { return s.Closed })
+	counter("unrecorded_total", "Number of connections not recorded in the session journal because the journal.queue limit was reached.", func(s journal.Stats) uint64 { return s.Unrecorded })
+	counter("late_total", "Number of connections whose journal record was not written within journal.wait, or while the journal's stream had no leader. These connections are rejected if journal.mode is require.", func(s journal.Stats) uint64 { return s.Late })
+	counter("batches_total", "Number of record batches written to the session journal's JetStream stream.", func(s journal.Stats) uint64 { return s.Batches })
+	counter("records_total", "Number of session journal records written for this node's connections.", func(s journal.Stats) uint64 { return s.Records })
+	counter("retries_total", "Number of writes to the session journal that failed and were retried.", func(s journal.Stats) uint64 { return s.Retries })
+	counter("fenced_total", "Number of close records not written because other nodes had declared this node dead and already closed its connections in the journal.", func(s journal.Stats) uint64 { return s.Fenced })
+	counter("sealed_total", "Number of journal segments of failed nodes that this node has sealed.", func(s journal.Stats) uint64 { return s.Sealed })
+	counter("node_lost_total", "Number of connections of failed nodes that this node recorded as closed in the session journal.", func(s journal.Stats) uint64 { return s.NodeLost })
+	counter("events_total", "Number of session events sent to backends.", func(s journal.Stats) uint64 { return s.Events })
+	counter("events_dropped_total", "Number of session events dropped because journal.event_rate was exceeded, the publish queue was full or NATS was unavailable.", func(s journal.Stats) uint64 { return s.EventsDropped })
+	counter("unexplained_total", "Number of TCP failures detected by eBPF that could not be recorded because the journal's queue was full or the connection's open record was not yet written.", func(s journal.Stats) uint64 { return s.Unexplained })
+	counter("uncorrected_total", "Number of node_lost records that this node could not correct after its eviction because the journal.queue limit was reached.", func(s journal.Stats) uint64 { return s.Uncorrected })
+	gauge("pending_records", "Number of records waiting to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Pending) })
+	gauge("waiting_connections", "Number of connections waiting for their open record to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Waiting) })
+	w.gauge("journal", "alike_losses", "Number of clients in the largest group that lost their connections in the same way in the last ten minutes, across all nodes. Only the leader reports it, and only for groups of at least 100.",
 		func(*scrape) float64 { return float64(w.sources.Alike()) })
-	gauge("usable", "1 while the journal's stream can be written.", func(s journal.Stats) float64 { return yes(s.Usable) })
+	gauge("usable", "1 if the session journal's JetStream stream is writable, otherwise 0.", func(s journal.Stats) float64 { return boolToFloat(s.Usable) })
 }

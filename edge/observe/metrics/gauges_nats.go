@@ -6,16 +6,16 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// servers is one reading of the NATS servers inside the nodes and of the copies of
-// streams.
-type servers struct {
+// natsSummary summarizes the state of the embedded NATS servers and of the JetStream stream
+// replicas.
+type natsSummary struct {
 	all, up, leaving, missing  int
 	survived, zoneLossSurvived float64
 }
 
-// serversOf adds up state, which is nil while it is not known. Only the leader knows
-// the voters, and so how many nodes may fail.
-func serversOf(state *api.NATS, c Cluster) (s servers) {
+// summarizeNATS computes a summary of state, which is nil if unknown. Failure tolerance is
+// computed only on the leader, because only the leader tracks the health of the voters.
+func summarizeNATS(state *api.NATS, c Cluster) (s natsSummary) {
 	s.survived, s.zoneLossSurvived = math.NaN(), zoneLossSurvived(state, c)
 	if c.Leads {
 		s.survived = float64(c.Tolerance)
@@ -41,14 +41,14 @@ func serversOf(state *api.NATS, c Cluster) (s servers) {
 	return s
 }
 
-// nats registers what shows whether the next failure is survived.
-func (w *watcher) nats() {
-	gauge := func(room, name, help string, value func(servers) float64) {
-		w.gauge(room, name, help, func(s *scrape) float64 { return value(s.nats) })
+// addNATS adds the metrics that show whether the cluster can tolerate another failure.
+func (w *gaugeCollector) addNATS() {
+	gauge := func(subsystem, name, help string, value func(natsSummary) float64) {
+		w.gauge(subsystem, name, help, func(s *scrape) float64 { return value(s.nats) })
 	}
-	gauge("cluster", "failures_survived", "Nodes that may fail now while all goes on; NaN on nodes that do not lead.", func(s servers) float64 { return s.survived })
-	gauge("fabric", "copies_missing", "Copies of hawser's streams that are down, behind or not there.", func(s servers) float64 { return float64(s.missing) })
-	gauge("fabric", "servers", "NATS servers inside the nodes that count for JetStream's majority.", func(s servers) float64 { return float64(s.all) })
-	gauge("fabric", "servers_up", "Those of them that are up.", func(s servers) float64 { return float64(s.up) })
-	gauge("fabric", "servers_leaving", "Those of them whose node is no member; the leading node takes them out.", func(s servers) float64 { return float64(s.leaving) })
+	gauge("cluster", "failures_survived", "Number of additional node failures that the cluster can tolerate without losing quorum. Only the leader reports it; other nodes report NaN.", func(s natsSummary) float64 { return s.survived })
+	gauge("fabric", "copies_missing", "Number of replicas of hawser's JetStream streams that are offline, lagging or missing.", func(s natsSummary) float64 { return float64(s.missing) })
+	gauge("fabric", "servers", "Number of embedded NATS servers that count toward the JetStream quorum.", func(s natsSummary) float64 { return float64(s.all) })
+	gauge("fabric", "servers_up", "Number of embedded NATS servers that count toward the JetStream quorum and are up.", func(s natsSummary) float64 { return float64(s.up) })
+	gauge("fabric", "servers_leaving", "Number of embedded NATS servers that still count toward the JetStream quorum although their node has left the cluster. The leader removes them.", func(s natsSummary) float64 { return float64(s.leaving) })
 }

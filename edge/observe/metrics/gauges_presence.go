@@ -6,21 +6,20 @@ import (
 	"hawser/cluster/presence"
 )
 
-// presence registers what says how large presence is, and how often it had to
-// be put right.
-func (w *watcher) presence() {
+// addPresence adds the metrics for the size of the presence state and for its repairs.
+func (w *gaugeCollector) addPresence() {
 	gauge := func(name, help string, value func(presence.Stats) int) {
 		w.gauge("presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })
 	}
 	counter := func(name, help string, value func(presence.Stats) uint64) {
 		w.add(prometheus.CounterValue, "presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })
 	}
-	gauge("claims", "Subscriptions of sessions here to channels with presence, and sessions of users with a limit.", func(s presence.Stats) int { return s.Claims })
-	gauge("watched_channels", "Channels whose joins and leaves clients here want to hear.", func(s presence.Stats) int { return s.Watched })
-	gauge("rolls", "Channels and users whose members this node keeps for all.", func(s presence.Stats) int { return s.Rolls })
-	gauge("members", "Members that this node keeps for all.", func(s presence.Stats) int { return s.Members })
-	gauge("waiting_questions", "Questions for members without an answer yet.", func(s presence.Stats) int { return s.Waiting })
-	counter("dropped_total", "Messages of other nodes dropped as too many waited; they are told again.", func(s presence.Stats) uint64 { return s.Dropped })
-	counter("repairs_total", "Times that this node found that it had missed something, and asked for it.", func(s presence.Stats) uint64 { return s.Repairs })
-	counter("evictions_total", "Sessions that were ended here as their user had newer ones.", func(s presence.Stats) uint64 { return s.Evictions })
+	gauge("claims", "Number of presence entries for this node's sessions. There is one per subscription to a channel with presence, and one per session of a user with a session limit.", func(s presence.Stats) int { return s.Claims })
+	gauge("watched_channels", "Number of channels for which clients on this node receive join and leave events.", func(s presence.Stats) int { return s.Watched })
+	gauge("rolls", "Number of channel member lists and user session lists that this node maintains for the cluster.", func(s presence.Stats) int { return s.Rolls })
+	gauge("members", "Number of entries in the presence lists that this node maintains for the cluster.", func(s presence.Stats) int { return s.Members })
+	gauge("waiting_questions", "Number of presence queries waiting for a response.", func(s presence.Stats) int { return s.Waiting })
+	counter("dropped_total", "Number of presence messages from other nodes dropped because the queue was full. The missing data is sent again later.", func(s presence.Stats) uint64 { return s.Dropped })
+	counter("repairs_total", "Number of times that this node detected missing presence updates and requested the full state.", func(s presence.Stats) uint64 { return s.Repairs })
+	counter("evictions_total", "Number of sessions closed on this node because newer sessions put their user over the session limit.", func(s presence.Stats) uint64 { return s.Evictions })
 }

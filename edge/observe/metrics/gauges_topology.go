@@ -2,15 +2,16 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Names of ends of edges that are no nodes.
+// Label values of conn_topology_edges for endpoints that are not nodes.
 const (
 	clients = "clients"
 	nats    = "nats"
 )
 
-// topology shows what leads to this node, and from it. All nodes together are the
-// picture: each edge is on one of them only.
-func (w *watcher) topology(ch chan<- prometheus.Metric, now *scrape) {
+// collectTopology reports this node's incoming and outgoing connections as graph edges.
+// Each edge is reported by exactly one node, so the metrics of all nodes combine into the
+// cluster's topology.
+func (w *gaugeCollector) collectTopology(ch chan<- prometheus.Metric, now *scrape) {
 	edge := func(source, target string, n int) {
 		ch <- prometheus.MustNewConstMetric(w.edges, prometheus.GaugeValue, float64(n), source, target)
 	}

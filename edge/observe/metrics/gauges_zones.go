@@ -30,12 +30,12 @@ func zoneLossSurvived(state *api.NATS, c Cluster) float64 {
 	return survived
 }
 
-// zones registers the metrics about failure domains.
-func (w *watcher) zones() {
-	w.gauge("cluster", "zone_loss_survived", "1 if the cluster would survive the loss of any one zone, and 0 if not; NaN if that is unknown, with fewer than two zones, and on nodes that do not lead.",
+// addZones adds the metrics for failure domains.
+func (w *gaugeCollector) addZones() {
+	w.gauge("cluster", "zone_loss_survived", "1 if the cluster can tolerate the loss of any single zone, otherwise 0. NaN if this is unknown, if there are fewer than two zones, or if this node is not the leader.",
 		func(s *scrape) float64 { return s.nats.zoneLossSurvived })
-	w.add(prometheus.CounterValue, "cluster", "replica_moves_total", "Stream replicas that this node moved to another zone as the leader.",
+	w.add(prometheus.CounterValue, "cluster", "replica_moves_total", "Number of JetStream stream replicas that this node moved to another zone while it was the leader.",
 		func(s *scrape) float64 { return float64(s.cluster.Moves.Moved) })
-	w.add(prometheus.CounterValue, "cluster", "replica_move_failures_total", "Moves of a stream replica that NATS rejected or that were canceled.",
+	w.add(prometheus.CounterValue, "cluster", "replica_move_failures_total", "Number of attempts to move a JetStream stream replica that were canceled or rejected by NATS.",
 		func(s *scrape) float64 { return float64(s.cluster.Moves.Failed) })
 }

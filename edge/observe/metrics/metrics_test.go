@@ -28,9 +28,9 @@ import (
 	"hawser/proto/cause"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of METRICS.md")
+var rewrite = flag.Bool("rewrite", false, "write the table of metrics.md")
 
-// metric is one row of METRICS.md.
+// metric is one row of metrics.md.
 type metric struct{ name, kind, labels, help string }
 
 // described is a Registerer that notes what is registered: a counter with a
@@ -154,7 +154,7 @@ func get(t *testing.T, url string) string {
 	return string(body)
 }
 
-// TestDocument keeps METRICS.md complete, and each row in the house's form.
+// TestDocument keeps metrics.md complete, and each row in the house's form.
 func TestDocument(t *testing.T) {
 	all := described{}
 	metrics.New(all)
@@ -212,7 +212,7 @@ func compare(t *testing.T, file string, all described) {
 
 func table(all described) string {
 	var b strings.Builder
-	b.WriteString("| metric | kind | labels | what |\n|---|---|---|---|\n")
+	b.WriteString("| Metric | Type | Labels | Description |\n|---|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m.name, m.kind, strings.ReplaceAll(m.labels, ",", ", "), m.help)

@@ -9,21 +9,21 @@ import (
 	"hawser/actors/session"
 )
 
-// states counts how connections go from state to state. It is a prometheus.Collector.
+// states is a prometheus.Collector that counts the state transitions of connections.
 type states struct {
-	moves     [len(session.States)][len(session.States)]atomic.Int64 // from, to
-	durations [len(session.States)]prometheus.Histogram              // of the state that ended
+	moves     [len(session.States)][len(session.States)]atomic.Int64 // indexed by old state, then new state
+	durations [len(session.States)]prometheus.Histogram              // time spent in each state
 
 	transitions, active *prometheus.Desc
 }
 
 func newStates(f factory) *states {
 	s := &states{
-		transitions: prometheus.NewDesc("conn_state_transition_total", "Connections that went from one state to another.", []string{"from", "to"}, nil),
-		active:      prometheus.NewDesc("conn_active_count", "Connections in each state.", []string{"state"}, nil),
+		transitions: prometheus.NewDesc("conn_state_transition_total", "Number of client connection state transitions, by old and new state.", []string{"from", "to"}, nil),
+		active:      prometheus.NewDesc("conn_active_count", "Number of client connections currently in each state.", []string{"state"}, nil),
 	}
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "conn_state_duration_seconds",
-		Help: "Time that connections were in a state, in seconds.", Buckets: prometheus.ExponentialBuckets(0.01, 6, 10)}, []string{"state"})
+		Help: "Time that client connections spent in each state, in seconds.", Buckets: prometheus.ExponentialBuckets(0.01, 6, 10)}, []string{"state"})
 	f.registerer.MustRegister(durations, s)
 	for i, name := range session.States[:session.Disconnected] {
 		s.durations[i] = durations.WithLabelValues(name).(prometheus.Histogram)
@@ -31,8 +31,8 @@ func newStates(f factory) *states {
 	return s
 }
 
-// enter counts one transition.
-func (s *states) enter(from, to session.State, after time.Duration) {
+// recordTransition counts a state transition and records the time spent in the old state.
+func (s *states) recordTransition(from, to session.State, after time.Duration) {
 	s.moves[from][to].Add(1)
 	if from != session.Disconnected {
 		s.durations[from].Observe(after.Seconds())
@@ -48,7 +48,7 @@ func (s *states) Collect(ch chan<- prometheus.Metric) {
 	for from := range s.moves {
 		for to := range s.moves[from] {
 			if to <= from && from != int(session.Disconnected) || from == int(session.Disconnected) && to != int(session.Connecting) {
-				continue // states only go forward, and a connection begins where others end
+				continue // states only advance, except that a new connection goes from Disconnected to Connecting
 			}
 			n := s.moves[from][to].Load()
 			active[from] -= n
@@ -57,11 +57,11 @@ func (s *states) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	for i, name := range session.States[:session.Disconnected] {
-		ch <- prometheus.MustNewConstMetric(s.active, prometheus.GaugeValue, float64(max(active[i], 0)), name) // a connection may have moved on while this was added up
+		ch <- prometheus.MustNewConstMetric(s.active, prometheus.GaugeValue, float64(max(active[i], 0)), name) // concurrent transitions can make the sum negative
 	}
 }
 
-// Entered implements actors.Recorder.
+// Entered implements ports.Recorder.
 func (m *Metrics) Entered(from, to session.State, after time.Duration) {
-	m.states.enter(from, to, after)
+	m.states.recordTransition(from, to, after)
 }

@@ -13,8 +13,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// Totals reads what the console draws as curves, but for the connections. It may be
-// called from any goroutine.
+// Totals returns the counters that the console shows in its charts. The caller must fill in
+// the number of open connections. Totals is safe for concurrent use.
 func (m *Metrics) Totals() traffic.Totals {
 	t := traffic.Totals{Opened: count(m.opened), Received: count(m.readMessages), ReceivedSize: count(m.readBytes),
 		Delivered: count(m.deliveries), Written: count(m.writtenBytes),
@@ -25,7 +25,7 @@ func (m *Metrics) Totals() traffic.Totals {
 		t.Closed[code] = count(c)
 	}
 	for _, reason := range ports.DropReasons {
-		if reason != ports.DropClosed { // those had left
+		if reason != ports.DropClosed { // ignore frames for connections that were already closed
 			t.Dropped += count(m.dropped.WithLabelValues(string(reason)))
 		}
 	}
@@ -42,10 +42,10 @@ func count(all ...prometheus.Counter) (n uint64) {
 	return n
 }
 
-// countAll returns the sum of all counters of a vector, whatever their labels are.
+// countAll returns the sum of a vector's counters across all label values.
 func countAll(vector *prometheus.CounterVec) (n uint64) {
 	counters := make(chan prometheus.Metric)
-	go func() { // the loop below ends with it
+	go func() { // exits before the loop below ends
 		defer close(counters)
 		vector.Collect(counters)
 	}()
@@ -57,6 +57,6 @@ func countAll(vector *prometheus.CounterVec) (n uint64) {
 
 func read(m prometheus.Metric) *dto.Metric {
 	value := new(dto.Metric)
-	_ = m.Write(value) // fails for metrics with broken labels only, and New has made these
+	_ = m.Write(value) // fails only for invalid labels, and New creates valid labels
 	return value
 }

@@ -20,51 +20,53 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// maxAnswer bounds what is read of an answer, which has a sentence at most.
-const maxAnswer = 64 << 10
+// maxResponseBytes limits how much of a response is read. A normal response contains at
+// most a short error message.
+const maxResponseBytes = 64 << 10
 
-// client sends the requests of one signal. One goroutine uses it.
+// client sends the export requests for one signal. It is not safe for concurrent use.
 type client struct {
-	to        Exporter
-	method    string       // of gRPC
-	web       *http.Client // nil: to be made, as before the first request and after a failure
-	notBefore time.Time    // the collector asked for no requests until then
+	exporter   Exporter
+	method     string       // gRPC method path
+	httpClient *http.Client // created on demand; reset to nil after a failure
+	notBefore  time.Time    // end of the delay requested by the collector
 }
 
-// failure is why a collector has not taken a request.
+// failure is the error returned for a failed export request.
 type failure struct {
 	error
-	final bool          // the same request would fail again
-	after time.Duration // the delay that the collector asks for; 0: none
+	final bool          // the request must not be retried
+	after time.Duration // delay requested by the collector, or 0
 }
 
-// throttled returns how long the collector still wants to receive no request.
-func (c *client) throttled() time.Duration { return max(0, time.Until(c.notBefore)) }
+// throttleRemaining returns the time remaining in the delay that the collector requested.
+func (c *client) throttleRemaining() time.Duration { return max(0, time.Until(c.notBefore)) }
 
-// send waits for the response until ctx ends or Exporter.Timeout expires. The error is a
-// *failure. If the collector rejects only a part of the request, the response says so.
+// send sends a request and waits for the response until ctx is done or Exporter.Timeout
+// expires. Any error is a *failure. A partial rejection is reported in the response, not as
+// an error.
 func (c *client) send(ctx context.Context, request proto.Message) (answer *otlpv1.ExportResponse, err error) {
-	if c.to.Timeout > 0 {
+	if c.exporter.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.to.Timeout)
+		ctx, cancel = context.WithTimeout(ctx, c.exporter.Timeout)
 		defer cancel()
 	}
-	if c.web == nil {
-		if c.web, err = c.to.open(); err != nil {
+	if c.httpClient == nil {
+		if c.httpClient, err = c.exporter.newHTTPClient(); err != nil {
 			return nil, &failure{error: err}
 		}
 	}
 	began := time.Now()
-	if c.to.GRPC {
-		answer, err = c.call(ctx, request)
+	if c.exporter.GRPC {
+		answer, err = c.sendGRPC(ctx, request)
 	} else {
-		answer, err = c.post(ctx, request)
+		answer, err = c.sendHTTP(ctx, request)
 	}
 	var failed *failure
 	if !errors.As(err, &failed) {
 		return answer, nil
 	}
-	c.close() // the files of TLS are read again
+	c.close() // the next request reloads the TLS files
 	c.notBefore = time.Now().Add(failed.after)
 	if ctx.Err() == context.DeadlineExceeded {
 		err = &failure{error: fmt.Errorf("no response within %s", time.Since(began).Round(100*time.Millisecond))}
@@ -73,14 +75,14 @@ func (c *client) send(ctx context.Context, request proto.Message) (answer *otlpv
 }
 
 func (c *client) close() {
-	if c.web != nil {
-		c.web.CloseIdleConnections()
-		c.web = nil
+	if c.httpClient != nil {
+		c.httpClient.CloseIdleConnections()
+		c.httpClient = nil
 	}
 }
 
-// open reads the files of TLS.
-func (x Exporter) open() (*http.Client, error) {
+// newHTTPClient loads the exporter's TLS files and returns an HTTP client that uses them.
+func (x Exporter) newHTTPClient() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = new(tls.Config)
 	if x.CAFile != "" {
@@ -90,7 +92,7 @@ func (x Exporter) open() (*http.Client, error) {
 		}
 		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s has no certificate in PEM", x.CAFile)
+			return nil, fmt.Errorf("%s contains no PEM certificate", x.CAFile)
 		}
 	}
 	if x.CertFile != "" {
@@ -108,38 +110,38 @@ func (x Exporter) open() (*http.Client, error) {
 	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
 }
 
-// post is OTLP/HTTP.
-func (c *client) post(ctx context.Context, request proto.Message) (*otlpv1.ExportResponse, error) {
+// sendHTTP sends a request using OTLP/HTTP.
+func (c *client) sendHTTP(ctx context.Context, request proto.Message) (*otlpv1.ExportResponse, error) {
 	body, err := proto.Marshal(request)
 	if err != nil {
 		return nil, &failure{error: err, final: true}
 	}
-	if c.to.Gzip {
+	if c.exporter.Gzip {
 		body = compress(body)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.to.URL, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.exporter.URL, bytes.NewReader(body))
 	if err != nil {
 		return nil, &failure{error: err, final: true}
 	}
-	for name, value := range c.to.Header {
+	for name, value := range c.exporter.Header {
 		r.Header.Set(name, value)
 	}
 	r.Header.Set("Content-Type", "application/x-protobuf")
 	r.Header.Set("User-Agent", "hawser")
-	if c.to.Gzip {
+	if c.exporter.Gzip {
 		r.Header.Set("Content-Encoding", "gzip")
 	}
-	response, err := c.web.Do(r)
+	response, err := c.httpClient.Do(r)
 	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
-		err = wrapped.Err // without the URL, whose query may hold a key
+		err = wrapped.Err // omit the URL, because its query may contain an API key
 	}
 	if err != nil {
 		return nil, &failure{error: err}
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
-	if err != nil || len(text) > maxAnswer {
-		text = nil // the status alone decides: to send accepted data again would duplicate it
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	if err != nil || len(text) > maxResponseBytes {
+		text = nil // rely on the status code, because resending accepted data would duplicate it
 	}
 	return readResponse(response, text)
 }
@@ -147,32 +149,32 @@ func (c *client) post(ctx context.Context, request proto.Message) (*otlpv1.Expor
 func compress(body []byte) []byte {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	z.Write(body) // a bytes.Buffer takes all
+	z.Write(body) // writing to a bytes.Buffer cannot fail
 	z.Close()
 	return b.Bytes()
 }
 
-// call is OTLP/gRPC.
-func (c *client) call(ctx context.Context, request proto.Message) (*otlpv1.ExportResponse, error) {
+// sendGRPC sends a request using OTLP/gRPC.
+func (c *client) sendGRPC(ctx context.Context, request proto.Message) (*otlpv1.ExportResponse, error) {
 	switch m := request.(type) {
 	case *otlpv1.ExportMetricsRequest:
 		return callGRPC(ctx, c, m)
 	case *otlpv1.ExportTraceRequest:
 		return callGRPC(ctx, c, m)
 	}
-	panic(fmt.Sprintf("telemetry: unknown request %T", request))
+	panic(fmt.Sprintf("otlp: unknown request type %T", request))
 }
 
 func callGRPC[Q any](ctx context.Context, c *client, request *Q) (*otlpv1.ExportResponse, error) {
-	options := []connect.ClientOption{connect.WithGRPC(), connect.WithReadMaxBytes(maxAnswer)}
-	if c.to.Gzip {
+	options := []connect.ClientOption{connect.WithGRPC(), connect.WithReadMaxBytes(maxResponseBytes)}
+	if c.exporter.Gzip {
 		options = append(options, connect.WithSendGzip())
 	}
 	r := connect.NewRequest(request)
-	for name, value := range c.to.Header {
+	for name, value := range c.exporter.Header {
 		r.Header().Set(name, value)
 	}
-	answer, err := connect.NewClient[Q, otlpv1.ExportResponse](c.web, c.to.URL+c.method, options...).CallUnary(ctx, r)
+	answer, err := connect.NewClient[Q, otlpv1.ExportResponse](c.httpClient, c.exporter.URL+c.method, options...).CallUnary(ctx, r)
 	if err != nil {
 		return nil, grpcFailure(err)
 	}

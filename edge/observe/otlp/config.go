@@ -4,50 +4,53 @@ import (
 	"time"
 )
 
-// Config says what goes where. The zero value exports nothing. ReadEnviron makes one.
+// Config configures the export of metrics and traces. The zero value exports nothing. Use
+// ReadEnviron to build a Config from environment variables.
 type Config struct {
 	Metrics, Traces Exporter
-	// Resource is what is said of this process beside hawser's own: service.name and others.
+	// Resource holds the operator's resource attributes, such as service.name. They extend
+	// or override hawser's defaults.
 	Resource []Attribute
-	// Interval is how often the metrics go out.
+	// Interval is the time between metric exports.
 	Interval time.Duration
 	// Delta exports counters and histograms as their increase since the last export.
 	Delta   bool
 	Sampler Sampler
-	// Queue bounds the spans that wait, and Batch those of one request. A batch that is
-	// not full goes out after Delay, which may be 0.
+	// Queue is the maximum number of queued spans, and Batch is the maximum number in one
+	// request. A partial batch is sent after Delay, which may be 0.
 	Queue, Batch int
 	Delay        time.Duration
-	// Exemplars has histograms name a trace for their values, where one is sampled.
+	// Exemplars attaches sampled traces to histogram observations.
 	Exemplars bool
 }
 
-// Exporter is a way to a collector. Without a URL there is none.
+// Exporter describes how to connect to a collector. An empty URL disables the exporter.
 type Exporter struct {
-	URL     string // http or https, with the path; without one for gRPC
+	URL     string // http or https URL; includes the path unless GRPC is set
 	GRPC    bool
 	Gzip    bool
 	Header  map[string]string
-	Timeout time.Duration // of one request; 0: none
-	// Files in PEM: the authority of the collector, empty for those of the system, and
-	// this client's certificate with its key, empty for none.
+	Timeout time.Duration // per request; 0 means no timeout
+	// CAFile is the PEM file used to verify the collector. If it is empty, the system roots
+	// are used. CertFile and KeyFile are the PEM files of an optional client certificate
+	// and its key.
 	CAFile, CertFile, KeyFile string
 }
 
-// On reports whether anything goes out.
+// On reports whether at least one signal is exported.
 func (c Config) On() bool { return c.Metrics.URL != "" || c.Traces.URL != "" }
 
-// Attribute is something that is said of the process.
+// Attribute is an OpenTelemetry resource attribute that describes the process.
 type Attribute struct{ Key, Value string }
 
-// Sampler chooses the traces that begin here, and what becomes of those that began elsewhere.
+// Sampler determines which traces are recorded.
 type Sampler struct {
-	Ratio  float64 // of the traces that begin here, 0 to 1
-	Parent bool    // where there is a span above, do as it does
+	Ratio  float64 // fraction of traces to sample, from 0 to 1
+	Parent bool    // follow the parent span's sampling decision, if there is a parent
 }
 
-// Defaults of OpenTelemetry's specification, but for the ratio: a node passes on more
-// messages than any collector wants to know of.
+// These defaults follow the OpenTelemetry specification, except for DefaultRatio. A node
+// handles too many messages to trace all of them.
 const (
 	DefaultTimeout  = 10 * time.Second
 	DefaultInterval = time.Minute

@@ -10,8 +10,8 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// baseline has the cumulative values of the last export, by series. It is not changed after
-// it is built.
+// baseline holds the cumulative value of each series at the last export. It is immutable
+// once built.
 type baseline map[string]total
 
 // total is the cumulative value of a counter or histogram at one time.
@@ -51,8 +51,8 @@ func (b baseline) subtractFrom(metrics []*otlpv1.Metric) (deltas []*otlpv1.Metri
 	return slices.DeleteFunc(metrics, func(m *otlpv1.Metric) bool { return m.GetSummary() != nil }), next
 }
 
-// since returns the increase from before to t. If the series is new or was reset, that is
-// its whole value.
+// since returns the increase from before to t. If the series is new or was reset, it
+// returns the full value of t.
 func (t total) since(before total) total {
 	if before.time == 0 {
 		return t
@@ -69,7 +69,8 @@ func (t total) since(before total) total {
 	return t
 }
 
-// seriesKey identifies a series. Prometheus sorts the labels by name.
+// seriesKey returns a unique key for a series. It relies on Prometheus sorting the labels
+// by name.
 func seriesKey(name string, labels []*otlpv1.KeyValue) string {
 	var key strings.Builder
 	key.WriteString(name)

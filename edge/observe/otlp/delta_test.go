@@ -29,7 +29,7 @@ func TestDelta(t *testing.T) {
 		return false
 	}
 	s := New(Config{Delta: true}, Deps{Gatherer: registry, Recorder: new(counted), Report: func(Signal, error) {}})
-	c := &client{to: Exporter{URL: collector.URL + "/v1/metrics"}}
+	c := &client{exporter: Exporter{URL: collector.URL + "/v1/metrics"}}
 	defer c.close()
 	var exported baseline
 	export := func() (sum *otlpv1.Sum, level float64, h *otlpv1.HistogramPoint) {

@@ -1,31 +1,29 @@
-// Package otlp sends the metrics and traces of a node to an OpenTelemetry Collector, or
-// to any program that speaks OTLP. ReadEnviron has the variables that configure it; without
-// an endpoint there is no Telemetry.
+// Package otlp exports a node's metrics and traces to an OpenTelemetry Collector or any
+// other OTLP receiver. ReadEnviron reads the configuration from the standard OTEL_*
+// environment variables. If no endpoint is set, the node does not create a Telemetry.
 //
-// # Vocabulary
+// Metrics and traces are called signals. Each signal has its own exporter. Metrics are
+// gathered from the same registry as /metrics, so their names and meanings are identical.
+// The sampling decision for a trace is normally made where the trace starts.
 //
-//   - Signal: metrics or traces. Each has a way to the collector of its own.
-//   - Span: a piece of work with its beginning and end, in a trace.
-//   - Sampled: to be recorded. That is decided where a trace begins.
-//
-// Metrics are those of /metrics, read from the same registry, so a name means the same in
-// both. OpenTelemetry's own exporters are not used, as they bring grpc-go; proto/otlp/v1 has
-// the messages.
+// The package does not use OpenTelemetry's exporters because they depend on grpc-go. The
+// OTLP messages are defined in proto/otlp/v1.
 //
 // # Goroutines
 //
-// Telemetry.Run has one for each signal, and waits for both.
+// Telemetry.Run starts one goroutine per signal and waits for them to exit. Each goroutine
+// has at most one request in flight.
 //
 // # Limits
 //
-//	what                        limit                  beyond it
-//	spans that wait             Config.Queue           the new one is lost (queue_full)
-//	spans in a request          Config.Batch           the next request
-//	time for an answer          Exporter.Timeout       as if it was refused for now
-//	pause that a collector asks maxThrottle            the next request is sent
-//	requests under way          one for each signal
-//	what is left at the end     stopWithin             lost (stopped)
+//   - At most Config.Queue spans are queued. Further spans are dropped with the reason
+//     queue_full.
+//   - A request contains at most Config.Batch spans.
+//   - A request that exceeds Exporter.Timeout is treated as a retryable failure.
+//   - A delay requested by the collector is capped at maxThrottle.
+//   - At shutdown, spans that cannot be sent within shutdownTimeout are dropped with the
+//     reason stopped.
 //
-// A collector that is away, slow or broken costs what waits for it, and the spans beyond
-// that. Nothing else waits for it.
+// A slow or unavailable collector never blocks the rest of the node. It only causes the
+// span queue to fill and further spans to be dropped.
 package otlp

@@ -14,76 +14,80 @@ import (
 	"hawser/proto/names"
 )
 
-// Prefix begins the names of the variables that ReadEnviron reads.
+// Prefix is the common prefix of the environment variables that ReadEnviron reads.
 const Prefix = "OTEL_"
 
-// ReadEnviron takes a Config from the variables that OpenTelemetry defines, as NAME=value;
-// of two the last counts. What it cannot use it leaves out, and notes say so: a node is
-// worth more than its telemetry.
-// https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/
+// ReadEnviron builds a Config from the standard OpenTelemetry environment variables. Each
+// entry of environ has the form NAME=value. If a name is repeated, the last value is used.
+//
+// Invalid and unsupported settings are ignored and reported as warnings in notes, so that a
+// telemetry mistake cannot prevent the node from starting.
+//
+// See https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/.
 func ReadEnviron(environ []string) (c Config, notes []string) {
-	r := reader{vars: map[string]string{}, read: map[string]bool{}}
+	r := envReader{vars: map[string]string{}, read: map[string]bool{}}
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		if value = strings.TrimSpace(value); strings.HasPrefix(name, Prefix) {
 			r.vars[name] = value
 		}
 	}
-	maps.DeleteFunc(r.vars, func(_, value string) bool { return value == "" }) // empty is not set, says the specification
-	if r.get(otlp+"ENDPOINT", otlp+"METRICS_ENDPOINT", otlp+"TRACES_ENDPOINT") == "" {
-		return Config{}, nil // the others may be meant for another program
+	maps.DeleteFunc(r.vars, func(_, value string) bool { return value == "" }) // the specification treats an empty value as unset
+	if r.get(exporterPrefix+"ENDPOINT", exporterPrefix+"METRICS_ENDPOINT", exporterPrefix+"TRACES_ENDPOINT") == "" {
+		return Config{}, nil // any other OTEL_* variables may be intended for another program
 	}
 	c = r.readAll()
-	r.unsupported()
+	r.warnUnsupported()
 	if !c.On() {
 		c = Config{}
 	}
 	return c, r.notes
 }
 
-// readAll reads each variable.
-func (r *reader) readAll() (c Config) {
-	if r.word("false", "OTEL_SDK_DISABLED", "true", "false") == "false" {
-		c.Metrics, c.Traces = r.exporter("METRICS"), r.exporter("TRACES")
+// readAll builds a Config from all supported variables.
+func (r *envReader) readAll() (c Config) {
+	if r.readEnum("false", "OTEL_SDK_DISABLED", "true", "false") == "false" {
+		c.Metrics, c.Traces = r.readExporter("METRICS"), r.readExporter("TRACES")
 	}
-	c.Resource = r.resource()
-	c.Interval = r.millis(DefaultInterval, 1, "OTEL_METRIC_EXPORT_INTERVAL")
-	c.Sampler = r.sampler()
-	c.Queue = r.count(DefaultQueue, "OTEL_BSP_MAX_QUEUE_SIZE")
-	c.Batch = min(r.count(DefaultBatch, "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"), c.Queue)
-	c.Delay = r.millis(DefaultDelay, 0, "OTEL_BSP_SCHEDULE_DELAY")
-	c.Exemplars = r.word("trace_based", "OTEL_METRICS_EXEMPLAR_FILTER", "trace_based", "always_off") == "trace_based"
-	c.Delta = r.word("cumulative", "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", "delta", "lowmemory") != "cumulative"
-	r.word("explicit_bucket_histogram", "OTEL_EXPORTER_OTLP_METRICS_DEFAULT_HISTOGRAM_AGGREGATION", "explicit_bucket_histogram")
+	c.Resource = r.readResource()
+	c.Interval = r.readMillis(DefaultInterval, 1, "OTEL_METRIC_EXPORT_INTERVAL")
+	c.Sampler = r.readSampler()
+	c.Queue = r.readSize(DefaultQueue, "OTEL_BSP_MAX_QUEUE_SIZE")
+	c.Batch = min(r.readSize(DefaultBatch, "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"), c.Queue)
+	c.Delay = r.readMillis(DefaultDelay, 0, "OTEL_BSP_SCHEDULE_DELAY")
+	c.Exemplars = r.readEnum("trace_based", "OTEL_METRICS_EXEMPLAR_FILTER", "trace_based", "always_off") == "trace_based"
+	c.Delta = r.readEnum("cumulative", "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", "delta", "lowmemory") != "cumulative"
+	r.readEnum("explicit_bucket_histogram", "OTEL_EXPORTER_OTLP_METRICS_DEFAULT_HISTOGRAM_AGGREGATION", "explicit_bucket_histogram")
 	for _, name := range strings.Split(strings.ToLower(r.get("OTEL_PROPAGATORS")), ",") {
 		if name = strings.TrimSpace(name); name != "" && name != "tracecontext" {
-			r.note("OTEL_PROPAGATORS: %q is not supported: only tracecontext is passed on", name)
+			r.warnf("OTEL_PROPAGATORS: %q is not supported; only tracecontext is propagated", name)
 		}
 	}
 	return c
 }
 
-// reader reads variables, and remembers which.
-type reader struct {
+// envReader reads environment variables and tracks which ones have been read.
+type envReader struct {
 	vars  map[string]string
 	read  map[string]bool
 	notes []string
 }
 
-// note records a warning once, although a variable may be read for each signal.
-func (r *reader) note(format string, args ...any) {
+// warnf records a warning. It skips duplicates, because a variable may be read once for
+// each signal.
+func (r *envReader) warnf(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(r.notes, text) {
 		r.notes = append(r.notes, text)
 	}
 }
 
-// get returns the first of names that is set.
-func (r *reader) get(names ...string) string {
+// get returns the value of the first variable in names that is set.
+func (r *envReader) get(names ...string) string {
 	_, value := r.first(names...)
 	return value
 }
 
-func (r *reader) first(names ...string) (name, value string) {
+func (r *envReader) first(names ...string) (name, value string) {
 	for _, n := range names {
 		r.read[n] = true
 		if name == "" && r.vars[n] != "" {
@@ -93,8 +97,9 @@ func (r *reader) first(names ...string) (name, value string) {
 	return name, value
 }
 
-// unsupported notes the variables that mean nothing here.
-func (r *reader) unsupported() {
+// warnUnsupported records a warning that lists the variables that are set but were never
+// read.
+func (r *envReader) warnUnsupported() {
 	var left []string
 	for _, name := range slices.Sorted(maps.Keys(r.vars)) {
 		if !r.read[name] {
@@ -102,65 +107,68 @@ func (r *reader) unsupported() {
 		}
 	}
 	if len(left) > 0 {
-		r.note("not supported, and ignored: %s", strings.ReplaceAll(strings.Join(left, ", "), `"`, ""))
+		r.warnf("ignoring unsupported variables: %s", strings.ReplaceAll(strings.Join(left, ", "), `"`, ""))
 	}
 }
 
-// word reads one of several words, in any case.
-func (r *reader) word(otherwise, name string, words ...string) string {
+// readEnum reads a variable whose value must be one of words, ignoring case.
+func (r *envReader) readEnum(fallback, name string, words ...string) string {
 	value := strings.ToLower(r.get(name))
 	if value == "" || slices.Contains(words, value) {
 		if value == "" {
-			return otherwise
+			return fallback
 		}
 		return value
 	}
-	r.note("%s: %q is not supported: want %s; taken as %s", name, value, strings.Join(words, " or "), otherwise)
-	return otherwise
+	r.warnf("%s: %q is not supported (must be %s); using %s", name, value, strings.Join(words, " or "), fallback)
+	return fallback
 }
 
-// number reads an integer from least up to the specification's maximum.
-func (r *reader) number(otherwise, least int, name string) int {
+// readInt reads an integer between least and the specification's maximum of 2^31-1.
+func (r *envReader) readInt(fallback, least int, name string) int {
 	value := r.get(name)
 	if value == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.Atoi(value)
 	if err != nil || n < least || n > math.MaxInt32 {
-		r.note("%s: %q: want a whole number from %d to %d; taken as %d", name, value, least, math.MaxInt32, otherwise)
-		return otherwise
+		r.warnf("%s: %q must be an integer between %d and %d; using %d", name, value, least, math.MaxInt32, fallback)
+		return fallback
 	}
 	return n
 }
 
-// count is number for what takes memory.
-func (r *reader) count(otherwise int, name string) int {
+// readSize reads a queue or batch size, and caps it at 65,536 to limit memory use.
+func (r *envReader) readSize(fallback int, name string) int {
 	const most = 1 << 16
-	return min(r.number(otherwise, 1, name), most)
+	return min(r.readInt(fallback, 1, name), most)
 }
 
-func (r *reader) millis(otherwise time.Duration, least int, name string) time.Duration {
-	return time.Duration(r.number(int(otherwise.Milliseconds()), least, name)) * time.Millisecond
+func (r *envReader) readMillis(fallback time.Duration, least int, name string) time.Duration {
+	return time.Duration(r.readInt(int(fallback.Milliseconds()), least, name)) * time.Millisecond
 }
 
-// otlp begins the names of the variables that exist for each signal as well.
-const otlp = "OTEL_EXPORTER_OTLP_"
+// exporterPrefix is the prefix of the variables that also have a per-signal form.
+const exporterPrefix = "OTEL_EXPORTER_OTLP_"
 
-// signalName is a variable for one signal, METRICS or TRACES.
+// signalName returns the per-signal name of a variable. The signal is METRICS or TRACES.
 func signalName(signal, variable string) string {
-	return otlp + signal + "_" + strings.TrimPrefix(variable, otlp)
+	return exporterPrefix + signal + "_" + strings.TrimPrefix(variable, exporterPrefix)
 }
 
-// exporter reads where one signal goes: METRICS or TRACES.
-func (r *reader) exporter(signal string) (x Exporter) {
+// readExporter reads the exporter settings for a signal, which is METRICS or TRACES.
+func (r *envReader) readExporter(signal string) (x Exporter) {
 	var none Exporter
 	chosenName := "OTEL_" + signal + "_EXPORTER"
 	chosen := strings.Split(strings.ReplaceAll(strings.ToLower(r.get(chosenName)), " ", ""), ",")
-	both := func(name string) [2]string { return [2]string{signalName(signal, otlp+name), otlp + name} }
+	both := func(name string) [2]string {
+		return [2]string{signalName(signal, exporterPrefix+name), exporterPrefix + name}
+	}
 	two := func(name string) (string, string) { b := both(name); return r.first(b[0], b[1]) }
-	// An invalid value counts as not set, so the general variable is the fallback of the signal's.
+	// An invalid per-signal value is treated as unset, so the general variable applies
+	// instead.
 	word := func(name string, words ...string) string {
-		return r.word(r.word(words[0], both(name)[1], words...), both(name)[0], words...)
+		return r.readEnum(r.readEnum(words[0], both(name)[1], words...), both(name)[0], words...)
 	}
 
 	name, endpoint := two("ENDPOINT")
@@ -172,34 +180,35 @@ func (r *reader) exporter(signal string) (x Exporter) {
 	_, x.CertFile = two("CLIENT_CERTIFICATE")
 	_, x.KeyFile = two("CLIENT_KEY")
 	timeout := both("TIMEOUT")
-	x.Timeout = r.millis(r.millis(DefaultTimeout, 0, timeout[1]), 0, timeout[0])
+	x.Timeout = r.readMillis(r.readMillis(DefaultTimeout, 0, timeout[1]), 0, timeout[0])
 	switch {
 	case endpoint == "" || slices.Contains(chosen, "none"):
 		return none
 	case chosen[0] != "" && !slices.Contains(chosen, "otlp"):
-		r.note("%s: %q is not supported: want otlp or none; no %s are sent", chosenName, strings.Join(chosen, ","), strings.ToLower(signal))
+		r.warnf("%s: %q is not supported (must be otlp or none); no %s are sent", chosenName, strings.Join(chosen, ","), strings.ToLower(signal))
 		return none
 	}
 	var err error
 	own := name == both("ENDPOINT")[0]
-	if x.URL, err = target(endpoint, x.GRPC, insecure, own, strings.ToLower(signal)); err != nil {
-		r.note("%s: %v: no %s are sent", name, err, strings.ToLower(signal))
+	if x.URL, err = exportURL(endpoint, x.GRPC, insecure, own, strings.ToLower(signal)); err != nil {
+		r.warnf("%s: %v; no %s are sent", name, err, strings.ToLower(signal))
 		return none
 	}
-	if x.Header, err = headersOf(headers); err != nil {
-		r.note("%s: %v: no headers are sent", headersName, err)
+	if x.Header, err = parseHeaders(headers); err != nil {
+		r.warnf("%s: %v; no headers are sent", headersName, err)
 	}
 	if err := r.checkFiles(x); err != nil {
-		r.note("%s: %v: no %s are sent", name, err, strings.ToLower(signal))
+		r.warnf("%s: %v; no %s are sent", name, err, strings.ToLower(signal))
 		return none
 	}
 	return x
 }
 
-// checkFiles finds what would keep every connection from coming up.
-func (r *reader) checkFiles(x Exporter) error {
+// checkFiles returns an error if a TLS file is missing, or if only one of the client
+// certificate and key is configured.
+func (r *envReader) checkFiles(x Exporter) error {
 	if (x.CertFile == "") != (x.KeyFile == "") {
-		return fmt.Errorf("of OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY one is missing")
+		return fmt.Errorf("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together")
 	}
 	for _, path := range []string{x.CAFile, x.CertFile, x.KeyFile} {
 		if path == "" {
@@ -212,9 +221,10 @@ func (r *reader) checkFiles(x Exporter) error {
 	return nil
 }
 
-// target is the URL of a signal. One for all signals gets the path of the signal, one
-// for this signal is taken as it is; gRPC has its own paths, and may have no scheme.
-func target(endpoint string, grpc, insecure, own bool, signal string) (string, error) {
+// exportURL returns the URL to which a signal is sent. The signal's path is appended to a
+// general endpoint, whereas a per-signal endpoint is used unchanged. A gRPC endpoint may
+// omit the scheme, and its path is ignored.
+func exportURL(endpoint string, grpc, insecure, own bool, signal string) (string, error) {
 	if grpc && !strings.Contains(endpoint, "://") {
 		scheme := "https://"
 		if insecure {
@@ -225,9 +235,9 @@ func target(endpoint string, grpc, insecure, own bool, signal string) (string, e
 	u, err := url.Parse(endpoint)
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return "", fmt.Errorf("want a URL such as http://127.0.0.1:4318")
+		return "", fmt.Errorf("must be a URL such as http://127.0.0.1:4318")
 	case u.User != nil:
-		return "", fmt.Errorf("the URL has a user: OTEL_EXPORTER_OTLP_HEADERS is for that")
+		return "", fmt.Errorf("the URL must not contain credentials (use OTEL_EXPORTER_OTLP_HEADERS instead)")
 	case grpc:
 		return u.Scheme + "://" + u.Host, nil
 	case own:
@@ -236,8 +246,8 @@ func target(endpoint string, grpc, insecure, own bool, signal string) (string, e
 	return u.JoinPath("v1", signal).String(), nil
 }
 
-// headersOf reads name=value,name=value, with values as in a URL.
-func headersOf(text string) (map[string]string, error) {
+// parseHeaders parses comma-separated name=value pairs whose values are percent-encoded.
+func parseHeaders(text string) (map[string]string, error) {
 	all := map[string]string{}
 	for _, pair := range strings.Split(text, ",") {
 		if pair = strings.TrimSpace(pair); pair == "" {
@@ -247,24 +257,25 @@ func headersOf(text string) (map[string]string, error) {
 		name = strings.TrimSpace(name)
 		value, err := url.PathUnescape(strings.TrimSpace(value))
 		if !ok || err != nil || !isHeaderName(name) || strings.ContainsFunc(value, isControl) {
-			return nil, fmt.Errorf("want name=value pairs with commas between, as in a URL") // not the text, which may hold a secret
+			return nil, fmt.Errorf("must be comma-separated name=value pairs with percent-encoded values") // omit the input, which may contain a secret
 		}
 		all[name] = value
 	}
 	return all, nil
 }
 
-// isHeaderName reports whether name is a token of RFC 9110 §5.6.2, which net/http wants.
+// isHeaderName reports whether name is a token as defined in RFC 9110 §5.6.2. Package
+// net/http rejects other header names.
 func isHeaderName(name string) bool {
 	return name != "" && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, c) })
 }
 
 func isControl(c rune) bool { return !names.IsPlain(c) }
 
-// resource reads what the operator says of the process.
-func (r *reader) resource() []Attribute {
+// readResource reads the resource attributes and the service name.
+func (r *envReader) readResource() []Attribute {
 	const variable = "OTEL_RESOURCE_ATTRIBUTES"
-	said := map[string]string{}
+	attrs := map[string]string{}
 	for _, pair := range strings.Split(r.get(variable), ",") {
 		if pair = strings.TrimSpace(pair); pair == "" {
 			continue
@@ -272,26 +283,26 @@ func (r *reader) resource() []Attribute {
 		name, value, ok := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(value))
 		if name = strings.TrimSpace(name); !ok || err != nil || name == "" {
-			r.note("%s: want key=value pairs with commas between, as in a URL: it is ignored", variable) // all of it, says the specification
-			clear(said)
+			r.warnf("%s: must be comma-separated key=value pairs with percent-encoded values; ignoring the variable", variable) // the specification requires discarding the whole value
+			clear(attrs)
 			break
 		}
-		said[name] = value
+		attrs[name] = value
 	}
 	if name := r.get("OTEL_SERVICE_NAME"); name != "" {
-		said["service.name"] = name
+		attrs["service.name"] = name
 	}
 	var all []Attribute
-	for _, key := range slices.Sorted(maps.Keys(said)) {
-		all = append(all, Attribute{key, said[key]})
+	for _, key := range slices.Sorted(maps.Keys(attrs)) {
+		all = append(all, Attribute{key, attrs[key]})
 	}
 	return all
 }
 
-func (r *reader) sampler() Sampler {
+func (r *envReader) readSampler() Sampler {
 	const variable = "OTEL_TRACES_SAMPLER"
 	s := Sampler{Ratio: DefaultRatio, Parent: true}
-	name := r.word("parentbased_traceidratio", variable, "parentbased_traceidratio", "traceidratio", "parentbased_always_on", "always_on", "parentbased_always_off", "always_off")
+	name := r.readEnum("parentbased_traceidratio", variable, "parentbased_traceidratio", "traceidratio", "parentbased_always_on", "always_on", "parentbased_always_off", "always_off")
 	argument := r.get(variable + "_ARG")
 	var ratio string
 	switch rest, parent := strings.CutPrefix(name, "parentbased_"); rest {
@@ -302,13 +313,13 @@ func (r *reader) sampler() Sampler {
 	case "traceidratio":
 		s.Parent, ratio = parent, argument
 		if r.get(variable) != "" {
-			s.Ratio = 1 // as the specification has it
+			s.Ratio = 1 // the specification's default
 		}
 	}
 	if ratio != "" {
 		given, err := strconv.ParseFloat(ratio, 64)
 		if err != nil || !(given >= 0 && given <= 1) {
-			r.note("%s_ARG: %q: want a number from 0 to 1; taken as %v", variable, ratio, s.Ratio)
+			r.warnf("%s_ARG: %q must be a number between 0 and 1; using %v", variable, ratio, s.Ratio)
 			return s
 		}
 		s.Ratio = given

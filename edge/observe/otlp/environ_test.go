@@ -87,14 +87,14 @@ func TestReadEnviron_Fallback(t *testing.T) {
 // TestVariables keeps the documentation complete. What is read only to say that it is not
 // supported is not there.
 func TestVariables(t *testing.T) {
-	r := reader{vars: map[string]string{}, read: map[string]bool{}}
+	r := envReader{vars: map[string]string{}, read: map[string]bool{}}
 	r.readAll()
 	for _, v := range Variables {
 		if !r.read[v.Name] {
 			t.Errorf("%s is documented, and not read", v.Name)
 		}
 		delete(r.read, v.Name)
-		if strings.HasPrefix(v.Name, otlp) {
+		if strings.HasPrefix(v.Name, exporterPrefix) {
 			delete(r.read, signalName("METRICS", v.Name))
 			delete(r.read, signalName("TRACES", v.Name))
 		}

@@ -9,34 +9,36 @@ import (
 	"hawser/proto/trace"
 )
 
-// Journal makes a span of a connection that has ended: where it is sampled, and always
-// where the end was not normal. The span is made of the times that the account has
-// anyway, so that a connection costs nothing while it is open.
+// Journal wraps a ports.Journal and records a span when a connection closes. A span is
+// recorded if the connection is sampled or ended abnormally. It is built from the close
+// record, so no span is kept in memory while the connection is open.
 type Journal struct {
 	telemetry *Telemetry
-	next      ports.Journal // nil: no accounts are kept
+	next      ports.Journal // nil if the session journal is disabled
 }
 
 var _ ports.Journal = (*Journal)(nil)
 
-// Journal returns j with spans for its connections. Without spans it is j.
+// Journal returns a wrapper around j that records connection spans. It returns j unchanged
+// if tracing is disabled.
 func (t *Telemetry) Journal(j ports.Journal) ports.Journal {
-	if !t.traces() {
+	if !t.tracingEnabled() {
 		return j
 	}
 	return &Journal{t, j}
 }
 
-// unsampled is the account of a connection without a trace, where no journal is kept.
-type unsampled struct{}
+// untracedAccount is the placeholder account for a connection that has neither a trace
+// context nor a journal entry.
+type untracedAccount struct{}
 
-// sampled is the account of a connection whose client has it in a trace.
-type sampled struct {
-	above   trace.Context
+// tracedAccount is the account for a connection whose client supplied a trace context.
+type tracedAccount struct {
+	parent  trace.Context
 	account ports.Account
 }
 
-// Open implements actors.Journal.
+// Open implements ports.Journal.
 func (j *Journal) Open(o ports.Opening, done func(error)) ports.Account {
 	if o.Restores != nil {
 		return j.restore(o, done)
@@ -47,22 +49,23 @@ func (j *Journal) Open(o ports.Opening, done func(error)) ports.Account {
 	} else {
 		done(nil)
 	}
-	if above := trace.Parse(o.Trace); above.IsValid() {
-		return &sampled{above, account}
+	if parent := trace.Parse(o.Trace); parent.IsValid() {
+		return &tracedAccount{parent, account}
 	}
 	if account == nil {
-		return unsampled{}
+		return untracedAccount{}
 	}
 	return account
 }
 
-// restore passes on the restoration of an account. The connection keeps its one span.
+// restore forwards a request to restore an account to the wrapped journal. It returns the
+// existing account, so the connection still produces only one span.
 func (j *Journal) restore(o ports.Opening, done func(error)) ports.Account {
 	own := o.Restores
-	if s, ok := own.(*sampled); ok {
+	if s, ok := own.(*tracedAccount); ok {
 		o.Restores = s.account
 	}
-	if _, none := o.Restores.(unsampled); none || o.Restores == nil {
+	if _, none := o.Restores.(untracedAccount); none || o.Restores == nil {
 		done(nil)
 	} else {
 		j.next.Open(o, done)
@@ -70,40 +73,42 @@ func (j *Journal) restore(o ports.Opening, done func(error)) ports.Account {
 	return own
 }
 
-// Closed implements actors.Journal.
+// Closed implements ports.Journal.
 func (j *Journal) Closed(a ports.Account, c ports.Closing) (traceparent string) {
-	var above trace.Context
-	if s, ok := a.(*sampled); ok {
-		above, a = s.above, s.account
+	var parent trace.Context
+	if s, ok := a.(*tracedAccount); ok {
+		parent, a = s.parent, s.account
 	}
-	if _, none := a.(unsampled); !none && a != nil {
+	if _, none := a.(untracedAccount); !none && a != nil {
 		j.next.Closed(a, c)
 	}
 	normal := !j.telemetry.deps.Lost(c.Code)
-	place := j.telemetry.cfg.Sampler.sample(above)
+	spanCtx := j.telemetry.cfg.Sampler.sample(parent)
 	switch {
-	case !place.IsValid() && normal:
+	case !spanCtx.IsValid() && normal:
 		return ""
-	case !place.IsValid():
-		if !above.Sampled {
-			above = trace.Context{} // the client's trace is not recorded, so the span starts its own
+	case !spanCtx.IsValid():
+		if !parent.Sampled {
+			parent = trace.Context{} // the client's trace is not sampled, so start a new trace
 		}
-		place = below(above)
+		spanCtx = newChildContext(parent)
 	}
-	return j.record(above, place, c, normal)
+	return j.recordSpan(parent, spanCtx, c, normal)
 }
 
-// record makes the span. It is apart from Closed, as what it refers to is allocated.
-func (j *Journal) record(above, place trace.Context, c ports.Closing, normal bool) (traceparent string) {
+// recordSpan queues the connection's span and returns its traceparent. It is separate from
+// Closed because its arguments escape to the heap, and unsampled connections should not
+// allocate.
+func (j *Journal) recordSpan(parent, spanCtx trace.Context, c ports.Closing, normal bool) (traceparent string) {
 	row, now := cause.Of(c.Code), time.Now()
-	span := newRecord(above, place)
+	span := newRecord(parent, spanCtx)
 	span.Name, span.Kind = "connection", otlpv1.Span_KIND_SERVER
 	span.StartTimeUnixNano, span.EndTimeUnixNano = nanos(now.Add(-c.Lived)), nanos(now)
-	span.Attributes = []*otlpv1.KeyValue{text(keyTenant, c.Tenant), text(keySession, c.Session), number("hawser.generation", int64(c.Generation)),
-		text("hawser.cause", row.Name), number("hawser.close_code", int64(row.Code)), text("hawser.ended_by", c.End.String())}
+	span.Attributes = []*otlpv1.KeyValue{stringAttr(keyTenant, c.Tenant), stringAttr(keySession, c.Session), intAttr("hawser.generation", int64(c.Generation)),
+		stringAttr("hawser.cause", row.Name), intAttr("hawser.close_code", int64(row.Code)), stringAttr("hawser.ended_by", c.End.String())}
 	if !normal {
 		span.Status = &otlpv1.SpanStatus{Code: otlpv1.SpanStatus_CODE_ERROR, Message: row.Sentence}
 	}
-	j.telemetry.add(span)
-	return place.String()
+	j.telemetry.enqueueSpan(span)
+	return spanCtx.String()
 }

@@ -12,9 +12,9 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// metricsOf is what /metrics shows, with the same names and labels. began is when the
-// process did, for counters that do not say it of themselves.
-func metricsOf(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
+// convertMetrics converts Prometheus metrics to OTLP, keeping their names and labels. The
+// process start time, began, is used for counters that have no creation time.
+func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
 	s := &scrape{began: nanos(began), now: nanos(now)}
 	var all []*otlpv1.Metric
 	for _, f := range families {
@@ -31,7 +31,7 @@ func metricsOf(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Met
 		case dto.MetricType_SUMMARY:
 			m.Data = &otlpv1.Metric_Summary{Summary: &otlpv1.Summary{DataPoints: points(f, s.summary)}}
 		default:
-			continue // nothing here registers another kind
+			continue // the node registers no other metric types
 		}
 		all = append(all, m)
 	}
@@ -46,12 +46,12 @@ func points[P any](f *dto.MetricFamily, point func(*dto.Metric) P) []P {
 	return all
 }
 
-// scrape turns the values of one moment into points.
+// scrape converts the metrics gathered at one instant to OTLP data points.
 type scrape struct{ began, now uint64 }
 
 func (s *scrape) counter(m *dto.Metric) *otlpv1.NumberPoint {
 	p := s.number(m, m.Counter.GetValue())
-	p.StartTimeUnixNano = s.since(m.Counter)
+	p.StartTimeUnixNano = s.startTime(m.Counter)
 	if e := m.Counter.GetExemplar(); e != nil {
 		p.Exemplars = []*otlpv1.Exemplar{exemplar(e)}
 	}
@@ -64,11 +64,11 @@ func (s *scrape) number(m *dto.Metric, value float64) *otlpv1.NumberPoint {
 	return &otlpv1.NumberPoint{TimeUnixNano: s.now, AsDouble: proto.Float64(value), Attributes: labels(m.Label)}
 }
 
-// histogram takes the buckets apart: Prometheus counts what is below a bound, OTLP what is
-// between two.
+// histogram converts a histogram. Prometheus buckets are cumulative, whereas each OTLP
+// bucket counts only the values between two bounds.
 func (s *scrape) histogram(m *dto.Metric) *otlpv1.HistogramPoint {
 	h := m.Histogram
-	p := &otlpv1.HistogramPoint{StartTimeUnixNano: s.since(h), TimeUnixNano: s.now, Count: h.GetSampleCount(),
+	p := &otlpv1.HistogramPoint{StartTimeUnixNano: s.startTime(h), TimeUnixNano: s.now, Count: h.GetSampleCount(),
 		Sum: proto.Float64(h.GetSampleSum()), Attributes: labels(m.Label)}
 	var below uint64
 	for _, b := range h.Bucket {
@@ -87,7 +87,7 @@ func (s *scrape) histogram(m *dto.Metric) *otlpv1.HistogramPoint {
 }
 
 func (s *scrape) summary(m *dto.Metric) *otlpv1.SummaryPoint {
-	p := &otlpv1.SummaryPoint{StartTimeUnixNano: s.since(m.Summary), TimeUnixNano: s.now, Count: m.Summary.GetSampleCount(),
+	p := &otlpv1.SummaryPoint{StartTimeUnixNano: s.startTime(m.Summary), TimeUnixNano: s.now, Count: m.Summary.GetSampleCount(),
 		Sum: m.Summary.GetSampleSum(), Attributes: labels(m.Label)}
 	for _, q := range m.Summary.Quantile {
 		p.QuantileValues = append(p.QuantileValues, &otlpv1.SummaryPoint_Quantile{Quantile: q.GetQuantile(), Value: q.GetValue()})
@@ -95,8 +95,8 @@ func (s *scrape) summary(m *dto.Metric) *otlpv1.SummaryPoint {
 	return p
 }
 
-// since is when a value began to count.
-func (s *scrape) since(m interface{ GetCreatedTimestamp() *timestamppb.Timestamp }) uint64 {
+// startTime returns the creation time of m, or the process start time if m has none.
+func (s *scrape) startTime(m interface{ GetCreatedTimestamp() *timestamppb.Timestamp }) uint64 {
 	if at := m.GetCreatedTimestamp(); at != nil {
 		return nanos(at.AsTime())
 	}
@@ -106,12 +106,13 @@ func (s *scrape) since(m interface{ GetCreatedTimestamp() *timestamppb.Timestamp
 func labels(all []*dto.LabelPair) []*otlpv1.KeyValue {
 	list := make([]*otlpv1.KeyValue, len(all))
 	for i, l := range all {
-		list[i] = text(l.GetName(), l.GetValue())
+		list[i] = stringAttr(l.GetName(), l.GetValue())
 	}
 	return list
 }
 
-// exemplar takes the trace from its labels, which is how Prometheus has it.
+// exemplar converts a Prometheus exemplar, which stores the trace ID and span ID in its
+// labels.
 func exemplar(e *dto.Exemplar) *otlpv1.Exemplar {
 	x := &otlpv1.Exemplar{AsDouble: proto.Float64(e.GetValue()), TimeUnixNano: nanos(e.GetTimestamp().AsTime())}
 	for _, l := range e.Label {
@@ -122,14 +123,15 @@ func exemplar(e *dto.Exemplar) *otlpv1.Exemplar {
 		case err == nil && l.GetName() == "span_id":
 			x.SpanId = id
 		default:
-			x.FilteredAttributes = append(x.FilteredAttributes, text(l.GetName(), l.GetValue()))
+			x.FilteredAttributes = append(x.FilteredAttributes, stringAttr(l.GetName(), l.GetValue()))
 		}
 	}
 	return x
 }
 
-// text and number make an attribute in one piece: a lost connection has seven.
-func text(key, value string) *otlpv1.KeyValue {
+// stringAttr returns a string attribute. Like intAttr, it uses a single allocation, because
+// the span of every lost connection needs several attributes.
+func stringAttr(key, value string) *otlpv1.KeyValue {
 	a := new(struct {
 		attribute otlpv1.KeyValue
 		value     otlpv1.AnyValue
@@ -140,7 +142,7 @@ func text(key, value string) *otlpv1.KeyValue {
 	return &a.attribute
 }
 
-func number(key string, value int64) *otlpv1.KeyValue {
+func intAttr(key string, value int64) *otlpv1.KeyValue {
 	a := new(struct {
 		attribute otlpv1.KeyValue
 		value     otlpv1.AnyValue

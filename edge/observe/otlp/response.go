@@ -16,8 +16,8 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// maxThrottle limits the delay that a collector can ask for, so that one wrong header does
-// not stop the export until the next restart.
+// maxThrottle caps the delay that a collector can request, so that an incorrect header
+// cannot suspend exports until the next restart.
 const maxThrottle = time.Hour
 
 // readResponse interprets an OTLP/HTTP response. The specification makes 429, 502, 503 and
@@ -51,7 +51,7 @@ func readSuccess(kind string, body []byte) (*otlpv1.ExportResponse, error) {
 	switch {
 	case len(body) == 0:
 	case kind == "text/html" && body[0] != '{':
-		return nil, &failure{error: errors.New("the endpoint responded with a web page, so it is not an OTLP collector"), final: true}
+		return nil, &failure{error: errors.New("the endpoint responded with a web page and does not appear to be an OTLP collector"), final: true}
 	case isProtobuf(kind) && proto.Unmarshal(body, response) == nil:
 	default:
 		response = &otlpv1.ExportResponse{PartialSuccess: parsePartialSuccess(body)}
@@ -75,12 +75,13 @@ func parsePartialSuccess(body []byte) *otlpv1.PartialSuccess {
 	return &otlpv1.PartialSuccess{Rejected: rejected, ErrorMessage: part.ErrorMessage}
 }
 
-// parseRetryAfter reads the header Retry-After, which has seconds or a date (RFC 9110
-// §10.2.3). A date is compared with the server's own clock if the response has one.
+// parseRetryAfter parses the Retry-After header, which contains a number of seconds or a
+// date (RFC 9110 §10.2.3). A date is interpreted relative to the response's Date header, if
+// present.
 func parseRetryAfter(h http.Header) time.Duration {
 	value := h.Get("Retry-After")
 	if seconds, err := strconv.ParseInt(value, 10, 64); err == nil {
-		return throttleOf(seconds, 0)
+		return clampThrottle(seconds, 0)
 	}
 	at, err := http.ParseTime(value)
 	if err != nil {
@@ -93,8 +94,9 @@ func parseRetryAfter(h http.Header) time.Duration {
 	return min(max(at.Sub(now), 0), maxThrottle)
 }
 
-// throttleOf converts a delay that a collector asks for, without overflow.
-func throttleOf(seconds int64, nanos int32) time.Duration {
+// clampThrottle converts a delay requested by the collector to a Duration. It caps the
+// seconds at maxThrottle to prevent overflow.
+func clampThrottle(seconds int64, nanos int32) time.Duration {
 	seconds = min(max(seconds, 0), int64(maxThrottle/time.Second))
 	return time.Duration(seconds)*time.Second + time.Duration(max(nanos, 0))
 }
@@ -120,7 +122,7 @@ func grpcFailure(err error) *failure {
 	for _, detail := range status.Details() {
 		var info otlpv1.RetryInfo
 		if detail.Type() == "google.rpc.RetryInfo" && proto.Unmarshal(detail.Bytes(), &info) == nil {
-			f.final, f.after = false, throttleOf(info.GetRetryDelay().GetSeconds(), info.GetRetryDelay().GetNanos())
+			f.final, f.after = false, clampThrottle(info.GetRetryDelay().GetSeconds(), info.GetRetryDelay().GetNanos())
 		}
 	}
 	return f

@@ -47,7 +47,7 @@ func TestSpans_Responses(t *testing.T) {
 			s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on OTEL_EXPORTER_OTLP_TIMEOUT=0 "+
 				"OTEL_BSP_MAX_EXPORT_BATCH_SIZE=3 OTEL_BSP_SCHEDULE_DELAY=3600000", nil)
 			for range 3 {
-				s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+				s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 			}
 			err := <-r.reported
 			stop()
@@ -83,7 +83,7 @@ func TestThrottle(t *testing.T) {
 		return true
 	}
 	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_ENDPOINT="+c.URL+" OTEL_TRACES_SAMPLER=always_on OTEL_BSP_SCHEDULE_DELAY=0 OTEL_METRIC_EXPORT_INTERVAL=1", prometheus.NewRegistry())
-	s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	<-r.reported
 	<-r.reported
 	stop()
@@ -122,7 +122,7 @@ func TestGRPCRetryInfo(t *testing.T) {
 		server.Config.Protocols.SetUnencryptedHTTP2(true)
 		server.Start()
 		t.Cleanup(server.Close)
-		c := &client{to: Exporter{URL: server.URL, GRPC: true}, method: method}
+		c := &client{exporter: Exporter{URL: server.URL, GRPC: true}, method: method}
 		_, err := c.send(t.Context(), new(otlpv1.ExportTraceRequest))
 		var got *failure
 		if !errors.As(err, &got) || got.final != test.want.final || got.after != test.want.after {

@@ -5,30 +5,31 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// router makes spans of calls that have a route.
+// router wraps a ports.Router and records spans for routed RPCs.
 type router struct {
 	ports.Router
 	telemetry *Telemetry
 }
 
-// Router returns r with spans. Without spans it is r.
+// Router returns a wrapper around r that records spans. It returns r unchanged if r is nil
+// or tracing is disabled.
 func (t *Telemetry) Router(r ports.Router) ports.Router {
-	if r == nil || !t.traces() {
+	if r == nil || !t.tracingEnabled() {
 		return r
 	}
 	return router{r, t}
 }
 
-// Call implements actors.Router. The span ends with the last answer.
+// Call implements ports.Router. The span ends with the final response.
 func (r router) Call(c ports.Call) bool {
-	s := r.telemetry.start(c.Trace, "rpc", otlpv1.Span_KIND_CLIENT)
+	s := r.telemetry.startSpan(c.Trace, "rpc", otlpv1.Span_KIND_CLIENT)
 	if s.telemetry == nil {
 		return r.Router.Call(c)
 	}
 	answer := c.Answer
 	c.Trace, c.Answer = s.carrier(), func(a ports.Answer) {
 		if !a.More {
-			s.end(a.Err, text(keyTenant, c.Tenant), text("rpc.method", c.Method), text(keySession, c.Session))
+			s.end(a.Err, stringAttr(keyTenant, c.Tenant), stringAttr("rpc.method", c.Method), stringAttr(keySession, c.Session))
 		}
 		answer(a)
 	}

@@ -9,93 +9,96 @@ import (
 	"hawser/proto/trace"
 )
 
-// span is something that is under way. The zero value is not recorded.
+// span is an operation in progress. The zero value represents a span that is not sampled.
 type span struct {
 	telemetry *Telemetry
-	place     trace.Context
-	above     trace.Context
+	spanCtx   trace.Context
+	parent    trace.Context
 	name      string
 	kind      otlpv1.Span_Kind
 	began     time.Time
 }
 
-// start begins a span below parent, which is a carrier, or in a new trace. Where that is not to be
-// sampled the span is the zero value.
-func (t *Telemetry) start(parent, name string, kind otlpv1.Span_Kind) span {
-	above := trace.Parse(parent)
-	place := t.cfg.Sampler.sample(above)
-	if !place.IsValid() {
+// startSpan starts a child of the span in carrier, or starts a new trace
+// if carrier is not valid. It returns the zero span if the trace is not sampled.
+func (t *Telemetry) startSpan(carrier, name string, kind otlpv1.Span_Kind) span {
+	parent := trace.Parse(carrier)
+	spanCtx := t.cfg.Sampler.sample(parent)
+	if !spanCtx.IsValid() {
 		return span{}
 	}
-	return span{telemetry: t, place: place, above: above, name: name, kind: kind, began: time.Now()}
+	return span{telemetry: t, spanCtx: spanCtx, parent: parent, name: name, kind: kind, began: time.Now()}
 }
 
-// sample returns the place of a new span below above, or none if it is not to be recorded.
-func (s Sampler) sample(above trace.Context) trace.Context {
-	if above.IsValid() && s.Parent {
-		if !above.Sampled {
+// sample returns the context for a new child span of parent. It returns the zero Context if
+// the span is not sampled.
+func (s Sampler) sample(parent trace.Context) trace.Context {
+	if parent.IsValid() && s.Parent {
+		if !parent.Sampled {
 			return trace.Context{}
 		}
-		return below(above)
+		return newChildContext(parent)
 	}
 	id := rand.Uint64()
-	if above.IsValid() {
-		id = binary.BigEndian.Uint64(above.Trace[8:])
+	if parent.IsValid() {
+		id = binary.BigEndian.Uint64(parent.Trace[8:])
 	}
-	// The id of the trace decides, so that programs with the same ratio decide alike: its
-	// last seven bytes are random, says the standard.
+	// Base the decision on the trace ID, so that all programs with the same ratio sample
+	// the same traces. W3C Trace Context specifies that the last seven bytes of the ID are
+	// random.
 	const all = 1 << 56
 	if float64(id&(all-1)) >= s.Ratio*all {
 		return trace.Context{}
 	}
-	place := below(above)
-	binary.BigEndian.PutUint64(place.Trace[8:], id)
-	return place
+	spanCtx := newChildContext(parent)
+	binary.BigEndian.PutUint64(spanCtx.Trace[8:], id)
+	return spanCtx
 }
 
-// below returns the context of a new, sampled span: in the trace of above, with its flags and
-// tracestate, or in a new trace.
-func below(above trace.Context) trace.Context {
-	place := trace.Context{Trace: above.Trace, Sampled: true, Random: above.Random, State: above.State}
-	if !above.IsValid() {
-		binary.BigEndian.PutUint64(place.Trace[:], rand.Uint64()|1) // never all zero
-		binary.BigEndian.PutUint64(place.Trace[8:], rand.Uint64())
+// newChildContext returns the context for a new sampled span. If parent is valid, the span
+// inherits its trace ID, flags and tracestate. Otherwise, the span starts a new trace.
+func newChildContext(parent trace.Context) trace.Context {
+	spanCtx := trace.Context{Trace: parent.Trace, Sampled: true, Random: parent.Random, State: parent.State}
+	if !parent.IsValid() {
+		binary.BigEndian.PutUint64(spanCtx.Trace[:], rand.Uint64()|1) // an all-zero ID is invalid
+		binary.BigEndian.PutUint64(spanCtx.Trace[8:], rand.Uint64())
 	}
-	binary.BigEndian.PutUint64(place.Span[:], rand.Uint64()|1)
-	return place
+	binary.BigEndian.PutUint64(spanCtx.Span[:], rand.Uint64()|1)
+	return spanCtx
 }
 
-// carrier returns the trace context for the next program.
-func (s span) carrier() string { return s.place.Carrier() }
+// carrier returns the trace context to propagate downstream.
+func (s span) carrier() string { return s.spanCtx.Carrier() }
 
-// flagsRemoteParent are the bits of Span.flags that say that the parent span is known to be
-// in another process.
+// flagsRemoteParent holds the Span.flags bits that mark the parent span as belonging to
+// another process.
 const flagsRemoteParent = 0x100 | 0x200
 
-// newRecord returns a span for export with the ids, the flags and the tracestate of place.
-// above is its parent, if it is valid.
-func newRecord(above, place trace.Context) *otlpv1.Span {
-	record := &otlpv1.Span{TraceId: place.Trace[:], SpanId: place.Span[:], TraceState: place.State, Flags: 1}
-	if place.Random {
-		record.Flags |= 2 // the low byte has the flags of W3C Trace Context
+// newRecord returns an OTLP span with the IDs, flags and tracestate of spanCtx. If parent
+// is valid, it becomes the span's parent.
+func newRecord(parent, spanCtx trace.Context) *otlpv1.Span {
+	record := &otlpv1.Span{TraceId: spanCtx.Trace[:], SpanId: spanCtx.Span[:], TraceState: spanCtx.State, Flags: 1}
+	if spanCtx.Random {
+		record.Flags |= 2 // the low byte holds the W3C Trace Context flags
 	}
-	if above.IsValid() {
-		record.ParentSpanId = above.Span[:]
+	if parent.IsValid() {
+		record.ParentSpanId = parent.Span[:]
 		record.Flags |= flagsRemoteParent
 	}
 	return record
 }
 
-// end records s, as failed with an err.
-func (s span) end(err error, about ...*otlpv1.KeyValue) {
+// end finishes the span and queues it for export. If err is not nil, the span is marked as
+// failed.
+func (s span) end(err error, attrs ...*otlpv1.KeyValue) {
 	if s.telemetry == nil {
 		return
 	}
-	record := newRecord(s.above, s.place)
-	record.Name, record.Kind, record.Attributes = s.name, s.kind, about
+	record := newRecord(s.parent, s.spanCtx)
+	record.Name, record.Kind, record.Attributes = s.name, s.kind, attrs
 	record.StartTimeUnixNano, record.EndTimeUnixNano = nanos(s.began), nanos(time.Now())
 	if err != nil {
 		record.Status = &otlpv1.SpanStatus{Code: otlpv1.SpanStatus_CODE_ERROR, Message: err.Error()}
 	}
-	s.telemetry.add(record)
+	s.telemetry.enqueueSpan(record)
 }

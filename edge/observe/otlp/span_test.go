@@ -65,14 +65,14 @@ func TestTraceContextIsKept(t *testing.T) {
 			s, next := newTracer(), new(nextHop)
 			for _, unsampled := range []string{"", trace.Join(callerIDs+"-02", callerState)} {
 				pass(s, next, unsampled)
-				if spans := s.take(); next.carrier != unsampled || len(spans) > 0 {
+				if spans := s.nextBatch(); next.carrier != unsampled || len(spans) > 0 {
 					t.Errorf("%q: passed on %q and recorded %v, want it unchanged and no span", unsampled, next.carrier, spans)
 				}
 			}
 
 			caller := trace.Parse(trace.Join(callerIDs+"-03", callerState))
 			pass(s, next, caller.Carrier())
-			got, spans := trace.Parse(next.carrier), s.take()
+			got, spans := trace.Parse(next.carrier), s.nextBatch()
 			if got.Trace != caller.Trace || got.Span == caller.Span || !got.Sampled || !got.Random || got.State != callerState {
 				t.Errorf("passed on %q, want a child of %q", next.carrier, caller.Carrier())
 			}
@@ -91,7 +91,7 @@ func TestLostConnectionSpan(t *testing.T) {
 		s, caller := newTracer(), trace.Parse(trace.Join(callerIDs+flags, callerState))
 		j := s.Journal(nil)
 		j.Closed(j.Open(ports.Opening{Trace: caller.Carrier()}, func(error) {}), ports.Closing{Code: cause.PeerLost})
-		spans := s.take()
+		spans := s.nextBatch()
 		if len(spans) != 1 || bytes.Equal(spans[0].TraceId, caller.Trace[:]) != joins || (spans[0].TraceState == callerState) != joins || (spans[0].ParentSpanId != nil) != joins {
 			t.Errorf("flags %s: recorded %v, want one span; in the client's trace: %v", flags, spans, joins)
 		}

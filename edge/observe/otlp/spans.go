@@ -9,8 +9,8 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// add queues a span.
-func (t *Telemetry) add(s *otlpv1.Span) {
+// enqueueSpan queues a span for export, or drops it if the queue is full.
+func (t *Telemetry) enqueueSpan(s *otlpv1.Span) {
 	t.mu.Lock()
 	waiting := len(t.spans)
 	if waiting < t.cfg.Queue {
@@ -23,27 +23,27 @@ func (t *Telemetry) add(s *otlpv1.Span) {
 	case waiting+1 >= t.cfg.Batch || t.cfg.Delay == 0:
 		select {
 		case t.full <- struct{}{}:
-		default: // spansLoop has been told
+		default: // a wakeup is already pending
 		}
 	}
 }
 
-// take returns the oldest spans, a batch at most.
-func (t *Telemetry) take() []*otlpv1.Span {
+// nextBatch removes and returns up to Config.Batch of the oldest queued spans.
+func (t *Telemetry) nextBatch() []*otlpv1.Span {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := min(len(t.spans), t.cfg.Batch)
 	batch := t.spans[:n:n]
-	t.spans = append([]*otlpv1.Span(nil), t.spans[n:]...) // not a tail, which would keep what was sent
+	t.spans = append([]*otlpv1.Span(nil), t.spans[n:]...) // copy, so that sent spans can be garbage collected
 	return batch
 }
 
-// spansLoop sends the spans in batches. One that the collector may take later is sent
-// again; meanwhile the queue fills, and then new spans are lost.
+// spansLoop exports queued spans in batches, and retries a batch after a retryable failure.
+// New spans are dropped if the queue fills up in the meantime.
 func (t *Telemetry) spansLoop(ctx context.Context) {
-	c := &client{to: t.cfg.Traces, method: "/opentelemetry.proto.collector.trace.v1.TraceService/Export"}
+	c := &client{exporter: t.cfg.Traces, method: "/opentelemetry.proto.collector.trace.v1.TraceService/Export"}
 	defer c.close()
-	delay := cmp.Or(t.cfg.Delay, DefaultDelay) // without a delay, add wakes the loop for each span
+	delay := cmp.Or(t.cfg.Delay, DefaultDelay) // if Delay is 0, enqueueSpan wakes the loop for each span
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for {
@@ -51,12 +51,12 @@ func (t *Telemetry) spansLoop(ctx context.Context) {
 		case <-timer.C:
 		case <-t.full:
 		case <-ctx.Done():
-			t.sendRest(c)
+			t.flushSpans(c)
 			return
 		}
-		for batch := t.take(); len(batch) > 0; batch = t.take() {
+		for batch := t.nextBatch(); len(batch) > 0; batch = t.nextBatch() {
 			if !t.sendSpans(ctx, c, batch) {
-				t.sendRest(c, batch...)
+				t.flushSpans(c, batch...)
 				return
 			}
 		}
@@ -64,20 +64,20 @@ func (t *Telemetry) spansLoop(ctx context.Context) {
 	}
 }
 
-// Pauses between attempts to send a batch.
+// Bounds of the exponential backoff between attempts to send a batch.
 const (
-	firstPause = time.Second
-	lastPause  = 30 * time.Second
+	minBackoff = time.Second
+	maxBackoff = 30 * time.Second
 )
 
-// sendSpans sends a batch until the collector has taken or refused it. False: ctx ended
-// before.
+// sendSpans retries a batch until the collector accepts it or rejects it permanently. It
+// returns false if ctx is done first.
 func (t *Telemetry) sendSpans(ctx context.Context, c *client, batch []*otlpv1.Span) bool {
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		if t.sendBatch(ctx, c, batch) {
 			return true
 		}
-		wait := max(pause/2+rand.N(pause), c.throttled())
+		wait := max(pause/2+rand.N(pause), c.throttleRemaining())
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -86,7 +86,8 @@ func (t *Telemetry) sendSpans(ctx context.Context, c *client, batch []*otlpv1.Sp
 	}
 }
 
-// sendBatch sends a batch once. It returns false if the batch is to be sent again.
+// sendBatch makes one attempt to send a batch. It returns false if the batch should be
+// retried.
 func (t *Telemetry) sendBatch(ctx context.Context, c *client, batch []*otlpv1.Span) (done bool) {
 	rejected, err := t.send(ctx, Traces, c, &otlpv1.ExportTraceRequest{ResourceSpans: []*otlpv1.ResourceSpans{{Resource: t.resource,
 		ScopeSpans: []*otlpv1.ScopeSpans{{Scope: t.scope, Spans: batch}}}}})
@@ -104,15 +105,15 @@ func (t *Telemetry) sendBatch(ctx context.Context, c *client, batch []*otlpv1.Sp
 	return true
 }
 
-// sendRest tries once more to send what waits when the node stops: batch, and the queue.
-func (t *Telemetry) sendRest(c *client, batch ...*otlpv1.Span) {
-	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
+// flushSpans makes a final attempt to send batch and all queued spans at shutdown.
+func (t *Telemetry) flushSpans(c *client, batch ...*otlpv1.Span) {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	if len(batch) == 0 {
-		batch = t.take()
+		batch = t.nextBatch()
 	}
-	for ; len(batch) > 0; batch = t.take() {
-		if c.throttled() > 0 || !t.sendBatch(ctx, c, batch) {
+	for ; len(batch) > 0; batch = t.nextBatch() {
+		if c.throttleRemaining() > 0 || !t.sendBatch(ctx, c, batch) {
 			t.mu.Lock()
 			left := len(t.spans)
 			t.mu.Unlock()

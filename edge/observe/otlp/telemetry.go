@@ -15,11 +15,13 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// Recorder counts what becomes of telemetry; edge/observe/metrics implements it.
+// Recorder counts the results of exports. It is implemented by package
+// edge/observe/metrics.
 type Recorder interface {
-	// Exported counts a request by its signal, and whether the collector has taken it.
+	// Exported counts an export request and records whether the collector accepted it.
 	Exported(signal Signal, taken bool)
-	// SpansSent counts spans that the collector has taken, and SpansLost the others.
+	// SpansSent counts spans that the collector accepted. SpansLost counts dropped and
+	// rejected spans.
 	SpansSent(n int)
 	SpansLost(why Loss, n int)
 }
@@ -27,41 +29,43 @@ type Recorder interface {
 // Signal is a kind of telemetry.
 type Signal string
 
-// The signals.
+// The supported signals.
 const (
 	Metrics Signal = "metrics"
 	Traces  Signal = "traces"
 )
 
-// Signals lists all of them, for metrics.
+// Signals lists every Signal, for use as metric label values.
 var Signals = [...]Signal{Metrics, Traces}
 
-// Loss is why a span was lost.
+// Loss is the reason why a span was not exported.
 type Loss string
 
-// The losses.
+// The reasons for losing a span.
 const (
-	QueueFull Loss = "queue_full" // Config.Queue spans waited
-	Refused   Loss = "refused"    // by the collector, with its whole request or alone
-	Stopped   Loss = "stopped"    // the node stopped while the collector was away
+	QueueFull Loss = "queue_full" // the queue already held Config.Queue spans
+	Refused   Loss = "refused"    // the collector rejected the span or the entire request
+	Stopped   Loss = "stopped"    // the span could not be sent before shutdown
 )
 
-// Losses lists all of them, for metrics.
+// Losses lists every Loss, for use as metric label values.
 var Losses = [...]Loss{QueueFull, Refused, Stopped}
 
-// Deps is what a Telemetry needs.
+// Deps holds the dependencies of a Telemetry.
 type Deps struct {
 	Node, Version string
 	Gatherer      prometheus.Gatherer
 	Recorder      Recorder
-	// Lost reports whether a connection that ended so is a loss, which always has a span.
+	// Lost reports whether a close cause counts as a lost connection. A span is always
+	// recorded for a lost connection.
 	Lost func(cause.Code) bool
-	// Report is told of each request how it ended; nil: the collector has taken it.
+	// Report is called with the result of each export request. The error is nil if the
+	// collector accepted the request.
 	Report func(s Signal, err error)
 }
 
-// Telemetry sends the metrics and the spans of one node. Its methods may be called from
-// any goroutine.
+// Telemetry exports the metrics and spans of one node. Its methods are safe for concurrent
+// use.
 type Telemetry struct {
 	// Immutable after New.
 	cfg      Config
@@ -69,20 +73,21 @@ type Telemetry struct {
 	began    time.Time
 	resource *otlpv1.Resource
 	scope    *otlpv1.Scope
-	full     chan struct{} // of capacity 1: there is a whole batch; never closed
+	full     chan struct{} // wakes spansLoop when a batch is ready; capacity 1, never closed
 
 	mu    sync.Mutex
-	spans []*otlpv1.Span // that wait; at most Config.Queue
+	spans []*otlpv1.Span // guarded by mu; at most Config.Queue queued spans
 }
 
-// New makes a Telemetry; Run sends.
+// New returns a Telemetry. Call Run to start exporting.
 func New(cfg Config, d Deps) *Telemetry {
-	return &Telemetry{cfg: cfg, deps: d, began: time.Now(), resource: resourceOf(cfg, d), scope: &otlpv1.Scope{Name: "hawser", Version: d.Version},
+	return &Telemetry{cfg: cfg, deps: d, began: time.Now(), resource: newResource(cfg, d), scope: &otlpv1.Scope{Name: "hawser", Version: d.Version},
 		full: make(chan struct{}, 1)}
 }
 
-// resourceOf has what the operator says of the process, and for the rest what it is.
-func resourceOf(cfg Config, d Deps) *otlpv1.Resource {
+// newResource returns the operator's resource attributes, adding defaults for the service
+// name, version and instance ID.
+func newResource(cfg Config, d Deps) *otlpv1.Resource {
 	all := slices.Clone(cfg.Resource)
 	for _, own := range []Attribute{{"service.name", "hawser"}, {"service.version", d.Version}, {"service.instance.id", d.Node}} {
 		if !slices.ContainsFunc(all, func(a Attribute) bool { return a.Key == own.Key }) {
@@ -91,15 +96,16 @@ func resourceOf(cfg Config, d Deps) *otlpv1.Resource {
 	}
 	r := new(otlpv1.Resource)
 	for _, a := range all {
-		r.Attributes = append(r.Attributes, text(a.Key, a.Value))
+		r.Attributes = append(r.Attributes, stringAttr(a.Key, a.Value))
 	}
 	return r
 }
 
-// stopWithin is how long a node that stops waits for the collector to take the rest.
-const stopWithin = 2 * time.Second
+// shutdownTimeout limits how long the final export may take when the node stops.
+const shutdownTimeout = 2 * time.Second
 
-// Run sends until ctx ends, and then what is left.
+// Run exports metrics and spans until ctx is done. It then flushes the remaining data and
+// returns.
 func (t *Telemetry) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	if t.cfg.Metrics.URL != "" {
@@ -111,10 +117,10 @@ func (t *Telemetry) Run(ctx context.Context) {
 	loops.Wait()
 }
 
-// metricsLoop sends all metrics each Interval. A request that fails is not repeated, because
-// the next one includes its counts.
+// metricsLoop exports all metrics once per Config.Interval. A failed request is not
+// retried, because the next request includes its counts.
 func (t *Telemetry) metricsLoop(ctx context.Context) {
-	c := &client{to: t.cfg.Metrics, method: "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"}
+	c := &client{exporter: t.cfg.Metrics, method: "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"}
 	defer c.close()
 	ticker := time.NewTicker(t.cfg.Interval)
 	defer ticker.Stop()
@@ -124,7 +130,7 @@ func (t *Telemetry) metricsLoop(ctx context.Context) {
 		case <-ticker.C:
 			exported = t.sendMetrics(ctx, c, exported)
 		case <-ctx.Done():
-			last, cancel := context.WithTimeout(context.Background(), stopWithin)
+			last, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 			defer cancel()
 			t.sendMetrics(last, c, exported)
 			return
@@ -132,10 +138,10 @@ func (t *Telemetry) metricsLoop(ctx context.Context) {
 	}
 }
 
-// sendMetrics sends the current metrics, unless the collector has asked for a pause. It
-// returns the baseline for the next export with Config.Delta.
+// sendMetrics exports the current metrics unless the collector has requested a delay. It
+// returns the baseline for the next export, which is used if Config.Delta is set.
 func (t *Telemetry) sendMetrics(ctx context.Context, c *client, exported baseline) baseline {
-	if c.throttled() > 0 {
+	if c.throttleRemaining() > 0 {
 		return exported
 	}
 	families, err := t.deps.Gatherer.Gather()
@@ -143,7 +149,7 @@ func (t *Telemetry) sendMetrics(ctx context.Context, c *client, exported baselin
 		t.deps.Report(Metrics, err)
 		return exported
 	}
-	metrics, next := metricsOf(families, t.began, time.Now()), exported
+	metrics, next := convertMetrics(families, t.began, time.Now()), exported
 	if t.cfg.Delta {
 		metrics, next = exported.subtractFrom(metrics)
 	}
@@ -155,12 +161,13 @@ func (t *Telemetry) sendMetrics(ctx context.Context, c *client, exported baselin
 	return next
 }
 
-// send sends, counts and reports a request. If the collector accepted the request, rejected
-// is the number of spans or data points in it that the collector discarded.
+// send sends a request and passes the result to Deps.Recorder and Deps.Report. If the
+// collector accepted the request, rejected is the number of spans or data points that it
+// discarded.
 func (t *Telemetry) send(ctx context.Context, s Signal, c *client, request proto.Message) (rejected int64, err error) {
 	answer, err := c.send(ctx, request)
 	if err != nil && context.Cause(ctx) == context.Canceled {
-		return 0, err // the node stops, which is no news
+		return 0, err // cancellation at shutdown is not reported as a failure
 	}
 	t.deps.Recorder.Exported(s, err == nil)
 	if part := answer.GetPartialSuccess(); part.GetRejected() > 0 {
@@ -171,7 +178,7 @@ func (t *Telemetry) send(ctx context.Context, s Signal, c *client, request proto
 	return 0, err
 }
 
-// isRetryable reports whether a request failed in a way that allows sending its data again.
+// isRetryable reports whether err is an export failure that can be retried.
 func isRetryable(err error) bool {
 	var f *failure
 	return errors.As(err, &f) && !f.final

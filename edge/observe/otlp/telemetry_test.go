@@ -186,12 +186,12 @@ func TestSpans_Away(t *testing.T) {
 		return true
 	}
 	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_BSP_MAX_QUEUE_SIZE=2 OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on", nil)
-	s.start("", "first", otlpv1.Span_KIND_SERVER).end(nil)
+	s.startSpan("", "first", otlpv1.Span_KIND_SERVER).end(nil)
 	if err := <-r.reported; err == nil || !strings.Contains(err.Error(), "503") {
 		t.Fatalf("got %v, want its answer", err)
 	}
 	for range 3 { // the first is under way
-		s.start("", "later", otlpv1.Span_KIND_SERVER).end(nil)
+		s.startSpan("", "later", otlpv1.Span_KIND_SERVER).end(nil)
 	}
 	away.Unlock()
 	for _, want := range []string{"first", "later", "later"} {
@@ -220,7 +220,7 @@ func TestSpans_Refused(t *testing.T) {
 			}
 			c.refuse = func(w http.ResponseWriter) bool { refuse(w); return true }
 			s, r, stop := sending(t, environ, nil)
-			s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+			s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 			if err := <-r.reported; err == nil {
 				t.Error("got no error")
 			}
@@ -237,7 +237,7 @@ func TestSpans_Accepted(t *testing.T) {
 	c := newCollector(t)
 	c.refuse = func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusAccepted); return true }
 	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
-	s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	stop()
 	if r.sent != 1 {
 		t.Errorf("sent %d and lost %v, want one sent", r.sent, r.lost)
@@ -249,7 +249,7 @@ func TestReport_Query(t *testing.T) {
 	c := newCollector(t)
 	c.refuse = func(http.ResponseWriter) bool { panic(http.ErrAbortHandler) } // breaks the connection
 	s, r, _ := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces?key=hunter2 OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on", nil)
-	s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	if err := <-r.reported; err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("got %v, want an error without the query", err)
 	}
@@ -259,7 +259,7 @@ func TestReport_Query(t *testing.T) {
 func TestStop(t *testing.T) {
 	c := newCollector(t)
 	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
-	s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	stop()
 	if r.sent != 1 {
 		t.Errorf("sent %d, want the one that waited", r.sent)
@@ -270,10 +270,10 @@ func TestStop(t *testing.T) {
 	defer close(hangs)
 	began := time.Now()
 	s, r, stop = sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
-	s.start("", "x", otlpv1.Span_KIND_SERVER).end(nil)
+	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	stop()
 	if took := time.Since(began); r.lost[Stopped] != 1 || took > DefaultTimeout {
-		t.Errorf("lost %v after %v, want one in about %v", r.lost, took, stopWithin)
+		t.Errorf("lost %v after %v, want one in about %v", r.lost, took, shutdownTimeout)
 	}
 }
 
@@ -283,7 +283,7 @@ func BenchmarkUnsampled(b *testing.B) {
 	s := New(cfg, Deps{})
 	b.ReportAllocs()
 	for b.Loop() {
-		if x := s.start("", "publish", otlpv1.Span_KIND_PRODUCER); x.telemetry != nil {
+		if x := s.startSpan("", "publish", otlpv1.Span_KIND_PRODUCER); x.telemetry != nil {
 			continue // one in a thousand
 		}
 	}
@@ -301,7 +301,7 @@ func BenchmarkJournal(b *testing.B) {
 			for b.Loop() {
 				j.Closed(j.Open(ports.Opening{}, func(error) {}), ports.Closing{Speaker: ports.Speaker{Tenant: "demo", Session: "s-3f9c0a"}, Code: cause.PeerLost, Lived: time.Minute})
 				if lost {
-					proto.Marshal(s.take()[0])
+					proto.Marshal(s.nextBatch()[0])
 				}
 			}
 		})

@@ -1,17 +1,16 @@
-// Package rtt measures how long clients take to answer pings, by tenant and network.
+// Package rtt measures the round-trip time of pings to clients, grouped by tenant and
+// network.
 //
-// # Vocabulary
+// A round trip lasts from when the node creates a ping until it reads the pong. The ping
+// carries its own timestamp, so connections do not need to store one.
 //
-//   - Round trip: from the ping that a node makes to the pong that it reads. The ping
-//     carries the time, and so a connection needs no room for it.
-//   - Network: that of the client's address, a /16, or a /32 for IPv6: about one provider.
-//   - Group: the clients of one tenant and network. There are 64 at most; see Other.
+// A client's network is the /16 prefix of its IPv4 address or the /32 prefix of its IPv6
+// address, which roughly corresponds to one provider. A group consists of the clients that
+// share a tenant and a network. There are at most 64 groups; see Other.
 //
-// # Goroutines
+// The package only takes measurements. Package health compares the measurements that all
+// nodes report in their heartbeats.
 //
-// None. Any goroutine may call a Meter. Pong, which each answer calls, takes no lock.
-//
-// # What it refuses to do
-//
-// It judges nothing: package health compares what the heartbeats of all nodes report.
+// A Meter is safe for concurrent use and starts no goroutines. Pong is called for every
+// response and does not take a lock.
 package rtt

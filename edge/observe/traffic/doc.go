@@ -1,18 +1,13 @@
-// Package traffic keeps what a node carried of late, so that the console has curves from
-// the moment that it is opened, without a metrics server.
+// Package traffic stores a node's recent traffic statistics, so that the console can show
+// charts immediately and without a metrics server.
 //
-// # Vocabulary
+// The node's counters (Totals) are sampled periodically. A step is the difference between
+// two samples. Steps are aligned to multiples of their length on the wall clock, so the
+// steps of different nodes can be summed.
 //
-//   - Totals: counters of the node, as they are at a moment.
-//   - Step: what was carried between two readings. Steps begin when the clock shows a
-//     multiple of their length, so those of all nodes can be added up.
+// A History retains 180 five-second steps (15 minutes) and 288 five-minute steps (one day).
+// Older steps are discarded.
 //
-// # Goroutines
-//
-// Run has none of its own, and ends with its context. Steps may be read from any goroutine.
-//
-// # Limits
-//
-//	steps of 5 s   180, a quarter of an hour   the oldest go
-//	steps of 5 min 288, a day                  the oldest go
+// History.Run starts no goroutines and returns when its context is done. History.Steps is
+// safe for concurrent use.
 package traffic

@@ -13,7 +13,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// The lengths of steps, and how many are kept of each.
+// The step lengths, and the number of steps retained for each length.
 const (
 	Fine   = 5 * time.Second
 	Coarse = 5 * time.Minute
@@ -22,59 +22,59 @@ const (
 	coarseKept = 288
 )
 
-// Totals are what a node has counted since its start, and its connections.
+// Totals holds a node's counters since startup and its current number of connections.
 type Totals struct {
-	Connections uint64 // that are up
+	Connections uint64 // currently open
 
-	Opened, Refused        uint64 // connections, and handshakes that were turned down
+	Opened, Refused        uint64 // connections opened, and handshakes rejected
 	Closed                 map[cause.Code]uint64
-	Received, ReceivedSize uint64 // messages of clients, and their bytes
-	Delivered, Written     uint64 // publications queued to clients, and all bytes written
-	Dropped                uint64 // publications that clients did not get
+	Received, ReceivedSize uint64 // messages from clients, and their size in bytes
+	Delivered, Written     uint64 // publications queued for clients, and total bytes written
+	Dropped                uint64 // publications dropped before delivery
 	Trips                  uint64 // round trips through NATS
 	TripTime               time.Duration
 
-	APICalls, APIErrors   uint64 // calls to the application API, and the failed ones
+	APICalls, APIErrors   uint64 // application API calls, and failed calls
 	APIPublications       uint64 // publications that the application API accepted
-	NATSMessages          uint64 // messages that NATS brought for clients
-	HookCalls, HookErrors uint64 // calls to hooks, and the ones without a valid response
+	NATSMessages          uint64 // messages received from NATS for clients
+	HookCalls, HookErrors uint64 // hook requests, and requests without a valid response
 }
 
-// History is what a node carried. The zero value is ready.
+// History holds a node's recent traffic statistics. The zero value is ready to use.
 type History struct {
 	mu           sync.Mutex
 	last         Totals                   // guarded by mu
-	fine, coarse []*clusterv1.TrafficStep // guarded by mu; a step does not change once it is in fine
+	fine, coarse []*clusterv1.TrafficStep // guarded by mu; a step in fine is immutable
 }
 
-// Run reads totals at the end of each step, until ctx ends.
+// Run calls totals at the end of each step and records the result, until ctx is done.
 func (h *History) Run(ctx context.Context, totals func() Totals) {
 	for at := range ticks.Each(ctx, Fine) {
-		h.add(at, totals())
+		h.recordStep(at, totals())
 	}
 }
 
-// add ends a step at about at.
-func (h *History) add(at time.Time, now Totals) {
+// recordStep records the step that ends at the step boundary nearest to at.
+func (h *History) recordStep(at time.Time, now Totals) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	step := stepOf(now, h.last)
+	step := diffTotals(now, h.last)
 	step.Began = at.Round(Fine).Add(-Fine).Unix()
 	h.last = now
-	h.fine = keep(h.fine, step, fineKept)
+	h.fine = appendBounded(h.fine, step, fineKept)
 
 	began := step.Began - step.Began%int64(Coarse/time.Second)
 	if n := len(h.coarse); n > 0 && h.coarse[n-1].Began == began {
-		h.coarse[n-1] = sum(h.coarse[n-1], step) // a new one: the old one may be read
+		h.coarse[n-1] = mergeSteps(h.coarse[n-1], step) // replace the step, because readers may still hold the old value
 		return
 	}
 	first := proto.CloneOf(step)
 	first.Began = began
-	h.coarse = keep(h.coarse, first, coarseKept)
+	h.coarse = appendBounded(h.coarse, first, coarseKept)
 }
 
-// stepOf is what was counted between two readings.
-func stepOf(now, before Totals) *clusterv1.TrafficStep {
+// diffTotals returns the difference between two samples as a step.
+func diffTotals(now, before Totals) *clusterv1.TrafficStep {
 	step := &clusterv1.TrafficStep{
 		Connections: now.Connections, Opened: now.Opened - before.Opened, Refused: now.Refused - before.Refused, Closed: map[uint32]uint64{},
 		Received: now.Received - before.Received, ReceivedBytes: now.ReceivedSize - before.ReceivedSize,
@@ -92,15 +92,15 @@ func stepOf(now, before Totals) *clusterv1.TrafficStep {
 	return step
 }
 
-// sum is a followed by b.
-func sum(a, b *clusterv1.TrafficStep) *clusterv1.TrafficStep {
+// mergeSteps returns a new step that covers the consecutive steps a and b.
+func mergeSteps(a, b *clusterv1.TrafficStep) *clusterv1.TrafficStep {
 	both := proto.CloneOf(a)
 	Add(both, b)
 	both.Connections = b.Connections
 	return both
 }
 
-// Add adds what other has to step.
+// Add adds the values in other to step.
 func Add(step, other *clusterv1.TrafficStep) {
 	step.Connections += other.Connections
 	step.Opened += other.Opened
@@ -126,8 +126,8 @@ func Add(step, other *clusterv1.TrafficStep) {
 	}
 }
 
-// keep appends a step, and drops the oldest beyond most.
-func keep(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, most int) []*clusterv1.TrafficStep {
+// appendBounded appends a step, discarding the oldest if steps already has most elements.
+func appendBounded(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, most int) []*clusterv1.TrafficStep {
 	if len(steps) == most {
 		copy(steps, steps[1:])
 		steps = steps[:most-1]
@@ -135,8 +135,8 @@ func keep(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, most int)
 	return append(steps, step)
 }
 
-// Steps returns those of a length that began after a time, in Unix seconds; the oldest
-// first. They must not be changed.
+// Steps returns the steps of the given length that began after the given Unix time in
+// seconds, oldest first. The caller must not modify them.
 func (h *History) Steps(length time.Duration, after int64) []*clusterv1.TrafficStep {
 	h.mu.Lock()
 	defer h.mu.Unlock()

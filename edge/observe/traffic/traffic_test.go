@@ -14,7 +14,7 @@ func TestSteps(t *testing.T) {
 	const readings = 2 * fineKept
 	for i := 1; i <= readings; i++ {
 		at := began.Add(time.Duration(i)*Fine + 3*time.Millisecond) // timers are late
-		h.add(at, Totals{Connections: uint64(i), Opened: uint64(2 * i), Closed: map[cause.Code]uint64{cause.Moved: uint64(i)},
+		h.recordStep(at, Totals{Connections: uint64(i), Opened: uint64(2 * i), Closed: map[cause.Code]uint64{cause.Moved: uint64(i)},
 			Trips: uint64(i), TripTime: time.Duration(i) * time.Millisecond})
 	}
 	fine := h.Steps(Fine, 0)
@@ -50,8 +50,8 @@ func TestEveryCounterIsCarried(t *testing.T) {
 			fields.Field(i).SetUint(1)
 		}
 	}
-	step := stepOf(totals, Totals{})
-	Add(step, stepOf(totals, Totals{}))
+	step := diffTotals(totals, Totals{})
+	Add(step, diffTotals(totals, Totals{}))
 	message := step.ProtoReflect()
 	for i := range message.Descriptor().Fields().Len() {
 		field := message.Descriptor().Fields().Get(i)

@@ -1,6 +1,10 @@
-// Command gen turns the .proto files of this room into Go, without protoc:
-// protocompile parses them, protoc-gen-go's own generator writes them.
-// Run it from the module's root: go run ./proto/internal/gen
+// Command gen generates Go code from the .proto files under proto. It does not need protoc,
+// because it parses the files with protocompile and calls the protoc-gen-go generator
+// directly.
+//
+// Run it from the module root:
+//
+//	go run ./proto/internal/gen
 package main
 
 import (
@@ -20,7 +24,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// files are the schemas, relative to proto/.
+// files lists the schema files, relative to proto/.
 var files = []string{"client/v1/client.proto", "cluster/v1/ring.proto", "cluster/v1/feed.proto", "cluster/v1/observe.proto", "cluster/v1/journal.proto",
 	"cluster/v1/presence.proto", "cluster/v1/inquiry.proto", "app/v1/app.proto", "app/v1/hooks.proto", "xds/v1/xds.proto", "otlp/v1/otlp.proto"}
 
@@ -66,7 +70,8 @@ func run(root string) error {
 	return nil
 }
 
-// addFile adds f after the files that it imports, as the plugin wants them.
+// addFile adds f to the request after its imports, which is the order that the plugin
+// requires.
 func addFile(request *pluginpb.CodeGeneratorRequest, f protoreflect.FileDescriptor) {
 	if slices.ContainsFunc(request.ProtoFile, func(d *descriptorpb.FileDescriptorProto) bool { return d.GetName() == f.Path() }) {
 		return

@@ -1,3 +1,4 @@
-// Package otlpv1 has the messages of OpenTelemetry's protocol that hawser sends, with the
-// same bytes and fewer fields. The .proto file is the source: go run ./proto/internal/gen.
+// Package otlpv1 defines the subset of the OpenTelemetry protocol (OTLP) that hawser uses.
+// The messages are wire-compatible with the official ones but omit unused fields. To
+// regenerate the code from otlp.proto, run "go run ./proto/internal/gen".
 package otlpv1

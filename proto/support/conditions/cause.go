@@ -6,13 +6,13 @@ import (
 	"regexp"
 )
 
-// permanent marks an error that waiting does not mend.
+// permanent wraps an error that will not clear on its own.
 type permanent struct{ error }
 
 func (p permanent) Unwrap() error { return p.error }
 
-// Permanent marks err as one that waiting does not mend, such as a refused password, so
-// that it is logged at once. The text stays as it is.
+// Permanent marks err as an error that will not clear on its own, such as a rejected
+// password. Such an error is logged without a grace period. Its text is unchanged.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -25,19 +25,19 @@ func isPermanent(err error) bool {
 	return errors.As(err, &p)
 }
 
-// word is a run that may hold a number, an address or a name with digits.
+// word matches a token that contains a digit, such as a number, an address or a name like
+// node-2.
 var word = regexp.MustCompile(`[A-Za-z0-9_.:+-]*[0-9](?:[A-Za-z0-9_.:+-]*[A-Za-z0-9_])?`)
 
-// Cause is the text of err without what changes by itself: two errors with one
-// cause need one line.
+// Cause returns the text of err without its variable parts. Errors with the same cause are
+// logged only once.
 func Cause(err error) string { return causeOf(err.Error()) }
 
-// port is the number behind a name, as in localhost:4222 and cid:17.
+// port matches the numeric suffix of a name, as in localhost:4222 or cid:17.
 var port = regexp.MustCompile(`:[0-9]+$`)
 
-// causeOf is text without what changes by itself: times, durations, counts and
-// ports. Names such as node-2 and IP addresses stay, as they identify the
-// subject.
+// causeOf removes times, durations, counts and ports from text. It keeps IP addresses and
+// names such as node-2, because they identify the affected component.
 func causeOf(text string) string {
 	return word.ReplaceAllStringFunc(text, func(w string) string {
 		if w[0] < '0' || w[0] > '9' {

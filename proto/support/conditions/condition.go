@@ -5,62 +5,67 @@ import (
 	"time"
 )
 
-// Kind has the log lines of a condition, and when they are written.
+// Kind defines a condition's log messages and when they are written.
 type Kind struct {
-	// Began is the message of the warning.
+	// Began is the message logged when the condition becomes a warning.
 	Began string
-	// Over is the message when the condition ends. Default "over: " and Began.
+	// Over is the message logged when the condition is resolved. The default is "over: "
+	// followed by Began.
 	Over string
-	// Brief is the message for a condition that was over before its grace, where
-	// that is worth a line. Default none.
+	// Brief is the message logged if the condition clears within its grace period. If it is
+	// empty, nothing is logged.
 	Brief string
-	// Level is that of Began. Default slog.LevelWarn.
+	// Level is the log level of the Began message. The default is slog.LevelWarn.
 	Level slog.Level
-	// Grace is how long the condition may last before there is a warning. 0: at
-	// once, also while Log.Hold lasts.
+	// Grace is how long the condition may last before a warning is logged. If it is 0, the
+	// warning is logged immediately, even during Log.Hold.
 	Grace time.Duration
-	// Quiet is how long a condition has to stay unreported before it is over,
-	// for reporters that never report nil. 0: it is over when nil is reported.
+	// Quiet is how long the condition must go unreported before it is considered resolved.
+	// It is intended for callers that never report nil. If it is 0, the condition is
+	// resolved only by a report of nil.
 	Quiet time.Duration
 }
 
-// DefaultGrace suits what heals by itself when another node or NATS restarts.
+// DefaultGrace is a suitable grace period for faults that clear on their own after another
+// node or NATS restarts.
 const DefaultGrace = 10 * time.Second
 
 const (
-	// repeatAfter is how long a cause is not logged again.
+	// repeatAfter is the minimum interval between warnings with the same cause.
 	repeatAfter = time.Hour
-	// maxCauses bounds the lines of one condition in that time.
+	// maxCauses limits the number of distinct causes logged for a condition within
+	// repeatAfter.
 	maxCauses = 8
-	// maxFlaps is how often a condition may come and go within repeatAfter until
-	// it has to stay away for calmAfterFlaps to be over.
-	maxFlaps       = 3
-	calmAfterFlaps = 20 * time.Minute
+	// A condition that begins more than maxFlaps times within repeatAfter is flapping. It
+	// must then stay clear for flapCooldown before it is considered resolved.
+	maxFlaps     = 3
+	flapCooldown = 20 * time.Minute
 )
 
-// Condition is one thing that is wrong now and then. See Log.New.
+// Condition tracks a fault that may occur repeatedly. Create one with Log.New.
 type Condition struct {
 	// Immutable after New.
 	log   *Log
 	kind  Kind
 	attrs []any
-	event bool // a line of its own, see Log.Warn
+	event bool // created by Log.Event
 
 	// Guarded by log.mu.
-	wrong  bool      // as last reported
-	since  time.Time // when it began; zero: nothing is wrong, and nothing to be logged
-	last   time.Time // the last report, or that of nil
-	err    error     // of the last report
-	more   []any     // attributes of the last report
-	times  int       // reports since it began
-	told   bool      // the log has a warning that is not over
-	causes map[string]time.Time
-	flaps  []time.Time // when the log had a line that it began, or was brief; at most maxFlaps
-	timer  *time.Timer // nil: none is running
-	due    time.Time   // of timer
+	failing     bool      // the last report was a failure
+	since       time.Time // start of the fault; zero if there is no fault and nothing left to log
+	last        time.Time // time of the last failure report, or of the recovery
+	err         error     // error from the last report
+	reportAttrs []any     // attributes from the last report
+	times       int       // number of reports since the fault began
+	warned      bool      // a warning was logged and is not yet resolved
+	causes      map[string]time.Time
+	flaps       []time.Time // times of recent Began and Brief messages
+	timer       *time.Timer // nil if no timer is running
+	due         time.Time   // when timer fires
 }
 
-// New makes a condition that is well. attrs are in each of its lines.
+// New returns a Condition that is initially clear. The attributes in attrs are added to all
+// of its log messages.
 func (l *Log) New(k Kind, attrs ...any) *Condition {
 	if k.Over == "" {
 		k.Over = "over: " + k.Began
@@ -71,8 +76,9 @@ func (l *Log) New(k Kind, attrs ...any) *Condition {
 	return &Condition{log: l, kind: k, attrs: attrs, causes: make(map[string]time.Time)}
 }
 
-// Report sets what is wrong now; nil: all is well. attrs are in the line that comes of
-// it, if any. A nil Condition ignores it.
+// Report records the current state of the condition. A nil err means that the fault has
+// cleared. The attributes in attrs are added to any resulting warning. Report does nothing
+// if c is nil.
 func (c *Condition) Report(err error, attrs ...any) {
 	if c == nil {
 		return
@@ -81,71 +87,72 @@ func (c *Condition) Report(err error, attrs ...any) {
 	defer c.log.mu.Unlock()
 	if now := time.Now(); err != nil {
 		c.report(now, err, attrs)
-	} else if c.wrong {
-		c.wrong, c.last = false, now
-		c.look(now)
+	} else if c.failing {
+		c.failing, c.last = false, now
+		c.evaluate(now)
 	}
 }
 
-// report notes one report of an error or event.
+// report records one occurrence of an error or event.
 func (c *Condition) report(now time.Time, err error, attrs []any) {
 	if c.since.IsZero() {
 		c.since, c.times = now, 0
 	}
-	c.wrong, c.last, c.err, c.more = true, now, err, attrs
+	c.failing, c.last, c.err, c.reportAttrs = true, now, err, attrs
 	c.times++
-	if c.told {
-		c.tell(now)
+	if c.warned {
+		c.logCause(now)
 	}
-	if c.look(now); !c.told {
-		c.log.write(slog.LevelDebug, c.kind.Began, c.lines(now))
+	if c.evaluate(now); !c.warned {
+		c.log.write(slog.LevelDebug, c.kind.Began, c.warningAttrs(now))
 	}
 }
 
-// look writes what is due, and sees to it that it is called again in time.
-func (c *Condition) look(now time.Time) {
-	if c.wrong && c.kind.Quiet > 0 && now.Sub(c.last) >= c.kind.Quiet {
-		c.wrong = false
+// evaluate writes any log message that is due and schedules the next evaluation.
+func (c *Condition) evaluate(now time.Time) {
+	if c.failing && c.kind.Quiet > 0 && now.Sub(c.last) >= c.kind.Quiet {
+		c.failing = false
 	}
 	switch {
 	case c.since.IsZero():
-	case c.wrong && !c.told && !c.graceEnds(now).After(c.seen(now)):
+	case c.failing && !c.warned && !c.graceEnds(now).After(c.lastObserved(now)):
 		c.begin(now)
-	case !c.wrong && (!c.told || !c.calmEnds(now).After(now)):
+	case !c.failing && (!c.warned || !c.resolvesAt(now).After(now)):
 		c.end(now)
 	}
-	c.wake(now)
+	c.scheduleEvaluation(now)
 }
 
-// seen is until when the condition is known to have lasted.
-func (c *Condition) seen(now time.Time) time.Time {
+// lastObserved returns the latest time at which the fault is known to have been active.
+func (c *Condition) lastObserved(now time.Time) time.Time {
 	if c.kind.Quiet > 0 {
 		return c.last
 	}
 	return now
 }
 
-// graceEnds is when the condition is worth a warning.
+// graceEnds returns the time at which the fault should be logged as a warning.
 func (c *Condition) graceEnds(now time.Time) time.Time {
-	if c.kind.Grace == 0 || isPermanent(c.err) || c.kind.Brief != "" && c.recent(now) >= maxFlaps {
+	if c.kind.Grace == 0 || isPermanent(c.err) || c.kind.Brief != "" && c.countRecentFlaps(now) >= maxFlaps {
 		return c.since
 	}
-	if ends := c.since.Add(c.kind.Grace); ends.After(c.log.held) {
+	if ends := c.since.Add(c.kind.Grace); ends.After(c.log.heldUntil) {
 		return ends
 	}
-	return c.log.held
+	return c.log.heldUntil
 }
 
-// calmEnds is when a condition that went away is over.
-func (c *Condition) calmEnds(now time.Time) time.Time {
-	if c.recent(now) > maxFlaps {
-		return c.last.Add(calmAfterFlaps)
+// resolvesAt returns the time at which a cleared fault is considered resolved.
+func (c *Condition) resolvesAt(now time.Time) time.Time {
+	if c.countRecentFlaps(now) > maxFlaps {
+		return c.last.Add(flapCooldown)
 	}
 	return c.last
 }
 
-// recent is how often the condition has begun lately, as far as the log has it.
-func (c *Condition) recent(now time.Time) int {
+// countRecentFlaps returns how often the fault was logged as beginning within the last
+// repeatAfter. It discards older entries.
+func (c *Condition) countRecentFlaps(now time.Time) int {
 	for len(c.flaps) > 0 && now.Sub(c.flaps[0]) >= repeatAfter {
 		c.flaps = c.flaps[1:]
 	}
@@ -153,15 +160,16 @@ func (c *Condition) recent(now time.Time) int {
 }
 
 func (c *Condition) begin(now time.Time) {
-	c.told = true
+	c.warned = true
 	c.flaps = append(c.flaps, now)
 	clear(c.causes)
-	c.tell(now)
+	c.logCause(now)
 }
 
-// tell writes the cause, unless the log has it already.
-func (c *Condition) tell(now time.Time) {
-	cause := causeOf(textOf(c.err, c.more))
+// logCause logs the current cause. It uses debug level if the cause was logged recently or
+// maxCauses has been reached.
+func (c *Condition) logCause(now time.Time) {
+	cause := causeOf(textOf(c.err, c.reportAttrs))
 	for known, at := range c.causes {
 		if now.Sub(at) >= repeatAfter {
 			delete(c.causes, known)
@@ -174,16 +182,16 @@ func (c *Condition) tell(now time.Time) {
 	} else {
 		c.causes[cause] = now
 	}
-	attrs := c.lines(now)
+	attrs := c.warningAttrs(now)
 	if level > slog.LevelDebug && len(c.causes) == maxCauses {
-		attrs = append(attrs, "note", "further causes within the hour are at level debug")
+		attrs = append(attrs, "note", "further causes within this hour are logged at debug level")
 	}
 	c.log.write(level, c.kind.Began, attrs)
 }
 
-// lines are the attributes of a warning.
-func (c *Condition) lines(now time.Time) []any {
-	attrs := append(c.attrs[:len(c.attrs):len(c.attrs)], c.more...)
+// warningAttrs returns the log attributes for a warning.
+func (c *Condition) warningAttrs(now time.Time) []any {
+	attrs := append(c.attrs[:len(c.attrs):len(c.attrs)], c.reportAttrs...)
 	if c.err != nil {
 		attrs = append(attrs, "err", c.err)
 	}
@@ -196,41 +204,42 @@ func (c *Condition) lines(now time.Time) []any {
 	return attrs
 }
 
-// end writes that it is over, where the log has that it began.
+// end resets the condition. It logs the Over message if a warning was logged, and otherwise
+// the Brief message if there is one.
 func (c *Condition) end(now time.Time) {
 	lasted := c.last.Sub(c.since)
 	attrs := append(c.attrs[:len(c.attrs):len(c.attrs)], "lasted", lasted.Round(time.Millisecond).String())
 	switch {
-	case c.told && c.event && lasted < DefaultGrace: // no more than a few lines
-	case c.told:
+	case c.warned && c.event && lasted < DefaultGrace: // a short burst of events needs no closing message
+	case c.warned:
 		if c.event {
 			attrs = append(attrs, "times", c.times)
 		}
 		c.log.write(slog.LevelInfo, c.kind.Over, attrs)
-	case c.kind.Brief != "" && now.After(c.log.held):
+	case c.kind.Brief != "" && now.After(c.log.heldUntil):
 		c.flaps = append(c.flaps, now)
 		c.log.write(slog.LevelInfo, c.kind.Brief, append(attrs, "err", c.err))
 	}
-	c.since, c.told, c.err, c.more = time.Time{}, false, nil, nil
+	c.since, c.warned, c.err, c.reportAttrs = time.Time{}, false, nil, nil
 }
 
-// wake has look called when the next line may be due.
-func (c *Condition) wake(now time.Time) {
+// scheduleEvaluation sets a timer to call evaluate when the next log message may be due.
+func (c *Condition) scheduleEvaluation(now time.Time) {
 	var next time.Time
 	switch {
 	case c.since.IsZero():
 		return
-	case !c.wrong:
-		next = c.calmEnds(now)
+	case !c.failing:
+		next = c.resolvesAt(now)
 	case c.kind.Quiet > 0:
 		next = c.last.Add(c.kind.Quiet)
-	case !c.told:
+	case !c.warned:
 		next = c.graceEnds(now)
 	default:
-		return // until something is reported
+		return // nothing changes until the next report
 	}
 	if c.timer != nil && !c.due.After(next) {
-		return // the timer that runs looks further
+		return // the running timer fires first and will reschedule
 	}
 	if c.timer != nil {
 		c.timer.Stop()
@@ -239,9 +248,9 @@ func (c *Condition) wake(now time.Time) {
 	timer = time.AfterFunc(next.Sub(now), func() {
 		c.log.mu.Lock()
 		defer c.log.mu.Unlock()
-		if c.timer == timer { // else it was stopped too late
+		if c.timer == timer { // ignore a timer that fired just before it was stopped
 			c.timer = nil
-			c.look(time.Now())
+			c.evaluate(time.Now())
 		}
 	})
 	c.timer, c.due = timer, next

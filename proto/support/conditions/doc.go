@@ -1,31 +1,32 @@
-// Package conditions logs faults that last. The log of a healthy node stays quiet, a
-// lasting fault does not repeat its line each second, and each fault has a line when
-// it is over.
+// Package conditions logs persistent faults without flooding the log. A healthy node logs
+// nothing. A persistent fault is logged when it begins and again when it is resolved.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Condition: something that is wrong and can last, such as a stream without a
-//     leader. The code that checks it reports the error as often as is convenient, and
-//     nil when all is well.
-//   - Grace: how long a condition may last before it is worth a warning. Faults that
-//     end sooner belong to a start, or to the restart of another node.
-//   - Cause: the reported text without the parts that always change, such as times and
-//     counts. A condition has one line for each cause, and again each hour.
-//   - Permanent: an error that waiting does not mend. It has no grace.
-//   - Hold: the time after a start in which every grace is at least as long.
-//   - Event: a line that is complete by itself, from Log.Warn and Log.Error. When the
-//     same event repeats it becomes a condition, which is over when it stops.
+//   - Condition: a fault that can persist, such as a JetStream stream without a leader. The
+//     caller may report the error as often as it likes, and reports nil once the fault has
+//     cleared.
+//   - Grace period: how long a condition must last before a warning is logged. Shorter
+//     faults are expected while this node or another node restarts.
+//   - Cause: the reported text without its variable parts, such as times and counts. Each
+//     cause of a condition is logged at most once per hour.
+//   - Permanent error: an error that will not clear on its own. It is logged without a
+//     grace period.
+//   - Hold: a period after startup during which no grace period expires.
+//   - Event: a standalone message from Log.Warn or Log.Error. A repeating event is treated
+//     as a condition, which is resolved when the repetition stops.
 //
-// # What the log gets
+// # Output
 //
 //	WARN stream is not usable err=… lasted=12s
 //	INFO over: stream is not usable lasted=2m10s
 //
-// A condition that comes and goes stays one warning until it has been well for a
-// while: see calmAfterFlaps.
+// A flapping condition is treated as a single fault until it has been clear for
+// flapCooldown.
 //
 // # Goroutines
 //
-// None. A condition that is not well, or not yet over, has a timer, which runs for a
-// moment on a goroutine of its own. After Log.Close none logs anything.
+// The package has no long-running goroutines. An active condition may have a timer, whose
+// callback runs briefly in its own goroutine. After Log.Close, conditions are logged only
+// at debug level.
 package conditions

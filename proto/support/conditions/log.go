@@ -9,27 +9,26 @@ import (
 	"time"
 )
 
-// Log writes the conditions and events of one node. Its methods may be called
-// from any goroutine. They write while they hold its lock, so a slog.Handler
-// must not report anything.
+// Log writes the conditions and events of one node. Its methods are safe for concurrent
+// use. They hold a lock while writing, so the slog.Handler must not call back into the Log.
 type Log struct {
 	out *slog.Logger
 	*shared
 }
 
-// shared is what a Log has in common with those of With.
+// shared holds the state that a Log shares with the Logs derived from it by With.
 type shared struct {
-	mu     sync.Mutex // also guards every Condition
-	held   time.Time  // no grace ends before
-	closed bool
-	events map[string]*Condition // by key; at most maxEvents
+	mu        sync.Mutex // also guards every Condition
+	heldUntil time.Time  // no grace period expires before this time
+	closed    bool
+	events    map[string]*Condition // by key; at most maxEvents
 }
 
-// maxEvents bounds the events that are remembered. Raft and NATS have some
-// hundreds.
+// maxEvents limits the number of distinct events that are tracked. The Raft and NATS
+// libraries have a few hundred different messages.
 const maxEvents = 512
 
-// NewLog writes to out until Close. A nil out discards all lines.
+// NewLog returns a Log that writes to out. If out is nil, all messages are discarded.
 func NewLog(out *slog.Logger) *Log {
 	if out == nil {
 		out = slog.New(slog.DiscardHandler)
@@ -37,11 +36,13 @@ func NewLog(out *slog.Logger) *Log {
 	return &Log{out, &shared{events: make(map[string]*Condition)}}
 }
 
-// With has attrs in each line. Hold and Close of either are of both.
+// With returns a Log that adds attrs to every message. Calling Hold or Close on either Log
+// affects both.
 func (l *Log) With(attrs ...any) *Log { return &Log{l.out.With(attrs...), l.shared} }
 
-// Of is l, or a new Log where it is nil, as for a part that stands alone. close
-// closes only the new one.
+// Of returns l if it is not nil. Otherwise it returns a new Log that writes to out, for
+// components that run on their own. The returned function closes the Log only if Of created
+// it.
 func Of(l *Log, out *slog.Logger) (log *Log, close func()) {
 	if l != nil {
 		return l, func() {}
@@ -50,64 +51,66 @@ func Of(l *Log, out *slog.Logger) (log *Log, close func()) {
 	return l, l.Close
 }
 
-// Hold keeps back the warnings of all conditions for d, but of permanent ones:
-// the node starts, and much is not there yet. It never shortens an earlier
-// Hold.
+// Hold delays warnings for the duration d, because many dependencies are briefly
+// unavailable while a node starts. It does not affect permanent errors or conditions
+// without a grace period. Hold never shortens an earlier hold.
 func (l *Log) Hold(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if until := time.Now().Add(d); until.After(l.held) {
-		l.held = until
+	if until := time.Now().Add(d); until.After(l.heldUntil) {
+		l.heldUntil = until
 	}
 }
 
-// Held reports whether a Hold lasts.
+// Held reports whether a hold is in effect.
 func (l *Log) Held() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Now().Before(l.held)
+	return time.Now().Before(l.heldUntil)
 }
 
-// Close logs everything from now on at level debug: the process ends, and its
-// parts are expected to miss each other.
+// Close lowers all further messages to debug level. It is called at shutdown, when
+// components are expected to lose their dependencies.
 func (l *Log) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
 }
 
-// Debug writes a line. It does not wait for others.
+// Debug logs a message at debug level without taking the lock.
 func (l *Log) Debug(message string, attrs ...any) { l.out.Debug(message, attrs...) }
 
-// Info writes a line.
+// Info logs a message at info level.
 func (l *Log) Info(message string, attrs ...any) { l.Log(slog.LevelInfo, message, attrs...) }
 
-// Log writes a line each time that it is called: for what dates an incident.
+// Log logs a message on every call, without suppressing repeats. Use it for messages that
+// establish the timeline of an incident.
 func (l *Log) Log(level slog.Level, message string, attrs ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.write(level, message, attrs)
 }
 
-// Handler is where the lines go.
+// Handler returns the underlying slog.Handler.
 func (l *Log) Handler() slog.Handler { return l.out.Handler() }
 
-// Enabled reports whether lines of a level are written.
+// Enabled reports whether messages at the given level are logged.
 func (l *Log) Enabled(level slog.Level) bool { return l.out.Enabled(context.Background(), level) }
 
-// Warn writes an event. message is constant, or one of few.
+// Warn logs an event at warning level and suppresses repeats. The message must be a
+// constant or one of a small set of strings.
 func (l *Log) Warn(message string, attrs ...any) { l.Event(slog.LevelWarn, message, message, attrs...) }
 
-// Error is like Warn.
+// Error is like Warn, but logs at error level.
 func (l *Log) Error(message string, attrs ...any) {
 	l.Event(slog.LevelError, message, message, attrs...)
 }
 
-// eventQuiet is how long an event has to stay away to be over.
+// eventQuiet is how long an event must be absent before it is considered resolved.
 const eventQuiet = time.Minute
 
-// Event is for the lines of others, where one message stands for many: events
-// with one key are the same.
+// Event logs an event and treats events with the same key as repeats. It is intended for
+// messages from third-party libraries, whose text can vary.
 func (l *Log) Event(level slog.Level, key, message string, attrs ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +126,7 @@ func (l *Log) Event(level slog.Level, key, message string, attrs ...any) {
 	c.report(time.Now(), nil, attrs)
 }
 
-// write is called with the lock.
+// write logs a message. The caller must hold l.mu.
 func (l *Log) write(level slog.Level, message string, attrs []any) {
 	if l.closed {
 		level = slog.LevelDebug
@@ -131,8 +134,8 @@ func (l *Log) write(level slog.Level, message string, attrs []any) {
 	l.out.Log(context.Background(), level, message, attrs...)
 }
 
-// Detail is an attribute that differs each time, such as the id of a request: it
-// makes no new cause.
+// Detail returns an attribute that is ignored when causes are compared. Use it for values
+// that differ in every report, such as a request ID.
 func Detail(key, value string) slog.Attr { return slog.Any(key, detail(value)) }
 
 type detail string

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// Slog is a logger for parts that know nothing of conditions: their warnings and
-// errors are events, all else is written as it comes.
+// Slog returns a standard logger for components that do not use this package. Warnings and
+// errors are logged as events. All other records are passed through unchanged.
 func (l *Log) Slog() *slog.Logger { return slog.New(handler{l}) }
 
 type handler struct{ log *Log }
@@ -16,7 +16,8 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool { return h.lo
 
 // Handle implements slog.Handler.
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
-	// A part that fails while it ends does not do so because others have gone.
+	// An error during shutdown is a real failure, not a result of other components
+	// stopping, so keep its level.
 	if r.Level < slog.LevelWarn || r.Level >= slog.LevelError && h.log.isClosed() {
 		return h.log.out.Handler().Handle(ctx, r)
 	}

@@ -9,12 +9,12 @@ import (
 	"strconv"
 )
 
-// Systems give outgoing connections ports from 32768 on (Linux) or 49152 on (macOS).
-// One of those that is free now may be taken when the server starts.
+// The range stays below the ephemeral ports, which start at 32768 on Linux and 49152 on
+// macOS. An outgoing connection could take an ephemeral port before the server starts.
 const first, last = 10_000, 32_767
 
-// Hold listens on a free port of host, an IP address, that no outgoing connection takes.
-// To use the address, close the listener first.
+// Hold listens on a free port outside the ephemeral range. The host must be an IP address.
+// Close the listener before using its address.
 func Hold(host string) (l net.Listener, err error) {
 	for range 100 {
 		l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(first+rand.N(last-first+1))))
@@ -25,12 +25,12 @@ func Hold(host string) (l net.Listener, err error) {
 	return nil, fmt.Errorf("no free port on %s: %w", host, err)
 }
 
-// Reservation holds free ports until all that are needed are picked, so that none is
-// picked twice. Between its Release and the start of a server another process could take
-// one; the server that misses it says so. The zero value holds none.
+// Reservation keeps ports open until all the required ports have been picked, so that no
+// port is picked twice. Another process can still take a port after Release, in which case
+// the server fails to listen. The zero value is an empty reservation.
 type Reservation struct{ held []net.Listener }
 
-// Pick returns an address of host with a free port, which the reservation then holds.
+// Pick reserves a free port on host and returns its address.
 func (r *Reservation) Pick(host string) (address string, err error) {
 	l, err := Hold(host)
 	if err != nil {
@@ -40,7 +40,7 @@ func (r *Reservation) Pick(host string) (address string, err error) {
 	return l.Addr().String(), nil
 }
 
-// Take holds an address of the caller's, unless another process has it.
+// Take reserves the given address. It returns an error if the address is in use.
 func (r *Reservation) Take(address string) error {
 	l, err := net.Listen("tcp", address)
 	if err == nil {
@@ -49,7 +49,7 @@ func (r *Reservation) Take(address string) error {
 	return err
 }
 
-// Release frees all ports for their servers.
+// Release frees all reserved ports so that servers can listen on them.
 func (r *Reservation) Release() {
 	for _, l := range r.held {
 		_ = l.Close() // no connection was accepted

@@ -12,8 +12,7 @@ const (
 	v1MaxBytes = 107
 )
 
-// parseV1 implements Parse for input that starts with v1Prefix or a part of
-// it.
+// parseV1 implements Parse for input that starts with v1Prefix or is a prefix of it.
 func parseV1(b []byte) (client netip.Addr, size int, err error) {
 	line, _, complete := bytes.Cut(b[:min(len(b), v1MaxBytes)], []byte("\r\n"))
 	switch {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// DidYouMean is ` (did you mean "x"?)` with the candidate nearest to word, for the end
-// of an error; "" when none is near.
+// DidYouMean returns a hint of the form ` (did you mean "x"?)` to append to an error
+// message. It returns "" if no candidate is similar to word.
 func DidYouMean(word string, candidates []string) string {
 	if near := Nearest(word, candidates); near != "" {
 		return fmt.Sprintf(" (did you mean %q?)", near)
@@ -15,11 +15,11 @@ func DidYouMean(word string, candidates []string) string {
 	return ""
 }
 
-// OneOf is DidYouMean, or all candidates when none is near: an error about a word of a
-// short list always says what to do.
+// OneOf is like DidYouMean, but lists all candidates if none is similar to word. Use it for
+// short lists, so that the error always suggests a fix.
 func OneOf(word string, candidates []string) string {
 	if hint := DidYouMean(word, candidates); hint != "" {
 		return hint
 	}
-	return ": want " + strings.Join(slices.Sorted(slices.Values(candidates)), ", ")
+	return ": must be one of " + strings.Join(slices.Sorted(slices.Values(candidates)), ", ")
 }

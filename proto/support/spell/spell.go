@@ -1,11 +1,10 @@
-// Package spell suggests the word that a misspelt one was meant to be, for errors about
-// unknown flags, keys and verbs. It suggests near words only: a wrong hint costs more
-// than none.
+// Package spell suggests corrections for misspelled flags, keys and commands in error
+// messages. It suggests only close matches, because a wrong suggestion is worse than none.
 package spell
 
-// Nearest is the candidate that word is most likely a slip of, "" when none is
-// near. It allows one edit per three bytes, and always one: enough for a
-// slip, too little for another word.
+// Nearest returns the candidate that is most similar to word, or "" if none is close
+// enough. It allows one edit per three bytes, with a minimum of one. That covers typos
+// without matching unrelated words.
 func Nearest(word string, candidates []string) string {
 	best, least := "", max(len(word)/3, 1)+1
 	for _, c := range candidates {
@@ -16,11 +15,11 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// editDistance is the fewest insertions, deletions, substitutions and swaps of
-// neighbours that make b of a: Levenshtein's distance with Damerau's swap, the
-// commonest slip of all.
+// editDistance returns the minimum number of insertions, deletions, substitutions and
+// adjacent swaps that turn a into b. This is the Levenshtein distance extended with swaps,
+// which are a common typo.
 func editDistance(a, b string) int {
-	rows := make([][]int, len(a)+1) // rows[i][j]: from a[:i] to b[:j]
+	rows := make([][]int, len(a)+1) // rows[i][j] is the distance from a[:i] to b[:j]
 	for i := range rows {
 		rows[i] = make([]int, len(b)+1)
 		rows[i][0] = i

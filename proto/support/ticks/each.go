@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Each yields when a Ticker ticks, until ctx ends. What ticks while the loop's body runs
-// counts once, right after it.
+// Each yields the time of each tick of a Ticker until ctx is done. Ticks that occur while
+// the loop body is running are coalesced into one, which is delivered when the body
+// returns.
 func Each(ctx context.Context, every time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		ticker := New(every)

@@ -1,8 +1,8 @@
-// Package ticks has tickers that fire together, so that an idle process wakes five
-// times a second and not once for each loop. A wake costs some 100 µs, far more than
-// the work of most loops.
+// Package ticks provides tickers that fire at the same instants. An idle process therefore
+// wakes up five times per second in total, instead of separately for each loop. A wakeup
+// costs far more than the work that most loops do.
 //
-// It has no goroutines: the ticks come from timers.
+// The package uses timers and has no long-running goroutines.
 package ticks
 
 import (
@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// Step is the shortest common interval.
+// Step is the base interval to which all tickers are aligned.
 const Step = 200 * time.Millisecond
 
-// Ticker is a time.Ticker that ticks when the clock shows a multiple of its
-// interval. Its first tick may come early.
+// Ticker is like time.Ticker, but it ticks when the wall clock reaches a multiple of its
+// interval. The first tick may therefore come before a full interval has passed.
 type Ticker struct {
-	C <-chan time.Time // capacity 1: a tick that finds one waiting is dropped
+	C <-chan time.Time // capacity 1; a tick is dropped if the previous tick is unread
 
 	every time.Duration
 	out   chan time.Time
@@ -24,7 +24,8 @@ type Ticker struct {
 	timer *time.Timer // guarded by mu; nil after Stop
 }
 
-// New ticks each every until Stop: Step, or a multiple of it.
+// New returns a Ticker that ticks at the given interval until Stop is called. The interval
+// should be a multiple of Step.
 func New(every time.Duration) *Ticker {
 	t := &Ticker{every: every, out: make(chan time.Time, 1)}
 	t.C = t.out
@@ -46,13 +47,13 @@ func (t *Ticker) tick() {
 	default:
 	}
 	wait := next(now, t.every)
-	if wait < t.every/2 { // the clock is behind the timer
+	if wait < t.every/2 { // the timer fired slightly ahead of the wall clock
 		wait += t.every
 	}
 	t.timer.Reset(wait)
 }
 
-// Stop ends the ticks. It does not close C.
+// Stop turns off the ticker. It does not close C.
 func (t *Ticker) Stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -62,8 +63,8 @@ func (t *Ticker) Stop() {
 	}
 }
 
-// Within is the time until the last common tick that is at most d away. A d below
-// Step is returned as it is.
+// Within rounds the delay d down so that it ends on a shared tick. It returns d unchanged
+// if d is less than Step.
 func Within(d time.Duration) time.Duration {
 	if d < Step {
 		return d
@@ -72,7 +73,7 @@ func Within(d time.Duration) time.Duration {
 	return first + (d-first)/Step*Step
 }
 
-// next is the time until the clock shows a multiple of every.
+// next returns the time until the wall clock reaches the next multiple of every.
 func next(now time.Time, every time.Duration) time.Duration {
 	return every - time.Duration(now.UnixNano())%every
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d; it returns false when ctx ends first.
+// Sleep waits for d. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -17,8 +17,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Await looks for a condition, now and each every, until it holds. It returns the
-// cause of ctx when that ends first.
+// Await calls condition immediately and then at the given interval until it returns true.
+// If ctx is done first, Await returns context.Cause(ctx).
 func Await(ctx context.Context, every time.Duration, condition func() bool) error {
 	for !condition() {
 		if !Sleep(ctx, every) {

@@ -70,8 +70,8 @@ func TestGroupsAreBounded(t *testing.T) {
 	for _, g := range all {
 		m.Leave(g)
 	}
-	if left := m.Groups(); len(left) != 1 || left[0].Tenant != Other || len(m.places) != 0 {
-		t.Errorf("%v without a client, %d with a place", left, len(m.places))
+	if left := m.Groups(); len(left) != 1 || left[0].Tenant != Other || len(m.indexes) != 0 {
+		t.Errorf("%v without a client, %d with a place", left, len(m.indexes))
 	}
 	if g := m.groups[m.Enter("new", "10.1.0.1")].key; g != (key{"new", "10.1.0.0/16"}) {
 		t.Errorf("a client that comes then is in %v", g)

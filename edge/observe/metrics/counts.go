@@ -7,7 +7,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// These methods read counters for the node's own diagnosis. They are safe for concurrent use.
+// The methods in this file read counters for the node's self-diagnosis. They are safe for
+// concurrent use.
 
 // HandshakeCount returns the number of WebSocket handshakes that this node completed.
 func (m *Metrics) HandshakeCount() uint64 { return count(m.handshakes) }

@@ -1,0 +1,64 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"hawser/cluster/fabric"
+)
+
+// addFabric adds the metrics for the traffic between this node and NATS.
+func (w *gaugeCollector) addFabric() {
+	w.fabricCounter("messages_in_total", "Number of messages received from NATS.", func(s fabric.Stats) uint64 { return s.MessagesIn })
+	w.fabricCounter("bytes_in_total", "Total payload size of the messages received from NATS, in bytes.", func(s fabric.Stats) uint64 { return s.BytesIn })
+	w.fabricCounter("dropped_total", "Number of messages from NATS that were lost because this node's receive queue was full.", func(s fabric.Stats) uint64 { return s.Dropped })
+	w.fabricCounter("foreign_total", "Number of messages from NATS that were ignored because their subject or reply subject is not valid for hawser.", func(s fabric.Stats) uint64 { return s.ForeignMessages })
+	w.fabricCounter("stray_total", "Number of messages published to the wrong NATS subject and forwarded by this node. Channels with history use hw.pub, and other channels use hw.fire.", func(s fabric.Stats) uint64 { return s.StrayMessages })
+	w.fabricCounter("published_total", "Number of messages sent to NATS.", func(s fabric.Stats) uint64 { return s.Published })
+	w.fabricCounter("publishes_refused_total", "Number of attempts to publish to NATS that returned an error to the caller.", func(s fabric.Stats) uint64 { return s.PublishesRefused })
+	w.fabricCounter("publishes_lost_total", "Number of queued outgoing messages that were lost when the connection to NATS failed.", func(s fabric.Stats) uint64 { return s.PublishesLost })
+	w.fabricCounter("request_timeouts_total", "Number of NATS requests that timed out before a service responded.", func(s fabric.Stats) uint64 { return s.RequestTimeouts })
+	w.fabricCounter("requests_refused_total", "Number of NATS requests rejected because too many requests were in flight.", func(s fabric.Stats) uint64 { return s.RequestsRefused })
+	w.fabricCounter("late_replies_total", "Number of NATS responses that were duplicates or arrived after their request had timed out.", func(s fabric.Stats) uint64 { return s.LateReplies })
+	w.fabricCounter("gone_answers_total", "Number of direct messages to which this node responded with the status gone, meaning that the recipient is not connected.", func(s fabric.Stats) uint64 { return s.GoneAnswers })
+	w.fabricCounter("verdicts_dropped_total", "Number of direct messages that could not receive a gone response because this node's tracking table was full.", func(s fabric.Stats) uint64 { return s.VerdictsDropped })
+	w.fabricCounter("reconnects_total", "Number of times that this node reconnected to NATS, summed over all of its NATS connections.", func(s fabric.Stats) uint64 { return s.Reconnects })
+	w.fabricCounter("interests_refused_total", "Number of NATS subscriptions for channels that were rejected because the subscription limit was reached.", func(s fabric.Stats) uint64 { return s.InterestsRefused })
+	w.addHistory()
+	w.fabricGauge("pending_publishes", "Number of outgoing messages queued for this node's control connection to NATS.", func(s fabric.Stats) int { return s.PendingPublishes })
+	w.fabricGauge("requests_in_flight", "Number of NATS requests waiting for a response.", func(s fabric.Stats) int { return s.RequestsInFlight })
+	w.fabricGauge("connections", "Number of connections that this node maintains to NATS, including connections that are down.", func(s fabric.Stats) int { return s.Links })
+	w.fabricGauge("connections_up", "Number of this node's NATS connections that are up.", func(s fabric.Stats) int { return s.LinksUp })
+	w.fabricGauge("interests", "Number of channels that this node subscribes to in NATS, including channels that no longer have a local subscriber.", func(s fabric.Stats) int { return s.Interests })
+	w.fabricGauge("lingering", "Number of channels that this node still subscribes to in NATS after their last local subscriber left.", func(s fabric.Stats) int { return s.Lingering })
+	w.fabricGauge("pending_messages", "Number of messages in the fullest of this node's NATS receive queues.", func(s fabric.Stats) int { return s.PendingMessages })
+}
+
+// addHistory adds the fabric's metrics for channels with history.
+func (w *gaugeCollector) addHistory() {
+	w.fabricCounter("history_heals_total", "Number of times that this node started reading a history stream to fill a gap in a channel's live publications.", func(s fabric.Stats) uint64 { return s.Heals })
+	w.fabricCounter("history_healed_total", "Number of publications that were missed during live delivery and then read from the history stream.", func(s fabric.Stats) uint64 { return s.Healed })
+	w.fabricCounter("history_lost_total", "Number of gaps in a channel's publications that could not be repaired and were reported to subscribers.", func(s fabric.Stats) uint64 { return s.LostChannels })
+	w.fabricCounter("history_known_total", "Number of live publications discarded as duplicates because they had already been delivered.", func(s fabric.Stats) uint64 { return s.KnownPublications })
+	w.fabricCounter("history_held_dropped_total", "Number of live publications dropped from a full buffer while waiting for earlier publications. They are read again from the history stream.", func(s fabric.Stats) uint64 { return s.HeldDropped })
+	w.fabricCounter("history_checks_total", "Number of times that this node compared its position in a channel with the history stream to detect gaps.", func(s fabric.Stats) uint64 { return s.HistoryChecks })
+	w.fabricCounter("history_fetches_total", "Number of history reads started to recover publications that a client missed.", func(s fabric.Stats) uint64 { return s.Fetches })
+	w.fabricCounter("history_fetches_refused_total", "Number of history reads for client recovery that were rejected because too many were pending.", func(s fabric.Stats) uint64 { return s.FetchesRefused })
+	w.fabricCounter("history_fetches_unproven_total", "Number of history reads for client recovery that ended with the result not recovered.", func(s fabric.Stats) uint64 { return s.FetchesUnproven })
+	w.fabricCounter("history_pages_total", "Number of history pages requested from NATS on behalf of clients.", func(s fabric.Stats) uint64 { return s.HistoryPages })
+	w.fabricCounter("stream_reads_total", "Number of read requests sent to JetStream streams.", func(s fabric.Stats) uint64 { return s.StreamReads })
+	w.fabricCounter("stream_read_errors_total", "Number of read requests to JetStream streams that failed or returned an incomplete response.", func(s fabric.Stats) uint64 { return s.StreamReadErrors })
+	w.fabricCounter("ack_timeouts_total", "Number of publications that JetStream did not acknowledge before the timeout.", func(s fabric.Stats) uint64 { return s.AckTimeouts })
+	w.fabricGauge("history_classes", "Number of channel rules that enable history.", func(s fabric.Stats) int { return s.HistoryClasses })
+	w.fabricGauge("history_classes_usable", "Number of channel rules with history whose JetStream stream is available.", func(s fabric.Stats) int { return s.HistoryUsable })
+	w.fabricGauge("history_fetches_pending", "Number of pending history reads for client recovery and history pages.", func(s fabric.Stats) int { return s.FetchesPending })
+	w.fabricCounter("asks_refused_total", "Number of requests to other nodes that were rejected because too many were pending.", func(s fabric.Stats) uint64 { return s.AsksRefused })
+	w.fabricGauge("acks_pending", "Number of publications waiting for an acknowledgement from JetStream.", func(s fabric.Stats) int { return s.AcksPending })
+}
+
+func (w *gaugeCollector) fabricCounter(name, help string, value func(fabric.Stats) uint64) {
+	w.add(prometheus.CounterValue, "fabric", name, help, func(s *scrape) float64 { return float64(value(s.fabric)) })
+}
+
+func (w *gaugeCollector) fabricGauge(name, help string, value func(fabric.Stats) int) {
+	w.gauge("fabric", name, help, func(s *scrape) float64 { return float64(value(s.fabric)) })
+}
