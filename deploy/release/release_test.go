@@ -127,11 +127,11 @@ func TestImageFiles(t *testing.T) {
 
 func TestFlags(t *testing.T) {
 	for line, want := range map[string]string{
-		"-platforms linux":                       "want OS/ARCH",
-		"-binary x":                              "want one of -platforms",
-		"dist":                                   "want flags only",
+		"-platforms linux":                       "must be OS/ARCH",
+		"-binary x":                              "requires exactly one platform",
+		"dist":                                   "accepts only flags",
 		"-binary main.go -platforms linux/amd64": "main.go: ",
-		"-platforms linux/amd64,linux/amd64 extra": "want flags only",
+		"-platforms linux/amd64,linux/amd64 extra": "accepts only flags",
 	} {
 		if err := run(t.Context(), strings.Fields(line), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error that says %q", line, err, want)

@@ -137,11 +137,11 @@ func TestRuleAdvice(t *testing.T) {
 		"localhost:5173":               "scheme://host[:port], such as http://localhost:5173",
 		"":                             "scheme://host[:port], such as https://app.example.org",
 		"nobody here":                  "scheme://host[:port], such as https://app.example.org",
-		"https://app.example.org/":     "https://app.example.org without a path, which browsers do not send",
-		"https://app.example.org/a?b":  "https://app.example.org without a path, which browsers do not send",
-		"file:///home/ann/index.html":  "file:// without a path, which browsers do not send",
-		"wss://app.example.org":        "https://app.example.org, the address of the page and not of the socket",
-		"ws://localhost:3000":          "http://localhost:3000, the address of the page and not of the socket",
+		"https://app.example.org/":     "https://app.example.org without a path, because browsers do not send the path",
+		"https://app.example.org/a?b":  "https://app.example.org without a path, because browsers do not send the path",
+		"file:///home/ann/index.html":  "file:// without a path, because browsers do not send the path",
+		"wss://app.example.org":        "https://app.example.org (the origin of the web page, not the WebSocket URL)",
+		"ws://localhost:3000":          "http://localhost:3000 (the origin of the web page, not the WebSocket URL)",
 		"http://localhost:*":           errStar.Error(),
 		"https://a.*.example.org":      errStar.Error(),
 		"https://*":                    errStar.Error(),
@@ -149,9 +149,9 @@ func TestRuleAdvice(t *testing.T) {
 		"https://":                     "scheme://host[:port], such as https://app.example.org",
 		"https://ann@app.example.org":  "scheme://host[:port], such as https://app.example.org",
 		"https://app.example.org:x":    "scheme://host[:port], such as https://app.example.org",
-		"https://app.example.org:0":    "a port from 1 to 65535",
+		"https://app.example.org:0":    "an origin with a port between 1 and 65535",
 		"https://app.example.org:8e99": "scheme://host[:port], such as https://app.example.org",
-		"http://127.1":                 "all four numbers of an address, such as http://127.0.0.1, as browsers write them",
+		"http://127.1":                 "an origin with all four numbers of the IPv4 address, such as http://127.0.0.1",
 	} {
 		if _, err := ParseRule(rule); err == nil || err.Error() != want {
 			t.Errorf("%q: got %v, want %q", rule, err, want)

@@ -9,7 +9,7 @@ import (
 type Kind struct {
 	// Began is the message logged when the condition becomes a warning.
 	Began string
-	// Over is the message logged when the condition is resolved. The default is "over: "
+	// Over is the message logged when the condition is resolved. The default is "resolved: "
 	// followed by Began.
 	Over string
 	// Brief is the message logged if the condition clears within its grace period. If it is
@@ -68,7 +68,7 @@ type Condition struct {
 // of its log messages.
 func (l *Log) New(k Kind, attrs ...any) *Condition {
 	if k.Over == "" {
-		k.Over = "over: " + k.Began
+		k.Over = "resolved: " + k.Began
 	}
 	if k.Level == 0 {
 		k.Level = slog.LevelWarn

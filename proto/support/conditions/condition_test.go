@@ -69,7 +69,7 @@ func TestStories(t *testing.T) {
 			c.Report(nil)
 		}, `
 at=00:10 level=WARN msg="stream is not usable" stream=a err="no leader" lasted=10s
-at=02:00 level=INFO msg="over: stream is not usable" stream=a lasted=2m0s`},
+at=02:00 level=INFO msg="resolved: stream is not usable" stream=a lasted=2m0s`},
 		"is reported once": {func(l *Log) {
 			l.New(stream).Report(errLeader)
 			pass(3*time.Hour, nil)
@@ -141,7 +141,7 @@ at=49:32 level=INFO msg="nats is back" lasted=28m2s`},
 			pass(time.Minute, nil)
 		}, `
 at=01:55 level=WARN msg="no route" err="no leader" lasted=30s
-at=02:24 level=INFO msg="over: no route" lasted=44s`},
+at=02:24 level=INFO msg="resolved: no route" lasted=44s`},
 		"an event": {func(l *Log) {
 			l.Warn("disk is slow", "took", "3s")
 			pass(time.Hour, nil)
@@ -162,7 +162,7 @@ at=60:00 level=WARN msg="disk is slow" took=4s`},
 at=00:00 level=WARN msg="key set not fetched" part=auth err="no leader"
 at=02:00 level=INFO msg="one line" part=auth
 at=02:00 level=INFO msg="one line" part=auth
-at=02:59 level=INFO msg="over: key set not fetched" part=auth lasted=1m59s times=120
+at=02:59 level=INFO msg="resolved: key set not fetched" part=auth lasted=1m59s times=120
 at=04:00 level=ERROR msg="actor failed" part=auth`},
 		"details are no causes": {func(l *Log) {
 			pass(30*time.Second, func() { l.Warn("refused", Detail("request", time.Now().String()), "remote", "10.0.0.9:4711") })
@@ -176,7 +176,7 @@ at=00:00 level=WARN msg=refused request="2000-01-01 00:00:00 +0000 UTC" remote=1
 at=00:00 level=ERROR msg="no route" to=10.0.0.2:6222
 at=60:00 level=ERROR msg="no route" to=10.0.0.2:6222 lasted=1h0m0s times=3601
 at=70:00 level=ERROR msg="no route" to=10.0.0.3:6222 lasted=1h10m0s times=4201
-at=71:00 level=INFO msg="over: no route" lasted=1h10m0s times=4201`},
+at=71:00 level=INFO msg="resolved: no route" lasted=1h10m0s times=4201`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got, want := story(t, test.tell), strings.TrimSpace(test.want); got != want {

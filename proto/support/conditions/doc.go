@@ -19,7 +19,7 @@
 // # Output
 //
 //	WARN stream is not usable err=… lasted=12s
-//	INFO over: stream is not usable lasted=2m10s
+//	INFO resolved: stream is not usable lasted=2m10s
 //
 // A flapping condition is treated as a single fault until it has been clear for
 // flapCooldown.
