@@ -305,7 +305,7 @@ func TestCheck(t *testing.T) {
 		`node.data_dir "": must not be empty`:                                         func(c *Config) { c.Node.DataDir = "" },
 		"edge.origins example.org: must be scheme://host[:port]":                      func(c *Config) { c.Edge.Origins = []string{"example.org"} },
 		"edge.origins https://a/: must be https://a without a path":                   func(c *Config) { c.Edge.Origins = []string{"https://a/"} },
-		`edge.origins https://a.*: must be "*" for any page, loopback`:                func(c *Config) { c.Edge.Origins = []string{"https://a.*"} },
+		`edge.origins https://a.*: must be "*" for any origin, loopback`:              func(c *Config) { c.Edge.Origins = []string{"https://a.*"} },
 		"edge.pong_timeout 25s: must be less than edge.ping_interval (25s)":           func(c *Config) { c.Edge.PongTimeout = c.Edge.PingInterval },
 		"edge.balancer_timeout 30s: must be greater than edge.ping_interval":          func(c *Config) { c.Edge.BalancerTimeout = 30 * time.Second },
 		"nats.rpc_timeout 1m: must be less than edge.ping_interval":                   func(c *Config) { c.NATS.RPCTimeout = time.Minute },

@@ -57,7 +57,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 	file := writeFile(t, "secret", strings.ReplaceAll(goodSecret, "", "\x00"))
 	_, err = Load(Sources{Base: Default(), Flags: map[string]string{"auth.hmac_secret_file": file}})
-	if err == nil || !strings.Contains(err.Error(), "holds NUL bytes") {
+	if err == nil || !strings.Contains(err.Error(), "contains NUL bytes") {
 		t.Errorf("UTF-16 without a mark: got %v", err)
 	}
 }
