@@ -9,14 +9,15 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// HistoryResult is the outcome of SubscriptionConfig.History.
+// HistoryResult describes the publications that SubscriptionConfig.History loaded.
 type HistoryResult struct {
-	// Requested is SubscriptionConfig.History.
+	// Requested is the value of SubscriptionConfig.History.
 	Requested int
-	// Delivered is the number of publications that the handler gets before the live ones.
+	// Delivered is the number of past publications that the handler receives before the
+	// live ones.
 	Delivered int
-	// Exhausted is true if Delivered is below Requested, because the channel retains no more
-	// publications that match the filter.
+	// Exhausted reports that Delivered is less than Requested because the channel's history
+	// has no more matching publications.
 	Exhausted bool
 }
 
@@ -28,29 +29,31 @@ func (s *Subscription) History() HistoryResult {
 	return HistoryResult{Requested: s.history, Delivered: s.found, Exhausted: s.found < s.history}
 }
 
-// backfill collects the publications that a subscription with History begins with. It is guarded
-// by Client.mu.
+// backfill collects the past publications for a subscription that sets History. It is
+// guarded by Client.mu.
 //
-// The client pages backwards from the end of the channel, and then subscribes from that end. The
-// server replays the publications in between, so there is no gap and no duplicate, and the client
-// holds back no live publications. A backfill belongs to one connection. The next connection
-// starts again, because much may have been published in the meantime.
+// The client pages backwards from the end of the channel's history and then subscribes from
+// that position. The server replays anything published in the meantime, so there are no
+// gaps or duplicates, and the client does not need to buffer live publications. A backfill
+// belongs to one connection. It restarts after a reconnect, because its pages may be far
+// out of date.
 //
-// If a hook authorizes the channel, only a subscriber may read its history. After error 403 the
-// client therefore makes a temporary subscription, ignores its publications, and replaces it when
-// the pages are read.
+// If a hook authorizes the channel, only subscribers may read its history. After a 403
+// error, the client therefore creates a temporary subscription and ignores its
+// publications. It replaces that subscription once it has read the pages.
 type backfill struct {
 	socket     *socket
-	pages      [][]Publication // the newest page first
-	count      int             // publications in pages
-	head       *Position       // the end of the channel; nil before the first page
-	before     *Position       // of the next page; nil before the first page
+	pages      [][]Publication // newest page first
+	count      int             // total number of publications in pages
+	head       *Position       // end of the channel's history; nil before the first page
+	before     *Position       // cursor for the next page; nil before the first page
 	complete   bool
 	forbidden  bool // the server rejected a page with 403
 	subscribed bool // the temporary subscription exists
 }
 
-// backfillOn returns the backfill of s on a connection, or nil if s needs none. It needs client.mu.
+// backfillOn returns the backfill of s on the given connection, or nil if s does not need
+// one. The caller must hold client.mu.
 func (s *Subscription) backfillOn(on *socket) *backfill {
 	if s.history == 0 || s.granted {
 		return nil
@@ -70,12 +73,13 @@ func (b *backfill) needsToggle() bool { return b != nil && b.forbidden && b.comp
 // isSubscribedOn reports whether the temporary subscription exists on a connection. b may be nil.
 func (b *backfill) isSubscribedOn(on *socket) bool { return b != nil && b.socket == on && b.subscribed }
 
-// isLongOn reports whether b has read a page on a connection and needs more. b may be nil.
+// isLongOn reports whether b has read a page on the given connection and needs more pages.
+// b may be nil.
 func (b *backfill) isLongOn(on *socket) bool { return b != nil && b.socket == on && b.before != nil }
 
-// add takes the next page. want is the number of publications to collect.
+// add records the next page. want is the total number of publications to collect.
 func (b *backfill) add(page Page, want int) {
-	if b.before != nil && page.Gap { // the stream was replaced
+	if b.before != nil && page.Gap { // the history epoch changed
 		b.pages, b.count, b.head, b.before = nil, 0, nil, nil
 		return
 	}
@@ -91,7 +95,7 @@ func (b *backfill) add(page Page, want int) {
 	b.complete = b.before == nil
 }
 
-// requestPage returns the command for the next page. It needs mu.
+// requestPage returns the command that reads the next page. The caller must hold c.mu.
 func (c *Client) requestPage(on *socket, sub *Subscription) request {
 	b := sub.past
 	limit := min(sub.history-b.count, MaxPage)
@@ -118,7 +122,8 @@ func (c *Client) requestPage(on *socket, sub *Subscription) request {
 	})
 }
 
-// requestToggle returns the command that starts or ends the temporary subscription. It needs mu.
+// requestToggle returns the command that starts or ends the temporary subscription. The
+// caller must hold c.mu.
 func (c *Client) requestToggle(on *socket, sub *Subscription) request {
 	b := sub.past
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{
@@ -137,19 +142,20 @@ func (c *Client) requestToggle(on *socket, sub *Subscription) request {
 	})
 }
 
-// advanceBackfill handles the response to a command of b. apply runs under mu with the server's
-// error or nil, and returns false if the error counts as a refusal of the subscription.
+// advanceBackfill handles the response to one of b's commands. It calls apply with c.mu
+// held, passing the server's error or nil. If apply returns false, the error is treated as
+// a rejection of the subscription.
 func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, apply func(*Error) bool) {
 	var refused *Error
 	if err != nil && !errors.As(err, &refused) {
-		return // the connection ended, and the next one starts again
+		return // the connection ended; the backfill restarts on the next one
 	}
 	c.mu.Lock()
 	current := !sub.ended && sub.past == b && b.socket.phases[sub].pending()
 	advanced := current && apply(refused)
 	if advanced {
 		delete(b.socket.phases, sub)
-		sub.asked = time.Now() // CommandTimeout applies to each step
+		sub.requestedAt = time.Now() // CommandTimeout applies to each step
 	}
 	c.mu.Unlock()
 	if !advanced && refused != nil {
@@ -157,9 +163,9 @@ func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, appl
 	}
 }
 
-// tellPast returns a callback that delivers the backfill and then calls next, which may be nil.
-// It needs client.mu.
-func (s *Subscription) tellPast(next func()) func() {
+// deliverBackfill returns a callback that delivers the past publications and then calls
+// next, which may be nil. The caller must hold client.mu.
+func (s *Subscription) deliverBackfill(next func()) func() {
 	b := s.past
 	s.past = nil
 	if b == nil || b.count == 0 {

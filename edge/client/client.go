@@ -16,10 +16,11 @@ import (
 	"hawser/proto/trace"
 )
 
-// State is where a client stands. The package comment has the table.
+// State is the connection state of a client. The package documentation describes each
+// state.
 type State uint8
 
-// The states.
+// The connection states.
 const (
 	Initialized State = State(machine.Initialized)
 	Connecting  State = State(machine.Connecting)
@@ -29,105 +30,107 @@ const (
 	Closed      State = State(machine.Closed)
 )
 
-// String is the state's name in lower case.
+// String returns the name of the state in lower case.
 func (s State) String() string { return machine.State(s).String() }
 
-// StateChange is one change of a client's state.
+// StateChange describes a transition between two connection states.
 type StateChange struct {
 	From, To State
-	// Err says why, for Suspended and Failed, and whenever Connected ends without
-	// Close; nil otherwise.
+	// Err is the reason for the change. It is set if To is Suspended or Failed, or if From
+	// is Connected and Close was not called. Otherwise it is nil.
 	Err *DisconnectError
 }
 
-// Session is what the server reported when the present connection began.
+// Session holds the session details that the server reported when the connection was
+// established.
 type Session struct {
-	ID      string // survives reconnects
-	User    string // empty for an anonymous client
-	Node    string // holds the connection
-	Resumed bool   // the session id is that of the connection before
+	ID      string // session id, which survives reconnects
+	User    string // user id; empty for an anonymous client
+	Node    string // name of the node that serves the connection
+	Resumed bool   // the previous connection's session was resumed
 }
 
-// Stats counts since New.
+// Stats holds counters that start at zero when the client is created.
 type Stats struct {
-	Attempts   uint64 // sockets tried
-	Received   uint64 // publications and direct messages read
-	Duplicates uint64 // publications of them that were dropped as read before
-	Gaps       uint64 // times that publications may have been missed
-	Moves      uint64 // times that another node took over while connected
-	Stalls     uint64 // times that reading waited for a handler (backpressure)
+	Attempts   uint64 // sockets dialed
+	Received   uint64 // publications and direct messages received
+	Duplicates uint64 // publications dropped as duplicates
+	Gaps       uint64 // number of times publications may have been missed
+	Moves      uint64 // completed moves to another node
+	Stalls     uint64 // number of times reading paused for a slow handler (backpressure)
 }
 
-// Client is one session with hawser. All methods may be called from any
-// goroutine, also from handlers, but for Close: it waits for them. A handler
-// that waits for an answer, as Publish and RPC do, delays the messages behind
-// it; when QueueLen of them are waiting the answer itself is behind them, and
-// the call ends by its context.
+// Client maintains a session with a hawser cluster. Its methods are safe for concurrent
+// use. Handlers may call any method except Close, which waits for handlers to return.
+//
+// A handler that waits for a response, for example in Publish or RPC, delays all later
+// messages. If Config.QueueLen messages accumulate, the client stops reading and cannot
+// receive the response. The call then fails when its context ends.
 type Client struct {
 	// Immutable after New.
 	cfg           Config
-	logs          bool   // the application gave a Logger
-	heard         bool   // the application gave OnState
-	queue         *queue // to dispatch; overflow: backpressure
+	hasLogger     bool   // Config.Logger was set
+	hasOnState    bool   // Config.OnState was set
+	queue         *queue // callbacks for dispatch; blocks readers when full
 	events        chan posted
-	asking        chan struct{} // 1 deep, full while Config.Token runs; never closed
+	tokenSlot     chan struct{} // semaphore held while Config.Token runs; never closed
 	life          context.Context
-	end           context.CancelCauseFunc // ends life: handlers should return
+	end           context.CancelCauseFunc // cancels life, which is the context passed to handlers
 	kill          context.Context
-	cancelSockets context.CancelFunc // ends kill: sockets are cut without a close frame
+	cancelSockets context.CancelFunc // cancels kill, which closes sockets without a close frame
 
-	shown State // the last that OnState got; owned by dispatch
+	reportedState State // last state passed to OnState; owned by dispatch
 
-	closing    chan struct{} // closed by run when the state is Closed
-	ran        chan struct{} // closed by run, last of all
-	dispatched chan struct{} // closed by dispatch, last of all
-	sessions   sync.WaitGroup
+	closing      chan struct{} // closed by run when the state becomes Closed
+	runDone      chan struct{} // closed when run exits
+	dispatchDone chan struct{} // closed when dispatch exits
+	sessions     sync.WaitGroup
 
 	// Owned by run.
 	retry  *time.Timer
 	stable *time.Timer
-	first  *running // of the attempt in use; nil before the first
-	second *running // of the newest attempt that is, or was, to take over
+	first  *running // the current attempt; nil before the first one
+	second *running // the most recent move attempt
 
-	moveRound *round // of the newest move; its contents are guarded by mu
+	moveRound *round // URLs of the most recent move; contents guarded by mu
 
 	// Owned by dispatch.
-	announced Degraded // what OnDegraded got last
+	reportedHealth Degraded // last value passed to OnDegraded
 
-	mu           sync.Mutex
-	token        string         // guarded by mu
-	hasToken     bool           // guarded by mu
-	tokenExpires time.Time      // guarded by mu; zero: never, as far as we know
-	resumeToken  string         // guarded by mu; the newest
-	route        route          // guarded by mu
-	forgiving    bool           // guarded by mu; the machine would reconnect after replaced
-	placeFailed  bool           // guarded by mu; the last attempt at the session's home had no answer
-	upgraded     bool           // guarded by mu; a handshake has succeeded
-	way          httpstream.Way // guarded by mu
-	step         string         // guarded by mu; what the newest attempt waits for
-	connects     int            // guarded by mu; calls of Connect that wait
-	patient      int            // guarded by mu; those of them without a deadline
-	warned       bool           // guarded by mu; a call that waits for a connection was logged
+	mu                sync.Mutex
+	token             string         // guarded by mu
+	hasToken          bool           // guarded by mu
+	tokenExpires      time.Time      // guarded by mu; zero if the token has no known expiry
+	resumeToken       string         // guarded by mu; the most recent resume token
+	route             route          // guarded by mu
+	forgiving         bool           // guarded by mu; the state machine would reconnect after cause.Replaced
+	placeFailed       bool           // guarded by mu; the last attempt to reach the home node failed
+	upgraded          bool           // guarded by mu; at least one handshake has succeeded
+	way               httpstream.Way // guarded by mu
+	step              string         // guarded by mu; current step of the latest attempt, for error messages
+	pendingConnects   int            // guarded by mu; number of pending Connect calls
+	openEndedConnects int            // guarded by mu; number of pending Connect calls without a deadline
+	warned            bool           // guarded by mu; the warning about a stalled Connect was logged
 
-	assumed limits // guarded by mu; of a server that does not send its own
+	assumed limits // guarded by mu; limits to use if the server does not send any
 
 	rand        *rand.Rand               // guarded by mu
 	closeCalled bool                     // guarded by mu
-	started     bool                     // guarded by mu; run and dispatch were started
+	started     bool                     // guarded by mu; run and dispatch have been started
 	state       State                    // guarded by mu
-	err         *DisconnectError         // guarded by mu; why the last connection ended
-	changed     chan struct{}            // guarded by mu; closed and replaced at each change of state
-	socket      *socket                  // guarded by mu; the one in use; nil while there is none
-	joining     *socket                  // guarded by mu; the one that is to take over, once it was answered
-	held        bool                     // guarded by mu; commands wait for the other connection
+	err         *DisconnectError         // guarded by mu; reason the last connection ended
+	changed     chan struct{}            // guarded by mu; closed and replaced on every state change
+	socket      *socket                  // guarded by mu; the current socket, or nil
+	joining     *socket                  // guarded by mu; a move's new socket, once it has resumed the session
+	held        bool                     // guarded by mu; commands are waiting for a new connection
 	session     Session                  // guarded by mu
 	subs        map[string]*Subscription // guarded by mu
-	leaving     []*Subscription          // guarded by mu; to be unsubscribed by session
-	stats       Stats                    // guarded by mu; Stalls is the queue's
+	leaving     []*Subscription          // guarded by mu; subscriptions that need an unsubscribe command
+	stats       Stats                    // guarded by mu; Stalls is counted by the queue
 }
 
-// New returns a client that does nothing yet. It fails when cfg does not
-// Validate.
+// New returns a client that is not yet connected. It returns an error if cfg.Validate
+// fails.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -135,41 +138,42 @@ func New(cfg Config) (*Client, error) {
 	logs, heard := cfg.Logger != nil, cfg.OnState != nil
 	cfg = cfg.withDefaults()
 	c := &Client{
-		cfg:        cfg,
-		logs:       logs,
-		heard:      heard,
-		route:      newRoute(targets(cfg)),
-		queue:      newQueue(cfg.QueueLen),
-		events:     make(chan posted),
-		asking:     make(chan struct{}, 1),
-		closing:    make(chan struct{}),
-		ran:        make(chan struct{}),
-		dispatched: make(chan struct{}),
-		assumed:    usualLimits,
-		rand:       cfg.Rand,
-		changed:    make(chan struct{}),
-		subs:       make(map[string]*Subscription),
+		cfg:          cfg,
+		hasLogger:    logs,
+		hasOnState:   heard,
+		route:        newRoute(targets(cfg)),
+		queue:        newQueue(cfg.QueueLen),
+		events:       make(chan posted),
+		tokenSlot:    make(chan struct{}, 1),
+		closing:      make(chan struct{}),
+		runDone:      make(chan struct{}),
+		dispatchDone: make(chan struct{}),
+		assumed:      usualLimits,
+		rand:         cfg.Rand,
+		changed:      make(chan struct{}),
+		subs:         make(map[string]*Subscription),
 	}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	c.kill, c.cancelSockets = context.WithCancel(context.Background())
 	return c, nil
 }
 
-// Connect starts the client and returns when it is connected, or with the
-// reason why it cannot be: ctx ended, the server said stop, Close was called.
-// When ctx ends first the client goes on trying; Connect may be called again,
-// also to start over after Failed.
+// Connect starts the client and waits until it is connected. It returns an error if ctx
+// ends, the connection fails permanently or Close is called.
+//
+// If ctx ends first, the client keeps trying in the background. Connect may be called again
+// to wait for the connection, or to restart a client in the Failed state.
 func (c *Client) Connect(ctx context.Context) error {
 	c.mu.Lock()
 	if !c.started {
 		c.started = true
 		c.retry, c.stable = stoppedTimer(), stoppedTimer()
-		go c.run()      // joined by Close through ran
-		go c.dispatch() // joined by Close through dispatched
+		go c.run()      // Close waits on runDone
+		go c.dispatch() // Close waits on dispatchDone
 	}
 	c.mu.Unlock()
 	_, hurried := ctx.Deadline()
-	defer c.awaited(!hurried)()
+	defer c.trackConnect(!hurried)()
 	if !c.post(machine.ConnectCalled{}) {
 		return ErrClosed
 	}
@@ -177,28 +181,28 @@ func (c *Client) Connect(ctx context.Context) error {
 	return err
 }
 
-// Close ends the connection with code 1000 and returns when every goroutine
-// of the client has ended. Messages that no handler has begun are not
-// delivered. When ctx ends first the socket is cut and Close returns the
-// context's error; what may still run then is a callback of the application
-// that ignores its context. Close may be called more than once.
+// Close closes the connection with code 1000 and waits for the client's goroutines to exit.
+// Messages that are still queued are discarded. It is safe to call Close more than once.
+//
+// If ctx ends first, Close drops the connection and returns the context's error. An
+// application callback that ignores its context may then still be running.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	c.closeCalled = true
 	if !c.started {
 		c.started = true
-		close(c.ran)
-		close(c.dispatched)
+		close(c.runDone)
+		close(c.dispatchDone)
 		close(c.closing)
 		c.state = Closed
 	}
 	c.mu.Unlock()
-	c.post(machine.CloseCalled{}) // first: else the end of the attempt would be a loss
+	c.post(machine.CloseCalled{}) // must come first, or the cancellation would count as a lost connection
 	c.end(ErrClosed)
 	defer c.cancelSockets()
 	stop := context.AfterFunc(ctx, c.cancelSockets)
 	defer stop()
-	for _, done := range []chan struct{}{c.ran, c.dispatched} {
+	for _, done := range []chan struct{}{c.runDone, c.dispatchDone} {
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -208,23 +212,23 @@ func (c *Client) Close(ctx context.Context) error {
 	return nil
 }
 
-// State returns the present state and why the last connection ended, nil if
-// none has.
+// State returns the current state and the reason the last connection ended. The error is
+// nil if no connection has ended.
 func (c *Client) State() (State, *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state, c.err
 }
 
-// Session returns what the server reported at the begin of the present or last
-// connection; the zero Session before the first.
+// Session returns the session details of the current or most recent connection. Before the
+// first connection, it returns the zero Session.
 func (c *Client) Session() Session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.session
 }
 
-// Stats returns the counters.
+// Stats returns a snapshot of the client's counters.
 func (c *Client) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -233,17 +237,19 @@ func (c *Client) Stats() Stats {
 	return s
 }
 
-// Publish sends data to a channel and returns when hawser has handed it on.
-// Where it goes is the channel's class: to its subscribers, to the
-// application, or nowhere, which is an *Error. A *DisconnectError means that
-// the connection ended first: data may or may not have been sent. Over JSON,
-// data that is not a JSON value is sent as a string.
+// Publish sends data to a channel and waits for the server to accept it. The channel rule
+// determines whether the data goes to subscribers or to the backend. If the rule does not
+// allow publishing, Publish returns an *Error.
+//
+// A *DisconnectError means that the connection ended before the response arrived, so the
+// data may or may not have been published. With the JSON subprotocol, data that is not
+// valid JSON is sent as a string.
 func (c *Client) Publish(ctx context.Context, channel string, data []byte) error {
 	return c.PublishTagged(ctx, channel, data, nil)
 }
 
-// PublishTagged is Publish with tags, for the filters of subscribers. The channel's
-// rule must let clients set them, else it is an *Error of code 403.
+// PublishTagged is like Publish but attaches tags, which subscribers can filter on. It
+// returns an *Error with code 403 if the channel rule does not allow clients to set tags.
 func (c *Client) PublishTagged(ctx context.Context, channel string, data []byte, tags map[string]string) error {
 	if err := names.CheckChannel(channel); err != nil {
 		return fmt.Errorf("client: publish: %w", err)
@@ -256,8 +262,8 @@ func (c *Client) PublishTagged(ctx context.Context, channel string, data []byte,
 	return err
 }
 
-// RPC calls method ("service.method") of the application and returns its
-// answer. Errors are as those of Publish.
+// RPC calls a backend method, named "service.method", and returns its response. It returns
+// the same kinds of errors as Publish.
 func (c *Client) RPC(ctx context.Context, method string, data []byte) ([]byte, error) {
 	if err := names.CheckMethod(method); err != nil {
 		return nil, fmt.Errorf("client: rpc: %w", err)
@@ -270,11 +276,11 @@ func (c *Client) RPC(ctx context.Context, method string, data []byte) ([]byte, e
 	return m.GetRpc().GetData(), err
 }
 
-// call waits for a connection, sends and waits for the answer. What a move
-// kept from being done is done by the connection after it.
+// call waits for a connection, sends m and returns the response. If a move prevented the
+// command from being executed, call resends it on the new connection.
 func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, error) {
 	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))
-	ctx, cancel := c.bound(ctx)
+	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 	for {
 		s, err := c.connection(ctx)
@@ -285,36 +291,37 @@ func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 		if !superseded(err) {
 			return answer, err
 		}
-		c.giveWay(s)
+		c.abandonSocket(s)
 	}
 }
 
-// bound gives a context without a deadline that of the configuration.
-func (c *Client) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+// withCommandTimeout applies Config.CommandTimeout to a context that has no deadline.
+func (c *Client) withCommandTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
 	return context.WithTimeoutCause(ctx, c.cfg.CommandTimeout, ErrNoAnswer)
 }
 
-// connection returns the socket in use, waiting for one as long as ctx allows.
+// connection returns the current socket. If there is none, it waits until the client
+// connects or ctx ends.
 func (c *Client) connection(ctx context.Context) (*socket, error) {
 	for {
-		s, changed, err := c.present()
+		s, changed, err := c.currentSocket()
 		if s != nil || err != nil {
 			return s, err
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, c.explain(context.Cause(ctx))
+			return nil, c.annotateError(context.Cause(ctx))
 		}
 	}
 }
 
-// explain adds to the error of a call that has waited in vain that there is no
-// connection, if so, and why.
-func (c *Client) explain(err error) error {
+// annotateError adds the connection status to the error of a call that timed out or was
+// canceled while the client was disconnected.
+func (c *Client) annotateError(err error) error {
 	c.mu.Lock()
 	state, last, step := c.state, c.err, c.step
 	c.mu.Unlock()
@@ -326,25 +333,25 @@ func (c *Client) explain(err error) error {
 		err = fmt.Errorf("%w, %s", err, step)
 	}
 	if last != nil {
-		err = fmt.Errorf("%w; last: %w", err, last)
+		err = fmt.Errorf("%w; last error: %w", err, last)
 	}
 	return err
 }
 
-// waitsFor notes what an attempt waits for, for the error of a call that gives
-// up on it.
-func (c *Client) waitsFor(format string, args ...any) {
+// setStep records the current step of a connection attempt, so that annotateError can
+// report it.
+func (c *Client) setStep(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.step = fmt.Sprintf(format, args...)
 }
 
-// present returns the socket in use, or the error that there will be none, or
-// what to wait for.
-func (c *Client) present() (*socket, <-chan struct{}, error) {
+// currentSocket returns the current socket, or an error if the client is not trying to
+// connect. If both are nil, the caller should wait on the returned channel and try again.
+func (c *Client) currentSocket() (*socket, <-chan struct{}, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.unreachable(); err != nil {
+	if err := c.unusableError(); err != nil {
 		return nil, nil, err
 	}
 	if c.state == Connected && !c.held {
@@ -353,8 +360,9 @@ func (c *Client) present() (*socket, <-chan struct{}, error) {
 	return nil, c.changed, nil
 }
 
-// unreachable needs mu. It is nil while a connection is there or on its way.
-func (c *Client) unreachable() error {
+// unusableError returns nil if the client is connected or trying to connect, and the reason
+// otherwise. The caller must hold c.mu.
+func (c *Client) unusableError() error {
 	switch c.state {
 	case Initialized:
 		if !c.started {

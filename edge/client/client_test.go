@@ -381,7 +381,7 @@ func TestConnectTimeout(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3500*time.Millisecond)
 		defer cancel()
 		err := c.Connect(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no connection within ConnectTimeout 3s") {
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "connection not established within ConnectTimeout 3s") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config.
+// Default values for the fields of Config.
 const (
 	DefaultConnectTimeout  = 10 * time.Second
 	DefaultCommandTimeout  = 10 * time.Second
@@ -25,128 +25,140 @@ const (
 	DefaultStableAfter     = time.Minute
 	DefaultMaxRejections   = 3
 	DefaultQueueLen        = 1024    // messages
-	DefaultMaxMessageBytes = 2 << 20 // bytes; what NATS takes by default, 1 MiB, in base64 and with room to spare
+	DefaultMaxMessageBytes = 2 << 20 // bytes; fits the default NATS payload limit of 1 MiB in base64
 )
 
-// Protocol is the subprotocol of the wire.
+// Protocol is a WebSocket subprotocol, which determines how messages are encoded.
 type Protocol string
 
-// The subprotocols. Data of a publication is the same bytes in both, with one
-// exception: over JSON, data that is not a JSON value arrives as a JSON string.
+// The supported subprotocols. Both deliver the same publication data, except that JSON
+// delivers data that is not valid JSON as a JSON string.
 const (
 	Proto Protocol = "hawser.v1.proto"
 	JSON  Protocol = "hawser.v1.json"
 )
 
-// TokenReason is why the client wants a token.
+// TokenReason indicates why the client is requesting a token.
 type TokenReason string
 
-// The reasons.
+// The reasons passed to Config.Token.
 const (
-	TokenConnect  TokenReason = "connect"  // the first one
-	TokenRefresh  TokenReason = "refresh"  // the present one runs out soon
-	TokenExpired  TokenReason = "expired"  // it ran out, on a live connection or before one
-	TokenRejected TokenReason = "rejected" // the server refused it
+	TokenConnect  TokenReason = "connect"  // the client has no token yet
+	TokenRefresh  TokenReason = "refresh"  // the current token expires soon
+	TokenExpired  TokenReason = "expired"  // the current token has expired
+	TokenRejected TokenReason = "rejected" // the server rejected the current token
 )
 
-// Config tunes one Client. URL is required; the zero value of each other field
-// means its default.
+// Config configures a Client. Only URL is required. A zero value in any other field selects
+// the default.
 type Config struct {
-	// URL is ws:// or wss://host[:port]/ws/<tenant>.
+	// URL is the tenant's endpoint, in the form ws://host[:port]/ws/<tenant> or
+	// wss://host[:port]/ws/<tenant>.
 	URL string
-	// MoreURLs are those of the same tenant at other nodes, where no balancer is
-	// in front of them. If a URL fails, or its handshake takes more than 1s, the
-	// client dials the next one, and it backs off when all have failed. A URL that
-	// works is kept. Default none. Shuffle them, so that many clients spread over the
-	// nodes.
+	// MoreURLs lists the same tenant's endpoints on other nodes, for clusters without a
+	// load balancer. If a URL fails or its handshake takes more than 1s, the client dials
+	// the next one. It backs off only after all URLs have failed, and it keeps using a URL
+	// that works. Shuffle the URLs so that clients spread across the nodes.
 	MoreURLs []string
-	// Token returns a JWT for the connect command. It is called on a session
-	// goroutine, never twice at once, at most once an attempt, with a context that ends with the
-	// attempt, after 30s at the latest. Its error is retried with backoff,
-	// unless it is ErrUnauthorized. Default nil: no token.
+	// Token returns the JWT that authenticates the client. If Token is nil, the client
+	// connects without a token.
+	//
+	// The client calls Token at most once per connection attempt, and again to refresh a
+	// token before it expires. Calls are never concurrent. The context is canceled when the
+	// attempt ends or after 30s. If Token returns an error other than ErrUnauthorized, the
+	// client retries with backoff.
 	Token func(ctx context.Context, reason TokenReason) (string, error)
-	// Login is called on every new connection, including that of a move, before any other
-	// command. A permanent refusal fails the connection like a bad token. Default nil.
+	// Login, if not nil, is an RPC that runs before any other command on every new
+	// connection, including after a move. A permanent error is treated like a rejected
+	// token.
 	Login *Login
-	// Protocol is Proto or JSON. Default Proto: smaller, and cheaper to read.
+	// Protocol is Proto or JSON. The default is Proto, which is more compact and faster to
+	// decode.
 	Protocol Protocol
-	// Name and Version tell the operator what is connecting. At most 64 bytes
-	// each. Default "hawser-go" and none.
+	// Name and Version identify the client program to operators. Each is limited to 64
+	// bytes. The default Name is "hawser-go".
 	Name, Version string
 
-	// OnState is called with each change. When handlers are behind, several changes
-	// come as one: from the state that was reported last to the newest.
+	// OnState is called when the connection state changes. If handlers are running behind,
+	// consecutive changes are merged into one, from the last reported state to the newest
+	// state.
 	OnState func(ctx context.Context, change StateChange)
-	// OnDirect is called with each message to this user or session outside channels.
+	// OnDirect is called for each direct message, which is addressed to this user or
+	// session rather than to a channel.
 	OnDirect func(ctx context.Context, data []byte)
-	// Accept is called when the application has subscribed this client to a channel from
-	// its side, before the first publication. It returns the handler; nil unsubscribes.
-	// The subscription is then as one of Subscribe, and lasts as long as the session.
-	// Default nil: what comes is dropped.
+	// Accept is called when the backend subscribes this client to a channel, before the
+	// first publication is delivered. It returns the handler for the channel, or nil to
+	// unsubscribe. The subscription behaves like one created by Subscribe and lasts as long
+	// as the session. If Accept is nil, publications on such channels are discarded.
 	Accept func(ctx context.Context, s *Subscription) Handler
-	// OnResubscribed is called when a subscription is live again after an
-	// interruption, between the last publication before it and the first after
-	// it. A move to another node is no interruption.
+	// OnResubscribed is called when a subscription is restored after an interruption. It
+	// runs after the last earlier publication and before the first new one. A move to
+	// another node does not count as an interruption.
 	OnResubscribed func(ctx context.Context, r Resubscribed)
-	// OnMove is called when another node has taken the session over, for logs and
-	// metrics: there was no interruption.
+	// OnMove is called after the session has moved to another node. A move does not
+	// interrupt the client, so this callback is mainly useful for logs and metrics.
 	OnMove func(ctx context.Context, now Session)
-	// OnDegraded is called when the node in use cannot deliver, and when it can
-	// again: the place for a notice to the user. The end of the connection ends
-	// that state, too.
+	// OnDegraded is called when the current node becomes degraded, and again when the node
+	// recovers or the connection ends. Use it to warn the user that updates may be delayed.
 	OnDegraded func(ctx context.Context, d Degraded)
-	// OnGap is the Recover of subscriptions that have none of their own. Default
-	// nil: a gap is counted in Stats, and the subscription goes on after it.
+	// OnGap is the default for SubscriptionConfig.Recover. If both are nil, a gap is only
+	// counted in Stats, and the subscription continues.
 	OnGap func(ctx context.Context, gap Gap) error
 
-	// AskPlace has a client that comes back ask the host of URL, by POST to
-	// /v1/place, which node holds its session, and dial that one. The answer
-	// may take 2s, else the client goes to URL. Default false: any node relays
-	// to the right one. True saves that hop where clients can reach each node.
+	// AskPlace makes a reconnecting client look up its session's home node and dial that
+	// node directly. The lookup is a POST request to /v1/place on the host of URL. If it
+	// takes more than 2s, the client dials URL instead.
+	//
+	// By default, the node that accepts the connection relays it to the home node. AskPlace
+	// avoids that extra hop, but requires that clients can reach every node.
 	AskPlace bool
 
-	// Dial opens the byte stream to addr ("host:port"). It may be called
-	// concurrently. Default net.Dialer.
+	// Dial opens a network connection to addr, which has the form "host:port". It may be
+	// called concurrently. The default is the DialContext method of a zero net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// TLS is used for wss. Default: the system's roots and the host of URL.
+	// TLS configures wss connections. By default, the client verifies the URL's host name
+	// against the system's root certificates.
 	TLS *tls.Config
-	// Header is added to the handshake, for proxies that want one.
+	// Header holds extra headers for the handshake request, such as those required by a
+	// proxy.
 	Header http.Header
 
-	// ConnectTimeout bounds the time from the dial of a URL to connected, without
-	// the token. Default 10s.
+	// ConnectTimeout limits the time from dialing a URL until the client is connected. It
+	// does not include the call to Token. The default is 10s.
 	ConnectTimeout time.Duration
-	// CommandTimeout bounds the calls whose context has no deadline. Default
-	// 10s; a call that is to outlive it brings a deadline of its own.
+	// CommandTimeout limits calls whose context has no deadline. To allow a call more time,
+	// give its context a deadline. The default is 10s.
 	CommandTimeout time.Duration
-	// WriteTimeout is how long one write may wait for the kernel before the
-	// connection counts as lost. Default 10s.
+	// WriteTimeout is how long a write may block before the connection is considered lost.
+	// The default is 10s.
 	WriteTimeout time.Duration
-	// StableAfter is how long a connection must last for the backoff to start
-	// anew. Default 1m. Shorter reconnects faster to a server that flaps.
+	// StableAfter is how long a connection must last before the backoff is reset. A shorter
+	// value makes the client reconnect sooner to an unstable server. The default is 1m.
 	StableAfter time.Duration
-	// MaxRejections is how many tokens in a row the server may refuse before
-	// the client fails. Default 3.
+	// MaxRejections is the number of consecutive rejected tokens after which the client
+	// enters the Failed state. The default is 3.
 	MaxRejections int
-	// QueueLen is how many messages wait for a handler before reading stops.
-	// Default 1024. More forgives slow handlers and costs memory.
+	// QueueLen is the number of messages that may wait for handlers before the client stops
+	// reading. A longer queue tolerates slower handlers but uses more memory. The default
+	// is 1024.
 	QueueLen int
-	// MaxMessageBytes is the longest message accepted from the server. Default
-	// 2 MiB. A longer one ends the connection; when the next one brings it again,
-	// it is left out, and reported as a gap.
+	// MaxMessageBytes is the size of the largest message accepted from the server. A larger
+	// message closes the connection. If the message is sent again after the reconnect, the
+	// client skips it and reports a gap. The default is 2 MiB.
 	MaxMessageBytes int
 
-	// Logger gets a line at Info for each change of state, and one at Warn for
-	// each subscription that was refused or has ended. Default: errors that no
-	// callback gets, to slog.Default. A Logger with
-	// slog.DiscardHandler keeps the client silent.
+	// Logger receives an Info record for each state change and a Warn record for each
+	// subscription that is rejected or terminated. If Logger is nil, only errors that are
+	// not reported to a callback are logged, using slog.Default. To disable logging, use a
+	// Logger with slog.DiscardHandler.
 	Logger *slog.Logger
-	// Rand is the source of jitter; the client becomes its only user. Default:
-	// seeded from crypto/rand.
+	// Rand is the source of randomness for jitter. It must not be used elsewhere after it
+	// is passed to New. The default source is seeded from crypto/rand.
 	Rand *mathrand.Rand
 }
 
-// Validate reports the first field that cannot work, with its value and range.
+// Validate returns an error that describes the first invalid field, or nil if the
+// configuration is valid.
 func (c Config) Validate() error {
 	scheme, err := checkURL("URL", c.URL)
 	if err != nil {
@@ -157,8 +169,8 @@ func (c Config) Validate() error {
 		switch other, err := checkURL(name, raw); {
 		case err != nil:
 			return err
-		case other != scheme: // a token that left over TLS is not sent without it
-			return fmt.Errorf("client: %s begins with %s://: want %s:// as URL has", name, other, scheme)
+		case other != scheme: // never send a token in plain text after sending it over TLS
+			return fmt.Errorf("client: %s uses %s://, but must use %s:// to match URL", name, other, scheme)
 		}
 	}
 	if c.Login != nil {
@@ -167,18 +179,18 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.Protocol != "" && c.Protocol != Proto && c.Protocol != JSON {
-		return fmt.Errorf("client: Protocol %q: want %q or %q", c.Protocol, Proto, JSON)
+		return fmt.Errorf("client: invalid Protocol %q: must be %q or %q", c.Protocol, Proto, JSON)
 	}
 	// The codec replaces each byte of invalid UTF-8 with the three bytes of U+FFFD.
 	if name, version := len(string([]rune(c.Name))), len(string([]rune(c.Version))); name > 64 || version > 64 {
-		return fmt.Errorf("client: Name and Version have %d and %d bytes: want at most 64 each", name, version)
+		return fmt.Errorf("client: Name and Version are %d and %d bytes long: each must be at most 64 bytes", name, version)
 	}
 	for _, d := range []struct {
 		name  string
 		value time.Duration
 	}{{"ConnectTimeout", c.ConnectTimeout}, {"CommandTimeout", c.CommandTimeout}, {"WriteTimeout", c.WriteTimeout}, {"StableAfter", c.StableAfter}} {
 		if d.value < 0 {
-			return fmt.Errorf("client: %s %v: want above 0, or 0 for the default", d.name, d.value)
+			return fmt.Errorf("client: invalid %s %v: must be positive, or 0 for the default", d.name, d.value)
 		}
 	}
 	for _, n := range []struct {
@@ -186,25 +198,25 @@ func (c Config) Validate() error {
 		value int
 	}{{"MaxRejections", c.MaxRejections}, {"QueueLen", c.QueueLen}, {"MaxMessageBytes", c.MaxMessageBytes}} {
 		if n.value < 0 {
-			return fmt.Errorf("client: %s %d: want above 0, or 0 for the default", n.name, n.value)
+			return fmt.Errorf("client: invalid %s %d: must be positive, or 0 for the default", n.name, n.value)
 		}
 	}
 	return nil
 }
 
-// checkURL returns the scheme of the URL in a field.
+// checkURL validates the URL in the named field and returns its scheme.
 func checkURL(field, raw string) (scheme string, err error) {
 	u, err := url.Parse(raw)
 	if err != nil {
 		return "", fmt.Errorf("client: %s: %w", field, err)
 	}
 	if (u.Scheme != "ws" && u.Scheme != "wss") || u.Host == "" {
-		return "", fmt.Errorf("client: %s %q: want ws:// or wss://host/ws/<tenant>", field, u.Redacted())
+		return "", fmt.Errorf("client: invalid %s %q: must have the form ws://host/ws/<tenant> or wss://host/ws/<tenant>", field, u.Redacted())
 	}
 	return u.Scheme, nil
 }
 
-// withDefaults fills the zero fields.
+// withDefaults returns a copy of c in which zero fields have their default values.
 func (c Config) withDefaults() Config {
 	orDefault(&c.Protocol, Proto)
 	orDefault(&c.Name, "hawser-go")
@@ -215,7 +227,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.MaxRejections, DefaultMaxRejections)
 	orDefault(&c.QueueLen, DefaultQueueLen)
 	orDefault(&c.MaxMessageBytes, DefaultMaxMessageBytes)
-	c.MaxMessageBytes = min(c.MaxMessageBytes, math.MaxInt32) // the limit of frame.Guard
+	c.MaxMessageBytes = min(c.MaxMessageBytes, math.MaxInt32) // the largest limit that frame.Guard supports
 	if c.OnState == nil {
 		c.OnState = func(context.Context, StateChange) {}
 	}
@@ -239,7 +251,7 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Rand == nil {
 		var seed [32]byte
-		rand.Read(seed[:]) // never fails, crypto/rand
+		rand.Read(seed[:]) // crypto/rand.Read never fails
 		c.Rand = mathrand.New(mathrand.NewChaCha8(seed))
 	}
 	return c

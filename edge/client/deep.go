@@ -10,17 +10,20 @@ import (
 )
 
 const (
-	// frameDepth is below all levels of JSON that hawser itself puts around the
-	// data of applications: 5, for a page of history in an array.
+	// frameDepth exceeds the number of JSON levels that the protocol wraps around
+	// application data. The maximum is 5, for a history page inside an array.
 	frameDepth = 8
-	// tooDeep is below the 10,000 levels at which encoding/json gives up.
+	// tooDeep is a safe margin below the nesting limit of encoding/json, which is 10,000
+	// levels.
 	tooDeep = 9000
 )
 
-// decodeServer reads the messages of a frame. Data of applications may have as
-// many levels of JSON as the decoder allows, and the frame some more. Refusing
-// it would end the connection, and a channel with history would bring it again
-// to each next one: so such values are taken out before and put back behind.
+// decodeServer decodes the messages in a frame.
+//
+// Application data that is just within the JSON decoder's nesting limit can exceed it once
+// the protocol's own levels are added. Rejecting such a frame would close the connection,
+// and a channel with history would resend it after every reconnect. Deeply nested values
+// are therefore replaced with placeholders before decoding and restored afterwards.
 func decodeServer(p codec.Protocol, frame []byte) ([]*clientv1.ServerMessage, error) {
 	messages, err := codec.DecodeServer(p, frame)
 	if err == nil || p != codec.JSON {
@@ -35,7 +38,7 @@ func decodeServer(p codec.Protocol, frame []byte) ([]*clientv1.ServerMessage, er
 		mark = fmt.Sprintf("deep%d", i)
 	}
 	var shallow []byte
-	var pairs [][2][]byte // what stands for a value, and the value
+	var pairs [][2][]byte // each placeholder and its original value
 	end := 0
 	for i, v := range deep {
 		stand := fmt.Appendf(nil, `"%s.%d"`, mark, i)
@@ -54,11 +57,11 @@ func decodeServer(p codec.Protocol, frame []byte) ([]*clientv1.ServerMessage, er
 	return messages, nil
 }
 
-// span is a part of a frame.
+// span is a byte range within a frame.
 type span struct{ start, end int }
 
-// deepValues finds the values within the data of applications that nest too
-// deep.
+// deepValues returns the ranges of application data in frame that are nested too deeply to
+// decode.
 func deepValues(frame []byte) (deep []span) {
 	depth, deepest, start, quoted := 0, 0, 0, false
 	for i := 0; i < len(frame); i++ {
@@ -83,7 +86,7 @@ func deepValues(frame []byte) (deep []span) {
 	return deep
 }
 
-// payloads returns where messages have data of applications.
+// payloads returns pointers to the application data in messages.
 func payloads(messages []*clientv1.ServerMessage) (all []*[]byte) {
 	for _, m := range messages {
 		switch body := m.Body.(type) {

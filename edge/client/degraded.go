@@ -6,30 +6,31 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Degraded is the state that the node in use reports.
+// Degraded describes whether the current node is able to deliver publications.
 type Degraded struct {
-	// On is true while the node cannot deliver: publications do not come, and
-	// commands may fail with 503. The connection stays, and on channels with
-	// history nothing is lost.
+	// On is true while the node is degraded. Publications may not arrive, and commands may
+	// fail with code 503. The connection stays open, and channels with history lose no
+	// publications.
 	On bool
-	// Reason is a word for programs: "nats" (no way to or from NATS), "evicted"
-	// (the cluster goes on without the node), or a newer server's.
+	// Reason is a machine-readable cause. It is "nats" if the node cannot reach NATS,
+	// "evicted" if the node was evicted from the cluster, or "history" if history is
+	// unavailable. Newer servers may send other values.
 	Reason string
 }
 
-// Degraded returns the state of the node in use. It belongs to the connection:
-// without one, and at the begin of one, it is the zero Degraded.
+// Degraded returns the status that the current node last reported. It returns the zero
+// value if the client is disconnected or the node has reported nothing on this connection.
 func (c *Client) Degraded() Degraded {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.health()
 }
 
-// blocksDelivery reports whether another node may serve the client better than one that reports
-// this state. The reason "history" applies to the whole cluster.
+// blocksDelivery reports whether moving to another node could help with the given degraded
+// status. Moving does not help if the reason is "history", which affects the whole cluster.
 func blocksDelivery(on bool, reason string) bool { return on && reason != "history" }
 
-// health needs mu.
+// health returns the current node's status. The caller must hold c.mu.
 func (c *Client) health() Degraded {
 	if c.socket == nil {
 		return Degraded{}
@@ -37,9 +38,9 @@ func (c *Client) health() Degraded {
 	return c.socket.health
 }
 
-// degraded takes a node's report, and returns a callback for the application, if there
-// is news.
-func (c *Client) degraded(s *socket, m *clientv1.Degraded) func() {
+// handleDegraded records a node's status. It returns a callback that notifies the
+// application, or nil if s is not the current socket.
+func (c *Client) handleDegraded(s *socket, m *clientv1.Degraded) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.health = Degraded{}
@@ -47,35 +48,35 @@ func (c *Client) degraded(s *socket, m *clientv1.Degraded) func() {
 		s.health = Degraded{On: true, Reason: m.Reason}
 	}
 	if s != c.socket {
-		return nil // it will be reported when s is in use
+		return nil // reported later, when s becomes the current socket
 	}
-	return c.telling(c.health())
+	return c.healthCallback(c.health())
 }
 
-// arrive reports the node that a move has led to, and its state.
-func (c *Client) arrive(s *socket) {
+// notifyMove queues a callback that reports a completed move and the new node's status.
+func (c *Client) notifyMove(s *socket) {
 	c.queue.push(func() func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		session, health := c.session, c.health()
 		return func() {
 			c.cfg.OnMove(c.life, session)
-			c.tellHealth(c.life, health)
+			c.notifyHealth(c.life, health)
 		}
 	}, s.quit)
 }
 
-// telling returns a callback of dispatch, which reports what is news by then.
-func (c *Client) telling(now Degraded) func() {
-	return func() { c.tellHealth(c.life, now) }
+// healthCallback returns a callback that calls notifyHealth with the given status.
+func (c *Client) healthCallback(now Degraded) func() {
+	return func() { c.notifyHealth(c.life, now) }
 }
 
-// tellHealth calls OnDegraded unless its last call had the same. Only dispatch calls
-// it.
-func (c *Client) tellHealth(ctx context.Context, now Degraded) {
-	if now == c.announced {
+// notifyHealth calls OnDegraded if the status has changed since the last call. It must run
+// on the dispatch goroutine.
+func (c *Client) notifyHealth(ctx context.Context, now Degraded) {
+	if now == c.reportedHealth {
 		return
 	}
-	c.announced = now
+	c.reportedHealth = now
 	c.cfg.OnDegraded(ctx, now)
 }

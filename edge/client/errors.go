@@ -15,42 +15,42 @@ import (
 var (
 	// ErrClosed is returned by every call after Close.
 	ErrClosed = errors.New("client: closed")
-	// ErrNotConnected is returned by calls before the first Connect.
+	// ErrNotConnected is returned by calls made before the first call to Connect.
 	ErrNotConnected = errors.New("client: not connected: call Connect first")
-	// ErrSubscribed is returned by Subscribe for a channel that already has a
-	// Subscription in this client. Share that one, or unsubscribe it first.
-	ErrSubscribed = errors.New("client: channel has a subscription already")
-	// ErrNoAnswer ends a call that had no deadline of its own and no answer
-	// within Config.CommandTimeout. The command may or may not have been done.
-	ErrNoAnswer = errors.New("client: no answer from the server in time")
-	// ErrUnauthorized may be returned, also wrapped, by Config.Token: there is
-	// no token to be had for this user. The client fails and does not retry.
-	ErrUnauthorized = errors.New("client: no token for this user")
+	// ErrSubscribed is returned by Subscribe if the client is already subscribed to the
+	// channel. Share the existing Subscription, or unsubscribe first.
+	ErrSubscribed = errors.New("client: already subscribed to the channel")
+	// ErrNoAnswer is returned if a call without a deadline gets no response within
+	// Config.CommandTimeout. The command may or may not have been executed.
+	ErrNoAnswer = errors.New("client: timed out waiting for a response from the server")
+	// ErrUnauthorized can be returned or wrapped by Config.Token to indicate that the user
+	// cannot get a token. The client then enters the Failed state instead of retrying.
+	ErrUnauthorized = errors.New("client: user is not authorized")
 
-	// errUnsent refuses a command to a socket that has ended, or that another one
-	// has replaced. It was not sent, so the next socket may do it.
-	errUnsent = errors.New("client: not sent")
+	// errUnsent is returned for a command on a socket that has closed or been replaced. The
+	// command was not sent, so it is safe to retry on the next socket.
+	errUnsent = errors.New("client: command not sent")
 )
 
-// Error is the server's refusal of one command; the connection stays up.
+// Error is the error response to a single command. The connection stays open.
 type Error struct {
-	// Code is after HTTP: 400, 401, 403, 404, 409, 413, 429, 500, 503, 504. An
-	// application's own rpc errors are 1000 and above.
+	// Code is modeled on HTTP status codes: 400, 401, 403, 404, 409, 413, 429, 500, 503 or
+	// 504. Backends should use 1000 and above for their own RPC errors.
 	Code uint32
-	// Message is for people.
+	// Message is a human-readable description.
 	Message string
-	// Temporary is true when the same command may succeed later.
+	// Temporary reports whether the same command may succeed later.
 	Temporary bool
 }
 
-// Error is the message with its code.
+// Error returns the message and the code.
 func (e *Error) Error() string { return fmt.Sprintf("client: %s (code %d)", e.Message, e.Code) }
 
-// badRequest is the error for a value that the server would reject with 400, or that the codec
+// badRequest returns a 400 error for a value that the server would reject or the codec
 // would alter.
 func badRequest(err error) *Error { return &Error{Code: http.StatusBadRequest, Message: err.Error()} }
 
-// errorFrom is nil for nil.
+// errorFrom converts a protocol error to an *Error. It returns nil if e is nil.
 func errorFrom(e *clientv1.Error) error {
 	if e == nil {
 		return nil
@@ -58,34 +58,36 @@ func errorFrom(e *clientv1.Error) error {
 	return &Error{Code: e.Code, Message: e.Message, Temporary: e.Temporary}
 }
 
-// DisconnectError is why a connection ended or an attempt for one failed.
+// DisconnectError describes why a connection ended or a connection attempt failed.
 type DisconnectError struct {
-	// Cause is the row of the close table. PeerLost without a close frame.
+	// Cause is the entry for Code in cause.Table. It is the PeerLost entry if no close
+	// frame was received.
 	Cause cause.Cause
-	// Code is the code as received, also when this version has no row for it.
+	// Code is the close code as received, even if this version of the package does not
+	// recognize it.
 	Code cause.Code
-	// Reason is the server's text; may be empty.
+	// Reason is the close reason sent by the server. It may be empty.
 	Reason string
-	// Advice is what the client follows: the server's word in its disconnect
-	// message where there was one, else that of Cause.
+	// Advice determines whether the client reconnects. It comes from the server's
+	// disconnect message if there was one, and from Cause otherwise.
 	Advice cause.Advice
-	// RetryAfter is how long the server wants the client to stay away.
+	// RetryAfter is the minimum delay that the server requested before the next attempt.
 	RetryAfter time.Duration
-	// URL is where the server wants the next attempt to go, by host and port;
-	// "" for the usual place. A URL that cannot be used counts as "".
+	// URL is the address to which the server redirects the next attempt. If it is empty or
+	// invalid, the client uses its configured URLs.
 	URL string
-	// Err is the local error underneath; may be nil.
+	// Err is the underlying local error, if any.
 	Err error
 
-	unanswered bool // it ended an attempt whose connect was sent and not answered
-	blocked    bool // the WebSocket did not open, though something answers there
-	surely     bool // and the answer says that none will
+	unanswered         bool // connect was sent but got no response
+	blocked            bool // the server is reachable, but the WebSocket upgrade failed
+	blockedPermanently bool // the response shows that WebSockets are blocked permanently
 
-	moreURLs bool          // it ended an attempt whose round continues
-	spent    time.Duration // how long that attempt took, if there are several URLs
+	moreURLs bool          // the round has more URLs to try
+	spent    time.Duration // duration of the failed attempt, if there are several URLs
 }
 
-// Error is the cause with the server's reason and the local error.
+// Error returns the cause, followed by the server's reason and the underlying error.
 func (e *DisconnectError) Error() string {
 	text := fmt.Sprintf("client: disconnected: %s (code %d)", e.Cause.Name, e.Code)
 	if e.Reason != "" && e.Reason != e.Cause.Name {
@@ -97,23 +99,23 @@ func (e *DisconnectError) Error() string {
 	return text
 }
 
-// Unwrap returns the local error.
+// Unwrap returns the underlying error.
 func (e *DisconnectError) Unwrap() error { return e.Err }
 
-// end is what the machine has to know of it.
+// end converts e to the form that the state machine uses.
 func (e *DisconnectError) end() machine.End {
 	return machine.End{Code: e.Cause.Code, Advice: e.Advice, RetryAfter: e.RetryAfter, URL: e.URL, Unanswered: e.unanswered,
 		MoreURLs: e.moreURLs, Spent: e.spent}
 }
 
-// retrying returns a copy of e with the advice to retry.
+// retrying returns a copy of e whose Advice is cause.Retry.
 func (e *DisconnectError) retrying() *DisconnectError {
 	again := *e
 	again.Advice = cause.Retry
 	return &again
 }
 
-// disconnected builds the error of a close with code.
+// disconnected returns the error for a connection that closed with the given code.
 func disconnected(code cause.Code, reason string, err error) *DisconnectError {
 	if code == cause.ClientGone && reason == "" {
 		reason = "a proxy was stopped or reconfigured"
@@ -122,20 +124,20 @@ func disconnected(code cause.Code, reason string, err error) *DisconnectError {
 	return &DisconnectError{Cause: cause.Of(end.Code), Code: code, Reason: reason, Advice: end.Advice, Err: err}
 }
 
-// lostPeer is the end of a connection without a close frame.
+// lostPeer returns the error for a connection that ended without a close frame.
 func lostPeer(err error) *DisconnectError { return disconnected(cause.PeerLost, "", err) }
 
-// violated is what the server did wrong. The table's advice for these codes is
-// for the side that broke the rule; the other side may well try again, since a
-// broken proxy in between is the likely culprit.
+// violated returns the error for a protocol violation by the server. The advice in
+// cause.Table is meant for the side that broke the protocol. The client retries instead,
+// because the likely cause is a faulty proxy.
 func violated(code cause.Code, err error) *DisconnectError {
 	d := disconnected(code, "", err)
 	d.Advice = cause.Retry
 	return d
 }
 
-// announced takes the server's disconnect message, which knows more than the
-// close code after it.
+// announced returns the error for the server's disconnect message, which has more detail
+// than the close frame that follows it.
 func announced(m *clientv1.Disconnect) *DisconnectError {
 	d, end := disconnected(cause.Code(m.Code), m.Reason, nil), machine.Announced(m)
 	d.Advice, d.RetryAfter, d.URL = end.Advice, end.RetryAfter, end.URL

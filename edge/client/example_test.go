@@ -180,7 +180,7 @@ func ExampleClient_Subscribe_private() {
 	case err != nil:
 		log.Fatal(err)
 	}
-	// Output: subscribe to this channel is not allowed: the token does not grant it
+	// Output: subscribing to this channel is not allowed: the token does not grant it
 }
 
 // A message that is longer than the server takes fails alone.

@@ -19,29 +19,30 @@ import (
 )
 
 const (
-	// refusalTimeout bounds the wait for the body of a refused handshake.
+	// refusalTimeout limits the wait for the response body of a rejected handshake.
 	refusalTimeout = time.Second
-	// maxRefusalBytes bounds that body.
+	// maxRefusalBytes limits the size of that body.
 	maxRefusalBytes = 4 << 10
 )
 
-// HandshakeError is an answer to the WebSocket handshake that is no connection,
-// by hawser or by a server in front of it. A DisconnectError wraps it.
+// HandshakeError describes an HTTP response that rejected the WebSocket handshake. The
+// response may come from hawser or from a proxy in front of it. A HandshakeError is always
+// wrapped in a DisconnectError.
 type HandshakeError struct {
-	// Status is that of HTTP, such as 403.
+	// Status is the HTTP status code, such as 403.
 	Status int
-	// Reason is hawser's word, such as "origin": PROTOCOL.md has them all. It is
-	// empty when the answer is not hawser's.
+	// Reason is a machine-readable cause, such as "origin". PROTOCOL.md lists the values.
+	// Reason is empty if the response did not come from hawser.
 	Reason string
-	// Message is the server's, for people; may be empty.
+	// Message is the server's human-readable description. It may be empty.
 	Message string
 
-	hint string // what to look at
+	hint string // troubleshooting advice
 }
 
-// Error is the status with the reason, and what to look at.
+// Error returns the status, the reason, the message and any troubleshooting advice.
 func (e *HandshakeError) Error() string {
-	text := fmt.Sprintf("handshake: the server answered %d %s", e.Status, http.StatusText(e.Status))
+	text := fmt.Sprintf("handshake: server responded with %d %s", e.Status, http.StatusText(e.Status))
 	if e.Reason != "" {
 		text += ", " + e.Reason
 	}
@@ -54,7 +55,7 @@ func (e *HandshakeError) Error() string {
 	return text
 }
 
-// upgrade does the WebSocket handshake.
+// upgrade performs the WebSocket handshake.
 func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectError {
 	header := c.cfg.Header.Clone()
 	if header == nil {
@@ -65,8 +66,9 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		Addr:               t.url.String(),
 		RequestHeader:      header,
 		ReadMaxPayloadSize: c.cfg.MaxMessageBytes,
-		// ctx ends the handshake. gws' own timeout must come later: it leaves a
-		// goroutine behind (client.go, request: send on a channel without a reader).
+		// The handshake is limited by ctx. The gws timeout must not fire first, because it
+		// leaks a goroutine that blocks on a channel send (see request in the client.go of
+		// gws).
 		HandshakeTimeout: 2 * min(c.cfg.ConnectTimeout, longest),
 	}, handshaking{s.wire})
 	if err == nil && response.Header.Get("Sec-WebSocket-Extensions") != "" { // RFC 6455 §4.1
@@ -85,8 +87,8 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 	return nil
 }
 
-// handshaking keeps gws from closing the connection over an answer that it does
-// not like: the reason is in the body.
+// handshaking prevents gws from closing the connection when the handshake is rejected, so
+// that the reason can be read from the response body.
 type handshaking struct{ *wire }
 
 func (h handshaking) Close() error {
@@ -96,15 +98,16 @@ func (h handshaking) Close() error {
 	return h.wire.Close()
 }
 
-// upgradeFailure returns what a failed handshake means, mostly by its HTTP status.
-// Before the first success, an answer that time cannot mend ends the client, as the URL
-// is wrong. Later it is most often that of a proxy without its server.
+// upgradeFailure classifies a failed handshake, mainly by its HTTP status. If the client
+// has never connected, a permanent error suggests a wrong URL, so the client stops. After a
+// successful connection, such an error usually comes from a proxy whose upstream is down,
+// so the client retries.
 func (c *Client) upgradeFailure(ctx context.Context, s *socket, t target, response *http.Response, err error) *DisconnectError {
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	if response == nil || response.StatusCode == http.StatusSwitchingProtocols {
-		d := lostPeer(c.suspect(t, fmt.Errorf("handshake: %w", err)))
+		d := lostPeer(c.addHint(t, fmt.Errorf("handshake: %w", err)))
 		d.blocked = true
 		return d
 	}
@@ -114,12 +117,12 @@ func (c *Client) upgradeFailure(ctx context.Context, s *socket, t target, respon
 		refusal.hint = usualCauses(t, response.StatusCode, body)
 	}
 	d := disconnected(statusCause(response.StatusCode), "", refusal)
-	// A proxy may answer itself, or take the wish for a WebSocket out of the request.
+	// A proxy may reject the request itself, or strip the Upgrade header from it.
 	switch response.StatusCode {
 	case http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests:
 	default:
 		d.blocked = refusal.Reason == "" || refusal.Reason == "not_websocket"
-		d.surely = response.StatusCode < http.StatusInternalServerError || response.StatusCode == http.StatusNotImplemented
+		d.blockedPermanently = response.StatusCode < http.StatusInternalServerError || response.StatusCode == http.StatusNotImplemented
 	}
 	if d.Advice == cause.Stop && (temporary || refusal.Reason == "" && c.everUpgraded()) {
 		d.Advice = cause.Retry
@@ -128,18 +131,19 @@ func (c *Client) upgradeFailure(ctx context.Context, s *socket, t target, respon
 	return d
 }
 
-// parseRetryAfter reads a number of seconds or a date, RFC 9110 §10.2.3. It returns 0 for anything else.
+// parseRetryAfter parses a Retry-After value, which is a number of seconds or a date (RFC
+// 9110 §10.2.3). It returns 0 if the value is invalid.
 func parseRetryAfter(value string) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, longest)
 	}
 	if date, err := http.ParseTime(value); err == nil {
-		return min(max(time.Until(date), 0), time.Hour) // the two clocks may differ
+		return min(max(time.Until(date), 0), time.Hour) // the server's clock may differ from ours
 	}
 	return 0
 }
 
-// readRefusal returns what has come of the body within refusalTimeout.
+// readRefusal returns the part of the response body that arrives within refusalTimeout.
 func readRefusal(w *wire, response *http.Response) []byte {
 	if err := w.SetReadDeadline(time.Now().Add(refusalTimeout)); err != nil {
 		return nil
@@ -148,8 +152,8 @@ func readRefusal(w *wire, response *http.Response) []byte {
 	return body
 }
 
-// refusalOf reads the answer of a hawser, or of another server. temporary is
-// hawser's word.
+// refusalOf parses a handshake rejection from hawser or another server. The temporary
+// result is true only if hawser marked the error as temporary.
 func refusalOf(response *http.Response, body []byte) (refusal *HandshakeError, temporary bool) {
 	refusal = &HandshakeError{Status: response.StatusCode}
 	var answer struct {
@@ -165,40 +169,40 @@ func refusalOf(response *http.Response, body []byte) (refusal *HandshakeError, t
 	}
 	kind := response.Header.Get("Content-Type")
 	if line, _, _ := strings.Cut(string(body), "\n"); line != "" && (kind == "" || strings.HasPrefix(kind, "text/plain")) {
-		const most = 120 // bytes: a sentence
+		const most = 120 // bytes; enough for one sentence
 		refusal.Message = strconv.Quote(line[:min(len(line), most)])
 	}
 	return refusal, false
 }
 
-// usualCauses is what to look at when the server that answers is no hawser.
+// usualCauses returns troubleshooting advice for a response that did not come from hawser.
 func usualCauses(t target, status int, body []byte) string {
 	switch {
-	case t.url.Scheme == "ws" && bytes.Contains(body, []byte("HTTPS")): // as crypto/tls, nginx and Apache say it
-		return "the port wants TLS: wss:// instead of ws://"
+	case t.url.Scheme == "ws" && bytes.Contains(body, []byte("HTTPS")): // the error pages of Go, nginx and Apache contain this word
+		return "the port requires TLS; use wss:// instead of ws://"
 	case status == http.StatusForbidden:
-		return "not hawser's answer: does a proxy or firewall in front of it let this client pass?"
+		return "the response is not from hawser; check whether a proxy or firewall is blocking this client"
 	case status >= http.StatusInternalServerError:
-		return "not hawser's answer: does the proxy in front of it reach a node?"
+		return "the response is not from hawser; check that the proxy can reach a node"
 	}
-	return fmt.Sprintf("not hawser's answer: is %q the path of a tenant, /ws/<tenant>, and does a proxy in front pass it on with Upgrade?", t.url.Path)
+	return fmt.Sprintf("the response is not from hawser; check that the path %q has the form /ws/<tenant> and that any proxy forwards the Upgrade header", t.url.Path)
 }
 
-// suspect adds to the error of an attempt without an answer what it most often
-// comes from. A client that was connected once has the right URL.
-func (c *Client) suspect(t target, err error) error {
+// addHint adds the likely cause to an error that occurred before any HTTP response. It adds
+// nothing if the client has connected before, because the URL is then known to be correct.
+func (c *Client) addHint(t target, err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case c.everUpgraded():
 		return err
 	case errors.As(err, &record):
-		return fmt.Errorf("%w (the port speaks no TLS: ws:// instead of wss://, or the port where TLS ends)", err)
+		return fmt.Errorf("%w (the port does not use TLS; use ws:// instead of wss://, or connect to the TLS port)", err)
 	case t.url.Scheme == "ws" && strings.Contains(err.Error(), "malformed HTTP"):
-		return fmt.Errorf("%w (the port may want TLS: wss:// instead of ws://)", err)
+		return fmt.Errorf("%w (the port may require TLS; try wss:// instead of ws://)", err)
 	}
 	var unknown *tls.CertificateVerificationError
 	if errors.As(err, &unknown) {
-		return fmt.Errorf("%w (Config.TLS has the authorities to trust, and the name to expect)", err)
+		return fmt.Errorf("%w (check the root certificates and the server name in Config.TLS)", err)
 	}
 	return err
 }
@@ -209,7 +213,7 @@ func (c *Client) everUpgraded() bool {
 	return c.upgraded
 }
 
-// statusCause maps an HTTP status to the row with the same advice.
+// statusCause maps an HTTP status to a close code with the appropriate reconnect advice.
 func statusCause(status int) cause.Code {
 	switch {
 	case status == http.StatusUnauthorized:

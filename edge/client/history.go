@@ -11,59 +11,64 @@ import (
 	"hawser/proto/names"
 )
 
-// MaxPage is how many publications a page of history has at most.
+// MaxPage is the maximum number of publications in a page of history.
 const MaxPage = 1000
 
-// HistoryQuery selects a part of a channel's history. The zero value is the oldest 100
-// publications that are kept.
+// HistoryQuery selects part of a channel's history. The zero value selects the oldest 100
+// retained publications.
 type HistoryQuery struct {
-	// Since asks for what came after a position, as of a Page, a Subscription or
-	// a Gap. Default nil: from the oldest that is kept.
+	// Since selects the publications after a position, which may come from a Page, a
+	// Subscription or a Gap. If Since is nil, the page starts at the oldest retained
+	// publication.
 	Since *Position
-	// Newest asks for the newest instead of the oldest; not with Since.
+	// Newest selects the newest publications instead of the oldest. It cannot be combined
+	// with Since.
 	Newest bool
-	// Limit is how many publications a page has at most: 1 to MaxPage. Default
-	// 100. The server also ends a page at about 128 KiB.
+	// Limit is the maximum number of publications in a page, from 1 to MaxPage. The default
+	// is 100. The server also limits a page to about 128 KiB.
 	Limit int
-	// Filter leaves out publications of the page whose tags do not fit. Default nil.
+	// Filter removes publications whose tags do not match. It is applied after Limit.
 	Filter Filter
-	// Before selects the newest publications before a position, usually Earlier of
-	// another page. It implies Newest and cannot be combined with Since. A node that
-	// is too old to support it causes an *Error of code 501. Default nil.
+	// Before selects the newest publications before a position, usually the Earlier field
+	// of another page. It implies Newest and cannot be combined with Since. If the node is
+	// too old to support Before, History returns an *Error with code 501.
 	Before *Position
 }
 
-// Page is a part of a channel's history.
+// Page is one page of a channel's history.
 type Page struct {
-	// Publications are in the order of their Seq, and not counted in Stats.
+	// Publications is sorted by Seq. These publications are not counted in Stats.
 	Publications []Publication
-	// Position is that of the last publication: Since of the next page.
+	// Position is the position of the last publication. Use it as HistoryQuery.Since to
+	// read the next page.
 	Position Position
-	// More is true when there was more behind Position.
+	// More reports whether there are more publications after Position.
 	More bool
-	// Gap is true when something between Since and the first publication is
-	// lost, or may be: the page begins with the oldest that is kept behind it.
-	// With Before it means that the stream was replaced.
+	// Gap reports that publications between HistoryQuery.Since and the start of the page
+	// may be lost. The page then starts at the oldest publication still retained. If the
+	// query set Before, Gap means that the history's epoch has changed.
 	Gap bool
-	// Earlier is set on a page of Newest or Before if the channel may retain older
-	// publications. It is Before of the previous page. A filtered page may be empty
-	// and still have Earlier.
+	// Earlier is set if the query used Newest or Before and older publications may exist.
+	// Use it as HistoryQuery.Before to read the previous page. A filtered page can be empty
+	// and still have Earlier set.
 	Earlier *Position
 }
 
-// History reads a page of what a channel with history keeps. Clients that may subscribe
-// to the channel may read it; a subscription is not needed. An *Error of code 404 says
-// that the channel keeps nothing, 503 that the server cannot read it now. Other errors
-// are as those of Publish; a read that failed can be done again.
+// History reads one page of a channel's history. The client must be allowed to subscribe to
+// the channel. It needs an active subscription only if a hook authorizes the channel.
+//
+// History returns an *Error with code 404 if the channel has no history, or 503 if the
+// history is temporarily unavailable. Other errors are the same as for Publish. A failed
+// read is safe to retry.
 func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (Page, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Page{}, fmt.Errorf("client: history: %w", err)
 	}
 	if q.Limit < 0 || q.Limit > MaxPage {
-		return Page{}, fmt.Errorf("client: history: Limit %d: want 1 to %d, or 0 for 100", q.Limit, MaxPage)
+		return Page{}, fmt.Errorf("client: history: invalid Limit %d: must be between 1 and %d, or 0 for the default of 100", q.Limit, MaxPage)
 	}
 	if q.Newest && q.Since != nil {
-		return Page{}, fmt.Errorf("client: history: Newest with Since: want one of them")
+		return Page{}, fmt.Errorf("client: history: Newest and Since cannot be combined")
 	}
 	if q.Before != nil && q.Since != nil {
 		return Page{}, errors.New("client: history: Before and Since cannot be combined")
@@ -85,9 +90,10 @@ func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (P
 	return page, nil
 }
 
-// Pages reads page after page, up to where the channel ends now. It stops after
-// the first error, which it yields with a zero Page. With Before it reads
-// backwards to the oldest page. With Newest alone there is one page.
+// Pages returns an iterator that reads pages until it reaches the end of the channel's
+// history. If q.Before is set, it reads backwards to the oldest page. If only q.Newest is
+// set, it yields a single page. The iterator stops after the first error, which it yields
+// with a zero Page.
 //
 //	for page, err := range c.Pages(ctx, "news", client.HistoryQuery{Since: &position}) { … }
 func (c *Client) Pages(ctx context.Context, channel string, q HistoryQuery) iter.Seq2[Page, error] {

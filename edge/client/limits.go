@@ -13,34 +13,35 @@ import (
 	"hawser/proto/tags"
 )
 
-// Bounds of what the client asks by itself, so much on its way at once.
+// Limits on the number of internal commands in flight. Internal commands are those that the
+// client sends automatically, such as resubscribing after a reconnect.
 const (
-	// maxOwnRequests is a frame's worth.
+	// maxOwnRequests is the number of commands that fit in one frame.
 	maxOwnRequests = codec.MaxMessagesPerFrame
-	// maxLookups bounds pages of history, and presence requests, each: half of
-	// what a server takes by default (edge.max_rpc_in_flight). The other half is
-	// the application's.
+	// maxLookups applies separately to history and presence requests. It is half of the
+	// default edge.max_rpc_in_flight, which leaves the other half for the application.
 	maxLookups = 8
 )
 
-// limits are what a server takes from one connection.
+// limits holds the server's limits for one connection.
 type limits struct {
-	messageBytes int // of the longest message; 0: not known
-	perSecond    int // commands; 0: no limit
-	burst        int // commands at once
+	messageBytes int // maximum message size; 0 if unknown
+	perSecond    int // commands per second; 0 means unlimited
+	burst        int // maximum burst of commands
 }
 
-// usualLimits are the defaults of servers that do not send theirs.
+// usualLimits holds the default limits of servers that do not report their limits.
 var usualLimits = limits{perSecond: 100, burst: 200}
 
-// tooLong refuses a command of size bytes. most is 0 when it is not known.
+// tooLong returns the error for an oversized command. most is the server's limit, or 0 if
+// it is unknown.
 func tooLong(size, most int) *Error {
-	limit := "more than the server takes"
+	limit := "which exceeds the server's limit"
 	if most > 0 {
-		limit = fmt.Sprintf("and the server takes at most %d", most)
+		limit = fmt.Sprintf("which exceeds the server's limit of %d", most)
 	}
 	return &Error{Code: http.StatusRequestEntityTooLarge,
-		Message: fmt.Sprintf("the message has %d bytes, %s (edge.max_message_bytes): send less, or have the limit raised", size, limit)}
+		Message: fmt.Sprintf("the message is %d bytes long, %s (edge.max_message_bytes); send less data or raise the limit", size, limit)}
 }
 
 // checkData rejects JSON that is nested too deeply. The server rejects it on the binary
@@ -60,10 +61,10 @@ func checkTags(all map[string]string) error {
 	return nil
 }
 
-// limitsOf returns the server's limits, and whether it has sent them.
+// limitsOf returns the limits for a connection, and whether the server reported them.
 func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
 	if m := answer.GetLimits(); m != nil {
-		const most = 1_000_000 // commands: with more the arithmetic of pace would overflow
+		const most = 1_000_000 // larger values would overflow the calculations in pace
 		return limits{messageBytes: int(min(m.MessageBytes, math.MaxInt32)), perSecond: int(min(m.CommandsPerSecond, most)),
 			burst: int(min(m.CommandBurst, most))}, true
 	}
@@ -72,21 +73,24 @@ func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
 	return c.assumed, false
 }
 
-// learn keeps what the end of a connection reveals about a server that does not send
-// its limits, for the connections after it. A login that has run out is no reason to
-// stop for a client without a token: the application knows it by its cookie, and again
-// when it comes back.
-func (c *Client) learn(s *socket, err *DisconnectError) *DisconnectError {
+// learnLimits updates the client after a connection has ended, and returns the error to
+// report. If the server did not report its limits, they are inferred from the close code
+// and applied to later connections.
+//
+// An expired login is retried if the client has no Token callback. Such a client
+// authenticates by other means, such as a cookie, which the backend checks again on the
+// next connection.
+func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 	s.mu.Lock()
-	told, refused := s.told, s.refusedBytes
+	told, refused := s.limitsReported, s.refusedBytes
 	s.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err.Cause.Code == cause.TooBig && !s.tooLong {
-		c.stepOver()
+		c.skipOversized()
 	}
 	if err.Cause.Code == cause.TokenExpired && c.cfg.Token == nil {
-		return err.retrying() // s may still read its own
+		return err.retrying() // a copy, because s may still read the original
 	}
 	if told {
 		return err
@@ -95,17 +99,18 @@ func (c *Client) learn(s *socket, err *DisconnectError) *DisconnectError {
 	case refused > 0:
 		c.assumed.messageBytes = refused - 1
 	case err.Cause.Code == cause.RateLimited:
-		const leastPerSecond, leastBurst = 5, 10 // slow enough for any server that is of use
+		const leastPerSecond, leastBurst = 5, 10 // low enough for any practical server configuration
 		c.assumed.perSecond = max(c.assumed.perSecond/2, leastPerSecond)
 		c.assumed.burst = max(c.assumed.burst/2, leastBurst)
 	}
 	return err
 }
 
-// stepOver keeps a message that is too long for the client from coming again
-// with each resume: where a subscription stands as it did when that happened
-// before, it goes on from now, which is a gap. It needs mu.
-func (c *Client) stepOver() {
+// skipOversized prevents an oversized publication from being replayed after every
+// reconnect. If a subscription has not advanced since the previous oversized message, it is
+// marked to resume at the end of the channel, which is reported as a gap. The caller must
+// hold c.mu.
+func (c *Client) skipOversized() {
 	for _, sub := range c.subs {
 		if sub.read == nil {
 			continue
@@ -115,18 +120,17 @@ func (c *Client) stepOver() {
 	}
 }
 
-// adopt takes the limits of the server, or what is assumed of one that does not send
-// them.
-func (s *socket) adopt(l limits, told bool) {
+// setLimits applies the server's reported or assumed limits to the socket.
+func (s *socket) setLimits(l limits, told bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.messageBytes, s.pace, s.told = l.messageBytes, newPace(l), told
+	s.messageBytes, s.pace, s.limitsReported = l.messageBytes, newPace(l), told
 	now := time.Now()
-	s.pace.spend(now) // connect
+	s.pace.spend(now) // account for the connect command
 	s.pace.own = now
 }
 
-// room is how many commands of its own the client may send now. It needs
+// room returns the number of internal commands that may be sent now. The caller must hold
 // Client.mu.
 func (s *socket) room(now time.Time) int {
 	s.mu.Lock()
@@ -138,9 +142,9 @@ func (s *socket) room(now time.Time) int {
 	return max(min(s.pace.room(now), s.pace.share()-onTheirWay), 0)
 }
 
-// took notes that n of them are on their way, and returns when the rate allows
-// more.
-func (s *socket) took(n int, now time.Time) time.Duration {
+// recordSent records that n internal commands were sent. It returns the delay until the
+// rate limit allows more.
+func (s *socket) recordSent(n int, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n > 0 {
@@ -149,8 +153,8 @@ func (s *socket) took(n int, now time.Time) time.Duration {
 	return s.pace.wait(now)
 }
 
-// exhausted notes that the server has refused a command for its rate.
-func (s *socket) exhausted(now time.Time) {
+// recordRateLimit records that the server rejected a command because of its rate limit.
+func (s *socket) recordRateLimit(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pace.exhaust(now)

@@ -9,18 +9,20 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Login is the rpc that authenticates a connection, for a route with "authenticates: true".
+// Login describes the RPC that authenticates a connection. It is used with a route that
+// sets "authenticates: true".
 type Login struct {
-	// Method is the name of the rpc, such as "auth.login".
+	// Method is the name of the RPC method, such as "auth.login".
 	Method string
-	// Data returns the request. It is called for each connection, with a context that ends
-	// with the attempt. Its error is retried with backoff, unless it is ErrUnauthorized.
-	// Default nil: an empty request.
+	// Data returns the request payload. It is called for each connection, with a context
+	// that is canceled when the attempt ends. If it returns an error other than
+	// ErrUnauthorized, the client retries with backoff. If Data is nil, the request is
+	// empty.
 	Data func(ctx context.Context) ([]byte, error)
 }
 
-// logIn calls Config.Login on a socket that has just connected. After an error the loops of s have
-// ended.
+// logIn sends the Config.Login RPC on a newly connected socket. If it returns an error, the
+// socket's goroutines have exited.
 func (c *Client) logIn(ctx context.Context, s *socket) *DisconnectError {
 	login := c.cfg.Login
 	if login == nil {
@@ -36,7 +38,7 @@ func (c *Client) logIn(ctx context.Context, s *socket) *DisconnectError {
 		s.wait()
 		return tokenFailure(fmt.Errorf("login data: %w", err))
 	}
-	c.waitsFor("while %s authenticates the connection", login.Method)
+	c.setStep("while waiting for the login RPC %s", login.Method)
 	if _, err = s.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}); err == nil && ctx.Err() == nil {
 		return nil
 	}

@@ -13,17 +13,18 @@ import (
 	"hawser/proto/cause"
 )
 
-// askedToMove takes the server's move, on readLoop. A place that cannot be
-// used is ignored: the server closes the connection when it must.
-func (c *Client) askedToMove(s *socket, m *clientv1.Move) {
-	if _, err := c.usual().at(m.Url); err != nil {
-		c.cfg.Logger.Info("client move", "err", err)
+// handleMove handles the server's move request. It runs on readLoop. A request with an
+// unusable URL is ignored, because the server will close the connection if the move is
+// mandatory.
+func (c *Client) handleMove(s *socket, m *clientv1.Move) {
+	if _, err := c.defaultTarget().at(m.Url); err != nil {
+		c.cfg.Logger.Info("client ignored a move request with an invalid URL", "err", err)
 		return
 	}
 	c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{URL: m.Url, Node: m.Node, Within: millis(uint64(m.WithinMs))}})
 }
 
-// planMove returns the round of a new move. Only run calls it.
+// planMove returns the round of URLs to try for a new move. It must be called from run.
 func (c *Client) planMove(to machine.Destination) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,17 +39,18 @@ func (c *Client) planMove(to machine.Destination) *round {
 	return c.route.planMove(from, named, to.Node, c.rand)
 }
 
-// arrival is the move that opened a socket.
+// arrival describes the move for which a socket was opened.
 type arrival struct {
 	round *round
 	goal  machine.Destination
 	until time.Time // when the move expires
 }
 
-// moveOn continues the move that opened s with its remaining URLs, because s has reached the node
-// that the client is to leave, or a degraded one. The older connection is fenced by now, so s
-// takes over first.
-func (c *Client) moveOn(s *socket) {
+// continueMove tries the remaining URLs of the move that opened s. It is called if s
+// reached a degraded node or the node that the client was asked to leave. The old
+// connection no longer accepts commands at this point, so s takes over before the next
+// attempt.
+func (c *Client) continueMove(s *socket) {
 	a := s.arrival
 	c.mu.Lock()
 	more := a.round != nil && len(a.round.queue) > 0 && time.Now().Before(a.until)
@@ -59,22 +61,22 @@ func (c *Client) moveOn(s *socket) {
 	}
 }
 
-// succeed runs a connection that takes over from another one. Until it does, its end is
-// the move's.
-func (c *Client) succeed(ctx context.Context, d machine.StartMove, r *round, retired <-chan time.Duration) *DisconnectError {
+// runMove opens and serves a connection that replaces the current one. If the new
+// connection ends before it takes over, the move has failed.
+func (c *Client) runMove(ctx context.Context, d machine.StartMove, r *round, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, ""); err != nil {
 		return tokenFailure(err)
 	}
 	s, answer, lost := c.open(ctx, r, d.Attempt, func(s *socket) {
 		s.arrival = arrival{r, d.To, time.Now().Add(d.To.Within)}
-		c.hold(ctx)
+		c.holdCommands(ctx)
 	})
 	if lost != nil {
 		return lost
 	}
 	stop := context.AfterFunc(c.kill, s.cut)
 	defer stop()
-	if !c.enlist(s, answer) {
+	if !c.setJoining(s, answer) {
 		s.finish(cause.ClientClosed, "", closeTimeout)
 		s.wait()
 		lost = lostPeer(fmt.Errorf("%s did not resume the session", s.place.addr()))
@@ -85,40 +87,40 @@ func (c *Client) succeed(ctx context.Context, d machine.StartMove, r *round, ret
 	defer s.wait()
 	c.post(machine.Established{Attempt: d.Attempt})
 	if answer.Node == r.from && answer.Node != d.To.Node {
-		c.moveOn(s)
+		c.continueMove(s)
 	}
 	if err := c.catchUp(ctx, s); err != nil {
 		return err
 	}
-	c.hand(posted{event: machine.MoveReady{Attempt: d.Attempt}, take: func() { c.takeOver(s, answer) }})
-	c.arrive(s)
-	return c.learn(s, c.serve(ctx, s, c.noteExpiry(answer.ExpiresMs), retired))
+	c.postEvent(posted{event: machine.MoveReady{Attempt: d.Attempt}, take: func() { c.takeOver(s, answer) }})
+	c.notifyMove(s)
+	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(answer.ExpiresMs), retired))
 }
 
-// hold has commands wait: the server refuses those of the connection in use
-// from the moment it sees the next one.
-func (c *Client) hold(ctx context.Context) {
+// holdCommands makes new commands wait. The server rejects commands on the old connection
+// as soon as it accepts the new one.
+func (c *Client) holdCommands(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() == nil { // else run has given this move up
+	if ctx.Err() == nil { // otherwise run has already canceled this move
 		c.held = true
 	}
 }
 
-// release ends hold without a move.
-func (c *Client) release() {
+// releaseCommands lets commands use the current connection again after a failed move.
+func (c *Client) releaseCommands() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.held = false
-	c.tellChanged()
+	c.wakeWaiters()
 	if c.socket != nil {
 		signal(c.socket.nudge)
 	}
 }
 
-// enlist makes s the socket that subscriptions are asked of. It refuses one
-// that would begin another session, as the present one is alive.
-func (c *Client) enlist(s *socket, answer *clientv1.Connected) bool {
+// setJoining directs subscription commands to s. It returns false if s started a new
+// session instead of resuming the current one, which is still alive.
+func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.resumeToken != "" && !answer.Resumed {
@@ -127,16 +129,16 @@ func (c *Client) enlist(s *socket, answer *clientv1.Connected) bool {
 	c.resumeToken = answer.ResumeToken
 	c.joining = s
 	c.route.recordConnection(s.arrival.round, s.place, answer.Node)
-	for _, sub := range c.leaving { // the next server does not know them
+	for _, sub := range c.leaving { // the new node never had these subscriptions
 		close(sub.left)
 	}
 	c.leaving = nil
 	return true
 }
 
-// catchUp asks s for every subscription and returns when each was answered,
-// when the connection in use has ended, or after CommandTimeout: what was not
-// answered by then goes on as after a reconnect.
+// catchUp restores all subscriptions on s. It returns when they all have a response, the
+// old connection ends or CommandTimeout expires. Any remaining subscriptions are then
+// restored as they would be after a reconnect.
 func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	most := time.NewTimer(c.cfg.CommandTimeout)
 	defer most.Stop()
@@ -144,7 +146,7 @@ func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	defer rate.Stop()
 	before := c.inUse()
 	for {
-		// An error means that s has ended or ctx has, which select finds out.
+		// An error means that s or ctx has ended, which the select below detects.
 		pause, _, err := c.sync(ctx, s, false)
 		if err == nil && (before == nil || c.caughtUp(s)) {
 			return nil
@@ -178,32 +180,32 @@ func (c *Client) inUse() *socket {
 	return c.socket
 }
 
-// caughtUp reports whether s has answered for every subscription.
+// caughtUp reports whether every subscription has received a response on s.
 func (c *Client) caughtUp(s *socket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sub := range c.subs {
-		if p := s.phases[sub]; (p == idle || p.pending()) && !sub.past.isLongOn(s) { // commands must not wait for a long search
+		if p := s.phases[sub]; (p == idle || p.pending()) && !sub.past.isLongOn(s) { // do not hold commands during a long backfill
 			return false
 		}
 	}
 	return true
 }
 
-// takeOver makes s the socket in use.
+// takeOver makes s the current socket.
 func (c *Client) takeOver(s *socket, answer *clientv1.Connected) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.socket, c.joining, c.held = s, nil, false
 	c.session = sessionOf(answer)
 	c.stats.Moves++
-	c.tellChanged()
-	c.cfg.Logger.Info("client moved", "node", answer.Node)
+	c.wakeWaiters()
+	c.cfg.Logger.Info("client moved to another node", "node", answer.Node)
 }
 
-// bowOut ends a socket that another one has replaced, when the commands under
-// way are answered: within at most, as the server ends it then.
-func (c *Client) bowOut(ctx context.Context, s *socket, within time.Duration) *DisconnectError {
+// retireSocket closes a replaced socket once its pending commands have completed. It waits
+// no longer than within, after which the server would close the socket anyway.
+func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Duration) *DisconnectError {
 	most := time.NewTimer(within)
 	defer most.Stop()
 	select {
@@ -217,10 +219,13 @@ func (c *Client) bowOut(ctx context.Context, s *socket, within time.Duration) *D
 	return s.err
 }
 
-// explainEnd returns the error for the calls that were running when s ended. If the connection was
-// closed because of a move, its own cause (client_closed or replaced) would tell the application
-// to stop although the client goes on. So would a replaced that the machine forgives. It runs on
+// explainEnd returns the error for calls that were pending when s closed. It runs on
 // readLoop.
+//
+// A socket that closes because of a move has the cause client_closed or replaced. Both
+// advise the application to stop, although the client is still running, so they are
+// converted to a retryable error. The same applies if the state machine will reconnect
+// after replaced.
 func (c *Client) explainEnd(s *socket) *DisconnectError {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -229,16 +234,16 @@ func (c *Client) explainEnd(s *socket) *DisconnectError {
 	switch {
 	case c.closeCalled || !s.greeted:
 	case hungUp || replaced:
-		return disconnected(cause.Moved, "the session moved to another node before the call ended", nil)
+		return disconnected(cause.Moved, "the session moved to another node before the call completed", nil)
 	case c.forgiving && s.err.Cause.Code == cause.Replaced:
 		return s.err.retrying()
 	}
 	return s.err
 }
 
-// superseded reports whether a command was certainly not done, as its
-// connection has ended or the session has a newer one: that one does it. A
-// service's own 409 is never temporary.
+// superseded reports whether err guarantees that a command was not executed because its
+// connection was closed or replaced. Such a command can be resent on the next connection. A
+// 409 error from a backend service is never temporary, so it does not match.
 func superseded(err error) bool {
 	var refused *Error
 	switch {
@@ -250,10 +255,10 @@ func superseded(err error) bool {
 	return refused.Temporary
 }
 
-// giveWay has commands wait for another connection than s, which takes none.
-// When a move is at it, it is on its way. Else the move has failed here, but
-// not for the server: s is of no more use.
-func (c *Client) giveWay(s *socket) {
+// abandonSocket makes commands wait for a new connection, because s no longer accepts them.
+// If a move is in progress, that move provides the connection. Otherwise the server
+// accepted a move that the client considers failed, so s is useless and is closed.
+func (c *Client) abandonSocket(s *socket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s == c.socket && !c.held {
@@ -262,8 +267,8 @@ func (c *Client) giveWay(s *socket) {
 	}
 }
 
-// tellChanged wakes the calls that wait for a connection. It needs mu.
-func (c *Client) tellChanged() {
+// wakeWaiters wakes the calls that are waiting for a connection. The caller must hold c.mu.
+func (c *Client) wakeWaiters() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }

@@ -15,15 +15,16 @@ import (
 	"hawser/proto/cause"
 )
 
-// longest bounds what a server may announce: a refresh once in 41 days does
-// no harm, and larger values overflow time.Duration.
+// longest caps durations received from the server so that they cannot overflow
+// time.Duration. The cap is harmless, since it only causes a token refresh every 41 days.
 const longest = 1000 * time.Hour
 
-// errSlowAnswer ends an attempt whose connect is unanswered while other URLs remain.
-var errSlowAnswer = errors.New("no response to connect, so the next URL is tried")
+// errSlowAnswer ends an attempt if the connect command gets no response and other URLs
+// remain.
+var errSlowAnswer = errors.New("no response to connect; trying the next URL")
 
-// open runs one attempt of r, and tells the route how it ended. before, which may be nil, runs
-// just before the connect command is sent.
+// open makes one connection attempt from round r and records a failure in the route. If
+// before is not nil, it is called just before the connect command is sent.
 func (c *Client) open(ctx context.Context, r *round, attempt int, before func(*socket)) (*socket, *clientv1.Connected, *DisconnectError) {
 	begun := time.Now()
 	s, answer, err := c.openEitherWay(ctx, r, attempt, before)
@@ -33,10 +34,11 @@ func (c *Client) open(ctx context.Context, r *round, attempt int, before func(*s
 	return nil, nil, c.endAttempt(ctx, r, err, time.Since(begun))
 }
 
-// endAttempt returns err with the information that the machine needs about the round.
+// endAttempt records a failed attempt. It returns a copy of err that includes the status of
+// the round for the state machine.
 func (c *Client) endAttempt(ctx context.Context, r *round, err *DisconnectError, spent time.Duration) *DisconnectError {
 	if ctx.Err() != nil {
-		return err // canceled, which says nothing about the URLs
+		return err // a canceled attempt is not the URL's fault
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,7 +50,8 @@ func (c *Client) endAttempt(ctx context.Context, r *round, err *DisconnectError,
 	return &failure
 }
 
-// openEitherWay connects by a WebSocket or, where a proxy lets none through, by HTTP.
+// openEitherWay connects over WebSocket, and falls back to HTTP streaming if a proxy blocks
+// WebSockets.
 func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, before func(*socket)) (*socket, *clientv1.Connected, *DisconnectError) {
 	c.mu.Lock()
 	streams := c.way.Streams()
@@ -58,18 +61,19 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 		return o.socket, answer, o.err
 	}
 	c.mu.Lock()
-	streams = c.way.Blocked(o.err.surely)
+	streams = c.way.Blocked(o.err.blockedPermanently)
 	fallback := c.route.fallback(r, o.target)
 	c.mu.Unlock()
 	if streams {
 		stream, answer := c.openBy(ctx, fallback, attempt, before, true)
 		if stream.err == nil {
-			c.cfg.Logger.Info("client goes on by HTTP: WebSockets do not get through", "err", o.err)
+			c.cfg.Logger.Info("client fell back to HTTP streaming because WebSockets are blocked", "err", o.err)
 			return stream.socket, answer, nil
 		}
-		// A proxy that refuses WebSockets for good may let a stream through later. Where the
-		// stream is refused for good, too, the first answer counts: the second may be that of
-		// a node without streams.
+		// A proxy that always blocks WebSockets may allow HTTP streaming later, so a
+		// temporary error from the fallback takes precedence. If both errors are permanent,
+		// report the WebSocket error, because the node may simply not support HTTP
+		// streaming.
 		if stream.err.Advice != cause.Stop {
 			return nil, nil, stream.err
 		}
@@ -77,7 +81,8 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 	return nil, nil, o.err
 }
 
-// openBy races the handshakes of r, and sends connect to the winner.
+// openBy races handshakes with the URLs of r and sends the connect command on the first
+// socket that opens.
 func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(*socket), streams bool) (o opening, answer *clientv1.Connected) {
 	if o = c.race(ctx, r, attempt, streams); o.err == nil {
 		if answer, o.err = c.sendConnect(ctx, r, o, before); o.err != nil {
@@ -95,7 +100,7 @@ func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(
 	return o, answer
 }
 
-// sendConnect starts the socket of o and waits for the response to connect.
+// sendConnect starts the socket in o, sends the connect command and waits for the response.
 func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before func(*socket)) (*clientv1.Connected, *DisconnectError) {
 	ctx, cancel := c.limitAttempt(ctx, o.deadline)
 	defer cancel()
@@ -112,14 +117,14 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 		before(s)
 	}
 	s.start()
-	c.waitsFor("while %s has the connect command", o.target.addr())
+	c.setStep("while waiting for %s to respond to connect", o.target.addr())
 	m, err := s.call(ctx, c.connectCommand())
 	answer := m.GetConnected()
 	if err == nil && answer == nil {
-		err = errors.New("the answer to connect is of another kind")
+		err = errors.New("unexpected response type for the connect command")
 	}
 	if err == nil && ctx.Err() == nil {
-		s.adopt(c.limitsOf(answer))
+		s.setLimits(c.limitsOf(answer))
 		if failure := c.logIn(ctx, s); failure != nil {
 			return nil, failure
 		}
@@ -134,7 +139,8 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	return nil, d
 }
 
-// dialBy opens what a WebSocket, or what stands in for one, speaks on.
+// dialBy opens the underlying connection for a WebSocket, or an HTTP streaming connection
+// if streams is true.
 func (c *Client) dialBy(ctx context.Context, t target, streams bool) (net.Conn, error) {
 	if !streams {
 		return c.dial(ctx, t)
@@ -143,8 +149,8 @@ func (c *Client) dialBy(ctx context.Context, t target, streams bool) (net.Conn, 
 	return httpstream.Dial(httpstream.Config{Transport: transport, TLS: t.url.Scheme == "wss", MaxMessageBytes: c.cfg.MaxMessageBytes}), nil
 }
 
-// passes reports whether a WebSocket opens at t by now.
-func (c *Client) passes(ctx context.Context, t target) bool {
+// probeWebSocket reports whether a WebSocket can be opened to t.
+func (c *Client) probeWebSocket(ctx context.Context, t target) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
 	defer cancel()
 	conn, err := c.dial(ctx, t)
@@ -155,9 +161,9 @@ func (c *Client) passes(ctx context.Context, t target) bool {
 	return httpstream.Passes(conn, t.url, c.cfg.Header, c.cfg.ConnectTimeout)
 }
 
-// dial opens the byte stream, with TLS for wss.
+// dial opens a TCP connection to t, with TLS if the scheme is wss.
 func (c *Client) dial(ctx context.Context, t target) (net.Conn, error) {
-	c.waitsFor("while dialing %s", t.addr())
+	c.setStep("while dialing %s", t.addr())
 	conn, err := c.cfg.Dial(ctx, "tcp", t.addr())
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", t.addr(), err)
@@ -165,39 +171,39 @@ func (c *Client) dial(ctx context.Context, t target) (net.Conn, error) {
 	if t.url.Scheme != "wss" {
 		return conn, nil
 	}
-	config := c.cfg.TLS.Clone() // of nil is nil
+	config := c.cfg.TLS.Clone() // Clone returns nil for a nil config
 	if config == nil {
 		config = new(tls.Config)
 	}
 	if config.ServerName == "" {
 		config.ServerName = t.url.Hostname()
 	}
-	c.waitsFor("in the TLS handshake with %s", t.addr())
+	c.setStep("during the TLS handshake with %s", t.addr())
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("tls with %s: %w", t.addr(), err)
+		return nil, fmt.Errorf("TLS handshake with %s: %w", t.addr(), err)
 	}
 	return secure, nil
 }
 
 func (c *Client) newSocket(conn net.Conn, attempt int) *socket {
 	s := &socket{
-		attempt: attempt,
-		explain: c.explainEnd,
-		phases:  make(map[*Subscription]phase),
-		rolls:   make(map[*Subscription]phase),
-		wire:    newWire(conn, c.cfg.WriteTimeout, c.cfg.MaxMessageBytes),
-		codec:   c.cfg.Protocol.codec(),
-		out:     make(chan []byte, outLen),
-		look:    time.NewTimer(never),
-		ended:   make(chan struct{}),
-		nudge:   make(chan struct{}, 1),
-		drained: make(chan struct{}),
-		quit:    make(chan struct{}),
-		waiting: make(map[uint32]sent),
+		attempt:        attempt,
+		explain:        c.explainEnd,
+		phases:         make(map[*Subscription]phase),
+		presencePhases: make(map[*Subscription]phase),
+		wire:           newWire(conn, c.cfg.WriteTimeout, c.cfg.MaxMessageBytes),
+		codec:          c.cfg.Protocol.codec(),
+		out:            make(chan []byte, outLen),
+		pingTimer:      time.NewTimer(never),
+		ended:          make(chan struct{}),
+		nudge:          make(chan struct{}, 1),
+		drained:        make(chan struct{}),
+		quit:           make(chan struct{}),
+		waiting:        make(map[uint32]sent),
 	}
-	s.pushed = func(m *clientv1.ServerMessage) { c.pushed(s, m) }
+	s.onPush = func(m *clientv1.ServerMessage) { c.handlePush(s, m) }
 	return s
 }
 
@@ -212,8 +218,8 @@ func (c *Client) connectCommand() *clientv1.ClientMessage {
 	}}}
 }
 
-// connectFailure returns why an attempt failed after the handshake. The loops of s have
-// ended.
+// connectFailure returns the error for an attempt that failed after the handshake. The
+// socket's goroutines must have exited.
 func (c *Client) connectFailure(ctx context.Context, s *socket, err error) *DisconnectError {
 	var refused *Error
 	if errors.As(err, &refused) {
@@ -236,7 +242,7 @@ func (c *Client) connectFailure(ctx context.Context, s *socket, err error) *Disc
 	return violated(cause.ProtocolError, err)
 }
 
-// millis is a server's number as a duration, bounded.
+// millis converts milliseconds received from the server to a duration of at most longest.
 func millis(ms uint64) time.Duration {
 	return time.Duration(min(ms, uint64(longest/time.Millisecond))) * time.Millisecond
 }

@@ -2,28 +2,27 @@ package client
 
 import "time"
 
-// pace mirrors the bucket in which the server counts the commands of a
-// connection: what it holds passes at once, then so many a second. The client
-// asks it before it sends commands of its own, as to subscribe again, and keeps
-// them to the upper half of the bucket. The lower one is the application's,
-// whose commands are counted and never held back. So however many channels
-// there are, publications pass, and nothing is refused for the rate. Only an
-// application that uses up the whole rate has to share it: a tenth of it is the
-// client's in any case.
+// pace mirrors the token bucket that the server uses to rate-limit a connection's commands.
+//
+// Internal commands, such as resubscribing, may use only the upper half of the bucket. The
+// lower half is reserved for the application's commands, which are counted but never
+// delayed. Restoring many subscriptions therefore does not cause publications to be
+// rate-limited. If the application uses the whole rate, internal commands are still allowed
+// one tenth of it.
 type pace struct {
-	perSecond int       // 0: no limit
-	burst     int       // commands at once
-	full      time.Time // when the bucket has its whole burst again
-	own       time.Time // when the client sent a command of its own
+	perSecond int       // commands per second; 0 means unlimited
+	burst     int       // capacity of the bucket
+	full      time.Time // time at which the bucket will be full again
+	own       time.Time // time of the last internal command
 }
 
 func newPace(l limits) pace { return pace{perSecond: l.perSecond, burst: max(l.burst, 1)} }
 
-// cost is how long the server takes to forget one command.
+// cost returns the time that the bucket takes to regain one token.
 func (p *pace) cost() time.Duration { return time.Second / time.Duration(p.perSecond) }
 
-// spend counts a command. One that finds the bucket empty is refused, and costs
-// nothing.
+// spend takes a token for one command. If the bucket is empty, the server rejects the
+// command and no token is taken.
 func (p *pace) spend(now time.Time) {
 	if p.perSecond == 0 {
 		return
@@ -34,15 +33,15 @@ func (p *pace) spend(now time.Time) {
 	}
 }
 
-// exhaust notes that the server has refused a command: its bucket is empty.
+// exhaust empties the bucket after the server has rate-limited a command.
 func (p *pace) exhaust(now time.Time) {
 	if p.perSecond > 0 {
 		p.full = now.Add(time.Duration(p.burst) * p.cost())
 	}
 }
 
-// share is how many commands of its own the client may have on their way: so
-// many the bucket takes at once, whatever the network held up before.
+// share returns the maximum number of internal commands in flight. The bucket can absorb
+// this many even if a network delay makes them all arrive together.
 func (p *pace) share() int {
 	if p.perSecond == 0 {
 		return maxOwnRequests
@@ -50,7 +49,7 @@ func (p *pace) share() int {
 	return min(p.burst-p.burst/2, maxOwnRequests)
 }
 
-// room is how many commands of its own the client may send now.
+// room returns the number of internal commands that may be sent now.
 func (p *pace) room(now time.Time) int {
 	if p.perSecond == 0 {
 		return maxOwnRequests
@@ -65,19 +64,21 @@ func (p *pace) room(now time.Time) int {
 	return 0
 }
 
-// leastAfter is when the client may send one however much the application sends.
+// leastAfter returns the delay until one internal command is allowed regardless of the
+// application's traffic.
 func (p *pace) leastAfter(now time.Time) time.Duration {
 	const tenth = 10
 	return p.own.Add(tenth * p.cost()).Sub(now)
 }
 
-// wait is when there will be room for a batch: a tenth of a second's commands.
+// wait returns the delay until there is room for a batch, which is 100 ms worth of
+// commands.
 func (p *pace) wait(now time.Time) time.Duration {
 	if p.perSecond == 0 {
 		return 0
 	}
 	batch := min(max(p.perSecond/10, 1), p.share())
-	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // may be left to forget
+	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // refill time that may still be outstanding
 	return max(min(p.full.Sub(now)-free, p.leastAfter(now)), 0)
 }
 

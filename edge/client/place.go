@@ -16,22 +16,23 @@ import (
 )
 
 const (
-	// placeTimeout bounds the question where the session's home is: a relayed
-	// connection now is better than a direct one later.
+	// placeTimeout limits the lookup of the session's home node. A prompt relayed
+	// connection is better than a late direct one.
 	placeTimeout = 2 * time.Second
-	// maxPlaceBytes bounds the answer.
+	// maxPlaceBytes limits the size of the lookup response.
 	maxPlaceBytes = 4 << 10
 )
 
-// usual returns where an attempt goes without other advice.
-func (c *Client) usual() target {
+// defaultTarget returns the configured URL that is currently first in line.
+func (c *Client) defaultTarget() target {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.route.order[0]
 }
 
-// planAttempt returns the round of an attempt. It begins with the URL that the server named, or
-// with the home of the session if Config.AskPlace is set. placed is true in the second case.
+// planAttempt returns the round of URLs for an attempt. The round starts with the server's
+// redirect URL, if any, or else with the session's home node if Config.AskPlace is set.
+// placed reports whether it starts with the home node.
 func (c *Client) planAttempt(ctx context.Context, d machine.Dial) (r *round, placed bool) {
 	named, placed := c.findNamed(ctx, d)
 	c.mu.Lock()
@@ -39,9 +40,9 @@ func (c *Client) planAttempt(ctx context.Context, d machine.Dial) (r *round, pla
 	return c.route.reconnect(named), placed
 }
 
-// findNamed returns the URL that goes before the configured ones, or nil.
+// findNamed returns the URL to try before the configured URLs, or nil if there is none.
 func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, placed bool) {
-	usual := c.usual()
+	usual := c.defaultTarget()
 	if d.URL != "" {
 		if t, err := usual.at(d.URL); err == nil {
 			return &t, false
@@ -49,14 +50,14 @@ func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, 
 	}
 	c.mu.Lock()
 	resume, ask := c.resumeToken, c.cfg.AskPlace && !c.placeFailed
-	c.placeFailed = false // once only: the usual place knows more by the time after
+	c.placeFailed = false // skip only one lookup; the next may return a better node
 	c.mu.Unlock()
 	if !ask || resume == "" {
 		return nil, false
 	}
-	t, err := c.home(ctx, usual, resume)
+	t, err := c.lookupHome(ctx, usual, resume)
 	if err != nil {
-		c.cfg.Logger.Info("client place", "err", err)
+		c.cfg.Logger.Info("client cannot look up the session's home node", "err", err)
 		return nil, false
 	}
 	if t == usual {
@@ -65,8 +66,8 @@ func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, 
 	return &t, true
 }
 
-// home asks the usual place for the home of the session.
-func (c *Client) home(ctx context.Context, usual target, resume string) (target, error) {
+// lookupHome requests the address of the session's home node from the given endpoint.
+func (c *Client) lookupHome(ctx context.Context, usual target, resume string) (target, error) {
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	transport := &http.Transport{DialContext: c.cfg.Dial, TLSClientConfig: c.cfg.TLS.Clone(), DisableKeepAlives: true}
@@ -77,17 +78,17 @@ func (c *Client) home(ctx context.Context, usual target, resume string) (target,
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return target{}, fmt.Errorf("place: %w", err)
+		return target{}, fmt.Errorf("home node lookup: %w", err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return target{}, fmt.Errorf("place: the server answered %s", response.Status)
+		return target{}, fmt.Errorf("home node lookup: server responded with %s", response.Status)
 	}
 	var answer struct {
 		URL string `json:"url"`
 	}
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxPlaceBytes)).Decode(&answer); err != nil {
-		return target{}, fmt.Errorf("place: %w", err)
+		return target{}, fmt.Errorf("home node lookup: %w", err)
 	}
 	return usual.at(answer.URL)
 }
@@ -96,13 +97,13 @@ func (c *Client) placeRequest(ctx context.Context, u url.URL, resume string) (*h
 	prefix, tenant := splitTenantPath(u.Path)
 	body, err := json.Marshal(map[string]string{"tenant": tenant, "resume_token": resume})
 	if err != nil {
-		return nil, fmt.Errorf("place: %w", err)
+		return nil, fmt.Errorf("home node lookup: %w", err)
 	}
 	u.Scheme = map[string]string{"ws": "http", "wss": "https"}[u.Scheme]
 	u.Path, u.RawPath, u.RawQuery = prefix+"/v1/place", "", ""
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("place: %w", err)
+		return nil, fmt.Errorf("home node lookup: %w", err)
 	}
 	request.Header = c.cfg.Header.Clone()
 	if request.Header == nil {
@@ -112,8 +113,8 @@ func (c *Client) placeRequest(ctx context.Context, u url.URL, resume string) (*h
 	return request, nil
 }
 
-// splitTenantPath splits PREFIX/ws/TENANT[/more], where a proxy strips PREFIX. In a path of any
-// other form, the last element is taken as the tenant.
+// splitTenantPath splits a path of the form PREFIX/ws/TENANT[/more], in which PREFIX is
+// stripped by a proxy. For any other path, it returns the last element as the tenant.
 func splitTenantPath(p string) (prefix, tenant string) {
 	prefix, rest, found := strings.Cut(p, "/ws/")
 	if !found {
@@ -123,8 +124,9 @@ func splitTenantPath(p string) (prefix, tenant string) {
 	return prefix, tenant
 }
 
-// recordSilence makes the next attempt go elsewhere if s, the socket in use, ended because nothing
-// came any more. The session's home is not asked for, because the response may name the same node.
+// recordSilence makes the next attempt prefer another node if s is the current socket and
+// it timed out. The home node lookup is skipped for that attempt, because it could return
+// the unresponsive node.
 func (c *Client) recordSilence(s *socket, err *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

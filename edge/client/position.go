@@ -7,12 +7,14 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Position is a place in the stream of a channel with history. It can be kept
-// and presented later, by any client of the tenant.
+// Position identifies a point in a channel's history. It can be stored and used later by
+// any client of the same tenant.
 type Position struct {
-	// Incarnation names the stream that Seq counts in. Compare for equality only.
+	// Incarnation is the epoch of the history to which Seq refers. It is opaque and can
+	// only be compared for equality.
 	Incarnation string
-	// Seq is that of the last publication before the place; 0 for the beginning.
+	// Seq is the offset of the last publication before this point, or 0 at the start of the
+	// history.
 	Seq uint64
 }
 
@@ -38,29 +40,31 @@ func positionOf(p *clientv1.Position) *Position {
 	return &Position{p.Incarnation, p.Seq}
 }
 
-// Gap reports that publications of a channel may be missing: the server cannot bring
-// them back, or the channel has no history and was interrupted.
+// Gap reports that the client may have missed publications on a channel. Either the server
+// could not recover them, or the subscription was interrupted on a channel without history.
 type Gap struct {
 	Channel string
-	// Since is where the subscription stood; nil without history.
+	// Since is the subscription's position before the gap. It is nil if the channel has no
+	// history.
 	Since *Position
-	// From is where it goes on: later publications follow. Nil without history.
+	// From is the position after which delivery continues. It is nil if the channel has no
+	// history.
 	From *Position
-	// Live is true when the connection did not break: the node has lost
-	// publications.
+	// Live is true if the gap occurred while the client was connected, because the node
+	// lost publications.
 	Live bool
 }
 
-// settle moves a subscription to where it begins by the server's answer, and returns
-// the callback for the gap, if there is one. asked: there was something to recover. It
-// needs mu.
-func (c *Client) settle(sub *Subscription, m *clientv1.Subscribed, recovered, asked, live bool) func() {
+// applyPosition sets a subscription's position from a subscribed message. It returns a
+// callback that reports the gap, or nil if there is no gap. asked reports whether there was
+// anything to recover. The caller must hold c.mu.
+func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recovered, asked, live bool) func() {
 	from := positionOf(m.GetPosition())
 	if recovered && sub.read != nil && (from == nil || from.Incarnation == sub.read.Incarnation) {
 		if live && from != nil && from.Seq > sub.read.Seq {
-			sub.read = from // what came between was not for this client
+			sub.read = from // the skipped publications were not meant for this client
 		}
-		return nil // what follows the answer has a higher seq than read
+		return nil // the publications that follow are newer than sub.read
 	}
 	gap := Gap{Channel: sub.channel, Since: sub.read.clone(), From: from, Live: live}
 	sub.read = gap.From.clone()
@@ -72,17 +76,19 @@ func (c *Client) settle(sub *Subscription, m *clientv1.Subscribed, recovered, as
 	return func() { c.recover(sub, gap) }
 }
 
-// has reports whether all between two positions was read: during a move the old
-// connection goes on after the new one was asked for what came after since. A
-// server whose channel ends before since has lost something.
-func (s *Subscription) has(since, from *Position) bool {
+// hasRead reports whether s has already read all publications between two positions. This
+// can happen during a move, because the old connection keeps delivering after the client
+// has subscribed on the new one. It returns false if from is before since, which means that
+// the server has lost publications.
+func (s *Subscription) hasRead(since, from *Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq
 }
 
-// recover has the application catch up, on dispatch.
+// recover calls the application's Recover callback for a gap. It runs on the dispatch
+// goroutine.
 func (c *Client) recover(sub *Subscription, gap Gap) {
-	if sub.over() {
+	if sub.hasEnded() {
 		return
 	}
 	if sub.recover != nil {
@@ -100,9 +106,9 @@ func (c *Client) recover(sub *Subscription, gap Gap) {
 	sub.handled = gap.From.clone()
 }
 
-// skipped handles the server's message that publications were lost to this client, or
-// that only its position has changed.
-func (c *Client) skipped(s *socket, m *clientv1.Subscribed) func() {
+// handleSkip handles an unsolicited subscribed message, which either reports lost
+// publications or just advances the position.
+func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	sub := c.subs[m.Channel]
@@ -110,12 +116,12 @@ func (c *Client) skipped(s *socket, m *clientv1.Subscribed) func() {
 		return nil
 	}
 	from := positionOf(m.Position)
-	return c.settle(sub, m, m.Recovered || sub.has(from, from), true, true) // another node may have had them
+	return c.applyPosition(sub, m, m.Recovered || sub.hasRead(from, from), true, true) // another node may have delivered them already
 }
 
-// publication counts a message and returns the call of its handler, or nil
-// when it is of a subscription that was given up, of the socket that no longer
-// delivers, or read before.
+// publication counts a publication and returns a callback that delivers it. It returns nil
+// if the publication is a duplicate, the subscription has ended, or s is no longer the
+// subscription's source.
 func (c *Client) publication(s *socket, p *clientv1.Publication) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -135,7 +141,7 @@ func (c *Client) publication(s *socket, p *clientv1.Publication) func() {
 	return func() { sub.deliver(c.life, publicationOf(p), at) }
 }
 
-// deliver calls the handler, on dispatch.
+// deliver calls the subscription's handler. It runs on the dispatch goroutine.
 func (s *Subscription) deliver(ctx context.Context, p Publication, at *Position) {
 	s.client.mu.Lock()
 	ended := s.ended
@@ -148,8 +154,8 @@ func (s *Subscription) deliver(ctx context.Context, p Publication, at *Position)
 	}
 }
 
-// over reports whether the subscription has ended.
-func (s *Subscription) over() bool {
+// hasEnded reports whether the subscription has ended.
+func (s *Subscription) hasEnded() bool {
 	select {
 	case <-s.done:
 		return true

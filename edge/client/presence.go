@@ -12,23 +12,25 @@ import (
 	"hawser/proto/names"
 )
 
-// Member is one session that is subscribed to a channel.
+// Member is a session that is subscribed to a channel.
 type Member struct {
 	Session string
-	User    string // empty for an anonymous client
-	Claims  Claims // of its token; empty for none
+	User    string // user id; empty for an anonymous client
+	Claims  Claims // public claims from the member's token, if any
 }
 
-// Presence has the members of a channel.
+// Presence lists the members of a channel.
 type Presence struct {
-	Members []Member // by session; the first 1000
-	Total   int      // also beyond Members
+	Members []Member // the first 1000 members, sorted by session id
+	Total   int      // number of members, including those not listed
 }
 
-// Presence requests the members of a channel. Clients that may subscribe to it may ask;
-// a subscription is not needed. An *Error of code 403 says that the channel keeps no
-// presence, 503 that the server does not know it now. Other errors are as those of
-// Publish; a request that failed can be repeated.
+// Presence returns the members of a channel. The client must be allowed to subscribe to the
+// channel. It needs an active subscription only if a hook authorizes the channel.
+//
+// Presence returns an *Error with code 403 if presence is disabled for the channel, or 503
+// if it is temporarily unavailable. Other errors are the same as for Publish. A failed
+// request is safe to retry.
 func (c *Client) Presence(ctx context.Context, channel string) (Presence, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Presence{}, fmt.Errorf("client: presence: %w", err)
@@ -52,15 +54,16 @@ func memberOf(m *clientv1.Member) Member {
 	return Member{m.GetSession(), m.GetUser(), Claims(m.GetClaims())}
 }
 
-// hears reports whether the application has a callback for joins and leaves.
-func (s *Subscription) hears() bool { return s.onJoin != nil || s.onLeave != nil }
+// wantsPresence reports whether the subscription has an OnJoin or OnLeave callback.
+func (s *Subscription) wantsPresence() bool { return s.onJoin != nil || s.onLeave != nil }
 
-// counted takes the answer to a count, on readLoop. From then on joins and
-// leaves are told, as the server keeps the three in order. A refusal for good leaves
-// the subscription without joins and leaves.
-func (c *Client) counted(s *socket, sub *Subscription, p *clientv1.Presence, err error) {
+// handleMemberList handles the response to an internal presence request. It runs on
+// readLoop. The server orders the response with the join and leave events, so later events
+// can be applied to the list. After a permanent error, the subscription continues without
+// join and leave events.
+func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Presence, err error) {
 	if err == nil {
-		c.queue.push(func() func() { return c.count(s, sub, p) }, s.quit)
+		c.queue.push(func() func() { return c.diffMembers(s, sub, p) }, s.quit)
 		return
 	}
 	var refused *Error
@@ -69,71 +72,73 @@ func (c *Client) counted(s *socket, sub *Subscription, p *clientv1.Presence, err
 	}
 	c.mu.Lock()
 	if refused.Temporary {
-		s.rolls[sub] = rests
+		s.presencePhases[sub] = rests
 	}
-	report := !refused.Temporary && !sub.absent
-	sub.absent = sub.absent || report
+	report := !refused.Temporary && !sub.presenceDisabled
+	sub.presenceDisabled = sub.presenceDisabled || report
 	c.mu.Unlock()
 	if report {
-		c.reports().Warn("client presence refused: no joins and leaves", "channel", sub.channel, "err", refused)
+		c.warningLogger().Warn("client presence request rejected; joins and leaves will not be reported", "channel", sub.channel, "err", refused)
 	}
 }
 
-// count compares the members with those that the application was told, and returns a
-// function that reports the difference. An answer that is cut off proves no absence.
-func (c *Client) count(s *socket, sub *Subscription, p *clientv1.Presence) func() {
+// diffMembers compares a member list with the members already reported to the application,
+// and returns a callback that reports the differences. If the list is truncated, missing
+// members are not treated as having left.
+func (c *Client) diffMembers(s *socket, sub *Subscription, p *clientv1.Presence) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sub.ended || sub.source != s {
 		return nil
 	}
-	s.rolls[sub] = live
+	s.presencePhases[sub] = live
 	there := make(map[string]bool, len(p.GetMembers()))
 	var joined, left []Member
 	for _, m := range p.GetMembers() {
 		there[m.GetSession()] = true
-		if _, told := sub.present[m.GetSession()]; !told {
+		if _, told := sub.members[m.GetSession()]; !told {
 			joined = append(joined, memberOf(m))
 		}
 	}
-	for session, member := range sub.present {
+	for session, member := range sub.members {
 		if !there[session] && int(p.GetTotal()) == len(there) {
 			left = append(left, member)
 		}
 	}
 	slices.SortFunc(left, func(a, b Member) int { return cmp.Compare(a.Session, b.Session) })
-	return sub.telling(left, joined)
+	return sub.updateMembers(left, joined)
 }
 
-// attended takes a join or a leave. Before the count they are in its answer.
-func (c *Client) attended(s *socket, channel string, m *clientv1.Member, joined bool) func() {
+// handleJoinLeave handles a join or leave event. Events that arrive before the member list
+// are ignored, because the list reflects them.
+func (c *Client) handleJoinLeave(s *socket, channel string, m *clientv1.Member, joined bool) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	sub := c.subs[channel]
-	if sub == nil || sub.source != s || s.rolls[sub] != live {
+	if sub == nil || sub.source != s || s.presencePhases[sub] != live {
 		return nil
 	}
-	switch member, told := sub.present[m.GetSession()]; {
+	switch member, told := sub.members[m.GetSession()]; {
 	case told == joined:
 		return nil
 	case joined:
-		return sub.telling(nil, []Member{memberOf(m)})
+		return sub.updateMembers(nil, []Member{memberOf(m)})
 	default:
-		return sub.telling([]Member{member}, nil)
+		return sub.updateMembers([]Member{member}, nil)
 	}
 }
 
-// telling stores what the application will know, and returns the callback that reports
-// it. It needs client.mu.
-func (s *Subscription) telling(left, joined []Member) func() {
+// updateMembers applies changes to the subscription's member set and returns a callback
+// that reports them. The caller must hold client.mu.
+func (s *Subscription) updateMembers(left, joined []Member) func() {
 	for _, m := range left {
-		delete(s.present, m.Session)
+		delete(s.members, m.Session)
 	}
 	for _, m := range joined {
-		if s.present == nil {
-			s.present = make(map[string]Member)
+		if s.members == nil {
+			s.members = make(map[string]Member)
 		}
-		s.present[m.Session] = m
+		s.members[m.Session] = m
 	}
 	return func() {
 		for _, m := range left {

@@ -5,40 +5,41 @@ import (
 	"sync/atomic"
 )
 
-// item is one callback to run. change marks those of state changes.
+// item is a queued callback. The change field is true if the callback reports a state
+// change.
 type item struct {
 	run    func()
 	change bool
 }
 
-// queue holds callbacks in order between the sockets and dispatch. It is bounded in
-// messages; its overflow is backpressure: push waits. State changes always fit: of
-// several in a row only the last is kept.
+// queue passes callbacks from the sockets to the dispatch goroutine, in order. It limits
+// the number of messages, and push blocks when it is full. State changes do not count
+// toward the limit, and consecutive state changes are merged.
 //
-// Two sockets push during a move. What one pushes may depend on what the other has
-// pushed, as a publication is delivered once. So push asks for the message when there
-// is room, and adds it under the same lock.
+// During a move, two sockets push concurrently and may receive the same publication. To
+// deliver it only once and in order, push creates the callback and enqueues it under the
+// same lock.
 type queue struct {
 	limit  int
-	stalls atomic.Uint64 // pushes that had to wait
+	stalls atomic.Uint64 // number of pushes that had to wait
 
-	work chan struct{} // 1 deep: there is something to pop; never closed
-	room chan struct{} // 1 deep: there may be room; never closed
+	work chan struct{} // capacity 1; signals that an item was added; never closed
+	room chan struct{} // capacity 1; signals that there may be room; never closed
 
 	mu       sync.Mutex
-	items    []item // guarded by mu; a ring that grows to need
+	items    []item // guarded by mu; a ring buffer that grows on demand
 	head     int    // guarded by mu
 	count    int    // guarded by mu
-	messages int    // guarded by mu; how many of count are messages
+	messages int    // guarded by mu; number of items that are not state changes
 }
 
 func newQueue(limit int) *queue {
 	return &queue{limit: limit, work: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// push adds the message that decide returns, if any, waiting for room until
-// cut is closed. It reports whether decide was called; that is done under
-// q.mu, so decide must not wait nor push.
+// push waits for room, calls decide and enqueues the resulting callback unless it is nil.
+// It returns false without calling decide if cut is closed first. decide runs with q.mu
+// held, so it must not block or push.
 func (q *queue) push(decide func() func(), cut <-chan struct{}) bool {
 	if q.offer(decide) {
 		return true
@@ -67,14 +68,14 @@ func (q *queue) offer(decide func() func()) bool {
 		q.add(item{run: run})
 	}
 	if q.messages < q.limit {
-		signal(q.room) // for the other socket, whose signal we may have taken
+		signal(q.room) // we may have consumed a signal meant for the other socket
 	}
 	return true
 }
 
-// pushChange adds the state change that decide makes; it never waits. As with
-// push, decide is called under q.mu: what a socket hears in the new state is
-// told after it.
+// pushChange enqueues the state change callback that decide returns. It never waits for
+// room. decide runs with q.mu held, so messages received in the new state are delivered
+// after the state change.
 func (q *queue) pushChange(decide func() func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -89,7 +90,7 @@ func (q *queue) pushChange(decide func() func()) {
 	q.add(item{run: run, change: true})
 }
 
-// add needs mu.
+// add appends an item. The caller must hold q.mu.
 func (q *queue) add(it item) {
 	if q.count == len(q.items) {
 		q.grow()
@@ -99,10 +100,10 @@ func (q *queue) add(it item) {
 	signal(q.work)
 }
 
-// grow needs mu. With a change between any two messages there are at most
-// twice limit items, and one.
+// grow doubles the ring buffer. State changes and messages can at worst alternate, so the
+// queue never holds more than 2*limit+1 items. The caller must hold q.mu.
 func (q *queue) grow() {
-	const least = 16 // slots; most clients are never behind
+	const least = 16 // initial capacity; most clients never fall behind
 	bigger := make([]item, max(least, 2*len(q.items)))
 	for i := range q.count {
 		bigger[i] = q.items[(q.head+i)%len(q.items)]
@@ -110,7 +111,7 @@ func (q *queue) grow() {
 	q.items, q.head = bigger, 0
 }
 
-// pop takes the oldest callback, or reports that there is none.
+// pop removes and returns the oldest item. It returns false if the queue is empty.
 func (q *queue) pop() (item, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -134,7 +135,7 @@ func (q *queue) empty() bool {
 	return q.count == 0
 }
 
-// signal makes a 1 deep channel full.
+// signal sends on a channel of capacity 1 without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

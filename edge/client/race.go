@@ -9,20 +9,21 @@ import (
 	"hawser/proto/codec"
 )
 
-// errNoURL ends the attempt of a move whose round has no URL left.
+// errNoURL ends a move attempt that has no URLs left to try.
 var errNoURL = errors.New("no other URL to try")
 
 // opening is the outcome of the handshake with one URL.
 type opening struct {
 	target   target
 	deadline time.Time        // when ConnectTimeout expires for this URL
-	socket   *socket          // nil if the handshake failed; its loops are not started
+	socket   *socket          // nil if the handshake failed; not yet started
 	err      *DisconnectError // nil if the handshake succeeded
 }
 
-// race dials the next URL of r and, while handshakes are pending, one more URL after each stagger
-// or failure. It returns the first handshake that succeeds, the first refusal with Retry-After, or
-// else the last failure. Only the winner gets connect, so the sockets cannot replace each other.
+// race dials the next URL of r. While handshakes are pending, it dials another URL after
+// each stagger interval or failure. It returns the first successful handshake, the first
+// rejection with Retry-After, or the last failure. The connect command is sent only on the
+// winning socket, so the sockets cannot replace each other's session.
 func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) opening {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -32,13 +33,13 @@ func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) 
 	launch := func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		t, ok := r.take()
+		t, ok := r.nextURL()
 		if !ok {
 			return
 		}
 		running++
 		c.stats.Attempts++
-		c.sessions.Go(func() { // joined by run
+		c.sessions.Go(func() { // run waits for this goroutine
 			o := c.shakeHands(ctx, t, attempt, streams)
 			select {
 			case outcomes <- o:
@@ -64,7 +65,7 @@ func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) 
 			if running--; running == 0 || o.err.RetryAfter > 0 {
 				return o
 			}
-			c.cfg.Logger.Info("client handshake failed while others are pending", "err", o.err)
+			c.cfg.Logger.Info("client handshake failed; other URLs are still being tried", "err", o.err)
 		}
 		if ctx.Err() == nil {
 			launch()
@@ -73,14 +74,14 @@ func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) 
 	return opening{err: lostPeer(errNoURL)}
 }
 
-// shakeHands dials t and does the WebSocket handshake.
+// shakeHands dials t and performs the WebSocket handshake.
 func (c *Client) shakeHands(ctx context.Context, t target, attempt int, streams bool) opening {
 	o := opening{target: t, deadline: time.Now().Add(c.cfg.ConnectTimeout)}
 	ctx, cancel := c.limitAttempt(ctx, o.deadline)
 	defer cancel()
 	conn, err := c.dialBy(ctx, t, streams)
 	if err != nil {
-		o.err = lostPeer(c.suspect(t, err))
+		o.err = lostPeer(c.addHint(t, err))
 		return o
 	}
 	s := c.newSocket(conn, attempt)
@@ -88,16 +89,17 @@ func (c *Client) shakeHands(ctx context.Context, t target, attempt int, streams 
 		s.streams, s.codec = true, codec.JSON
 	}
 	defer context.AfterFunc(ctx, s.cut)()
-	c.waitsFor("in the WebSocket handshake with %s", t.addr())
+	c.setStep("during the WebSocket handshake with %s", t.addr())
 	if o.err = c.upgrade(ctx, s, t); o.err == nil {
 		o.socket = s
 	}
 	return o
 }
 
-// limitAttempt returns a context that ends when ConnectTimeout expires at deadline.
+// limitAttempt returns a context that expires at deadline, with an error that names
+// ConnectTimeout.
 func (c *Client) limitAttempt(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
-	return context.WithDeadlineCause(ctx, deadline, fmt.Errorf("no connection within ConnectTimeout %v", c.cfg.ConnectTimeout))
+	return context.WithDeadlineCause(ctx, deadline, fmt.Errorf("connection not established within ConnectTimeout (%v)", c.cfg.ConnectTimeout))
 }
 
 func (c *Client) recordFailure(r *round, t target, err *DisconnectError) {

@@ -2,71 +2,72 @@ package client
 
 import "log/slog"
 
-// An application that gives neither a Logger nor a callback still learns what keeps it
-// from working: that goes to slog.Default, once each.
+// If the application sets neither a Logger nor a callback, errors that stop the client from
+// working would go unnoticed. Each such error is logged once to slog.Default.
 
-// reports is the log for that: Config.Logger where there is one.
-func (c *Client) reports() *slog.Logger {
-	if c.logs {
+// warningLogger returns Config.Logger if it was set, and slog.Default otherwise.
+func (c *Client) warningLogger() *slog.Logger {
+	if c.hasLogger {
 		return c.cfg.Logger
 	}
 	return slog.Default()
 }
 
-// reportEnd logs that the server, or the application's own Recover, has ended a
-// subscription. It must be called without mu.
+// reportEnd logs that a subscription was ended by the server or by an error from its
+// Recover callback. The caller must not hold c.mu.
 func (c *Client) reportEnd(sub *Subscription, err error) {
 	c.mu.Lock()
 	granted, watched := sub.granted, sub.watched
 	c.mu.Unlock()
 	switch {
 	case !granted:
-		c.reports().Warn("client subscription refused", "channel", sub.channel, "err", err)
-	case c.logs || !watched:
-		c.reports().Warn("client subscription ended", "channel", sub.channel, "err", err)
+		c.warningLogger().Warn("client subscription rejected", "channel", sub.channel, "err", err)
+	case c.hasLogger || !watched:
+		c.warningLogger().Warn("client subscription ended", "channel", sub.channel, "err", err)
 	}
 }
 
-// logState writes the line of a state change. unheard: no callback and no call has
-// reported that there is no connection.
-func (c *Client) logState(state State, err *DisconnectError, unheard bool) {
+// logState logs a state change. If unreported is true, no callback or pending call reports
+// the failure, so it is also logged as a warning.
+func (c *Client) logState(state State, err *DisconnectError, unreported bool) {
 	if err == nil {
-		c.cfg.Logger.Info("client state", "state", state.String())
+		c.cfg.Logger.Info("client state changed", "state", state.String())
 		return
 	}
-	c.cfg.Logger.Info("client state", "state", state.String(), "code", int(err.Code), "err", err)
+	c.cfg.Logger.Info("client state changed", "state", state.String(), "code", int(err.Code), "err", err)
 	switch {
-	case c.logs || !unheard:
+	case c.hasLogger || !unreported:
 	case state == Failed:
-		slog.Warn("client failed: it stays away until Connect is called", "err", err)
+		slog.Warn("client connection failed permanently; call Connect to retry", "err", err)
 	default:
-		slog.Warn("client does not connect, and goes on trying", "err", err)
+		slog.Warn("client cannot connect; retrying", "err", err)
 	}
 }
 
-// unheard reports whether no callback gets a change to state. It needs mu.
-func (c *Client) unheard(state State) bool {
+// needsWarning reports whether the application would otherwise not notice a change to the
+// given state. The caller must hold c.mu.
+func (c *Client) needsWarning(state State) bool {
 	switch {
-	case c.heard:
+	case c.hasOnState:
 		return false
 	case state == Failed:
-		return c.connects == 0
-	case state == Suspended && c.patient > 0 && c.session == (Session{}) && !c.warned:
+		return c.pendingConnects == 0
+	case state == Suspended && c.openEndedConnects > 0 && c.session == (Session{}) && !c.warned:
 		c.warned = true
 		return true
 	}
 	return false
 }
 
-// awaited counts a call of Connect that waits, until the returned function is
-// called. patient: it has no deadline.
-func (c *Client) awaited(patient bool) (done func()) {
+// trackConnect counts a pending Connect call until the returned function is called. patient
+// is true if the call has no deadline.
+func (c *Client) trackConnect(patient bool) (done func()) {
 	count := func(n int) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.connects += n
+		c.pendingConnects += n
 		if patient {
-			c.patient += n
+			c.openEndedConnects += n
 		}
 	}
 	count(1)

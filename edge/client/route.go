@@ -13,42 +13,45 @@ import (
 const (
 	// stagger is how long a handshake may be pending before the next URL is dialed as well.
 	stagger = time.Second
-	// answerTimeout is how long connect may be unanswered while other URLs remain to be tried.
-	// It is above the round trip of any network that completes a TLS handshake in ConnectTimeout.
+	// answerTimeout limits the wait for a response to connect while other URLs remain to be
+	// tried. It exceeds the round-trip time of any network that can complete a TLS
+	// handshake within ConnectTimeout.
 	answerTimeout = 3 * time.Second
-	// maxDoublings limits how often the first stagger and answerTimeout double.
+	// maxDoublings limits how many times the initial stagger and answerTimeout are doubled.
 	maxDoublings = 2
-	// spareHandshakes is how many more handshakes a sole URL gets after a silent loss, because a
-	// balancer may still send connections to the node that hangs.
+	// spareHandshakes is the number of extra handshakes to try after a timeout if only one
+	// URL is configured. A load balancer may still be sending connections to the
+	// unresponsive node.
 	spareHandshakes = 2
 )
 
-// route decides in which order the URLs are tried. It does no I/O, and Client.mu guards it and
-// its rounds. The JavaScript and Python SDKs have the same rules.
+// route determines the order in which URLs are tried. It performs no I/O. Client.mu guards
+// the route and its rounds. The JavaScript and Python SDKs implement the same rules.
 type route struct {
-	order     []target          // the configured URLs, the most promising first
-	nodes     map[target]string // the node that last answered at a configured URL
+	order     []target          // configured URLs, in order of preference
+	nodes     map[target]string // node that each configured URL last led to
 	round     *round            // the reconnect round in progress, or nil
-	doublings int               // failed attempts that abandoned a slow URL, since the last connection
-	silent    bool              // the last connection went silent, and no round has begun since
-	stuck     bool              // a move from the present connection has failed at every URL
+	doublings int               // attempts that abandoned a slow URL since the last connection
+	silent    bool              // the last connection timed out, and no round has started since
+	stuck     bool              // a move from the current connection failed on every URL
 }
 
-// round is one pass over the URLs, for a reconnect or for a move. It takes one attempt or several.
+// round is one pass over the URLs during a reconnect or a move. It consists of one or more
+// attempts.
 type round struct {
-	queue   []target // not dialed yet
-	pending []target // dialed by the present attempt, and not failed
-	spares  int      // further handshakes with a sole URL
+	queue   []target // URLs not yet dialed
+	pending []target // URLs that the current attempt is still waiting for
+	spares  int      // extra handshakes allowed if there is only one URL
 	move    bool
-	from    string // the node that a move leaves
+	from    string // the node that the client is moving away from
 }
 
 func newRoute(urls []target) route {
 	return route{order: urls, nodes: make(map[target]string)}
 }
 
-// reconnect returns the round for the next attempt. named, if not nil, is a URL from the server,
-// which goes first.
+// reconnect returns the round for the next attempt. If named is not nil, it is a URL
+// provided by the server and is tried first.
 func (rt *route) reconnect(named *target) *round {
 	if rt.round == nil {
 		rt.round = &round{queue: slices.Clone(rt.order)}
@@ -63,15 +66,16 @@ func (rt *route) reconnect(named *target) *round {
 	return rt.round
 }
 
-// departure is the connection that a move leaves.
+// departure describes the connection that the client is moving away from.
 type departure struct {
 	url      target
 	node     string
 	degraded bool
 }
 
-// planMove returns the round for a move to node, which may be "". named, if not nil, goes first.
-// URLs of equal rank are shuffled, so that the clients of one node spread over the others.
+// planMove returns the round for a move to the given node, which may be empty. If named is
+// not nil, it is tried first. URLs of equal rank are shuffled so that a node's clients
+// spread across the other nodes.
 func (rt *route) planMove(from departure, named *target, node string, random *rand.Rand) *round {
 	queue := remove(slices.Clone(rt.order), from.url)
 	random.Shuffle(len(queue), func(i, j int) { queue[i], queue[j] = queue[j], queue[i] })
@@ -92,14 +96,14 @@ func (rt *route) planMove(from departure, named *target, node string, random *ra
 	switch {
 	case named != nil:
 		queue = prepend(queue, *named)
-	case len(queue) == 0, rt.stuck && !from.degraded: // the URL in use may be a balancer
+	case len(queue) == 0, rt.stuck && !from.degraded: // the current URL may be a load balancer
 		queue = append(queue, from.url)
 	}
 	return &round{queue: queue, move: true, from: from.node}
 }
 
-// fallback returns the round in which t is tried by an HTTP stream. If t hangs, a reconnect does
-// not wait for it a second time.
+// fallback returns a round that tries t with HTTP streaming. For a reconnect, the round
+// includes the other URLs, so that an unresponsive t does not cause a second long wait.
 func (rt *route) fallback(r *round, t target) *round {
 	if r.move {
 		return &round{queue: []target{t}}
@@ -107,8 +111,8 @@ func (rt *route) fallback(r *round, t target) *round {
 	return &round{queue: prepend(slices.Clone(rt.order), t)}
 }
 
-// take returns the next URL to dial, or false if there is none.
-func (r *round) take() (target, bool) {
+// nextURL returns the next URL to dial, or false if there is none.
+func (r *round) nextURL() (target, bool) {
 	var t target
 	switch {
 	case len(r.queue) > 0:
@@ -123,7 +127,8 @@ func (r *round) take() (target, bool) {
 	return t, true
 }
 
-// recordFailure notes that t has failed. A node that redirects the client works, and keeps its place.
+// recordFailure records that t failed and moves it to the end of the order. A URL that
+// redirected the client is working, so it keeps its position.
 func (rt *route) recordFailure(r *round, t target, err *DisconnectError) {
 	if i := slices.Index(r.pending, t); i >= 0 {
 		r.pending = slices.Delete(r.pending, i, i+1)
@@ -133,10 +138,11 @@ func (rt *route) recordFailure(r *round, t target, err *DisconnectError) {
 	}
 }
 
-// endAttempt notes that an attempt has failed, and reports whether its round continues. A response
-// that asks the client to wait ends a reconnect round, so that a busy cluster gets the full backoff.
+// endAttempt records a failed attempt and reports whether the round continues. A response
+// that asks the client to wait ends a reconnect round, so that the full backoff protects a
+// busy cluster.
 func (rt *route) endAttempt(r *round, err *DisconnectError) bool {
-	if len(r.pending) > 0 { // an abandoned URL may be slow but the only one that works
+	if len(r.pending) > 0 { // a slow URL may be the only one that works
 		rt.doublings = min(rt.doublings+1, maxDoublings)
 	}
 	rt.demotePending(r)
@@ -151,7 +157,7 @@ func (rt *route) endAttempt(r *round, err *DisconnectError) bool {
 	return more
 }
 
-// recordConnection notes that node has accepted the client at t.
+// recordConnection records that the client connected to node through t.
 func (rt *route) recordConnection(r *round, t target, node string) {
 	rt.demotePending(r)
 	rt.round, rt.doublings, rt.stuck = nil, 0, false
@@ -160,7 +166,8 @@ func (rt *route) recordConnection(r *round, t target, node string) {
 	}
 }
 
-// recordSilence notes that the connection to node at t went silent. All URLs of that node go last.
+// recordSilence records that the connection to node through t timed out. All URLs of that
+// node move to the end of the order.
 func (rt *route) recordSilence(t target, node string) {
 	rt.silent = true
 	for _, other := range slices.Clone(rt.order) {
@@ -171,7 +178,8 @@ func (rt *route) recordSilence(t target, node string) {
 	rt.demote(t)
 }
 
-// demotePending moves the abandoned URLs to the end, the one that was pending longest last.
+// demotePending moves the abandoned URLs to the end of the order. The URL that was pending
+// longest goes last.
 func (rt *route) demotePending(r *round) {
 	for _, t := range slices.Backward(r.pending) {
 		rt.demote(t)

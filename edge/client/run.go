@@ -9,20 +9,20 @@ import (
 	"hawser/proto/cause"
 )
 
-// posted is an event on its way to run, with what its effects need beside it.
+// posted is an event sent to run, together with the data that its effects need.
 type posted struct {
 	event machine.Event
-	err   *DisconnectError // of machine.Lost
-	take  func()           // of machine.MoveReady: puts the attempt's socket in the place of the one in use
-	done  chan struct{}    // closed by run when the effects are done
+	err   *DisconnectError // set for machine.Lost
+	take  func()           // set for machine.MoveReady; switches to the new socket
+	done  chan struct{}    // closed by run after it has applied the effects
 }
 
-// post hands an event to run and waits for its effects, none of which block.
-// It reports false when run takes no events any more.
-func (c *Client) post(ev machine.Event) bool { return c.hand(posted{event: ev}) }
+// post sends an event to run and waits until its effects, which never block, have been
+// applied. It returns false if run no longer accepts events.
+func (c *Client) post(ev machine.Event) bool { return c.postEvent(posted{event: ev}) }
 
-// hand is post for an event that has something beside it.
-func (c *Client) hand(p posted) bool {
+// postEvent is like post for an event with additional data.
+func (c *Client) postEvent(p posted) bool {
 	p.done = make(chan struct{})
 	select {
 	case c.events <- p:
@@ -33,9 +33,10 @@ func (c *Client) hand(p posted) bool {
 	}
 }
 
-// run runs from the first Connect to Close and owns the machine.
+// run is the event loop that owns the state machine. It starts on the first call to Connect
+// and exits after Close.
 func (c *Client) run() {
-	defer close(c.ran)
+	defer close(c.runDone)
 	m := machine.Machine{CanRenew: c.cfg.Token != nil, MaxRejections: c.cfg.MaxRejections}
 	for m.State() != machine.Closed {
 		var p posted
@@ -52,7 +53,7 @@ func (c *Client) run() {
 		c.forgiving = m.ForgivesReplaced()
 		c.mu.Unlock()
 		for _, e := range effects {
-			c.do(e, &p)
+			c.applyEffect(e, &p)
 		}
 		if p.done != nil {
 			close(p.done)
@@ -62,16 +63,16 @@ func (c *Client) run() {
 	c.endAll(ErrClosed)
 }
 
-// do does one effect of p. Only run calls it.
-func (c *Client) do(e machine.Effect, p *posted) {
+// applyEffect performs one effect of the event p. It must be called from run.
+func (c *Client) applyEffect(e machine.Effect, p *posted) {
 	switch e := e.(type) {
 	case machine.Enter:
-		if e.State == machine.Suspended && p.err.Advice == cause.Stop { // a forgiven replaced
+		if e.State == machine.Suspended && p.err.Advice == cause.Stop { // the client reconnects despite cause.Replaced
 			p.err = p.err.retrying()
 		}
 		c.enter(State(e.State), p.err)
 	case machine.Dial:
-		c.first = c.begin(e.Attempt, func(ctx context.Context, retired <-chan time.Duration) *DisconnectError {
+		c.first = c.startAttempt(e.Attempt, func(ctx context.Context, retired <-chan time.Duration) *DisconnectError {
 			return c.attempt(ctx, e, retired)
 		})
 	case machine.StartMove:
@@ -79,16 +80,16 @@ func (c *Client) do(e machine.Effect, p *posted) {
 			c.moveRound = c.planMove(e.To)
 		}
 		r := c.moveRound
-		c.second = c.begin(e.Attempt, func(ctx context.Context, retired <-chan time.Duration) *DisconnectError {
-			return c.succeed(ctx, e, r, retired)
+		c.second = c.startAttempt(e.Attempt, func(ctx context.Context, retired <-chan time.Duration) *DisconnectError {
+			return c.runMove(ctx, e, r, retired)
 		})
 	case machine.CancelMove:
 		c.second.end()
 	case machine.ReleaseCommands:
-		c.release()
+		c.releaseCommands()
 	case machine.FinishMove:
 		p.take()
-		c.first.retired <- e.Within // has room: an attempt is replaced once
+		c.first.retired <- e.Within // never blocks, because an attempt is replaced only once
 		c.first = c.second
 	case machine.StartRetryTimer:
 		c.retry.Reset(e.Floor + c.jitter(e.Jitter))
@@ -100,33 +101,34 @@ func (c *Client) do(e machine.Effect, p *posted) {
 		c.retry.Stop()
 		if c.first != nil {
 			c.first.end()
-			c.detach(c.inUse()) // now: its end may take a while, and the next one may not wait for it
+			c.detach(c.inUse()) // detach now, because the next attempt may start before this socket closes
 		}
 	}
 }
 
-// running is how run ends an attempt.
+// running holds the handles that run uses to end an attempt.
 type running struct {
-	end     context.CancelFunc // now, with a close frame
-	retired chan time.Duration // 1 deep: once its calls are answered, or after so long
+	end     context.CancelFunc // closes the connection immediately, with a close frame
+	retired chan time.Duration // capacity 1; closes it after pending calls or this timeout
 }
 
-// begin starts the session goroutine of an attempt. Run joins it.
-func (c *Client) begin(attempt int, session func(context.Context, <-chan time.Duration) *DisconnectError) *running {
+// startAttempt starts the session goroutine for an attempt. The run goroutine waits for it
+// before exiting.
+func (c *Client) startAttempt(attempt int, session func(context.Context, <-chan time.Duration) *DisconnectError) *running {
 	ctx, cancel := context.WithCancel(c.kill)
 	t := &running{cancel, make(chan time.Duration, 1)}
 	c.sessions.Go(func() {
 		defer cancel()
 		err := session(ctx, t.retired)
-		c.hand(posted{event: machine.Lost{Attempt: attempt, End: err.end()}, err: err})
+		c.postEvent(posted{event: machine.Lost{Attempt: attempt, End: err.end()}, err: err})
 	})
 	return t
 }
 
-// enter makes a state visible: to callers that wait, to OnState, to the log. err is
-// why it was entered, and may be nil.
+// enter publishes a new state to waiting callers, OnState and the log. err is the reason
+// for the change and may be nil.
 func (c *Client) enter(state State, err *DisconnectError) {
-	unheard := false
+	unreported := false
 	c.queue.pushChange(func() func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -136,12 +138,12 @@ func (c *Client) enter(state State, err *DisconnectError) {
 			c.err = err
 		}
 		lately := c.err
-		unheard = c.unheard(state)
+		unreported = c.needsWarning(state)
 		health := c.health()
-		c.tellChanged()
+		c.wakeWaiters()
 		return func() {
-			c.tellHealth(c.life, health)
-			change.From, c.shown = c.shown, change.To // those between may have been left out
+			c.notifyHealth(c.life, health)
+			change.From, c.reportedState = c.reportedState, change.To // intermediate states may have been merged
 			if change.From == Connected && change.To != Closed {
 				change.Err = cmp.Or(change.Err, lately)
 			}
@@ -151,13 +153,13 @@ func (c *Client) enter(state State, err *DisconnectError) {
 	if state == Closed {
 		close(c.closing)
 	}
-	c.logState(state, err, unheard)
+	c.logState(state, err, unreported)
 }
 
-// dispatch runs the callbacks in order. After Close it runs only what is left
-// of state changes.
+// dispatch runs the queued callbacks in order. After Close, it runs only the remaining
+// state change callbacks.
 func (c *Client) dispatch() {
-	defer close(c.dispatched)
+	defer close(c.dispatchDone)
 	for {
 		it, ok := c.queue.pop()
 		if ok {
@@ -168,7 +170,7 @@ func (c *Client) dispatch() {
 		}
 		select {
 		case <-c.queue.work:
-		case <-c.ran:
+		case <-c.runDone:
 			if c.queue.empty() {
 				return
 			}
@@ -176,7 +178,7 @@ func (c *Client) dispatch() {
 	}
 }
 
-// jitter returns a random duration below ceiling.
+// jitter returns a random duration less than ceiling.
 func (c *Client) jitter(ceiling time.Duration) time.Duration {
 	if ceiling <= 0 {
 		return 0

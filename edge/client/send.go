@@ -13,30 +13,30 @@ import (
 )
 
 const (
-	// outLen is how many commands may wait for writeLoop: a frame's worth.
-	// Overflow: the caller waits, as long as its context allows.
+	// outLen is the number of commands that may be queued for writeLoop, which is enough to
+	// fill one frame. If the queue is full, the caller waits until its context ends.
 	outLen = codec.MaxMessagesPerFrame
-	// batchBytes bounds a frame of several commands. Well below the 64 KiB that
-	// a server accepts by default, so that only a command that is alone in its
-	// frame can be too long.
+	// batchBytes limits the size of a frame that holds several commands. It is well below
+	// the server's default limit of 64 KiB, so only a frame with a single command can be
+	// too large.
 	batchBytes = 16 << 10
 )
 
-// sent is a command that waits for its answer.
+// sent is a command that is waiting for its response.
 type sent struct {
 	done   answer
-	size   int  // bytes
-	stream bool // it may have several answers
+	size   int  // encoded size in bytes
+	stream bool // a streaming RPC, which may have several responses
 }
 
-// send queues a command. It blocks while the queue is full, and returns an
-// error, without calling done, when the command is too long, or when ctx ends
-// or the socket does before it was taken. The returned id is for forget.
+// send queues a command and returns its id, which can be passed to forget. It blocks while
+// the queue is full. It returns an error without calling done if the command is too large,
+// the socket no longer accepts commands, or ctx ends first.
 func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answer) (uint32, error) {
 	var command []byte
 	for registered := false; !registered; {
 		if m.Id = s.lastID.Add(1); m.Id == 0 {
-			continue // 0 means "no answer" on the wire
+			continue // id 0 means that no response is expected
 		}
 		command = codec.AppendClient(nil, s.codec, m)
 		var err error
@@ -48,7 +48,7 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 	case s.out <- command:
 		return m.Id, nil
 	case <-s.ended:
-		return m.Id, nil // readLoop has called done, or will
+		return m.Id, nil // readLoop is responsible for calling done
 	case <-ctx.Done():
 		if s.forget(m.Id) {
 			return 0, context.Cause(ctx)
@@ -57,8 +57,8 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 	}
 }
 
-// register has a command wait for its answer. It reports false when its id is
-// taken, by a command of four billion before.
+// register adds a command to the pending set. It returns false if the id counter has
+// wrapped around and the id is still in use.
 func (s *socket) register(id uint32, command sent) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,21 +77,21 @@ func (s *socket) register(id uint32, command sent) (bool, error) {
 	return true, nil
 }
 
-// writeLoop writes commands, as many at once as there are.
+// writeLoop writes queued commands to the socket, batching them where possible.
 func (s *socket) writeLoop() {
 	opcode := gws.OpcodeBinary
 	if s.codec.Text() {
 		opcode = gws.OpcodeText
 	}
 	var buf, next []byte
-	defer s.look.Stop()
+	defer s.pingTimer.Stop()
 	for {
 		command := next
 		if command == nil {
 			select {
 			case <-s.ended:
 				return
-			case <-s.look.C:
+			case <-s.pingTimer.C:
 				s.probe()
 				continue
 			case command = <-s.out:
@@ -99,13 +99,13 @@ func (s *socket) writeLoop() {
 		}
 		buf, next = s.batch(buf[:0], command)
 		if err := s.ws.WriteMessage(opcode, buf); err != nil {
-			return // closed: the wire reports no other error
+			return // the connection is closed; wire hides all other write errors
 		}
 	}
 }
 
-// batch appends command and what else waits as the payload of one frame. next
-// is a command that was taken and did not fit; nil for none.
+// batch builds a frame payload from command and any other queued commands. If it dequeues a
+// command that does not fit, it returns that command as next.
 func (s *socket) batch(buf, command []byte) (frame, next []byte) {
 	buf = append(buf, command...)
 	most, n := s.batchBytes(), 1
@@ -126,8 +126,8 @@ func (s *socket) batch(buf, command []byte) (frame, next []byte) {
 	return s.bracket(buf, n), nil
 }
 
-// batchBytes is how long a frame of several commands may be, leaving room for
-// the commas and brackets of JSON.
+// batchBytes returns the size limit for a batch of commands, leaving room for JSON commas
+// and brackets.
 func (s *socket) batchBytes() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +137,7 @@ func (s *socket) batchBytes() int {
 	return min(batchBytes, s.messageBytes-codec.MaxMessagesPerFrame-1)
 }
 
-// bracket makes an array of several JSON objects.
+// bracket wraps buf in a JSON array if it holds more than one JSON command.
 func (s *socket) bracket(buf []byte, n int) []byte {
 	if s.codec != codec.JSON || n == 1 {
 		return buf

@@ -11,25 +11,26 @@ import (
 	"hawser/proto/tags"
 )
 
-// Filter selects publications by their tags: all of it must hold.
+// Filter selects publications by their tags. It maps tag names to conditions, all of which
+// must be met.
 //
 //	client.Filter{"region": {In: []string{"eu"}}, "price": {AtLeast: "100", Less: "200"}}
 type Filter map[string]Match
 
-// Match is what one tag must be. What is empty does not count.
+// Match holds the conditions for one tag. Empty fields are ignored.
 type Match struct {
-	In     []string // one of these
-	Not    []string // none of these, or not there
-	Prefix []string // begins with one of these
-	// Decimal numbers that the tag, as a number, is compared with.
+	In     []string // the tag equals one of these values
+	Not    []string // the tag is absent or equals none of these values
+	Prefix []string // the tag starts with one of these values
+	// Less, AtMost, Greater and AtLeast are decimal bounds on the tag's numeric value.
 	Less, AtMost, Greater, AtLeast string
 	// InNumbers and NotNumbers extend In and Not with JSON numbers that are compared
 	// numerically and exactly: "1" matches the tags "1", "1.0" and "1e0".
 	InNumbers, NotNumbers []string
 }
 
-// compile returns the conditions of f, or an *Error of code 400 if the server would reject them.
-// The conditions share no memory with f.
+// compile converts f to protocol conditions that share no memory with f. It returns an
+// *Error with code 400 if the server would reject them.
 func (f Filter) compile() (all []*clientv1.Condition, err error) {
 	for _, tag := range slices.Sorted(maps.Keys(f)) {
 		m := f[tag]
@@ -54,14 +55,14 @@ func (f Filter) compile() (all []*clientv1.Condition, err error) {
 	return all, nil
 }
 
-// isNotNumber reports whether text is anything but a JSON number. The JSON subprotocol would send
-// other spellings, such as "+1", as strings, which do not compare numerically.
+// isNotNumber reports whether text is not a valid JSON number. The JSON subprotocol would
+// send other spellings, such as "+1", as strings, which are not compared numerically.
 func isNotNumber(text string) bool {
 	_, err := json.Marshal(json.Number(text))
 	return err != nil || text == ""
 }
 
-// bound is nil for a number that does not count.
+// bound returns number as a list of one value, or nil if number is empty.
 func bound(number string) []string {
 	if number == "" {
 		return nil
@@ -69,19 +70,19 @@ func bound(number string) []string {
 	return []string{number}
 }
 
-// Sender is a client that has published something.
+// Sender identifies the client that published a message.
 type Sender struct {
-	User   string // empty for an anonymous client
-	Claims Claims // of its token; empty for none
+	User   string // user id; empty for an anonymous client
+	Claims Claims // public claims from the sender's token, if any
 }
 
-// Claims are the part of a user's token that others may see, such as a name: the text
-// of one JSON object, or "". The server has verified the token, so a client cannot
-// claim to be another user.
+// Claims holds the public claims from a user's token, such as a display name. It is either
+// a JSON object or empty. The server verifies the token, so clients cannot forge these
+// values.
 type Claims string
 
-// Decode stores the claims in the value that v points to, as json.Unmarshal
-// does. Without claims it leaves v as it is.
+// Decode unmarshals the claims into v, using json.Unmarshal. If there are no claims, it
+// leaves v unchanged.
 func (c Claims) Decode(v any) error {
 	if c == "" {
 		return nil

@@ -16,12 +16,13 @@ import (
 const (
 	// closeTimeout is how long Close waits for the server's close frame.
 	closeTimeout = 5 * time.Second
-	// tokenTimeout bounds Config.Token.
+	// tokenTimeout limits each call to Config.Token.
 	tokenTimeout = 30 * time.Second
 )
 
-// attempt runs one connection, from the token to the end. Beside it may run one that is
-// to take its place, see succeed. It returns why it ended, never nil.
+// attempt gets a token, connects and serves the connection until it ends. It returns the
+// reason, which is never nil. During a move, runMove runs concurrently to open the
+// replacement.
 func (c *Client) attempt(ctx context.Context, d machine.Dial, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, TokenReason(d.Token)); err != nil {
 		return tokenFailure(err)
@@ -42,11 +43,11 @@ func (c *Client) attempt(ctx context.Context, d machine.Dial, retired <-chan tim
 	defer c.detach(s)
 	defer s.wait()
 	c.post(machine.Established{Attempt: d.Attempt})
-	return c.learn(s, c.serve(ctx, s, c.noteExpiry(answer.ExpiresMs), retired))
+	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(answer.ExpiresMs), retired))
 }
 
-// serve keeps subscriptions and token up until the socket ends, ctx does, or
-// another connection has taken over.
+// serve maintains the subscriptions and refreshes the token until the socket closes, ctx
+// ends or another connection takes over.
 func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retired <-chan time.Duration) *DisconnectError {
 	rate, rest, refresh := stoppedTimer(), stoppedTimer(), stoppedTimer()
 	defer rate.Stop()
@@ -59,14 +60,14 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 	var renewal sync.WaitGroup
 	defer renewal.Wait()
 	defer cancel()
-	renewed := make(chan time.Duration, 1) // when to renew next
+	renewed := make(chan time.Duration, 1) // delay until the next token refresh
 	look, later, passes := stoppedTimer(), httpstream.FirstLook, make(chan bool, 1)
 	defer look.Stop()
 	if s.streams {
 		look.Reset(later)
 	}
 	pauses, resting := 0, false
-	signal(s.nudge) // look at the subscriptions first of all
+	signal(s.nudge) // start by restoring the subscriptions
 	for {
 		wake := false
 		select {
@@ -78,7 +79,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			return s.err
 		case within := <-retired:
 			cancel()
-			return c.bowOut(ctx, s, within)
+			return c.retireSocket(ctx, s, within)
 		case <-refresh.C:
 			renewal.Go(func() { renewed <- c.refresh(renewing, s) })
 			continue
@@ -88,7 +89,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			}
 			continue
 		case <-look.C:
-			renewal.Go(func() { passes <- c.passes(renewing, s.place) })
+			renewal.Go(func() { passes <- c.probeWebSocket(renewing, s.place) })
 			continue
 		case passed := <-passes:
 			if !passed {
@@ -108,7 +109,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 		}
 		pause, rests, err := c.sync(ctx, s, wake)
 		if err != nil {
-			continue // s has ended or ctx has
+			continue // s or ctx has ended, which the select detects
 		}
 		if pause > 0 {
 			rate.Reset(pause)
@@ -124,8 +125,9 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 	}
 }
 
-// pushed takes a message that answers nothing, on readLoop.
-func (c *Client) pushed(s *socket, m *clientv1.ServerMessage) {
+// handlePush handles a server message that is not a response to a command. It runs on
+// readLoop.
+func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Publication:
 		c.queue.push(func() func() { return c.publication(s, body.Publication) }, s.quit)
@@ -133,30 +135,31 @@ func (c *Client) pushed(s *socket, m *clientv1.ServerMessage) {
 		c.queue.push(func() func() { return c.direct(body.Direct) }, s.quit)
 	case *clientv1.ServerMessage_Subscribed:
 		if body.Subscribed.GetGrant() != "" {
-			c.queue.push(func() func() { return c.given(s, body.Subscribed) }, s.quit)
+			c.queue.push(func() func() { return c.acceptSubscription(s, body.Subscribed) }, s.quit)
 			return
 		}
-		c.queue.push(func() func() { return c.skipped(s, body.Subscribed) }, s.quit)
+		c.queue.push(func() func() { return c.handleSkip(s, body.Subscribed) }, s.quit)
 	case *clientv1.ServerMessage_Join:
-		c.queue.push(func() func() { return c.attended(s, body.Join.GetChannel(), body.Join.GetMember(), true) }, s.quit)
+		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true) }, s.quit)
 	case *clientv1.ServerMessage_Leave:
-		c.queue.push(func() func() { return c.attended(s, body.Leave.GetChannel(), body.Leave.GetMember(), false) }, s.quit)
+		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Leave.GetChannel(), body.Leave.GetMember(), false) }, s.quit)
 	case *clientv1.ServerMessage_Unsubscribed:
-		c.revoked(s, body.Unsubscribed)
+		c.handleUnsubscribed(s, body.Unsubscribed)
 	case *clientv1.ServerMessage_Move:
-		c.askedToMove(s, body.Move)
+		c.handleMove(s, body.Move)
 	case *clientv1.ServerMessage_Degraded:
-		c.queue.push(func() func() { return c.degraded(s, body.Degraded) }, s.quit)
+		c.queue.push(func() func() { return c.handleDegraded(s, body.Degraded) }, s.quit)
 		if blocksDelivery(body.Degraded.GetOn(), body.Degraded.GetReason()) {
-			c.moveOn(s)
+			c.continueMove(s)
 		}
 	case *clientv1.ServerMessage_Error:
-		c.cfg.Logger.Info("client error without a command", "code", body.Error.Code, "err", body.Error.Message)
+		c.cfg.Logger.Info("client received an error that matches no command", "code", body.Error.Code, "err", body.Error.Message)
 	}
-	// Unknown kinds are a newer server's: PROTOCOL.md has us ignore them.
+	// The protocol requires clients to ignore unknown message types, which newer servers
+	// may send.
 }
 
-// direct counts a message outside channels and returns its callback.
+// direct counts a direct message and returns a callback that delivers it.
 func (c *Client) direct(m *clientv1.Direct) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,8 +167,8 @@ func (c *Client) direct(m *clientv1.Direct) func() {
 	return func() { c.cfg.OnDirect(c.life, m.Data) }
 }
 
-// revoked takes the server's end of a subscription.
-func (c *Client) revoked(s *socket, u *clientv1.Unsubscribed) {
+// handleUnsubscribed handles a subscription that the server has ended.
+func (c *Client) handleUnsubscribed(s *socket, u *clientv1.Unsubscribed) {
 	err := &Error{Code: u.Error.GetCode(), Message: u.Error.GetMessage(), Temporary: u.Error.GetTemporary()}
 	if u.Error == nil {
 		err = &Error{Code: http.StatusForbidden, Message: "the server ended the subscription"}
@@ -175,7 +178,7 @@ func (c *Client) revoked(s *socket, u *clientv1.Unsubscribed) {
 	switch {
 	case sub == nil || sub.source != s:
 	case c.joining != nil && c.joining != s && c.joining.phases[sub] != idle:
-		sub.source, sub.broken = nil, true // the next node reports its own
+		sub.source, sub.broken = nil, true // the new node makes its own decision
 	default:
 		ended = c.refuse(s, sub, err)
 	}

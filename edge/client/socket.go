@@ -18,99 +18,100 @@ import (
 	"hawser/proto/codec"
 )
 
-// answer is called exactly once for a command: with the server's answer, or with the
-// error that ended the connection before. Of a stream it gets each answer. It runs on
-// readLoop or session, and must not block.
+// answer is the callback for a command. It is called once with the server's response or the
+// error that ended the connection. For a streaming RPC, it is called for each response. It
+// runs on readLoop or the session goroutine and must not block.
 type answer func(*clientv1.ServerMessage, error)
 
-// socket is one WebSocket. readLoop and writeLoop are its only goroutines;
-// wait joins both.
+// socket is a single WebSocket connection. It runs two goroutines, readLoop and writeLoop.
 type socket struct {
 	gws.BuiltinEventHandler
 
 	// Immutable after open.
-	attempt  int // number of its attempt
-	place    target
-	arrival  arrival // zero unless a move opened it
-	streams  bool    // it is a stream over HTTP, which stands in for a WebSocket
-	ws       *gws.Conn
-	wire     *wire
-	codec    codec.Protocol
-	pushed   func(*clientv1.ServerMessage)  // each message that answers no command, on readLoop
-	explain  func(*socket) *DisconnectError // returns the error for unanswered commands, on readLoop
-	out      chan []byte                    // encoded commands, to writeLoop; never closed
-	look     *time.Timer                    // when writeLoop looks after a silent server
-	ended    chan struct{}                  // closed by readLoop, when err is set
-	quit     chan struct{}                  // closed by abandon: pushed must not wait any more
-	nudge    chan struct{}                  // 1 deep: session has something to look at; never closed
-	drained  chan struct{}                  // closed when no command waits after drain
-	loops    sync.WaitGroup
-	quitOnce sync.Once
-	dryOnce  sync.Once // closes drained
+	attempt   int // number of the attempt that opened the socket
+	place     target
+	arrival   arrival // zero unless a move opened it
+	streams   bool    // uses HTTP streaming instead of a real WebSocket
+	ws        *gws.Conn
+	wire      *wire
+	codec     codec.Protocol
+	onPush    func(*clientv1.ServerMessage)  // called on readLoop for each message that is not a response
+	explain   func(*socket) *DisconnectError // called on readLoop to get the error for pending commands
+	out       chan []byte                    // encoded commands for writeLoop; never closed
+	pingTimer *time.Timer                    // fires when writeLoop should check whether to ping the server
+	ended     chan struct{}                  // closed by readLoop after err is set
+	quit      chan struct{}                  // closed by abandon to unblock onPush
+	nudge     chan struct{}                  // capacity 1; wakes the session goroutine; never closed
+	drained   chan struct{}                  // closed after drain, once no commands are pending
+	loops     sync.WaitGroup
+	quitOnce  sync.Once
+	dryOnce   sync.Once // closes drained
 
 	// Owned by readLoop.
-	disconnect *clientv1.Disconnect // the server's last message
-	refused    *DisconnectError     // what of the server's made us end it
-	greeted    bool                 // connect was answered
-	tooLong    bool                 // the server ended it for a message that was too long
+	disconnect *clientv1.Disconnect // the server's disconnect message, if any
+	refused    *DisconnectError     // set if the client closed the socket because of an invalid message
+	greeted    bool                 // the server has accepted the connect command
+	tooLong    bool                 // the server closed the socket because a message was too large
 
 	hungUp atomic.Bool // finish was called
 	lastID atomic.Uint32
-	ping   atomic.Int64 // ns of silence after which the server is pinged; 0: never
-	pong   atomic.Int64 // ns that it has to answer
+	ping   atomic.Int64 // idle time before a ping, in nanoseconds; 0 disables pings
+	pong   atomic.Int64 // pong timeout, in nanoseconds
 
-	mu           sync.Mutex
-	waiting      map[uint32]sent  // guarded by mu; nil once ended
-	leaving      bool             // guarded by mu; drain was called: no command is taken any more
-	messageBytes int              // guarded by mu; of the longest message that the server takes; 0: not known
-	pace         pace             // guarded by mu
-	told         bool             // guarded by mu; the server has sent its limits
-	refusedBytes int              // guarded by mu; of the message that the server ended the connection for
-	err          *DisconnectError // set by readLoop before it closes ended
+	mu             sync.Mutex
+	waiting        map[uint32]sent  // guarded by mu; pending commands; nil after the socket ends
+	leaving        bool             // guarded by mu; drain was called, so new commands are rejected
+	messageBytes   int              // guarded by mu; the server's message size limit; 0 if unknown
+	pace           pace             // guarded by mu
+	limitsReported bool             // guarded by mu; the server reported its limits
+	refusedBytes   int              // guarded by mu; size of the message that the server rejected as too large
+	err            *DisconnectError // set by readLoop before it closes ended
 
-	own    [ownKinds]int           // guarded by Client.mu; the client's own commands that wait for their answers
-	phases map[*Subscription]phase // guarded by Client.mu; no entry is idle
-	rolls  map[*Subscription]phase // guarded by Client.mu; where its count stands; live: joins and leaves are told
-	health Degraded                // guarded by Client.mu; the node's last report
+	own            [ownKinds]int           // guarded by Client.mu; number of internal commands in flight, by kind
+	phases         map[*Subscription]phase // guarded by Client.mu; a missing entry means idle
+	presencePhases map[*Subscription]phase // guarded by Client.mu; status of each member list request
+	health         Degraded                // guarded by Client.mu; the node's last reported status
 }
 
-// start runs the loops of a socket whose handshake is done.
+// start launches readLoop and writeLoop after the handshake.
 func (s *socket) start() {
 	s.loops.Go(s.readLoop)
 	s.loops.Go(s.writeLoop)
 }
 
-// wait returns when both loops have.
+// wait blocks until readLoop and writeLoop have exited.
 func (s *socket) wait() { s.loops.Wait() }
 
-// forget gives up an answer. It reports whether done had not been called.
+// forget stops waiting for the response to a command. It reports whether the command was
+// still pending.
 func (s *socket) forget(id uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.waiting[id]
-	s.settle(id)
+	s.removePending(id)
 	return ok
 }
 
-// settle needs mu.
-func (s *socket) settle(id uint32) {
+// removePending removes a command from the pending set, and completes a drain if it was the
+// last one. The caller must hold s.mu.
+func (s *socket) removePending(id uint32) {
 	delete(s.waiting, id)
 	if s.leaving && len(s.waiting) == 0 {
 		s.dryOnce.Do(func() { close(s.drained) })
 	}
 }
 
-// drain refuses further commands with errUnsent. The channel is closed when
-// those under way have been answered or given up.
+// drain makes the socket reject new commands with errUnsent. The returned channel is closed
+// when all pending commands have completed or been canceled.
 func (s *socket) drain() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leaving = true
-	s.settle(0) // no command has this id
+	s.removePending(0) // no command has this id
 	return s.drained
 }
 
-// call sends a command and waits for the answer to it.
+// call sends a command and waits for its response.
 func (s *socket) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, error) {
 	type result struct {
 		m   *clientv1.ServerMessage
@@ -130,8 +131,8 @@ func (s *socket) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 	}
 }
 
-// finish ends the socket from this side: a close frame, then at most timeout
-// for the server's. It returns when the socket has ended.
+// finish sends a close frame and waits up to timeout for the server's close frame. It
+// returns after the socket has ended.
 func (s *socket) finish(code cause.Code, reason string, timeout time.Duration) {
 	timer := time.AfterFunc(timeout, s.cut)
 	defer timer.Stop()
@@ -141,23 +142,24 @@ func (s *socket) finish(code cause.Code, reason string, timeout time.Duration) {
 	<-s.ended
 }
 
-// cut ends the socket now.
+// cut closes the socket immediately, without a close frame.
 func (s *socket) cut() {
 	s.abandon()
 	_ = s.wire.Close()
 }
 
-// abandon frees readLoop from waiting for handlers.
+// abandon unblocks readLoop if it is waiting for room in the callback queue.
 func (s *socket) abandon() { s.quitOnce.Do(func() { close(s.quit) }) }
 
-// readLoop hands each message to its caller or to pushed, until the end.
+// readLoop dispatches incoming messages until the connection ends, and then fails all
+// pending commands.
 func (s *socket) readLoop() {
-	s.ws.ReadLoop() // ends in OnClose
+	s.ws.ReadLoop() // calls OnClose before it returns
 	s.cut()
 	s.mu.Lock()
 	waiting := s.waiting
 	s.waiting = nil
-	culprit := s.blame(waiting)
+	culprit := s.findOversized(waiting)
 	s.mu.Unlock()
 	err := s.explain(s)
 	close(s.ended)
@@ -170,10 +172,11 @@ func (s *socket) readLoop() {
 	}
 }
 
-// blame finds the command that a server without limits in its greeting ended
-// the connection for, and keeps its size: the longest, as it was alone in its
-// frame. It is 0 when there is none, and needs mu.
-func (s *socket) blame(waiting map[uint32]sent) (culprit uint32) {
+// findOversized returns the id of the command that made the server close the connection as
+// too_big, and records its size. This can happen if the server does not report its limits.
+// Large commands are sent in their own frame, so the largest pending command is the cause.
+// It returns 0 if there is no such command. The caller must hold s.mu.
+func (s *socket) findOversized(waiting map[uint32]sent) (culprit uint32) {
 	if !s.tooLong {
 		return 0
 	}
@@ -185,16 +188,17 @@ func (s *socket) blame(waiting map[uint32]sent) (culprit uint32) {
 	return culprit
 }
 
-// OnPing answers the server's ping. gws calls it on readLoop.
+// OnPing responds to a ping from the server. It is called by gws on readLoop.
 func (s *socket) OnPing(ws *gws.Conn, payload []byte) {
-	_ = ws.WritePong(payload) // gws ends the connection by itself on an error
+	_ = ws.WritePong(payload) // gws closes the connection if the write fails
 }
 
-// OnMessage reads the messages of one frame. gws calls it on readLoop.
+// OnMessage decodes and dispatches the messages in a frame. It is called by gws on
+// readLoop.
 func (s *socket) OnMessage(_ *gws.Conn, frame *gws.Message) {
 	defer frame.Close()
 	if (frame.Opcode == gws.OpcodeText) != s.codec.Text() {
-		s.refuse(cause.WrongDataType, errors.New("frame type does not fit "+s.codec.Subprotocol()))
+		s.refuse(cause.WrongDataType, errors.New("wrong frame type for subprotocol "+s.codec.Subprotocol()))
 		return
 	}
 	messages, err := decodeServer(s.codec, frame.Bytes())
@@ -207,7 +211,7 @@ func (s *socket) OnMessage(_ *gws.Conn, frame *gws.Message) {
 	}
 }
 
-// refuse ends the socket for what the server sent.
+// refuse closes the socket because the server sent an invalid message.
 func (s *socket) refuse(code cause.Code, err error) {
 	s.refused = violated(code, err)
 	s.wire.finish(code, code.String())
@@ -220,7 +224,7 @@ func (s *socket) dispatch(m *clientv1.ServerMessage) {
 		return
 	}
 	if m.Id == 0 {
-		s.pushed(m)
+		s.onPush(m)
 		return
 	}
 	if m.GetConnected() != nil {
@@ -229,11 +233,11 @@ func (s *socket) dispatch(m *clientv1.ServerMessage) {
 	s.mu.Lock()
 	command := s.waiting[m.Id]
 	if !command.stream || !m.GetRpc().GetMore() {
-		s.settle(m.Id)
+		s.removePending(m.Id)
 	}
 	s.mu.Unlock()
 	if command.done == nil {
-		return // forgotten by its caller
+		return // the caller is no longer waiting
 	}
 	if e := m.GetError(); e != nil {
 		command.done(nil, errorFrom(e))
@@ -242,25 +246,29 @@ func (s *socket) dispatch(m *clientv1.ServerMessage) {
 	command.done(m, nil)
 }
 
-// OnClose finds the reason. gws calls it on readLoop, as its last.
+// OnClose records why the connection ended. It is the last callback that gws makes on
+// readLoop.
 func (s *socket) OnClose(_ *gws.Conn, err error) {
 	s.err = s.endOf(err)
 	if s.greeted && s.err.Cause.Code == cause.TooBig && s.err.Advice == cause.Stop {
-		// The table's advice is for clients that would send the message again.
-		// Here one call fails, and the others want a connection.
+		// The standard advice is to stop, because a client might resend the oversized
+		// message. This client fails only that call, so it reconnects for the sake of the
+		// others.
 		s.tooLong, s.err.Advice = true, cause.Retry
 	}
 }
 
-// endOf picks the best witness: what we refused, the server's disconnect
-// message, a broken rule, the close frame, a failed write, the read error.
+// endOf determines why the connection ended. In order of preference, it uses an invalid
+// message from the server, the disconnect message, a framing violation, the close frame, a
+// write error or the read error.
 func (s *socket) endOf(err error) *DisconnectError {
 	if s.refused != nil {
 		return s.refused
 	}
 	if s.disconnect != nil {
 		d := announced(s.disconnect)
-		// The close frame of a refused handshake has the sentence to the word.
+		// For a rejected handshake, the close frame repeats the reason and adds an
+		// explanation.
 		var closed *gws.CloseError
 		if errors.As(err, &closed) && strings.HasPrefix(string(closed.Reason), d.Reason+": ") {
 			d.Reason = string(closed.Reason)
@@ -269,7 +277,7 @@ func (s *socket) endOf(err error) *DisconnectError {
 	}
 	if v := s.wire.violation(); v != nil {
 		if v.Code == cause.TooBig {
-			return violated(v.Code, fmt.Errorf("a message of the server is longer than Config.MaxMessageBytes: %w", v))
+			return violated(v.Code, fmt.Errorf("message from the server exceeds Config.MaxMessageBytes: %w", v))
 		}
 		return violated(v.Code, v)
 	}
@@ -284,7 +292,7 @@ func (s *socket) endOf(err error) *DisconnectError {
 		return lostPeer(fmt.Errorf("write: %w", unwritten))
 	}
 	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // no close frame came first
+		err = io.ErrUnexpectedEOF // the connection ended without a close frame
 	}
 	return lostPeer(err)
 }

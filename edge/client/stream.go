@@ -16,17 +16,19 @@ import (
 	"hawser/proto/trace"
 )
 
-// streamWindow is how many answers of a stream the server may send ahead of the loop that
-// reads them. Beyond it the service waits.
+// streamWindow is the flow control window of a streaming RPC. The service blocks once this
+// many responses are unread.
 const streamWindow = 64
 
-// Stream calls method of the application, as RPC does, and yields its answers one after the
-// other. Leaving the loop, or the end of ctx, ends the stream at the service, too. An error
-// is the last that comes: it is as those of Publish. If the client moves to another node,
-// the stream continues on the old connection for as long as that node allows. It then ends
-// with a *DisconnectError whose Advice is cause.Retry, and the caller may start it again.
+// Stream calls a streaming RPC method and returns an iterator over its responses. Breaking
+// out of the loop or canceling ctx also cancels the call in the backend. The iterator stops
+// after the first error, and its errors are the same as for Publish.
 //
-//	for price, err := range c.Stream(ctx, "shop.prices", []byte(`{"item": "tea"}`)) {
+// If the client moves to another node, the call continues on the old connection for as long
+// as that node allows. It then fails with a *DisconnectError whose Advice is cause.Retry,
+// and the caller may start it again.
+//
+//	for price, err := range c.Stream(ctx, "shop.prices", []byte(`{"item": "tea"}`)) { … }
 func (c *Client) Stream(ctx context.Context, method string, data []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		err := cmp.Or(names.CheckMethod(method), checkData(data))
@@ -39,31 +41,32 @@ func (c *Client) Stream(ctx context.Context, method string, data []byte) iter.Se
 	}
 }
 
-// streamed is one answer of a stream, or why there is none.
+// streamed is a single response or error from a streaming RPC.
 type streamed struct {
 	data []byte
 	more bool
 	err  error
 }
 
-// answers are those that have come and were not taken yet.
+// answers buffers the unread responses of a streaming RPC.
 type answers struct {
-	come    chan streamed
-	crowded atomic.Bool // one found no room: the server does not wait
+	come       chan streamed
+	overflowed atomic.Bool // the server exceeded the flow control window
 }
 
-func newAnswers() *answers { return &answers{come: make(chan streamed, streamWindow+1)} } // and the end
+func newAnswers() *answers { return &answers{come: make(chan streamed, streamWindow+1)} } // one extra slot for the final message
 
-// add is an answer: it runs on readLoop.
+// add is the response callback for the RPC. It runs on readLoop.
 func (a *answers) add(m *clientv1.ServerMessage, err error) {
 	select {
 	case a.come <- streamed{m.GetRpc().GetData(), m.GetRpc().GetMore(), err}:
 	default:
-		a.crowded.Store(true)
+		a.overflowed.Store(true)
 	}
 }
 
-// follow returns nil when the stream is over, or take wants no more.
+// follow runs a streaming RPC and passes each response to take. It returns nil when the RPC
+// completes or take returns false.
 func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte) bool) error {
 	for {
 		answers := newAnswers()
@@ -71,20 +74,21 @@ func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte
 		if err != nil {
 			return err
 		}
-		begun := false // a repetition would deliver the first answers twice
+		begun := false // once set, a retry would deliver responses twice
 		err = s.follow(ctx, id, answers, func(data []byte) bool { begun = true; return take(data) })
 		if begun || !superseded(err) {
 			return err
 		}
-		c.giveWay(s)
+		c.abandonSocket(s)
 	}
 }
 
-// beginStream waits for a connection no longer than any command does.
+// beginStream sends the request for a streaming RPC. The wait for a connection has the same
+// timeout as any other command.
 func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer) (*socket, uint32, error) {
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}
 	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))
-	ctx, cancel := c.bound(ctx)
+	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 	for {
 		s, err := c.connection(ctx)
@@ -95,7 +99,7 @@ func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer
 		if !superseded(err) {
 			return s, id, err
 		}
-		c.giveWay(s)
+		c.abandonSocket(s)
 	}
 }
 
@@ -103,16 +107,16 @@ func (s *socket) follow(ctx context.Context, id uint32, answers *answers, take f
 	for taken := uint32(0); ; {
 		select {
 		case a := <-answers.come:
-			if answers.crowded.Load() {
-				s.leave(id)
-				return errCrowded
+			if answers.overflowed.Load() {
+				s.cancelStream(id)
+				return errWindowExceeded
 			}
 			if a.err != nil || !a.more && len(a.data) == 0 {
 				return a.err
 			}
 			if !take(a.data) {
 				if a.more {
-					s.leave(id)
+					s.cancelStream(id)
 				}
 				return nil
 			}
@@ -120,25 +124,26 @@ func (s *socket) follow(ctx context.Context, id uint32, answers *answers, take f
 				return nil
 			}
 			if taken++; taken == streamWindow/2 {
-				s.steer(id, &clientv1.Stream{Messages: taken})
+				s.sendFlowControl(id, &clientv1.Stream{Messages: taken})
 				taken = 0
 			}
 		case <-ctx.Done():
-			s.leave(id)
+			s.cancelStream(id)
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// leave ends a stream whose answers nothing reads any more.
-func (s *socket) leave(id uint32) {
+// cancelStream cancels a streaming RPC whose responses are no longer being read.
+func (s *socket) cancelStream(id uint32) {
 	if s.forget(id) {
-		s.steer(id, &clientv1.Stream{End: true})
+		s.sendFlowControl(id, &clientv1.Stream{End: true})
 	}
 }
 
-// steer tells the server how a stream goes on. There is no answer.
-func (s *socket) steer(id uint32, how *clientv1.Stream) {
+// sendFlowControl extends the window of a streaming RPC or cancels it. The server does not
+// respond to this command.
+func (s *socket) sendFlowControl(id uint32, how *clientv1.Stream) {
 	s.mu.Lock()
 	s.pace.spend(time.Now())
 	s.mu.Unlock()
@@ -148,4 +153,4 @@ func (s *socket) steer(id uint32, how *clientv1.Stream) {
 	}
 }
 
-var errCrowded = errors.New("the server has sent more answers than were allowed")
+var errWindowExceeded = errors.New("the server sent more responses than the flow control window allows")

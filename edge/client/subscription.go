@@ -10,137 +10,142 @@ import (
 	"hawser/proto/names"
 )
 
-// Publication is a message of a channel. The handler owns Data.
+// Publication is a message published to a channel. The handler may keep or modify Data.
 type Publication struct {
 	Channel string
-	Seq     uint64 // position in the channel's stream; 0 without history
+	Seq     uint64 // offset in the channel's history; 0 if the channel has none
 	Data    []byte
-	// Sender is the client that published it, as the server knows it by its
-	// token. It is nil where the application did, or where the channel's rule does
-	// not ask for it.
+	// Sender identifies the publishing client, based on its verified token. It is nil if
+	// the backend published the message or the channel rule does not enable senders.
 	Sender *Sender
-	// Traceparent is the span that published it, where its trace is sampled. What is
-	// done with trace.With(ctx, Traceparent) of hawser/proto/trace is in that trace.
+	// Traceparent identifies the publisher's span if the trace is sampled. To continue the
+	// trace, use trace.With(ctx, Traceparent) from package hawser/proto/trace.
 	Traceparent string
-	// Tags are the publisher's, for filters; nil for none.
+	// Tags holds the tags that the publisher set for filtering. It is nil if there are
+	// none.
 	Tags map[string]string
 	// Tracestate is the W3C tracestate that accompanies Traceparent. To continue the trace
 	// with both, use trace.With(ctx, trace.Join(Traceparent, Tracestate)).
 	Tracestate string
 }
 
-// Resubscribed reports that a subscription goes on after an interruption.
+// Resubscribed reports that a subscription was restored after an interruption.
 type Resubscribed struct {
 	Channel string
-	// Recovered is true when everything published in between follows. False:
-	// some of it may be missing, and Recover is called next.
+	// Recovered is true if all publications from the interruption will be delivered. If it
+	// is false, some may be missing, and the Recover callback is called next.
 	Recovered bool
 }
 
-// Handler is given the publications of one channel, in order and one at a
-// time. ctx ends when Close is called.
+// Handler receives the publications of a channel, one at a time and in order. The context
+// is canceled when Client.Close is called.
 type Handler func(ctx context.Context, p Publication)
 
-// Subscription has the publications of one channel delivered. It outlives
-// connections; it ends by Unsubscribe, by the server, or by Close.
+// Subscription is a subscription to one channel. It survives reconnects, and lasts until
+// Unsubscribe is called, the server ends it or the client is closed.
 type Subscription struct {
 	// Immutable after Subscribe.
 	client  *Client
 	channel string
-	handler Handler                                  // of Config.Accept: owned by dispatch
+	handler Handler                                  // owned by dispatch if Config.Accept provides it
 	recover func(ctx context.Context, gap Gap) error // may be nil
-	onJoin  func(ctx context.Context, m Member)      // may be nil, as onLeave
+	onJoin  func(ctx context.Context, m Member)      // onJoin and onLeave may be nil
 	onLeave func(ctx context.Context, m Member)
-	history int                   // publications to begin with, as SubscriptionConfig.History
-	latest  bool                  // only the newest publication counts
-	filter  []*clientv1.Condition // of what is delivered
-	ready   chan struct{}         // closed when the server first granted it
-	done    chan struct{}         // closed when it has ended
-	left    chan struct{}         // closed when the server knows, or need not know
+	history int                   // SubscriptionConfig.History
+	latest  bool                  // SubscriptionConfig.Latest
+	filter  []*clientv1.Condition // compiled from SubscriptionConfig.Filter
+	ready   chan struct{}         // closed when the server first accepts the subscription
+	done    chan struct{}         // closed when the subscription ends
+	left    chan struct{}         // closed once the subscription no longer exists on the server
 
 	// Guarded by client.mu.
-	grant   string            // of a subscription that the application began; else empty
-	source  *socket           // delivers; nil while none does
-	broken  bool              // there was a source, and what came after it may be missing
-	read    *Position         // of the last publication queued; nil without history
-	past    *backfill         // read ahead of the first grant, and not handed on yet; may be nil
-	found   int               // publications of past that were handed on
-	handled *Position         // of the last publication handed to handler
-	stuck   *Position         // of read when a message was too long for the client
-	skip    bool              // it was there before: that message is behind read, and left out
-	granted bool              // ready is closed
-	asked   time.Time         // when the server was asked first
-	refusal *Error            // the last one that it was put off for, before it was granted
-	present map[string]Member // the members that the application knows, by session
-	absent  bool              // the server keeps no presence here, and that was reported
-	watched bool              // Done was called: the application learns of the end
-	ended   bool              // done is closed
-	err     error             // why it ended; nil for Unsubscribe
+	grant            string            // grant for a server-side subscription; otherwise empty
+	source           *socket           // socket that delivers the publications, or nil
+	broken           bool              // delivery was interrupted, so publications may be missing
+	read             *Position         // position of the last queued publication; nil without history
+	past             *backfill         // past publications that have not been delivered yet; may be nil
+	found            int               // number of past publications delivered
+	handled          *Position         // position of the last publication passed to handler
+	stuck            *Position         // value of read when an oversized message last arrived
+	skip             bool              // the oversized message recurred, so resume without a position
+	granted          bool              // ready is closed
+	requestedAt      time.Time         // when the subscription was first requested
+	refusal          *Error            // the most recent temporary rejection
+	members          map[string]Member // members reported to the application, by session id
+	presenceDisabled bool              // presence is disabled, and a warning has been logged
+	watched          bool              // Done was called, so the application will notice the end
+	ended            bool              // done is closed
+	err              error             // reason the subscription ended; nil after Unsubscribe
 }
 
-// phase is where a subscription stands on one connection.
+// phase is the status of a subscription on one connection.
 type phase uint8
 
 const (
-	idle   phase = iota // not asked for
-	paging              // history was sent, for what the subscription begins with
-	asked               // subscribe was sent
-	live                // granted
-	rests               // refused for now; asked for again after a pause
+	idle   phase = iota // not requested yet
+	paging              // waiting for a history page for the backfill
+	asked               // waiting for the response to subscribe
+	live                // accepted by the server
+	rests               // rejected temporarily; will be retried after a backoff
 )
 
-// pending reports whether an answer is awaited.
+// pending reports whether the subscription is waiting for a response.
 func (p phase) pending() bool { return p == paging || p == asked }
 
-// Subscribe asks for a channel and returns when the server grants it. handler
-// runs on the client's one dispatch goroutine. When the server refuses, also
-// for now, the error is an *Error and nothing stays behind; the same when ctx
-// ends first. One channel has at most one Subscription: ErrSubscribed. Any number
-// may be asked for at once: they wait their turn, as the server's rate allows.
+// Subscribe subscribes to a channel and waits for the server to confirm. The handler runs
+// on the client's dispatch goroutine.
 //
-// From then on the Subscription is kept up over reconnects and temporary
-// refusals. See Done for its end.
+// If the server rejects the request, Subscribe returns an *Error. If the client is already
+// subscribed to the channel, it returns ErrSubscribed. No subscription is created if
+// Subscribe fails or ctx ends first. Any number of calls may run concurrently, and the
+// client paces them to stay within the server's rate limit.
+//
+// Once established, the subscription is restored automatically after reconnects and
+// temporary errors. Use [Subscription.Done] to detect when it ends.
 func (c *Client) Subscribe(ctx context.Context, channel string, handler Handler) (*Subscription, error) {
 	return c.SubscribeWith(ctx, SubscriptionConfig{Channel: channel, Handler: handler})
 }
 
-// SubscriptionConfig is what SubscribeWith takes. Channel and Handler are
-// required.
+// SubscriptionConfig holds the options for SubscribeWith. Channel and Handler are required.
 type SubscriptionConfig struct {
 	Channel string
 	Handler Handler
-	// Since has the subscription begin right after a position of an earlier
-	// one, as Subscription.Position returned it. Default nil: from now on.
+	// Since starts the subscription immediately after a position, such as one returned by
+	// Subscription.Position. If Since is nil, only new publications are delivered.
 	Since *Position
-	// History is the number of past publications that the handler gets first: the
-	// newest that match Filter. Live publications follow without a gap or a
-	// duplicate. The client reads as many pages as necessary and holds them in
-	// memory, and Subscription.History reports how many publications it found.
-	// History cannot be combined with Since. A channel without history causes an
-	// *Error of code 404. Default 0: only live publications.
+	// History is the number of past publications to deliver first. These are the newest
+	// publications that match Filter, and live publications follow them without gaps or
+	// duplicates. The client reads as many pages as necessary and holds them in memory.
+	// Subscription.History reports how many publications were found.
+	//
+	// History cannot be combined with Since. If the channel has no history, SubscribeWith
+	// returns an *Error with code 404.
 	History int
-	// Latest is for values of which only the newest counts: the subscription begins
-	// with the newest publication that the channel keeps, and after an interruption
-	// goes on with the newest, without those between. On a channel without history it
-	// has no effect. Default false: from now on, and each publication.
+	// Latest is for channels on which only the most recent value matters. The subscription
+	// starts with the newest retained publication. After an interruption, it resumes with
+	// the newest publication and skips the others. Latest has no effect on a channel
+	// without history.
 	Latest bool
-	// Filter has only publications delivered whose tags fit. Default nil: all.
+	// Filter restricts delivery to publications with matching tags. If it is nil, all
+	// publications are delivered.
 	Filter Filter
-	// Recover is called when publications may have been missed, before any
-	// later one is delivered: the place to load a snapshot. It runs on the
-	// dispatch goroutine, and all handlers wait for it. Its error ends the
-	// subscription. Default: Config.OnGap.
+	// Recover is called if publications may have been missed, before any later publication
+	// is delivered. Use it to reload the application's state. It runs on the dispatch
+	// goroutine and blocks all other handlers. If it returns an error, the subscription
+	// ends. The default is Config.OnGap.
 	Recover func(ctx context.Context, gap Gap) error
-	// OnJoin and OnLeave report the members of the channel, on the dispatch goroutine:
-	// first those that are there already, this client too, as joins, then each change.
-	// A session joins once before it leaves; after an interruption only the difference
-	// is reported. Of more than 1000 members, those beyond are reported as they come.
-	// Default nil: no presence is requested. There are no calls either where the
-	// channel's rule keeps no presence.
+	// OnJoin and OnLeave report changes to the channel's members. They run on the dispatch
+	// goroutine. OnJoin is first called for each existing member, including this client. A
+	// session's leave is always preceded by exactly one join. After an interruption, only
+	// the differences are reported.
+	//
+	// The initial list is limited to 1000 members, but later joins are still reported. The
+	// callbacks are never called if the channel rule disables presence. If both are nil,
+	// the client does not request presence.
 	OnJoin, OnLeave func(ctx context.Context, m Member)
 }
 
-// SubscribeWith is Subscribe with all its options.
+// SubscribeWith is like Subscribe but accepts additional options.
 func (c *Client) SubscribeWith(ctx context.Context, cfg SubscriptionConfig) (*Subscription, error) {
 	if err := names.CheckChannel(cfg.Channel); err != nil {
 		return nil, fmt.Errorf("client: subscribe: %w", err)
@@ -149,10 +154,10 @@ func (c *Client) SubscribeWith(ctx context.Context, cfg SubscriptionConfig) (*Su
 		return nil, errors.New("client: subscribe: handler is nil")
 	}
 	if cfg.History < 0 {
-		return nil, fmt.Errorf("client: subscribe: History %d: want 1 or more, or 0 for none", cfg.History)
+		return nil, fmt.Errorf("client: subscribe: invalid History %d: must not be negative", cfg.History)
 	}
 	if cfg.History > 0 && cfg.Since != nil {
-		return nil, errors.New("client: subscribe: History with Since: want one of them")
+		return nil, errors.New("client: subscribe: History and Since cannot be combined")
 	}
 	filter, err := cfg.Filter.compile()
 	if err != nil {
@@ -183,9 +188,9 @@ func (c *Client) newSubscription(cfg SubscriptionConfig) *Subscription {
 // Channel returns the name of the channel.
 func (s *Subscription) Channel() string { return s.channel }
 
-// Position returns where the handler stands: at the publication it was called
-// with last, or where the subscription began. It reports false for a channel
-// without history. Keep it to go on from there with another client, by
+// Position returns the position of the last publication passed to the handler, or the
+// starting position if there has been none. It returns false if the channel has no history.
+// To resume from this point with another client, pass the position as
 // SubscriptionConfig.Since.
 func (s *Subscription) Position() (Position, bool) {
 	s.client.mu.Lock()
@@ -196,7 +201,8 @@ func (s *Subscription) Position() (Position, bool) {
 	return *s.handled, true
 }
 
-// Done is closed when the subscription has ended. Err then says why.
+// Done returns a channel that is closed when the subscription ends. Err then returns the
+// reason.
 func (s *Subscription) Done() <-chan struct{} {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
@@ -204,19 +210,21 @@ func (s *Subscription) Done() <-chan struct{} {
 	return s.done
 }
 
-// Err says why the subscription ended: nil while it has not and after
-// Unsubscribe, an *Error when the server ended it, ErrClosed after Close.
+// Err returns the reason the subscription ended. It returns an *Error if the server ended
+// it, ErrClosed after Client.Close, or the error from a failed Recover callback. It returns
+// nil while the subscription is active and after Unsubscribe.
 func (s *Subscription) Err() error {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	return s.err
 }
 
-// Unsubscribe ends the subscription and returns when the server knows, or at
-// once when there is no connection. No handler call begins after it returns.
+// Unsubscribe ends the subscription and waits for the server to confirm. If the client is
+// disconnected, it returns immediately. No new handler call starts after Unsubscribe
+// returns.
 func (s *Subscription) Unsubscribe(ctx context.Context) error {
 	s.client.leave(s, nil)
-	ctx, cancel := s.client.bound(ctx)
+	ctx, cancel := s.client.withCommandTimeout(ctx)
 	defer cancel()
 	select {
 	case <-s.left:
@@ -226,9 +234,9 @@ func (s *Subscription) Unsubscribe(ctx context.Context) error {
 	}
 }
 
-// await returns when the server has granted or refused. Where ctx has no
-// deadline, CommandTimeout counts from when the server was asked: of many
-// subscriptions at once, some wait for their turn.
+// await waits until the server accepts or rejects the subscription. If ctx has no deadline,
+// CommandTimeout applies from the time the request is sent, because rate limiting may delay
+// the request.
 func (s *Subscription) await(ctx context.Context) error {
 	c := s.client
 	patience := time.NewTimer(c.cfg.CommandTimeout)
@@ -238,7 +246,7 @@ func (s *Subscription) await(ctx context.Context) error {
 	}
 	for {
 		c.mu.Lock()
-		unreachable, changed := c.unreachable(), c.changed
+		unreachable, changed := c.unusableError(), c.changed
 		c.mu.Unlock()
 		if unreachable != nil {
 			return unreachable
@@ -250,47 +258,47 @@ func (s *Subscription) await(ctx context.Context) error {
 			return s.Err()
 		case <-changed:
 		case <-patience.C:
-			left := s.patience(time.Now())
+			left := s.remainingTimeout(time.Now())
 			if left <= 0 {
-				return s.explain(ErrNoAnswer)
+				return s.annotateError(ErrNoAnswer)
 			}
 			patience.Reset(left)
 		case <-ctx.Done():
-			return s.explain(context.Cause(ctx))
+			return s.annotateError(context.Cause(ctx))
 		}
 	}
 }
 
-// patience is how long the server may still take to answer.
-func (s *Subscription) patience(now time.Time) time.Duration {
+// remainingTimeout returns how much longer to wait for the server's response.
+func (s *Subscription) remainingTimeout(now time.Time) time.Duration {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
-	if !s.asked.IsZero() {
-		return s.asked.Add(s.client.cfg.CommandTimeout).Sub(now)
+	if !s.requestedAt.IsZero() {
+		return s.requestedAt.Add(s.client.cfg.CommandTimeout).Sub(now)
 	}
-	if s.client.told() == nil {
+	if s.client.subscriptionSocket() == nil {
 		return 0
 	}
-	return s.client.cfg.CommandTimeout // it waits its turn
+	return s.client.cfg.CommandTimeout // the request is still queued
 }
 
-// explain adds to the error of a call that has waited in vain what is known of
-// the reason.
-func (s *Subscription) explain(err error) error {
+// annotateError adds the last rejection or the connection status to the error of a
+// Subscribe call that timed out or was canceled.
+func (s *Subscription) annotateError(err error) error {
 	s.client.mu.Lock()
 	refusal := s.refusal
 	s.client.mu.Unlock()
 	if refusal != nil {
-		return fmt.Errorf("%w; last: %w", err, refusal)
+		return fmt.Errorf("%w; last error: %w", err, refusal)
 	}
-	return s.client.explain(err)
+	return s.client.annotateError(err)
 }
 
-// register adds a subscription for session to ask for.
+// register adds a subscription and wakes the session goroutine, which sends the request.
 func (c *Client) register(s *Subscription) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.unreachable(); err != nil {
+	if err := c.unusableError(); err != nil {
 		return err
 	}
 	if c.subs[s.channel] != nil {

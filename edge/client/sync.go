@@ -8,9 +8,10 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// told needs mu. It returns the socket that gets subscribe and unsubscribe: the one
-// that takes over as soon as there is one, and none while that is being connected.
-func (c *Client) told() *socket {
+// subscriptionSocket returns the socket on which to send subscribe and unsubscribe
+// commands. During a move, this is the new socket, or nil while that socket is still
+// connecting. The caller must hold c.mu.
+func (c *Client) subscriptionSocket() *socket {
 	if c.joining != nil {
 		return c.joining
 	}
@@ -20,22 +21,23 @@ func (c *Client) told() *socket {
 	return c.socket
 }
 
-// wakeSession needs mu. It has session look at the subscriptions.
+// wakeSession signals the session goroutine that the subscriptions have changed. The caller
+// must hold c.mu.
 func (c *Client) wakeSession() {
-	if s := c.told(); s != nil {
+	if s := c.subscriptionSocket(); s != nil {
 		signal(s.nudge)
 	}
 }
 
-// leave ends a subscription from this side. Session tells the server, and so
-// keeps the order of unsubscribe and subscribe for one channel.
+// leave ends a subscription locally. The session goroutine sends the unsubscribe command,
+// which keeps it in order with any later subscribe command for the same channel.
 func (c *Client) leave(s *Subscription, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.ended {
 		return
 	}
-	told := c.told()
+	told := c.subscriptionSocket()
 	if told == nil {
 		told = c.socket
 	}
@@ -48,7 +50,8 @@ func (c *Client) leave(s *Subscription, err error) {
 	c.drop(s, err)
 }
 
-// drop needs mu.
+// drop marks a subscription as ended and removes it from the client. The caller must hold
+// c.mu.
 func (c *Client) drop(s *Subscription, err error) {
 	s.ended, s.err = true, err
 	close(s.done)
@@ -56,12 +59,12 @@ func (c *Client) drop(s *Subscription, err error) {
 	for _, on := range []*socket{c.socket, c.joining} {
 		if on != nil {
 			delete(on.phases, s)
-			delete(on.rolls, s)
+			delete(on.presencePhases, s)
 		}
 	}
 }
 
-// endAll ends what is left after the last session.
+// endAll ends all remaining subscriptions after the last session goroutine has exited.
 func (c *Client) endAll(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,33 +74,34 @@ func (c *Client) endAll(err error) {
 	}
 }
 
-// answered takes the answer to subscribe, on readLoop.
-func (c *Client) answered(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed, err error) {
+// handleSubscribed handles the response to a subscribe command. It runs on readLoop.
+func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed, err error) {
 	var refused *Error
 	switch {
 	case err == nil:
 		if sub.latest && !m.GetRecoverable() {
-			c.cfg.Logger.Warn("client subscription: Latest has no effect, as the channel keeps no history", "channel", sub.channel)
+			c.cfg.Logger.Warn("client subscription option Latest has no effect because the channel has no history", "channel", sub.channel)
 		}
 		c.queue.push(func() func() { return c.grant(s, sub, since, m) }, s.quit)
 	case errors.As(err, &refused):
 		c.refuseAnswer(s, sub, refused)
 	}
-	// Else the connection ended: the next one is asked.
+	// Any other error means that the connection ended. The request is repeated on the next
+	// connection.
 }
 
-// grant begins deliveries from s. It returns the callback for the application, or nil.
+// grant activates a subscription on s. It returns a callback for the application, or nil.
 func (c *Client) grant(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.phases[sub] != asked || sub.past != nil && sub.past.socket != s {
-		return nil // given up, or another socket's now
+		return nil // the subscription was canceled or now belongs to another socket
 	}
 	broken := sub.broken
 	s.phases[sub], sub.source, sub.broken, sub.skip = live, s, false, false
-	recovered := m.GetRecovered() || sub.has(since, positionOf(m.GetPosition()))
+	recovered := m.GetRecovered() || sub.hasRead(since, positionOf(m.GetPosition()))
 	again := Resubscribed{sub.channel, recovered}
-	tell := sub.tellPast(c.settle(sub, m, recovered, since != nil || broken, false))
+	tell := sub.deliverBackfill(c.applyPosition(sub, m, recovered, since != nil || broken, false))
 	if !sub.granted {
 		sub.granted = true
 		close(sub.ready)
@@ -113,13 +117,13 @@ func (c *Client) grant(s *socket, sub *Subscription, since *Position, m *clientv
 	}
 }
 
-// given takes a subscription that the application has begun. Its callback gets the handler
-// before the first publication is delivered.
-func (c *Client) given(s *socket, m *clientv1.Subscribed) func() {
+// acceptSubscription registers a subscription that the backend created. The returned
+// callback gets the handler from Config.Accept before the first publication is delivered.
+func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sub := c.subs[m.Channel]; sub != nil {
-		sub.grant = m.Grant // the client is asking for it by itself
+		sub.grant = m.Grant // the client has its own subscription to this channel
 		return nil
 	}
 	if c.cfg.Accept == nil {
@@ -131,7 +135,7 @@ func (c *Client) given(s *socket, m *clientv1.Subscribed) func() {
 	close(sub.ready)
 	s.phases[sub] = live
 	c.subs[m.Channel] = sub
-	c.wakeSession() // another connection that takes over has to ask for it
+	c.wakeSession() // if a move is in progress, subscribe on the new socket too
 	return func() {
 		if sub.handler = c.cfg.Accept(c.life, sub); sub.handler == nil {
 			c.leave(sub, nil)
@@ -139,14 +143,14 @@ func (c *Client) given(s *socket, m *clientv1.Subscribed) func() {
 	}
 }
 
-// refuseAnswer handles the refusal of subscribe. One because of a newer connection does
-// not count for the subscription.
+// refuseAnswer handles an error response to a subscribe command. A 409 error caused by a
+// move is ignored, because the request is repeated on the new connection.
 func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	c.mu.Lock()
 	ended := false
 	switch {
 	case sub.ended || !s.phases[sub].pending():
-	case err.Code == http.StatusConflict && s != c.told():
+	case err.Code == http.StatusConflict && s != c.subscriptionSocket():
 		delete(s.phases, sub)
 	default:
 		ended = c.refuse(s, sub, err)
@@ -157,24 +161,25 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	}
 }
 
-// refuse lets a subscription rest after a temporary error, and ends it otherwise, which
-// it reports. One that was never granted rests only for the rate; other errors are for
-// the caller that waits. It needs mu.
+// refuse schedules a retry after a temporary error, and ends the subscription after any
+// other error. It reports whether the subscription ended. A subscription that has never
+// been active is retried only after a rate limit error, so that the waiting caller sees all
+// other errors. The caller must hold c.mu.
 func (c *Client) refuse(s *socket, sub *Subscription, err *Error) (ended bool) {
 	overRate := err.Temporary && err.Code == http.StatusTooManyRequests
 	if overRate {
-		s.exhausted(time.Now())
+		s.recordRateLimit(time.Now())
 	}
 	if overRate || sub.granted && err.Temporary {
 		s.phases[sub], sub.refusal = rests, err
-		delete(s.rolls, sub)
+		delete(s.presencePhases, sub)
 		if sub.source == s {
 			sub.source, sub.broken = nil, true
 		}
 		signal(s.nudge)
 		return false
 	}
-	if sub.past.isSubscribedOn(s) && s == c.told() {
+	if sub.past.isSubscribedOn(s) && s == c.subscriptionSocket() {
 		c.leaving = append(c.leaving, sub)
 		c.wakeSession()
 	} else {
@@ -184,7 +189,7 @@ func (c *Client) refuse(s *socket, sub *Subscription, err *Error) (ended bool) {
 	return true
 }
 
-// attach makes s the socket that calls use.
+// attach makes s the current socket and records its session.
 func (c *Client) attach(s *socket, answer *clientv1.Connected) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,14 +197,15 @@ func (c *Client) attach(s *socket, answer *clientv1.Connected) {
 	c.socket, c.session = s, sessionOf(answer)
 }
 
-// detach forgets a socket that delivers no more, and what was sent to it.
+// detach removes all references to a socket that is closing, and marks its subscriptions as
+// interrupted.
 func (c *Client) detach(s *socket) {
 	if s == nil {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if told := c.told(); told == nil || told == s {
+	if told := c.subscriptionSocket(); told == nil || told == s {
 		for _, sub := range c.leaving {
 			close(sub.left)
 		}

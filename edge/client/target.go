@@ -6,11 +6,11 @@ import (
 	"net/url"
 )
 
-// target is where an attempt goes: one of Config's URLs, or the same tenant
-// elsewhere.
+// target is the URL for a connection attempt. It is either a configured URL or the same
+// path on another host.
 type target struct{ url url.URL }
 
-// targets are Config.URL and MoreURLs, which Validate has passed.
+// targets parses cfg.URL and cfg.MoreURLs, which must have been validated.
 func targets(cfg Config) []target {
 	all := make([]target, 1+len(cfg.MoreURLs))
 	for i, raw := range append([]string{cfg.URL}, cfg.MoreURLs...) {
@@ -20,25 +20,25 @@ func targets(cfg Config) []target {
 	return all
 }
 
-// at is the same tenant at the place that a server names by scheme, host and
-// port; "" is the usual one.
+// at returns t with the scheme, host and port of a URL provided by the server. If raw is
+// empty, it returns t unchanged.
 func (t target) at(raw string) (target, error) {
 	if raw == "" {
 		return t, nil
 	}
 	u, err := url.Parse(raw)
 	if err != nil {
-		return target{}, fmt.Errorf("the server's url: %w", err)
+		return target{}, fmt.Errorf("invalid URL from the server: %w", err)
 	}
-	// A token that left over TLS is not sent without it, whatever the server names.
+	// Never downgrade from wss to ws, which would expose the token.
 	if u.Host == "" || u.Scheme != "wss" && (u.Scheme != "ws" || t.url.Scheme != "ws") {
-		return target{}, fmt.Errorf("the server's url %q: want %s://host:port", u.Redacted(), t.url.Scheme)
+		return target{}, fmt.Errorf("invalid URL from the server %q: must have the form %s://host:port", u.Redacted(), t.url.Scheme)
 	}
 	t.url.Scheme, t.url.Host = u.Scheme, u.Host
 	return t, nil
 }
 
-// addr is the host:port to dial.
+// addr returns the host:port address to dial.
 func (t target) addr() string {
 	port := t.url.Port()
 	if port == "" {

@@ -13,12 +13,13 @@ import (
 	"hawser/proto/cause"
 )
 
-// expiryMargin is how near its end a token is not worth connecting with.
+// expiryMargin is the minimum remaining lifetime for a token to be reused on a new
+// connection.
 const expiryMargin = 5 * time.Second
 
-// renewToken asks the application for a token when there is none, when it has
-// expired, or when reason says that the server wants another. Otherwise the
-// present one serves, so that retries do not storm the issuer.
+// renewToken fetches a token if there is none, the current one has expired, or reason is
+// not empty. Otherwise the current token is reused, so that reconnect attempts do not
+// overload the token issuer.
 func (c *Client) renewToken(ctx context.Context, reason TokenReason) error {
 	if c.cfg.Token == nil {
 		return nil
@@ -26,10 +27,11 @@ func (c *Client) renewToken(ctx context.Context, reason TokenReason) error {
 	if reason = c.tokenWanted(reason); reason == "" {
 		return nil
 	}
-	return c.askToken(ctx, reason)
+	return c.fetchToken(ctx, reason)
 }
 
-// tokenWanted is the reason to ask for a token; "" when the present one serves.
+// tokenWanted returns the reason to fetch a new token, or "" if the current token can be
+// reused.
 func (c *Client) tokenWanted(reason TokenReason) TokenReason {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,30 +46,30 @@ func (c *Client) tokenWanted(reason TokenReason) TokenReason {
 	return reason
 }
 
-// askToken keeps the answer of the application. Its expiry is not known until
-// the server has seen it. During a move a second session may want one too: it
-// waits its turn.
-func (c *Client) askToken(ctx context.Context, reason TokenReason) error {
+// fetchToken calls Config.Token and stores the result. The token's expiry is unknown until
+// the server reports it. Calls are serialized, because two session goroutines run during a
+// move.
+func (c *Client) fetchToken(ctx context.Context, reason TokenReason) error {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
 	select {
-	case c.asking <- struct{}{}:
-		defer func() { <-c.asking }()
+	case c.tokenSlot <- struct{}{}:
+		defer func() { <-c.tokenSlot }()
 	case <-ctx.Done():
 		return fmt.Errorf("token: %w", context.Cause(ctx))
 	}
-	c.waitsFor("while Config.Token runs")
+	c.setStep("while waiting for Config.Token")
 	token, err := c.cfg.Token(ctx, reason)
 	if err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.token, c.hasToken, c.tokenExpires = strings.TrimSpace(token), true, time.Time{} // files and HTTP bodies end with a line break
+	c.token, c.hasToken, c.tokenExpires = strings.TrimSpace(token), true, time.Time{} // tokens read from files or HTTP bodies often end with a newline
 	return nil
 }
 
-// tokenFailure is the end of an attempt for which there was no token.
+// tokenFailure returns the error for an attempt that could not get a token.
 func tokenFailure(err error) *DisconnectError {
 	d := lostPeer(err)
 	if errors.Is(err, ErrUnauthorized) {
@@ -77,8 +79,9 @@ func tokenFailure(err error) *DisconnectError {
 	return d
 }
 
-// noteExpiry keeps when the token runs out, and returns its life: 0 for ever.
-func (c *Client) noteExpiry(expiresMs uint64) time.Duration {
+// recordExpiry records when the token expires. It returns the remaining lifetime, or 0 if
+// the token never expires.
+func (c *Client) recordExpiry(expiresMs uint64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if expiresMs == 0 {
@@ -90,32 +93,33 @@ func (c *Client) noteExpiry(expiresMs uint64) time.Duration {
 	return life
 }
 
-// refreshAfter is between three quarters and seven eighths of a token's life:
-// spread, as many clients may have got theirs at the same time.
+// refreshAfter returns a random delay between 3/4 and 7/8 of a token's lifetime. The jitter
+// spreads out the refreshes of clients that got their tokens at the same time.
 func (c *Client) refreshAfter(life time.Duration) time.Duration {
 	return life*3/4 + c.jitter(life/8)
 }
 
-// refresh presents a new token on the live connection. It returns when to do
-// so again, 0 for never. What fails is tried again: the present token still
-// has a while, and when it is over the server closes with token_expired.
+// refresh sends a new token on the current connection. It returns the delay until the next
+// refresh, or 0 if there should be none. A failed refresh is retried, because the old token
+// is still valid for a while. If that token expires, the server closes the connection with
+// token_expired.
 func (c *Client) refresh(ctx context.Context, s *socket) time.Duration {
 	again := machine.BackoffFirst + c.jitter(machine.BackoffMost)
-	if err := c.askToken(ctx, TokenRefresh); err != nil {
-		c.cfg.Logger.Info("client token refresh", "err", err)
+	if err := c.fetchToken(ctx, TokenRefresh); err != nil {
+		c.cfg.Logger.Info("client token refresh failed", "err", err)
 		if errors.Is(err, ErrUnauthorized) {
 			return 0
 		}
 		return again
 	}
-	call, cancel := c.bound(ctx)
+	call, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 	m, err := s.call(call, c.refreshCommand())
 	if err != nil {
-		c.cfg.Logger.Info("client token refresh", "err", err)
+		c.cfg.Logger.Info("client token refresh failed", "err", err)
 		return again
 	}
-	if life := c.noteExpiry(m.GetRefreshed().GetExpiresMs()); life > 0 {
+	if life := c.recordExpiry(m.GetRefreshed().GetExpiresMs()); life > 0 {
 		return c.refreshAfter(life)
 	}
 	return 0

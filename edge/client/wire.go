@@ -14,35 +14,35 @@ import (
 	"hawser/proto/cause"
 )
 
-// maxHandshakeBytes bounds the server's answer to the upgrade request.
+// maxHandshakeBytes limits the size of the server's response to the upgrade request.
 const maxHandshakeBytes = 16 << 10
 
-var errHandshakeTooLong = fmt.Errorf("handshake answer above %d bytes", maxHandshakeBytes)
+var errHandshakeTooLong = fmt.Errorf("handshake response exceeds %d bytes", maxHandshakeBytes)
 
-// wire is the net.Conn that gws is given. It keeps gws from frames that it
-// does not survive (a 64-bit length with the top bit set ends the process in
-// 1.8.9), bounds each read and write in time, and ends what is written with
-// the close frame.
+// wire wraps the net.Conn that is passed to gws. It applies read and write deadlines, and
+// ensures that nothing is written after the close frame. It also rejects invalid frames
+// before gws sees them, because gws 1.8.9 crashes on a 64-bit length whose most significant
+// bit is set.
 type wire struct {
-	net.Conn     // Close ends both directions at once
+	net.Conn     // Close closes both directions
 	writeTimeout time.Duration
-	silence      atomic.Int64 // ns a read may wait; 0 for ever
+	silence      atomic.Int64 // read timeout in nanoseconds; 0 means none
 	begun        time.Time
-	heard        atomic.Int64 // when the reader began to wait, in ns after begun: all before is read
+	readStart    atomic.Int64 // start of the current read, in nanoseconds since begun
 
-	// Set by session before the loops start.
-	opened bool // the handshake is over: what follows are frames
+	// Set by the session goroutine before readLoop and writeLoop start.
+	opened bool // the handshake is complete, so only frames follow
 
-	// Owned by the reader: session in the handshake, then readLoop.
-	handshook int    // bytes of the handshake read
-	ahead     []byte // read from the socket, not yet handed on
-	buffer    []byte // backs ahead in the handshake
+	// Owned by the session goroutine during the handshake, and by readLoop afterwards.
+	handshook int    // number of handshake bytes read
+	ahead     []byte // bytes read from the socket but not yet returned
+	buffer    []byte // backing array for ahead during the handshake
 	guard     frame.Guard
-	ended     error // after the last byte that may be handed on
+	ended     error // error to return once the valid bytes have been read
 
-	writeMu   sync.Mutex
-	finished  bool  // guarded by writeMu; the close frame was written, or a write failed
-	unwritten error // guarded by writeMu; of the write that failed
+	writeMu  sync.Mutex
+	finished bool  // guarded by writeMu; the close frame was written, or a write failed
+	writeErr error // guarded by writeMu; error from the failed write
 }
 
 func newWire(conn net.Conn, writeTimeout time.Duration, maxMessageBytes int) *wire {
@@ -50,7 +50,7 @@ func newWire(conn net.Conn, writeTimeout time.Duration, maxMessageBytes int) *wi
 	return &wire{Conn: conn, writeTimeout: writeTimeout, guard: frame.NewGuard(limits), begun: time.Now()}
 }
 
-// Read hands on the handshake line by line, then only good frames.
+// Read returns the handshake response one line at a time, and then only valid frames.
 func (w *wire) Read(p []byte) (int, error) {
 	switch {
 	case len(p) == 0:
@@ -69,7 +69,7 @@ func (w *wire) Read(p []byte) (int, error) {
 		w.ended = broken
 		w.finish(broken.Code, broken.Reason)
 	} else if ok < n {
-		w.ended = io.EOF // bytes behind a close frame mean nothing, RFC 6455 §5.5.1
+		w.ended = io.EOF // ignore data after a close frame (RFC 6455 §5.5.1)
 	}
 	if ok == 0 {
 		return 0, w.ended
@@ -77,9 +77,9 @@ func (w *wire) Read(p []byte) (int, error) {
 	return ok, nil
 }
 
-// readLine hands on at most one line of the handshake. So the reader in
-// net/http, which reads by lines, holds nothing back behind the empty one, and
-// the guard sees every byte of every frame, whatever the server sends at once.
+// readLine returns at most one line of the handshake response. This stops the buffered
+// reader in net/http from reading past the end of the headers. The guard therefore sees
+// every frame, even one that arrives together with the response.
 func (w *wire) readLine(p []byte) (int, error) {
 	if w.handshook == 0 {
 		if err := w.skipInterim(); err != nil {
@@ -112,7 +112,7 @@ func (w *wire) readLine(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads what is left over from the handshake, then the socket.
+// fill returns any bytes left over from the handshake, and then reads from the socket.
 func (w *wire) fill(p []byte) (int, error) {
 	if len(w.ahead) > 0 {
 		n := copy(p, w.ahead)
@@ -122,52 +122,54 @@ func (w *wire) fill(p []byte) (int, error) {
 	w.buffer = nil
 	if silence := time.Duration(w.silence.Load()); silence > 0 {
 		now := time.Now()
-		w.heard.Store(int64(now.Sub(w.begun)))
+		w.readStart.Store(int64(now.Sub(w.begun)))
 		if err := w.SetReadDeadline(now.Add(silence)); err != nil {
 			return 0, err
 		}
 	}
 	n, err := w.Conn.Read(p)
 	if isTimeout(err) {
-		err = fmt.Errorf("nothing read for %v: %w", w.silentFor().Round(time.Millisecond), err)
+		err = fmt.Errorf("no data received for %v: %w", w.silentFor().Round(time.Millisecond), err)
 	}
 	return n, err
 }
 
-// silentFor is how long the reader has waited.
-func (w *wire) silentFor() time.Duration { return time.Since(w.begun) - time.Duration(w.heard.Load()) }
-
-// hurry has the read that is under way wait for d at most.
-func (w *wire) hurry(d time.Duration) {
-	_ = w.SetReadDeadline(time.Now().Add(d)) // the reader finds out if it fails
+// silentFor returns how long the current read has been waiting.
+func (w *wire) silentFor() time.Duration {
+	return time.Since(w.begun) - time.Duration(w.readStart.Load())
 }
 
-// expect sets how long a read may wait, from now on. 0 is for ever.
-func (w *wire) expect(silence time.Duration) {
+// shortenRead makes the current read time out after d.
+func (w *wire) shortenRead(d time.Duration) {
+	_ = w.SetReadDeadline(time.Now().Add(d)) // a broken connection also fails the read
+}
+
+// setReadTimeout sets the timeout for the current read and all later reads. Zero means no
+// timeout.
+func (w *wire) setReadTimeout(silence time.Duration) {
 	w.silence.Store(int64(silence))
 	if silence > 0 {
-		w.heard.Store(int64(time.Since(w.begun)))
-		// For the read that is under way. The reader finds out if it fails.
+		w.readStart.Store(int64(time.Since(w.begun)))
+		// Apply the timeout to the read in progress. If this fails, the read fails too.
 		_ = w.SetReadDeadline(time.Now().Add(silence))
 	}
 }
 
-// violation is the rule that the server broke, or nil. For readLoop.
+// violation returns the server's framing violation, or nil if there was none. It must be
+// called from readLoop.
 func (w *wire) violation() *frame.Violation {
 	var v *frame.Violation
 	errors.As(w.ended, &v)
 	return v
 }
 
-// Write writes whole frames. After the close frame it takes and drops them:
-// RFC 6455 §5.5.1 allows no frame behind a close frame, and gws sends a second
-// one by itself.
+// Write writes complete frames. After the close frame, it silently discards all writes. RFC
+// 6455 §5.5.1 forbids further frames, but gws sends a second close frame.
 //
-// Nor does gws hear of an error once the handshake is over: it would close the
-// connection, and with it what the server said last and readLoop has not read
-// yet, such as when to come back. A connection that cannot be written to is
-// not silent for long: the kernel or the server ends it, or expect does. Only
-// one that takes nothing for the write timeout is closed here.
+// After the handshake, Write also hides errors from gws. Otherwise gws would close the
+// connection and discard unread messages, such as a disconnect message with a retry delay.
+// The kernel, the server or the read timeout soon ends a broken connection anyway. Write
+// closes the connection itself only if the write times out.
 func (w *wire) Write(p []byte) (int, error) {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()
@@ -184,18 +186,18 @@ func (w *wire) Write(p []byte) (int, error) {
 	if !w.opened {
 		return 0, err
 	}
-	w.finished, w.unwritten = true, err
+	w.finished, w.writeErr = true, err
 	if isTimeout(err) {
 		_ = w.Conn.Close()
 	}
 	return len(p), nil
 }
 
-// writeError is the error of the first failed write, or nil.
+// writeError returns the error from the first failed write, or nil.
 func (w *wire) writeError() error {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()
-	return w.unwritten
+	return w.writeErr
 }
 
 func isTimeout(err error) bool {
@@ -203,8 +205,8 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// finish writes a close frame, the last of this side. It may wait for a write
-// that is under way, at most the write timeout.
+// finish writes the close frame, after which no more data is sent. It may wait up to the
+// write timeout for a write in progress.
 func (w *wire) finish(code cause.Code, reason string) {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()
@@ -213,14 +215,14 @@ func (w *wire) finish(code cause.Code, reason string) {
 	}
 	w.finished = true
 	if err := w.SetWriteDeadline(time.Now().Add(w.writeTimeout)); err != nil {
-		return // the socket is closed already
+		return // the socket is already closed
 	}
-	_, _ = w.Conn.Write(closeFrame(code, reason)) // the reader finds out
+	_, _ = w.Conn.Write(closeFrame(code, reason)) // readLoop detects a broken connection
 }
 
 func closeFrame(code cause.Code, reason string) []byte {
 	var payload [frame.MaxControlPayload]byte
 	var key [4]byte
-	rand.Read(key[:]) // never fails, crypto/rand
+	rand.Read(key[:]) // crypto/rand.Read never fails
 	return frame.AppendMasked(nil, frame.Close, frame.AppendClosePayload(payload[:0], code, reason), key)
 }

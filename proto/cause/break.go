@@ -1,13 +1,13 @@
 package cause
 
-// Break is what broke the TCP connection under a connection, as the kernel of its node
-// saw it by eBPF. It stands beside the End as the field tcp, and knows what a node
-// cannot see from its socket: what became of it after the node had closed it.
+// Break describes how a TCP connection failed, as observed in the node's kernel with eBPF.
+// It is reported in the tcp field, next to the End. Unlike the End, it can describe events
+// that occur after the node has closed its socket.
 //
-// The journal stores the numbers: they never change.
+// The numeric values are stored in the session journal and must never change.
 type Break uint8
 
-// The breaks. Breaks has the meaning of each.
+// The kinds of TCP failure. Breaks describes each one.
 const (
 	BreakNone        Break = 0
 	BreakReset       Break = 1
@@ -22,31 +22,31 @@ const (
 	BreakDestroyed   Break = 10
 )
 
-// Breaking is one row of Breaks.
+// Breaking describes a Break.
 type Breaking struct {
 	Break    Break
-	Name     string // metric label and value of tcp: [a-z_]
-	Same     End    // that says the same; EndUnknown: none does
-	Sentence string // for people
+	Name     string // metric label and value of the tcp field; matches [a-z_]+
+	Same     End    // the equivalent End, or EndUnknown if there is none
+	Sentence string // human-readable description
 }
 
-// Breaks holds every Break, in the order of the numbers.
+// Breaks describes every Break, in numeric order.
 var Breaks = [...]Breaking{
-	{BreakNone, "none", EndUnknown, "Nothing is known to have broken it."},
-	{BreakReset, "reset", EndReset, "A TCP reset came from the client's side."},
-	{BreakResetLater, "reset_after_close", EndUnknown, "A TCP reset came from the client's side after this node had closed: what it sent last may be lost."},
-	{BreakUnread, "unread", EndUnknown, "The client had sent more than this node read before it closed, so the node's system sent a TCP reset: what the node sent last may be lost."},
-	{BreakAborted, "aborted", EndUnknown, "The node's system cut it with a TCP reset."},
-	{BreakLateData, "late_data", EndUnknown, "The client sent data after this node had closed, and the node's system answered with a TCP reset."},
-	{BreakMemory, "memory", EndUnknown, "The node's system had no memory for it and sent a TCP reset: see net.ipv4.tcp_mem and tcp_max_orphans."},
-	{BreakUnacked, "unacked", EndUnacked, "TCP gave up, as what was sent was not acknowledged."},
-	{BreakKeepalive, "keepalive", EndKeepalive, "TCP gave up, as its keepalive probes got no answer."},
-	{BreakUnreachable, "unreachable", EndUnreachable, "TCP gave up, as there was no way to the client any more."},
-	{BreakDestroyed, "destroyed", EndDestroyed, "An administrator of the node's machine destroyed the socket, as by ss -K."},
+	{BreakNone, "none", EndUnknown, "No TCP failure was observed."},
+	{BreakReset, "reset", EndReset, "The node received a TCP reset from the client's side."},
+	{BreakResetLater, "reset_after_close", EndUnknown, "The node received a TCP reset after it had closed the socket. The last data that it sent may have been lost."},
+	{BreakUnread, "unread", EndUnknown, "The node closed the socket with unread data from the client, so its kernel sent a TCP reset. The last data that the node sent may have been lost."},
+	{BreakAborted, "aborted", EndUnknown, "The node's kernel aborted the connection with a TCP reset."},
+	{BreakLateData, "late_data", EndUnknown, "The client sent data after the node had closed the socket, so the node's kernel responded with a TCP reset."},
+	{BreakMemory, "memory", EndUnknown, "The node's kernel ran out of memory for the connection and sent a TCP reset. Check net.ipv4.tcp_mem and tcp_max_orphans."},
+	{BreakUnacked, "unacked", EndUnacked, "The TCP connection timed out because sent data was not acknowledged."},
+	{BreakKeepalive, "keepalive", EndKeepalive, "The TCP connection timed out because keepalive probes got no response."},
+	{BreakUnreachable, "unreachable", EndUnreachable, "The TCP connection failed because the client became unreachable."},
+	{BreakDestroyed, "destroyed", EndDestroyed, "An administrator destroyed the socket on the node's host, for example with ss -K."},
 }
 
-// BreakNumber returns the Break with a stored number: BreakNone for one of a later
-// version.
+// BreakNumber converts a stored number to a Break. It returns BreakNone for an unknown
+// number, such as one written by a later version.
 func BreakNumber(n uint32) Break {
 	if n < uint32(len(Breaks)) {
 		return Break(n)
@@ -54,8 +54,8 @@ func BreakNumber(n uint32) Break {
 	return BreakNone
 }
 
-// Of returns the row of b.
+// Of returns the entry for b in Breaks.
 func (b Break) Of() Breaking { return Breaks[BreakNumber(uint32(b))] }
 
-// String is the name of b.
+// String returns the name of b.
 func (b Break) String() string { return b.Of().Name }

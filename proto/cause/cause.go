@@ -1,44 +1,44 @@
-// Package cause is the table of reasons for which a connection ends: the one
-// source for close codes in code, metrics, tests, PROTOCOL.md and the SDKs.
-//
-// Codes are RFC 6455's where one fits, else 4000 plus the HTTP status that
-// means the same, else the nearest free number above it. Each accepted
+// Package cause defines the reasons for which a connection can end. It is the single source
+// of close codes for the server, metrics, tests, PROTOCOL.md and the SDKs. Every accepted
 // connection ends with exactly one cause.
+//
+// A cause uses an RFC 6455 code if a suitable one exists. Otherwise its code is 4000 plus
+// the equivalent HTTP status, or the next free number above that.
 package cause
 
 import "slices"
 
-// Who says which side decided to end a connection.
+// Who identifies the side that ended a connection.
 type Who string
 
-// The sides.
+// The sides that can end a connection.
 const (
 	Client  Who = "client"
 	Server  Who = "server"
-	Network Who = "network" // no side decided: the path or a process died
+	Network Who = "network" // neither side chose to close; the network or a process failed
 )
 
-// Advice tells a client what to do after a close.
+// Advice specifies whether and how a client should reconnect after a close.
 type Advice string
 
-// The advices.
+// The kinds of reconnect advice.
 const (
-	Retry Advice = "retry" // reconnect with full jitter; honour retry_after_ms
-	Token Advice = "token" // reconnect with a fresh token
-	Stop  Advice = "stop"  // do not reconnect without a change by a person or the app
+	Retry Advice = "retry" // reconnect with backoff and jitter, honoring retry_after_ms
+	Token Advice = "token" // reconnect with a new token
+	Stop  Advice = "stop"  // do not reconnect until the user or the application requests it
 )
 
-// Code is a WebSocket close status, RFC 6455 §7.4.
+// Code is a WebSocket close code, as defined in RFC 6455 §7.4.
 type Code uint16
 
-// The causes. Table has the meaning of each.
+// The close codes. All returns their descriptions.
 const (
 	ClientClosed   Code = 1000
 	ClientGone     Code = 1001
 	ProtocolError  Code = 1002
 	WrongDataType  Code = 1003
-	NoStatus       Code = 1005 // never on the wire, RFC 6455 §7.4.1
-	PeerLost       Code = 1006 // never on the wire, RFC 6455 §7.4.1
+	NoStatus       Code = 1005 // never sent on the wire (RFC 6455 §7.4.1)
+	PeerLost       Code = 1006 // never sent on the wire (RFC 6455 §7.4.1)
 	BadUTF8        Code = 1007
 	TooBig         Code = 1009
 	Internal       Code = 1011
@@ -56,60 +56,61 @@ const (
 	RateLimited    Code = 4429
 	SessionLimit   Code = 4430
 	ConnectTimeout Code = 4440
-	// NodeLost is for accounts only: no process lives that could send it. RFC
-	// 6455 §7.4.2 gives codes above 4999 no meaning.
+	// NodeLost appears only in records and metrics, because a lost node cannot send a close
+	// frame. It is outside the range that RFC 6455 §7.4.2 defines, which ends at 4999.
 	NodeLost Code = 5006
-	// AuthUnavailable is only counted. The client receives Overload.
+	// AuthUnavailable appears only in records and metrics. The client receives Overload
+	// instead.
 	AuthUnavailable Code = 5013
 )
 
-// Cause is one row of the table.
+// Cause describes a close code.
 type Cause struct {
 	Code     Code
-	Name     string // metric label and close reason: [a-z_]
+	Name     string // metric label and close reason; matches [a-z_]+
 	Who      Who
 	Advice   Advice
-	OnWire   bool   // a close frame with this code is sent or received
-	Sentence string // for people: what happened and what to do
+	OnWire   bool   // the code can appear in a close frame
+	Sentence string // human-readable description and remedy
 }
 
-// Table holds the causes that a client can see, and NodeLost, in the order of their codes. Its
-// length is part of its type and cannot change; All returns every cause.
+// Table lists the causes that a client can see, plus NodeLost, sorted by code. Its length
+// is part of its type and cannot change, so use All to get every cause.
 var Table = [...]Cause{
 	{ClientClosed, "client_closed", Client, Stop, true, "The client closed the connection normally."},
-	{ClientGone, "client_gone", Client, Retry, true, "The page or app went away; it reconnects when it is back."},
-	{ProtocolError, "protocol_error", Server, Stop, true, "The client broke RFC 6455: unmasked, reserved or badly fragmented frames. Fix the client."},
-	{WrongDataType, "wrong_data_type", Server, Stop, true, "A binary frame came on hawser.v1.json or a text frame on hawser.v1.proto. Fix the client."},
+	{ClientGone, "client_gone", Client, Retry, true, "The page was closed or the app was suspended. The client reconnects when it is active again."},
+	{ProtocolError, "protocol_error", Server, Stop, true, "The client violated RFC 6455, for example with an unmasked frame, a reserved opcode or invalid fragmentation. Fix the client."},
+	{WrongDataType, "wrong_data_type", Server, Stop, true, "The client sent a binary frame on hawser.v1.json or a text frame on hawser.v1.proto. Fix the client."},
 	{NoStatus, "no_status", Client, Retry, false, "The client sent a close frame without a code."},
-	{PeerLost, "peer_lost", Network, Retry, false, "The TCP connection ended without a close frame: reset, network loss or a killed client."},
+	{PeerLost, "peer_lost", Network, Retry, false, "The TCP connection ended without a close frame because of a reset, a network failure or a killed process."},
 	{BadUTF8, "bad_utf8", Server, Stop, true, "A text message was not valid UTF-8. Fix the client."},
-	{TooBig, "too_big", Server, Stop, true, "A message was larger than edge.max_message_bytes. Send less or raise the limit."},
-	{Internal, "internal", Server, Retry, true, "hawser failed on this connection; the log of the node has the reason."},
-	{Shutdown, "shutdown", Server, Retry, true, "The node is stopping for maintenance; reconnect after the advised delay."},
-	{Overload, "overload", Server, Retry, true, "The node is overloaded, or cannot authenticate the client for now. Reconnect after the advised delay."},
-	{BadToken, "bad_token", Server, Token, true, "The token is missing, forged, expired or for another tenant, or the application refused the login. Get new credentials."},
-	{Moved, "moved", Server, Retry, true, "The session lives on another node now; connect to the url of the disconnect message, or to the usual one."},
-	{BadRequest, "bad_request", Server, Stop, true, "A message was not JSON or protobuf of this protocol, or connect was not the first. Fix the client."},
-	{TokenExpired, "token_expired", Server, Token, true, "The token ran out on a live connection. Refresh it in time, or reconnect with a new one."},
-	{Forbidden, "forbidden", Server, Stop, true, "This user may not connect here."},
-	{PongTimeout, "pong_timeout", Server, Retry, true, "The client answered no ping within edge.pong_timeout: dead, asleep or cut off."},
-	{Replaced, "replaced", Server, Stop, true, "A newer connection resumed this session; this older one gave way."},
-	{Kicked, "kicked", Server, Stop, true, "An operator or the application ended the session."},
-	{SlowConsumer, "slow_consumer", Server, Retry, true, "The client read too slowly and its outbox passed edge.outbox_bytes."},
-	{RateLimited, "rate_limited", Server, Retry, true, "The client sent far more than edge.rate_messages per second, and went on after errors 429."},
-	{SessionLimit, "session_limit", Server, Stop, true, "The user has newer sessions, as many as auth.max_sessions_per_user allows. To connect again ends the oldest of them."},
-	{ConnectTimeout, "connect_timeout", Server, Retry, true, "The client did not connect, or log in where a route requires it, within edge.connect_timeout."},
-	{NodeLost, "node_lost", Network, Retry, false, "The cluster lost contact with the node, which died, hung or was cut off. Another node recorded this end; the connection may have lasted longer."},
+	{TooBig, "too_big", Server, Stop, true, "A message exceeded edge.max_message_bytes. Send smaller messages or raise the limit."},
+	{Internal, "internal", Server, Retry, true, "An internal server error occurred. See the node's log for details."},
+	{Shutdown, "shutdown", Server, Retry, true, "The node is shutting down. Reconnect after the suggested delay."},
+	{Overload, "overload", Server, Retry, true, "The node is overloaded or temporarily unable to authenticate the client. Reconnect after the suggested delay."},
+	{BadToken, "bad_token", Server, Token, true, "The token is missing, invalid, expired or for another tenant, or the backend rejected the login. Get new credentials."},
+	{Moved, "moved", Server, Retry, true, "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL."},
+	{BadRequest, "bad_request", Server, Stop, true, "A message could not be decoded, or the first command was not connect. Fix the client."},
+	{TokenExpired, "token_expired", Server, Token, true, "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token."},
+	{Forbidden, "forbidden", Server, Stop, true, "The client is not allowed to connect."},
+	{PongTimeout, "pong_timeout", Server, Retry, true, "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network."},
+	{Replaced, "replaced", Server, Stop, true, "A newer connection resumed the session and replaced this connection."},
+	{Kicked, "kicked", Server, Stop, true, "An operator or the backend ended the session."},
+	{SlowConsumer, "slow_consumer", Server, Retry, true, "The client read too slowly, so its send queue exceeded edge.outbox_bytes."},
+	{RateLimited, "rate_limited", Server, Retry, true, "The client kept exceeding the edge.rate_messages limit after receiving 429 errors."},
+	{SessionLimit, "session_limit", Server, Stop, true, "The user exceeded auth.max_sessions_per_user, and this was the oldest session. Reconnecting ends another of the user's sessions."},
+	{ConnectTimeout, "connect_timeout", Server, Retry, true, "The client did not send connect, or complete a required login, within edge.connect_timeout."},
+	{NodeLost, "node_lost", Network, Retry, false, "The node crashed, hung or lost contact with the cluster. Another node recorded the disconnect, so the connection may have lasted longer than reported."},
 }
 
 var all = append(Table[:len(Table):len(Table)],
-	Cause{AuthUnavailable, "auth_unavailable", Server, Retry, false, "The client could not be authenticated for now, because the connect hook failed or the token keys were unavailable. It received 1013."})
+	Cause{AuthUnavailable, "auth_unavailable", Server, Retry, false, "The client could not be authenticated because the connect hook failed or the token keys were unavailable. The client received code 1013."})
 
-// All returns every cause, in the order of their codes.
+// All returns every cause, sorted by code.
 func All() []Cause { return slices.Clone(all) }
 
-// Of returns the row of c. Codes outside the table, which a client may send
-// in its close frame, map to ClientClosed.
+// Of returns the Cause for c. A client may send any code in its close frame, so unknown
+// codes map to ClientClosed.
 func Of(c Code) Cause {
 	for _, row := range all {
 		if row.Code == c {
@@ -119,8 +120,8 @@ func Of(c Code) Cause {
 	return Of(ClientClosed)
 }
 
-// Reconnect reports whether a client should come back by itself.
+// Reconnect reports whether a client should reconnect automatically.
 func (c Cause) Reconnect() bool { return c.Advice != Stop }
 
-// String is the cause's name.
+// String returns the name of the cause.
 func (c Code) String() string { return Of(c).Name }

@@ -1,14 +1,13 @@
 package cause
 
-// End is how a connection ended, as far as its node could see: which side did it,
-// and by what. It stands beside the cause, which tells clients what to do, as the
-// field ended_by. A balancer in front of the node is the client here, as its TCP
-// connection is the one that ends.
+// End describes which side ended a connection and how, as observed by the node. It is
+// reported in the ended_by field, next to the cause. If a load balancer is in front of the
+// node, "client" refers to the load balancer, because it is the node's TCP peer.
 //
-// The journal stores the numbers: they never change.
+// The numeric values are stored in the session journal and must never change.
 type End uint8
 
-// The ends. Ends has the meaning of each.
+// The ways in which a connection can end. Ends describes each one.
 const (
 	EndUnknown     End = 0
 	EndClose       End = 1
@@ -25,33 +24,33 @@ const (
 	EndNodeLost    End = 12
 )
 
-// Ending is one row of Ends.
+// Ending describes an End.
 type Ending struct {
 	End      End
-	Name     string // metric label and value of ended_by: [a-z_]
-	Abnormal bool   // something broke: neither the client nor an operator chose it
-	Sentence string // for people
+	Name     string // metric label and value of the ended_by field; matches [a-z_]+
+	Abnormal bool   // the connection failed rather than being closed deliberately
+	Sentence string // human-readable description
 }
 
-// Ends holds every End, in the order of the numbers.
+// Ends describes every End, in numeric order.
 var Ends = [...]Ending{
-	{EndUnknown, "unknown", false, "It is not known how."},
+	{EndUnknown, "unknown", false, "It is not known how the connection ended."},
 	{EndClose, "client_close", false, "The client sent a close frame."},
-	{EndFIN, "client_fin", true, "The client's system ended TCP in order, without a close frame: the program ended or was killed, or a balancer gave up."},
-	{EndReset, "client_reset", true, "A TCP reset came: the client dropped the connection, or a device on the way forgot it."},
-	{EndUnacked, "unacked", true, "What was sent was not acknowledged: the client's device or the network was gone."},
-	{EndKeepalive, "keepalive", true, "TCP's keepalive probes got no answer: the client's device or the network was gone."},
-	{EndSilence, "silence", true, "The client's system took what was sent, and its program said nothing in time: it hung, slept or was stopped."},
-	{EndUnreachable, "unreachable", true, "A router or this machine had no way to the client any more."},
-	{EndNode, "node", false, "This node closed it, for the cause."},
-	{EndOperator, "operator", false, "An operator or the application ended it."},
-	{EndDestroyed, "destroyed", true, "The socket was destroyed on the node's machine, as by ss -K."},
-	{EndRelay, "relay", true, "The client had reached another node, and the connection between the nodes was lost."},
+	{EndFIN, "client_fin", true, "The client closed the TCP connection without a close frame. Its process exited or was killed, or a load balancer closed the connection."},
+	{EndReset, "client_reset", true, "The node received a TCP reset. The client aborted the connection, or a firewall or NAT device dropped it."},
+	{EndUnacked, "unacked", true, "Sent data was not acknowledged. The client's device or network went offline."},
+	{EndKeepalive, "keepalive", true, "TCP keepalive probes got no response. The client's device or network went offline."},
+	{EndSilence, "silence", true, "The client's device acknowledged the data, but the program did not respond in time. It was hung, asleep or stopped."},
+	{EndUnreachable, "unreachable", true, "A router or the node's host reported that the client was unreachable."},
+	{EndNode, "node", false, "The node closed the connection. The close cause gives the reason."},
+	{EndOperator, "operator", false, "An operator or the backend ended the connection."},
+	{EndDestroyed, "destroyed", true, "The socket was destroyed on the node's host, for example with ss -K."},
+	{EndRelay, "relay", true, "The connection was relayed through another node, and the link between the nodes failed."},
 	{EndNodeLost, "node_lost", true, "The cluster lost contact with the node."},
 }
 
-// EndNumber returns the End with a stored number: EndUnknown for one of a later
-// version.
+// EndNumber converts a stored number to an End. It returns EndUnknown for an unknown
+// number, such as one written by a later version.
 func EndNumber(n uint32) End {
 	if n < uint32(len(Ends)) {
 		return End(n)
@@ -59,15 +58,15 @@ func EndNumber(n uint32) End {
 	return EndUnknown
 }
 
-// Of returns the row of e.
+// Of returns the entry for e in Ends.
 func (e End) Of() Ending { return Ends[EndNumber(uint32(e))] }
 
-// String is the name of e.
+// String returns the name of e.
 func (e End) String() string { return e.Of().Name }
 
-// ClosedBy returns how a connection ended that its node closed with cause c, and
-// whose socket ended as saw says. Where the client had said or read nothing, the
-// socket knows why.
+// ClosedBy returns the End for a connection that the node closed with code c. The saw
+// argument is the End observed on the socket. If the client stopped sending or reading, saw
+// distinguishes a network failure from an unresponsive program.
 func (c Code) ClosedBy(saw End) End {
 	switch c {
 	case Kicked:
@@ -77,7 +76,7 @@ func (c Code) ClosedBy(saw End) End {
 		case saw == EndUnacked, saw == EndKeepalive, saw == EndUnreachable:
 			return saw
 		case c == SlowConsumer:
-		case saw == EndRelay: // the other node has the socket
+		case saw == EndRelay: // only the entry node can observe the client's socket
 			return EndUnknown
 		default:
 			return EndSilence

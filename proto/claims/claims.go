@@ -1,5 +1,5 @@
-// Package claims writes those claims of a token that applications hear of: as headers, which
-// are the same over NATS and gRPC, and as a member of JSON. It is pure.
+// Package claims formats the token claims that are forwarded to the backend. It produces
+// either headers, which are the same for NATS and gRPC, or a JSON value.
 package claims
 
 import (
@@ -11,29 +11,31 @@ import (
 	"hawser/proto/names"
 )
 
-// Prefix is what the headers of claims begin with.
+// Prefix is the prefix of every claim header name.
 const Prefix = "Hw-Claim-"
 
-// Header is one claim.
+// Header is a claim in header form.
 type Header struct{ Name, Value string }
 
-// Object returns the claims for a member of JSON; nil: there are none.
+// Object returns the claims as a value to embed in JSON. It returns nil if they are empty
+// or invalid.
 func Object(object []byte) json.RawMessage {
-	if len(object) == 0 || !json.Valid(object) { // what a node has sent may be of any version
+	if len(object) == 0 || !json.Valid(object) { // the claims may come from a node that runs another version
 		return nil
 	}
 	return object
 }
 
-// Headers returns the members of a JSON object, sorted by their names. A text stands as it
-// is where a header can have it, and all else as JSON.
+// Headers returns a header for each member of a JSON object, sorted by member name. A
+// string is written without quotes if it is safe and unambiguous in a header. All other
+// values are written as JSON.
 func Headers(object []byte) []Header {
 	if len(object) == 0 {
 		return nil
 	}
 	var members map[string]json.RawMessage
 	if json.Unmarshal(object, &members) != nil {
-		return nil // cannot be: the verifier made it
+		return nil // unreachable, because the token verifier produced the object
 	}
 	all := make([]Header, 0, len(members))
 	for _, name := range slices.Sorted(maps.Keys(members)) {
@@ -47,13 +49,14 @@ func Headers(object []byte) []Header {
 	return all
 }
 
-// isPlain reports whether a header can have text: no line ends there, and no space around
-// it is kept. What begins as a text, a list or an object of JSON would be taken for one.
+// isPlain reports whether text can be used as a header value without quoting. Headers
+// cannot contain line breaks or preserve surrounding spaces. Text that starts like a JSON
+// string, array or object would be ambiguous.
 func isPlain(text string) bool {
 	return text != "" && !strings.ContainsRune(`"[{`, rune(text[0])) && strings.TrimSpace(text) == text && !strings.ContainsFunc(text, func(r rune) bool { return !names.IsPlain(r) })
 }
 
-// nameRune keeps what all of NATS, gRPC and HTTP have in names.
+// nameRune replaces r with a hyphen unless it is valid in NATS, gRPC and HTTP header names.
 func nameRune(r rune) rune {
 	if names.IsToken(string(r)) || r == '.' {
 		return r

@@ -12,13 +12,13 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// The type bytes of hawser.v1.proto. They let a relay or a route table choose
-// without decoding. Values below 0x80 are commands, the others answers and
-// pushes; 0 is a kind this version has no name for.
+// The type bytes of hawser.v1.proto let a relay or router identify a message without
+// decoding it. Values below 0x80 are commands, and the rest are responses and pushes.
+// TypeUnknown represents a message that this version does not recognize.
 const (
 	TypeUnknown     byte = 0x00
-	TypeConnect     byte = 0x01 // AUTH in the route tables
-	TypePublish     byte = 0x02 // PUB
+	TypeConnect     byte = 0x01 // called AUTH in route tables
+	TypePublish     byte = 0x02 // called PUB in route tables
 	TypeSubscribe   byte = 0x03
 	TypeUnsubscribe byte = 0x04
 	TypeRPC         byte = 0x05
@@ -113,14 +113,14 @@ func serverType(m *clientv1.ServerMessage) byte {
 	return TypeUnknown
 }
 
-// appendRecord appends type byte, varint length and message. Invalid UTF-8 in
-// a string, which protobuf refuses, becomes U+FFFD, as in the JSON form: an
-// application's error text can be anything, and must not end a connection.
+// appendRecord appends a type byte, a varint length and the message. Protobuf rejects
+// invalid UTF-8 in strings, so it is replaced with U+FFFD, as in the JSON encoding. A
+// backend's error text can contain any bytes and must not cause a disconnect.
 func appendRecord(dst []byte, kind byte, m proto.Message) []byte {
 	record, err := tryAppendRecord(dst, kind, m)
 	if err != nil {
 		if record, err = tryAppendRecord(dst, kind, withValidText(m)); err != nil {
-			panic("codec: marshal of valid text: " + err.Error()) // we have no required fields
+			panic("codec: cannot marshal a message with valid UTF-8: " + err.Error()) // unreachable, since the schema has no required fields
 		}
 	}
 	return record
@@ -134,7 +134,7 @@ func tryAppendRecord(dst []byte, kind byte, m proto.Message) ([]byte, error) {
 	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(dst, m)
 }
 
-// withValidText is a copy of m with every string made valid UTF-8.
+// withValidText returns a copy of m in which invalid UTF-8 has been replaced.
 func withValidText(m proto.Message) proto.Message {
 	m = proto.Clone(m)
 	repair(m.ProtoReflect())
@@ -144,7 +144,7 @@ func withValidText(m proto.Message) proto.Message {
 func repair(m protoreflect.Message) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
-		case f.IsMap(): // of texts: the schema has no others
+		case f.IsMap(): // all maps in the schema have string keys and values
 			repairMap(v.Map())
 		case f.IsList():
 			for i := range v.List().Len() {
@@ -194,15 +194,15 @@ func decodeRecords[M proto.Message](frame []byte, kindOf func(M) byte, alloc fun
 		kind := frame[0]
 		size, n := binary.Uvarint(frame[1:])
 		if n <= 0 || size > uint64(len(frame)-1-n) {
-			return nil, malformed("record %d: length runs past the frame", len(out))
+			return nil, malformed("record %d: length exceeds the frame", len(out))
 		}
 		m := alloc()
 		body := frame[1+n:][:size]
 		if err := proto.Unmarshal(body, m); err != nil {
-			return nil, malformed("record %d: not protobuf of this schema", len(out))
+			return nil, malformed("record %d: invalid protobuf message", len(out))
 		}
 		if known := kindOf(m); known != TypeUnknown && known != kind {
-			return nil, malformed("record %d: type byte 0x%02x over a message of type 0x%02x", len(out), kind, known)
+			return nil, malformed("record %d: type byte 0x%02x does not match message type 0x%02x", len(out), kind, known)
 		}
 		out = append(out, m)
 		frame = frame[1+n+int(size):]

@@ -1,9 +1,9 @@
-// Package codec turns the messages of one WebSocket frame into bytes and
-// back, for both subprotocols. The edge, the Go SDK, the bench tool and the
-// simulator share it, so there is one reading of PROTOCOL.md.
+// Package codec encodes and decodes the messages in a WebSocket frame, for every
+// subprotocol. The server, the Go SDK, the benchmark tool and the simulator all use it, so
+// they interpret PROTOCOL.md identically.
 //
-// It is pure: no goroutine, no state. Decoders copy what they keep, so a
-// caller may reuse its frame buffer at once.
+// The package has no state and is safe for concurrent use. Decoders copy their input, so
+// the caller may reuse the frame buffer immediately.
 package codec
 
 import (
@@ -13,24 +13,24 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Protocol is a subprotocol of the wire.
+// Protocol identifies a WebSocket subprotocol.
 type Protocol uint8
 
-// The subprotocols.
+// The supported subprotocols.
 const (
-	JSON  Protocol = iota // text frames: one object, or an array of objects
-	Proto                 // binary frames: records of type byte, length, message
-	Typed                 // binary frames: a type byte and a google.protobuf.Any, for rpc only
+	JSON  Protocol = iota // text frames that hold an object or an array of objects
+	Proto                 // binary frames that hold records of type byte, length and message
+	Typed                 // binary frames that hold a type byte and a google.protobuf.Any; RPC only
 )
 
-// All lists the protocols that can say everything. When a client offers several, its own
-// order decides.
+// All lists the protocols that support every message type. If a client offers several, the
+// client's order of preference applies.
 var All = [...]Protocol{Proto, JSON}
 
-// Count is the number of protocols in All, which come before the others.
+// Count is the number of protocols in All. Their values are all less than Count.
 const Count = int(Typed)
 
-// Subprotocol is the name in Sec-WebSocket-Protocol.
+// Subprotocol returns the name used in the Sec-WebSocket-Protocol header.
 func (p Protocol) Subprotocol() string {
 	switch p {
 	case Proto:
@@ -41,10 +41,11 @@ func (p Protocol) Subprotocol() string {
 	return "hawser.v1.json"
 }
 
-// Text reports whether p travels in text frames.
+// Text reports whether p uses text frames.
 func (p Protocol) Text() bool { return p == JSON }
 
-// Parse finds the protocol of a subprotocol name.
+// Parse returns the Protocol with the given subprotocol name, and whether the name is
+// known.
 func Parse(subprotocol string) (Protocol, bool) {
 	for p := range Typed + 1 {
 		if p.Subprotocol() == subprotocol {
@@ -54,20 +55,21 @@ func Parse(subprotocol string) (Protocol, bool) {
 	return 0, false
 }
 
-// MaxMessagesPerFrame bounds the work one frame can ask for.
+// MaxMessagesPerFrame limits the number of messages in a frame, and therefore the work that
+// one frame can cause.
 const MaxMessagesPerFrame = 128
 
-// ErrMalformed is wrapped by every decoding error. The server closes with
-// cause.BadRequest; it does not guess.
+// ErrMalformed is wrapped by every decoding error. The server responds to it by closing the
+// connection with cause.BadRequest.
 var ErrMalformed = errors.New("malformed message")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
 }
 
-// DecodeClient reads the commands of one frame. A command this version does
-// not know comes back with a nil Body: answer it with error 400, as a newer
-// client may live without it.
+// DecodeClient decodes the commands in a frame. An unknown command is returned with a nil
+// Body. The server should respond to it with error 400, because a newer client may be able
+// to continue without it.
 func DecodeClient(p Protocol, frame []byte) ([]*clientv1.ClientMessage, error) {
 	if p == Proto {
 		return decodeRecords(frame, clientType, func() *clientv1.ClientMessage { return new(clientv1.ClientMessage) })
@@ -78,8 +80,8 @@ func DecodeClient(p Protocol, frame []byte) ([]*clientv1.ClientMessage, error) {
 	return decodeJSON(frame, clientFromJSON)
 }
 
-// DecodeServer reads the answers and pushes of one frame. Ones this version
-// does not know come back with a nil Body: ignore them.
+// DecodeServer decodes the responses and pushes in a frame. An unknown message is returned
+// with a nil Body and should be ignored.
 func DecodeServer(p Protocol, frame []byte) ([]*clientv1.ServerMessage, error) {
 	if p == Proto {
 		return decodeRecords(frame, serverType, func() *clientv1.ServerMessage { return new(clientv1.ServerMessage) })
@@ -87,7 +89,7 @@ func DecodeServer(p Protocol, frame []byte) ([]*clientv1.ServerMessage, error) {
 	return decodeJSON(frame, serverFromJSON)
 }
 
-// AppendClient appends m as a whole frame payload of one message.
+// AppendClient appends the encoding of m to dst. The encoding is a complete frame payload.
 func AppendClient(dst []byte, p Protocol, m *clientv1.ClientMessage) []byte {
 	if p == Proto {
 		return appendRecord(dst, clientType(m), m)
@@ -95,7 +97,7 @@ func AppendClient(dst []byte, p Protocol, m *clientv1.ClientMessage) []byte {
 	return appendClientJSON(dst, m)
 }
 
-// AppendServer appends m as a whole frame payload of one message.
+// AppendServer appends the encoding of m to dst. The encoding is a complete frame payload.
 func AppendServer(dst []byte, p Protocol, m *clientv1.ServerMessage) []byte {
 	if p == Proto {
 		return appendRecord(dst, serverType(m), m)
@@ -106,9 +108,9 @@ func AppendServer(dst []byte, p Protocol, m *clientv1.ServerMessage) []byte {
 	return appendServerJSON(dst, m, false)
 }
 
-// AppendServerBytes is AppendServer for a channel whose data is bytes: in JSON
-// that of each publication stands in data_base64, also where it looks like
-// text or JSON.
+// AppendServerBytes is like AppendServer, but for channels that carry binary data. In JSON,
+// it always writes publication data as data_base64, even if the data looks like text or
+// JSON.
 func AppendServerBytes(dst []byte, p Protocol, m *clientv1.ServerMessage) []byte {
 	if p == Proto {
 		return appendRecord(dst, serverType(m), m)

@@ -2,19 +2,19 @@ package codec
 
 import "encoding/json"
 
-// MaxDataDepth is how deeply JSON in application data and in claims may be
-// nested. With up to six levels of the protocol around it no frame is nested
-// deeper than 64, which is where the strictest of the common parsers stops
-// (System.Text.Json; Ruby's stops at 100, serde_json at 128): one publication
-// must not end the connections of all clients that read its channel.
+// MaxDataDepth is the maximum JSON nesting depth of application data and claims. The
+// protocol adds up to six levels, so no frame exceeds 64. That is the limit of
+// System.Text.Json, the strictest common parser (Ruby allows 100, and serde_json 128).
+// Without this limit, a single publication could disconnect every subscriber of its
+// channel.
 const MaxDataDepth = 58
 
-// IsTooDeep reports whether data is JSON that is nested deeper than
-// MaxDataDepth. Short data costs nothing.
+// IsTooDeep reports whether data is valid JSON that is nested deeper than MaxDataDepth. It
+// returns immediately for short data.
 func IsTooDeep(data []byte) bool { return nestsBeyond(data, MaxDataDepth) && json.Valid(data) }
 
-// nestsBeyond reports whether data, if it is JSON, has more than most arrays
-// and objects inside each other.
+// nestsBeyond reports whether data, interpreted as JSON, is nested more than most levels
+// deep.
 func nestsBeyond(data []byte, most int) bool {
 	if len(data) <= 2*most { // each level has an opening and a closing byte
 		return false
@@ -23,7 +23,7 @@ func nestsBeyond(data []byte, most int) bool {
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case inText && c == '\\':
-			i++ // the escaped byte ends no text
+			i++ // an escaped quote does not end the string
 		case c == '"':
 			inText = !inText
 		case inText:

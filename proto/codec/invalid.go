@@ -11,12 +11,13 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Invalid maps the commands of a frame that have an invalid value to the reason. Such a command has
-// its id and no body. The map is nil if all commands are valid.
+// Invalid maps each command that has an invalid value to its error. Such a command has an
+// id but no body. The map is nil if all commands are valid.
 type Invalid map[*clientv1.ClientMessage]error
 
-// DecodeCommands is DecodeClient for a server. A JSON command in which a value has the wrong type
-// does not fail the frame: it is listed in invalid, so that the server can reject this command alone.
+// DecodeCommands is the server's variant of DecodeClient. A JSON command with a value of
+// the wrong type does not fail the whole frame. It is listed in invalid instead, so that
+// the server can reject only that command.
 func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessage, invalid Invalid, err error) {
 	if p != JSON {
 		commands, err = DecodeClient(p, frame)
@@ -28,8 +29,9 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 		if reason == nil {
 			return j.proto()
 		}
-		// An error cannot be addressed without a valid id. The command stream has the id of a running
-		// rpc, which a client would consider ended by an error.
+		// An error response requires a valid id. It also cannot be sent for a stream
+		// command, because that command shares the id of a running RPC, which the client
+		// would treat as failed.
 		var head struct {
 			ID     uint32          `json:"id"`
 			Stream json.RawMessage `json:"stream"`
@@ -47,7 +49,7 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 	return commands, invalid, err
 }
 
-// explainValue rewords an error of encoding/json, which names Go types, for the author of a client.
+// explainValue rewrites an encoding/json error in terms of JSON types instead of Go types.
 func explainValue(err error) error {
 	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return errors.New("data_base64 must be a string in padded base64")

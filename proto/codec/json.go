@@ -11,9 +11,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// payload is how application data stands in JSON: "data" is any JSON value,
-// passed through byte by byte; "data_base64" is what is neither JSON nor
-// text. See PROTOCOL.md, "Data".
+// payload is the JSON representation of application data. The "data" field holds any JSON
+// value and is passed through unchanged. The "data_base64" field holds data that is neither
+// JSON nor text. See "Data" in PROTOCOL.md.
 type payload struct {
 	Data       json.RawMessage `json:"data"`
 	DataBase64 []byte          `json:"data_base64"`
@@ -160,7 +160,7 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 		m.Body = &clientv1.ClientMessage_Stream{Stream: &clientv1.Stream{Messages: j.Stream.Messages, End: j.Stream.End}}
 	}
 	if bodies > 1 {
-		return nil, malformed("%d commands in one object: send an array", bodies)
+		return nil, malformed("one object contains %d commands; send them as an array instead", bodies)
 	}
 	return m, nil
 }
@@ -178,7 +178,7 @@ func (m *jsonMember) proto() *clientv1.Member {
 	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims}
 }
 
-// jsonPresent is the body of join and leave.
+// jsonPresent is the body of a join or leave message.
 type jsonPresent struct {
 	Channel string      `json:"channel"`
 	Member  *jsonMember `json:"member"`
@@ -313,7 +313,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 	return m, nil
 }
 
-// laterBody sets the bodies that came with 1.1.
+// laterBody decodes the message types that were added in protocol version 1.1.
 func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 	switch {
 	case j.Presence != nil:
@@ -340,11 +340,11 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 	}
 }
 
-// decodeJSON reads one object, or an array of them.
+// decodeJSON decodes a frame that holds an object or an array of objects.
 func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	trimmed := bytes.TrimLeft(frame, " \t\r\n")
 	if len(trimmed) == 0 || (trimmed[0] != '{' && trimmed[0] != '[') {
-		return nil, malformed("want a JSON object or an array of objects")
+		return nil, malformed("expected a JSON object or an array of objects")
 	}
 	if trimmed[0] == '{' {
 		m, err := one(trimmed)
@@ -357,9 +357,10 @@ func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	if err := json.Unmarshal(trimmed, &raws); err != nil {
 		return nil, malformed("%v", err)
 	}
-	// None would cost the client nothing: the rate limit counts messages.
+	// An empty array is rejected because it would bypass the rate limit, which counts
+	// messages.
 	if len(raws) == 0 || len(raws) > MaxMessagesPerFrame {
-		return nil, malformed("%d messages in a frame: want 1 to %d", len(raws), MaxMessagesPerFrame)
+		return nil, malformed("frame has %d messages: must have between 1 and %d", len(raws), MaxMessagesPerFrame)
 	}
 	out := make([]M, 0, len(raws))
 	for i, raw := range raws {
@@ -440,8 +441,8 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 	return append(b, '}')
 }
 
-// appendServerJSON writes the data of publications by what it is, or all of it
-// in base64.
+// appendServerJSON appends m as JSON. If asBytes is true, publication data is always
+// base64-encoded. Otherwise the encoding depends on the content.
 func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 	b = appendID(b, m.Id)
 	switch body := m.Body.(type) {
@@ -522,7 +523,7 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 	return append(b, '}')
 }
 
-// appendLater appends the bodies that came with 1.1.
+// appendLater encodes the message types that were added in protocol version 1.1.
 func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Presence:
@@ -579,7 +580,7 @@ func appendMember(b []byte, m *clientv1.Member) []byte {
 	return append(o.b, '}')
 }
 
-// appendPresent appends the rest of join and leave.
+// appendPresent appends the fields and closing brace of a join or leave message.
 func appendPresent(b []byte, channel string, m *clientv1.Member) []byte {
 	o := object{b: b}
 	o.text("channel", channel)
@@ -590,7 +591,7 @@ func appendPresent(b []byte, channel string, m *clientv1.Member) []byte {
 	return append(o.b, '}')
 }
 
-// appendList appends an array, unless it is empty.
+// appendList appends an array member. It omits an empty array.
 func appendList[T any](o *object, name string, items []T, one func([]byte, T) []byte) {
 	if len(items) == 0 {
 		return
@@ -606,8 +607,8 @@ func appendList[T any](o *object, name string, items []T, one func([]byte, T) []
 	o.b = append(o.b, ']')
 }
 
-// appendID opens the object. An id without a body leaves a trailing comma
-// that no message of ours has: each has a body.
+// appendID opens the message object and writes a nonzero id followed by a comma. The caller
+// must append a body, or the JSON will be invalid.
 func appendID(b []byte, id uint32) []byte {
 	if id == 0 {
 		return append(b, '{')
@@ -633,7 +634,7 @@ func appendError(b []byte, e *clientv1.Error) []byte {
 	return append(b, '}')
 }
 
-// object writes members of a JSON object; zero values are left out.
+// object writes the members of a JSON object, omitting zero values.
 type object struct {
 	b    []byte
 	some bool
@@ -681,12 +682,14 @@ func (o *object) position(name string, p *clientv1.Position) {
 	o.b = append(in.b, '}')
 }
 
-// data writes application bytes by what they are: JSON as it is, other text and
-// JSON that is nested too deeply as a string, the rest in base64. So `nats pub hw.fire.demo.news hello` arrives as "hello".
+// data writes application data in the form that suits its content. Valid JSON is written
+// unchanged. Other text, including JSON that is nested too deeply, is written as a string.
+// Anything else is base64-encoded. For example, `nats pub hw.fire.demo.news hello` arrives
+// as "hello".
 func (o *object) data(data []byte) {
 	switch {
 	case len(data) == 0:
-	case !utf8.Valid(data): // first: json.Valid does not look at UTF-8
+	case !utf8.Valid(data): // checked first, because json.Valid accepts invalid UTF-8
 		o.base64(data)
 	case json.Valid(data) && !nestsBeyond(data, MaxDataDepth):
 		o.name("data")
@@ -699,7 +702,7 @@ func (o *object) data(data []byte) {
 	}
 }
 
-// base64 writes application bytes whatever they are, none as well.
+// base64 writes application data as data_base64, even if it is empty.
 func (o *object) base64(data []byte) {
 	o.name("data_base64")
 	o.b = append(o.b, '"')
@@ -707,15 +710,15 @@ func (o *object) base64(data []byte) {
 	o.b = append(o.b, '"')
 }
 
-// isNoText reports whether r does not occur in text for people: the reading
-// 00 07 of a sensor is valid UTF-8, too.
+// isNoText reports whether r is a control character that indicates binary data. Checking
+// for valid UTF-8 is not enough, because binary data such as 00 07 passes that check.
 func isNoText(r rune) bool {
 	return unicode.IsControl(r) && r != '\t' && r != '\n' && r != '\r'
 }
 
-// appendString appends s as a JSON string, RFC 8259 §7. Invalid UTF-8 becomes
-// U+FFFD; U+2028 and U+2029 are escaped, as JavaScript once took them for
-// line ends.
+// appendString appends s as a JSON string (RFC 8259 §7). It replaces invalid UTF-8 with
+// U+FFFD. It escapes U+2028 and U+2029, which older JavaScript engines treat as line
+// terminators.
 func appendString(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')

@@ -10,8 +10,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// What came with 1.2: the limits of a connection, and the claims of users that
-// other clients see.
+// This file encodes connection limits and public claims, which were added in protocol
+// version 1.2.
 
 type jsonLimits struct {
 	MessageBytes      uint64 `json:"message_bytes"`
@@ -40,11 +40,11 @@ func (s *jsonSender) proto() *clientv1.Sender {
 	return &clientv1.Sender{User: s.User, Claims: s.Claims}
 }
 
-// jsonClaims are the bytes of a JSON object. A value of another kind reads as
-// no claims, so that nothing that holds claims has to check them.
+// jsonClaims holds a raw JSON object. Any other JSON value decodes as empty, so later code
+// does not need to validate the claims.
 type jsonClaims []byte
 
-// UnmarshalJSON keeps a copy of raw, as a decoder's buffer is reused.
+// UnmarshalJSON stores a copy of raw, because the decoder reuses its buffer.
 func (c *jsonClaims) UnmarshalJSON(raw []byte) error {
 	*c = nil
 	if len(raw) > 0 && raw[0] == '{' {
@@ -77,8 +77,8 @@ func (o *object) sender(name string, s *clientv1.Sender) {
 	o.b = append(in.b, '}')
 }
 
-// claims writes the bytes of a JSON object as they are, and nothing where they
-// are something else: one bad member must not break the frame of all others.
+// claims writes raw unchanged if it is a JSON object, and omits it otherwise. This prevents
+// one member's invalid claims from corrupting the whole frame.
 func (o *object) claims(name string, raw []byte) {
 	if IsObject(raw) {
 		o.name(name)
@@ -86,24 +86,24 @@ func (o *object) claims(name string, raw []byte) {
 	}
 }
 
-// MaxClaimsBytes is how long the claims of a user may be that other clients see:
-// each publication and each member of a channel carries a copy.
+// MaxClaimsBytes limits the size of a user's public claims, which are copied into every
+// publication and presence entry.
 const MaxClaimsBytes = 1024
 
-// CheckClaims reports why raw cannot be the claims of a Sender or a Member.
-// None at all can.
+// CheckClaims returns an error if raw is not valid as the claims of a Sender or Member.
+// Empty claims are valid.
 func CheckClaims(raw []byte) error {
 	switch {
 	case len(raw) > MaxClaimsBytes:
-		return fmt.Errorf("claims have %d bytes: want at most %d", len(raw), MaxClaimsBytes)
+		return fmt.Errorf("claims are %d bytes long: must be at most %d", len(raw), MaxClaimsBytes)
 	case len(raw) > 0 && !IsObject(raw):
-		return errors.New("claims are not one JSON object")
+		return errors.New("claims must be a JSON object")
 	}
 	return nil
 }
 
-// IsObject reports whether raw is one JSON object in UTF-8, without white space
-// around it and not nested too deeply.
+// IsObject reports whether raw is a single JSON object in valid UTF-8. The object must have
+// no surrounding white space and must not be nested deeper than MaxDataDepth.
 func IsObject(raw []byte) bool {
 	return len(raw) > 1 && raw[0] == '{' && raw[len(raw)-1] == '}' && utf8.Valid(raw) && json.Valid(raw) && !nestsBeyond(raw, MaxDataDepth)
 }

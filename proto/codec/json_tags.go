@@ -12,11 +12,12 @@ import (
 	"hawser/proto/tags"
 )
 
-// What came with tags. In JSON they are an object of texts, and so is a filter:
+// This file encodes tags and filters. In JSON, tags are an object with string values. A
+// filter is also an object:
 //
 //	{"region":"eu","symbol":["BTC","ETH"],"price":{"gte":100,"lt":200}}
 
-// jsonTags are decoded by the rules of tags.Decode.
+// jsonTags is a set of tags that is decoded with tags.Decode.
 type jsonTags map[string]string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -25,7 +26,7 @@ func (t *jsonTags) UnmarshalJSON(raw []byte) (err error) {
 	return err
 }
 
-// jsonFilter has the conditions by tag and then by comparison.
+// jsonFilter is a list of conditions, sorted by tag and then by operator.
 type jsonFilter []*clientv1.Condition
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -44,7 +45,7 @@ func (f *jsonFilter) UnmarshalJSON(raw []byte) error {
 		if err := json.Unmarshal(value, &byComparison); err != nil {
 			return fmt.Errorf("filter on tag %s: %w", names.Clip(tag), err)
 		}
-		if len(byComparison) == 0 { // as of {gte: undefined} in JavaScript: refused as incomplete, or all would fit
+		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep it so that it is rejected instead of matching everything
 			*f = append(*f, &clientv1.Condition{Tag: tag})
 		}
 		for _, is := range slices.Sorted(maps.Keys(byComparison)) {
@@ -54,7 +55,7 @@ func (f *jsonFilter) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// jsonValues are one tags.Text, or an array of them.
+// jsonValues decodes a single tags.Text value or an array of them.
 type jsonValues struct {
 	all     []string
 	numbers []string // the values that were written as JSON numbers
@@ -86,7 +87,7 @@ func (v *jsonValues) add(raw []byte) error {
 
 func (v jsonValues) condition(tag, is string) *clientv1.Condition {
 	c := &clientv1.Condition{Tag: tag, Is: is, Values: v.all}
-	if is == tags.In || is == tags.Not { // for the other comparisons a number equals its text
+	if is == tags.In || is == tags.Not { // the other operators treat numbers and strings alike
 		c.Numbers = v.numbers
 	}
 	return c
@@ -94,7 +95,7 @@ func (v jsonValues) condition(tag, is string) *clientv1.Condition {
 
 func startsNumber(c byte) bool { return c == '-' || c >= '0' && c <= '9' }
 
-// DecodeFilter reads a filter in its JSON form. tags.Compile checks the result.
+// DecodeFilter decodes the JSON form of a filter. Use tags.Compile to validate the result.
 func DecodeFilter(raw []byte) ([]*clientv1.Condition, error) {
 	var f jsonFilter
 	err := json.Unmarshal(raw, &f)
@@ -114,8 +115,8 @@ func (o *object) tags(name string, all map[string]string) {
 	o.b = append(in.b, '}')
 }
 
-// filter writes the shortest form. Of two conditions for one tag and comparison, which
-// no JSON has, the last one counts.
+// filter writes a filter in its shortest JSON form. JSON cannot represent two conditions
+// with the same tag and operator, so only the last is written.
 func (o *object) filter(name string, all []*clientv1.Condition) {
 	if len(all) == 0 {
 		return
@@ -145,7 +146,7 @@ func (o *object) filter(name string, all []*clientv1.Condition) {
 	o.b = append(in.b, '}')
 }
 
-// appendValues appends what jsonValues reads.
+// appendValues appends the values of c in the form that jsonValues decodes.
 func appendValues(b []byte, c *clientv1.Condition) []byte {
 	values := c.GetValues()
 	if len(values) != 1 {
@@ -167,7 +168,7 @@ func appendValues(b []byte, c *clientv1.Condition) []byte {
 	return b
 }
 
-// key is name for a name that is not ours.
+// key is like name, but escapes the name because it comes from user input.
 func (o *object) key(name string) {
 	if o.some {
 		o.b = append(o.b, ',')

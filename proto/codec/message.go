@@ -18,18 +18,20 @@ import (
 	"hawser/proto/tags"
 )
 
-// This is JSON for any message of ours, by its descriptor. It is protojson's but
-// for what PROTOCOL.md promises: names are snake_case, 64-bit numbers are
-// numbers, data is JSON or text or data_base64, and claims are an object.
+// This file uses protobuf reflection to convert any hawser message to and from JSON. The
+// format differs from protojson as PROTOCOL.md requires. Names are in snake_case, 64-bit
+// integers are JSON numbers, and claims are an object. Data is written as JSON, as a string
+// or as data_base64.
 
-// AppendMessage appends m as one JSON object. Numbers, flags and lists are always
-// there, empty texts and absent messages are not.
+// AppendMessage appends m as a JSON object. Numbers, booleans and lists are always
+// included. Empty strings and unset messages are omitted.
 func AppendMessage(b []byte, m proto.Message) []byte {
 	return appendReflected(b, m.ProtoReflect(), false)
 }
 
-// appendReflected writes the data of publications by what it is, or all of it in
-// base64, as a message with the flag bytes asks for what is in it.
+// appendReflected appends m as a JSON object. If asBytes is true, publication data is
+// always base64-encoded. A message with a field named bytes overrides asBytes for its
+// contents.
 func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 	switch known := m.Interface().(type) {
 	case *clientv1.Publication:
@@ -55,7 +57,7 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 func (o *object) field(field protoreflect.FieldDescriptor, value protoreflect.Value, asBytes bool) {
 	name := string(field.Name())
 	switch {
-	case field.IsMap(): // of texts: the schema has no others
+	case field.IsMap(): // all maps in the schema have string keys and values
 		all := make(map[string]string, value.Map().Len())
 		value.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
 			all[k.String()] = v.String()
@@ -99,32 +101,33 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, value protoreflec
 	case protoreflect.BoolKind:
 		return strconv.AppendBool(b, value.Bool())
 	}
-	return strconv.AppendUint(b, value.Uint(), 10) // the other kinds do not occur
+	return strconv.AppendUint(b, value.Uint(), 10) // the schema uses no other kinds
 }
 
-// UnmarshalMessage reads one JSON object into m, which is empty. A member that m
-// does not have is an *UnknownError, and two of a oneof are an error, too. null is
-// as good as absent, but for data, and an array without items is as good as an object
-// without members: PHP writes both that way. m keeps nothing of raw.
+// UnmarshalMessage decodes a JSON object into m, which must be empty. It returns an
+// *UnknownError for an unknown member, and an error if two members of a oneof are set. The
+// result does not reference raw.
 //
-// A byte order mark is skipped. A user id and an idempotency key may be whole numbers,
-// and a whole number may be written as 1000.0.
+// The decoder tolerates common variations. It skips a byte order mark and treats null as
+// absent, except in data. It accepts an empty array for an empty object, because PHP
+// encodes both as []. A user id or idempotency key may be an integer, and an integer may be
+// written as 1000.0.
 func UnmarshalMessage(raw []byte, m proto.Message) error {
 	raw = bytes.TrimPrefix(raw, []byte("\uFEFF"))
 	if !utf8.Valid(raw) {
-		return malformed("the JSON is not UTF-8")
+		return malformed("JSON is not valid UTF-8")
 	}
 	if !json.Valid(raw) {
 		syntax := new(json.SyntaxError)
-		errors.As(json.Unmarshal(raw, new(json.RawMessage)), &syntax) // which Valid does not say
-		return malformed("not JSON: %v, at byte %d", syntax, syntax.Offset)
+		errors.As(json.Unmarshal(raw, new(json.RawMessage)), &syntax) // json.Valid does not return the error
+		return malformed("invalid JSON: %v, at byte %d", syntax, syntax.Offset)
 	}
 	value, _ := cutValue(skipSpace(raw))
 	return readMessage(value, m.ProtoReflect(), "")
 }
 
-// readMessage reads an object of valid JSON. path names its members in errors: it
-// is empty or ends in a dot.
+// readMessage decodes an object from valid JSON. path is the prefix for member names in
+// errors, and is either empty or ends with a dot.
 func readMessage(raw []byte, m protoreflect.Message, path string) error {
 	if isEmptyArray(raw) {
 		return nil
@@ -134,7 +137,7 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 	}
 	fields := m.Descriptor().Fields()
 	var (
-		values  = make([][]byte, fields.Len()) // by the index of their field; the last of a name counts
+		values  = make([][]byte, fields.Len()) // by field index; the last duplicate wins
 		encoded []byte                         // the value of data_base64
 		unknown []string
 	)
@@ -152,13 +155,13 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 		field := fields.Get(i)
 		name := string(field.Name())
 		if name == "data" && encoded != nil {
-			name, value = "data_base64", encoded // it counts, where both are there
+			name, value = "data_base64", encoded // data_base64 takes precedence over data
 		}
 		if value == nil || string(value) == "null" && name != "data" {
 			continue
 		}
 		if one := field.ContainingOneof(); one != nil && m.WhichOneof(one) != nil {
-			return malformed("%s%s and %s%s: want one of them", path, m.WhichOneof(one).Name(), path, name)
+			return malformed("%s%s and %s%s cannot be combined", path, m.WhichOneof(one).Name(), path, name)
 		}
 		if err := readField(value, m, field, name, path+name); err != nil {
 			return err
@@ -170,19 +173,19 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 	return nil
 }
 
-// UnknownError is a member that a message does not have.
+// UnknownError reports a JSON member that is not a field of the message.
 type UnknownError struct {
-	Path  string   // where it stands: a.b[0].name
-	Name  string   // its own name, the end of Path
-	Known []string // the members that there are
+	Path  string   // full path of the member, such as a.b[0].name
+	Name  string   // last element of Path
+	Known []string // names of the valid fields
 }
 
-// Error makes e an error.
+// Error returns a message that includes the member's path.
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("%v: %s: no such member", ErrMalformed, names.Clip(e.Path))
+	return fmt.Sprintf("%v: %s: unknown field", ErrMalformed, names.Clip(e.Path))
 }
 
-// Unwrap makes e an ErrMalformed.
+// Unwrap returns ErrMalformed.
 func (e *UnknownError) Unwrap() error { return ErrMalformed }
 
 func unknownMember(name string, fields protoreflect.FieldDescriptors, path string) error {
@@ -193,7 +196,7 @@ func unknownMember(name string, fields protoreflect.FieldDescriptors, path strin
 	return e
 }
 
-// readField reads the value of the member name; path is where it stands.
+// readField decodes the value of the named member into field. path is used in errors.
 func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescriptor, name, path string) error {
 	if field.IsMap() {
 		return readTexts(raw, m.Mutable(field).Map(), path)
@@ -222,7 +225,7 @@ func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescr
 	return nil
 }
 
-// readTexts reads an object of tags.
+// readTexts decodes a JSON object of tags into a protobuf map.
 func readTexts(raw []byte, all protoreflect.Map, path string) error {
 	decoded, err := tags.Decode(raw)
 	if err != nil {
@@ -239,7 +242,7 @@ func isFilter(field protoreflect.FieldDescriptor) bool {
 	return field.IsList() && field.Message() == (*clientv1.Condition)(nil).ProtoReflect().Descriptor()
 }
 
-// readFilter reads a filter in the form that clients use.
+// readFilter decodes a filter in the JSON form of the client protocol.
 func readFilter(raw []byte, list protoreflect.List, path string) error {
 	conditions, err := DecodeFilter(raw)
 	if err != nil {
@@ -251,12 +254,13 @@ func readFilter(raw []byte, list protoreflect.List, path string) error {
 	return nil
 }
 
-// idFields are the string fields that also accept a whole number, because applications often use
-// the id of a database row for them. The field after holds a user id when blocks are listed.
+// idFields lists the string fields that also accept an integer, because applications often
+// use database row ids for them. The "after" field holds a user id when blocked users are
+// listed.
 var idFields = []string{"user", "after", "idempotency_key"}
 
-// integerText returns the digits of a JSON number that is a whole number without an exponent, such
-// as 17 or 17.0, and "" for any other value.
+// integerText returns the integer part of a JSON number such as 17 or 17.0. It returns ""
+// if raw is not a whole number or has an exponent.
 func integerText(raw []byte) string {
 	whole, fraction, _ := strings.Cut(string(raw), ".")
 	if strings.Trim(whole, "-0123456789") != "" || strings.Trim(fraction, "0") != "" {
@@ -265,7 +269,7 @@ func integerText(raw []byte) string {
 	return whole
 }
 
-// readValue reads a value of the kind of zero.
+// readValue decodes a value of the same type as zero.
 func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoreflect.Value, error) {
 	want := ""
 	switch zero.Interface().(type) {
@@ -291,17 +295,17 @@ func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoref
 		if number, err := strconv.ParseUint(integerText(raw), 10, 32); err == nil {
 			return protoreflect.ValueOfUint32(uint32(number)), nil
 		}
-		want = "a whole number from 0 to 4294967295"
+		want = "an integer between 0 and 4294967295"
 	default:
 		if number, err := strconv.ParseUint(integerText(raw), 10, 64); err == nil {
 			return protoreflect.ValueOfUint64(number), nil
 		}
-		want = "a whole number, 0 or more"
+		want = "a non-negative integer"
 	}
 	return zero, badValue(path, want)
 }
 
-// unquote reads a string of valid JSON.
+// unquote decodes a valid JSON string.
 func unquote(raw []byte) string {
 	if bytes.IndexByte(raw, '\\') < 0 {
 		return string(raw[1 : len(raw)-1])
@@ -311,10 +315,10 @@ func unquote(raw []byte) string {
 	return text
 }
 
-// isClaims reports whether a field of bytes has claims, and no data.
+// isClaims reports whether the named bytes field holds claims rather than data.
 func isClaims(name string) bool { return name == "claims" || name == "app_claims" }
 
-// readBytes reads data, data_base64 or claims.
+// readBytes decodes a data, data_base64 or claims member.
 func readBytes(raw []byte, name, path string) ([]byte, error) {
 	switch {
 	case isClaims(name) && isEmptyArray(raw):
@@ -326,21 +330,21 @@ func readBytes(raw []byte, name, path string) ([]byte, error) {
 	}
 	var data []byte
 	if json.Unmarshal(raw, &data) != nil {
-		return nil, badValue(path, "a string in base64, RFC 4648 §4, with padding")
+		return nil, badValue(path, "a padded base64 string (RFC 4648 §4)")
 	}
 	return data, nil
 }
 
-// isEmptyArray reports whether valid JSON is an array without items.
+// isEmptyArray reports whether raw, which must be valid JSON, is an empty array.
 func isEmptyArray(raw []byte) bool {
 	return raw[0] == '[' && len(bytes.TrimSpace(raw[1:len(raw)-1])) == 0
 }
 
-// badValue says what a value should have been. The value itself may be long, or
-// secret.
+// badValue returns an error that names the expected type. It omits the actual value, which
+// may be long or secret.
 func badValue(path, want string) error {
 	if path == "" {
-		return malformed("want %s", want)
+		return malformed("expected %s", want)
 	}
-	return malformed("%s: want %s", path, want)
+	return malformed("%s: must be %s", path, want)
 }

@@ -2,10 +2,10 @@ package codec
 
 import "iter"
 
-// parts yields the values of a JSON object or array, with their names as they
-// stand in the text, quoted; in an array these are nil. raw is valid JSON and
-// begins with its bracket. encoding/json would check the text again at each level,
-// which took most of the time of a batch.
+// parts iterates over the members of a JSON object or the elements of an array. Names are
+// yielded with their quotes, and are nil for an array. raw must be valid JSON that starts
+// with the opening bracket. This is faster than encoding/json, which validates the text
+// again at every nesting level.
 func parts(raw []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		isObject := raw[0] == '{'
@@ -14,7 +14,7 @@ func parts(raw []byte) iter.Seq2[[]byte, []byte] {
 			var name, value []byte
 			if isObject {
 				name, rest = cutValue(rest)
-				rest = skipSpace(rest[1:]) // the colon
+				rest = skipSpace(rest[1:]) // skip the colon
 			}
 			if value, rest = cutValue(rest); !yield(name, value) {
 				return
@@ -26,8 +26,8 @@ func parts(raw []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// cutValue returns the value that valid JSON begins with, and what follows it and
-// its white space.
+// cutValue splits valid JSON after its first value. It strips leading white space from
+// rest.
 func cutValue(b []byte) (value, rest []byte) {
 	end, depth := 0, 0
 	for {
@@ -41,7 +41,7 @@ func cutValue(b []byte) (value, rest []byte) {
 			depth--
 			end++
 		default:
-			if end++; depth == 0 { // a number or a word
+			if end++; depth == 0 { // a number, true, false or null
 				for end < len(b) && !endsWord(b[end]) {
 					end++
 				}
@@ -53,7 +53,7 @@ func cutValue(b []byte) (value, rest []byte) {
 	}
 }
 
-// stringLen is the length of the string that b begins with, with its quotes.
+// stringLen returns the length of the JSON string at the start of b, including its quotes.
 func stringLen(b []byte) int {
 	for i := 1; ; i++ {
 		switch b[i] {
@@ -67,7 +67,7 @@ func stringLen(b []byte) int {
 
 func endsWord(c byte) bool { return c == ',' || c == '}' || c == ']' || isSpace(c) }
 
-// isSpace reports whether c is white space, RFC 8259 §2.
+// isSpace reports whether c is JSON white space (RFC 8259 §2).
 func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
 func skipSpace(b []byte) []byte {

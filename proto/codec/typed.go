@@ -11,19 +11,19 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TypeOther is the type byte of what hawser itself says on hawser.typed.v1: the answers of
-// services have that of the frame that they answer.
+// TypeOther is the type byte of hawser's own messages on hawser.typed.v1. A service's
+// response uses the type byte of its request instead.
 const TypeOther byte = 0x7f
 
-// TypedMethod is the method of the rpc that a typed frame is.
+// TypedMethod returns the RPC method name for a typed frame with the given type byte.
 func TypedMethod(kind byte) string { return fmt.Sprintf("frame.0x%02x", kind) }
 
-// decodeTyped reads a frame of a type byte and an Any: an rpc, whose id is the type. It
-// takes a stream of answers, as fast as the client reads. The first frame has type 0x01, and
-// connects as well.
+// decodeTyped decodes a frame that holds a type byte and an Any. The result is a streaming
+// RPC whose id is the type byte and whose window is unlimited. A frame of type 0x01, which
+// must come first, also produces a connect command.
 func decodeTyped(frame []byte) ([]*clientv1.ClientMessage, error) {
 	if len(frame) < 2 || frame[0] == TypeUnknown || frame[0] >= TypeOther {
-		return nil, malformed("want a type byte of 0x01 to 0x7e and a google.protobuf.Any")
+		return nil, malformed("expected a type byte from 0x01 to 0x7e followed by a google.protobuf.Any")
 	}
 	rpc := &clientv1.ClientMessage{Id: uint32(frame[0]), Body: &clientv1.ClientMessage_Rpc{
 		Rpc: &clientv1.Rpc{Method: TypedMethod(frame[0]), Data: bytes.Clone(frame[1:]), Stream: math.MaxUint32}}}
@@ -33,8 +33,8 @@ func decodeTyped(frame []byte) ([]*clientv1.ClientMessage, error) {
 	return []*clientv1.ClientMessage{{Body: &clientv1.ClientMessage_Connect{Connect: new(clientv1.Connect)}}, rpc}, nil
 }
 
-// appendTyped writes the answer of a service as it is, behind the type of its question, and
-// all else as an Any of the whole message.
+// appendTyped encodes m as a typed frame. A service's response is written unchanged after
+// the request's type byte. Any other message is wrapped in an Any.
 func appendTyped(dst []byte, m *clientv1.ServerMessage) []byte {
 	if rpc := m.GetRpc(); rpc != nil {
 		return append(append(dst, byte(m.Id)), rpc.Data...)
@@ -42,13 +42,13 @@ func appendTyped(dst []byte, m *clientv1.ServerMessage) []byte {
 	value, err := proto.Marshal(m)
 	if err != nil {
 		if value, err = proto.Marshal(withValidText(m)); err != nil {
-			panic("codec: marshal of valid text: " + err.Error()) // we have no required fields
+			panic("codec: cannot marshal a message with valid UTF-8: " + err.Error()) // unreachable, since the schema has no required fields
 		}
 	}
 	holder := &anypb.Any{TypeUrl: "type.googleapis.com/" + string(m.ProtoReflect().Descriptor().FullName()), Value: value}
 	dst, err = proto.MarshalOptions{}.MarshalAppend(append(dst, TypeOther), holder)
 	if err != nil {
-		panic("codec: marshal of an Any: " + err.Error())
+		panic("codec: cannot marshal an Any: " + err.Error())
 	}
 	return dst
 }

@@ -1,7 +1,7 @@
-// Package names says which tenant, channel and method names are good. They
-// become NATS subject tokens one to one, so nothing that NATS or a log would
-// take for syntax may pass: no wildcards, spaces, control characters or
-// empty tokens.
+// Package names validates and matches the names of tenants, channels, methods and users.
+// Tenant, channel and method names are used directly as NATS subject tokens. They therefore
+// cannot contain wildcards, spaces, control characters or empty tokens, which have special
+// meaning in NATS or in logs.
 package names
 
 import (
@@ -12,68 +12,68 @@ import (
 	"unicode/utf8"
 )
 
-// Limits. Subjects stay below 256 bytes, so that the NATS sublist and the
-// journal index stay cheap.
+// Size limits for names. They keep subjects short, which bounds the cost of NATS
+// subscription matching and of the journal index.
 const (
 	MaxTenantBytes   = 64
 	MaxChannelBytes  = 200
 	MaxChannelTokens = 12
 	MaxMethodBytes   = 128
-	MaxUserBytes     = 255 // OpenID Connect Core 1.0 §2: sub
+	MaxUserBytes     = 255 // limit of the sub claim (OpenID Connect Core 1.0 §2)
 )
 
-// Reserved is the tenant name that the edge uses itself, in /ws/health.
+// Reserved cannot be used as a tenant name, because /ws/health is the health endpoint.
 const Reserved = "health"
 
-// CheckTenant reports why s cannot be a tenant: one token of [A-Za-z0-9_-].
+// CheckTenant returns an error if s is not a valid tenant name. A tenant name consists of
+// the characters [A-Za-z0-9_-].
 func CheckTenant(s string) error {
 	if len(s) == 0 || len(s) > MaxTenantBytes {
-		return fmt.Errorf("tenant has %d bytes: want 1 to %d", len(s), MaxTenantBytes)
+		return fmt.Errorf("tenant is %d bytes long: must be between 1 and %d", len(s), MaxTenantBytes)
 	}
 	if s == Reserved {
 		return fmt.Errorf("tenant %q is reserved", s)
 	}
 	if !IsToken(s) {
-		return fmt.Errorf("tenant %q: want letters, digits, _ and -", Clip(s))
+		return fmt.Errorf("tenant %q must contain only letters, digits, _ and -", Clip(s))
 	}
 	return nil
 }
 
-// CheckChannel reports why s cannot be a channel: 1 to 12 tokens of
-// [A-Za-z0-9_-] with dots between.
+// CheckChannel returns an error if s is not a valid channel name. A channel name has 1 to
+// 12 dot-separated tokens of the characters [A-Za-z0-9_-].
 func CheckChannel(s string) error {
 	return checkDotted("channel", s, MaxChannelBytes, 1)
 }
 
-// CheckMethod reports why s cannot be an rpc method: service.method, 2 to 12
-// tokens.
+// CheckMethod returns an error if s is not a valid RPC method name. A method name has the
+// form service.method, with 2 to 12 dot-separated tokens.
 func CheckMethod(s string) error {
 	return checkDotted("method", s, MaxMethodBytes, 2)
 }
 
-// IsPlain reports whether r only stands for itself in a log line and on a
-// terminal: it is no control character, ends no line, and does not turn the
-// direction of the text around it.
+// IsPlain reports whether r is safe to print in a log or terminal. It returns false for
+// control characters, line and paragraph separators, and bidirectional text controls.
 func IsPlain(r rune) bool {
 	return !unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
 }
 
-// CheckUser reports why s cannot be a user id: 1 to 255 bytes of UTF-8
-// without control characters. Identity providers issue ids such as
-// "auth0|5f7c" and e-mail addresses, so the set is wide. In a subject EscapeUser(s)
-// is always right, and most ids are as they are: see UnescapeUser.
+// CheckUser returns an error if s is not a valid user id. A user id is 1 to 255 bytes of
+// UTF-8 without control characters. The rule is permissive because identity providers issue
+// ids such as "auth0|5f7c" and email addresses. Use EscapeUser to put an id in a NATS
+// subject.
 func CheckUser(s string) error {
 	if len(s) == 0 || len(s) > MaxUserBytes {
-		return fmt.Errorf("user has %d bytes: want 1 to %d", len(s), MaxUserBytes)
+		return fmt.Errorf("user is %d bytes long: must be between 1 and %d", len(s), MaxUserBytes)
 	}
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
-		return fmt.Errorf("user %q: want UTF-8 without control characters", Clip(s))
+		return fmt.Errorf("user %q must be valid UTF-8 without control characters", Clip(s))
 	}
 	return nil
 }
 
-// EscapeUser makes a user id one subject token: each byte outside
-// [A-Za-z0-9_-] becomes %XX, so "ann@example.org" is "ann%40example%2Eorg".
+// EscapeUser encodes a user id as a single NATS subject token. Each byte outside
+// [A-Za-z0-9_-] is percent-encoded, so "ann@example.org" becomes "ann%40example%2Eorg".
 func EscapeUser(s string) string {
 	if IsToken(s) {
 		return s
@@ -90,8 +90,9 @@ func EscapeUser(s string) string {
 	return string(b)
 }
 
-// UnescapeUser is the inverse of EscapeUser. It also takes an id as it is, where
-// nothing in it can be meant as an escape: "ann@example.org", "auth0|5f7c", "50%".
+// UnescapeUser reverses EscapeUser and validates the result. It also accepts an unescaped
+// id that contains no valid escape sequence, such as "ann@example.org", "auth0|5f7c" or
+// "50%".
 func UnescapeUser(text string) (string, error) {
 	s, err := url.PathUnescape(text)
 	if err != nil {
@@ -102,13 +103,13 @@ func UnescapeUser(text string) (string, error) {
 
 func checkDotted(what, s string, maxBytes, minTokens int) error {
 	if len(s) == 0 || len(s) > maxBytes {
-		return fmt.Errorf("%s has %d bytes: want 1 to %d", what, len(s), maxBytes)
+		return fmt.Errorf("%s is %d bytes long: must be between 1 and %d", what, len(s), maxBytes)
 	}
 	tokens := 0
 	for rest := s; ; {
 		token, tail, more := strings.Cut(rest, ".")
 		if !IsToken(token) {
-			return fmt.Errorf("%s %q: want tokens of letters, digits, _ and - with dots between", what, Clip(s))
+			return fmt.Errorf("%s %q must consist of dot-separated tokens of letters, digits, _ and -", what, Clip(s))
 		}
 		tokens++
 		if !more {
@@ -117,12 +118,12 @@ func checkDotted(what, s string, maxBytes, minTokens int) error {
 		rest = tail
 	}
 	if tokens < minTokens || tokens > MaxChannelTokens {
-		return fmt.Errorf("%s %q has %d tokens: want %d to %d", what, Clip(s), tokens, minTokens, MaxChannelTokens)
+		return fmt.Errorf("%s %q has %d tokens: must have between %d and %d", what, Clip(s), tokens, minTokens, MaxChannelTokens)
 	}
 	return nil
 }
 
-// IsToken reports whether s is one subject token: letters, digits, _ and -.
+// IsToken reports whether s is a non-empty string of ASCII letters, digits, _ and -.
 func IsToken(s string) bool {
 	for i := range len(s) {
 		c := s[i]
@@ -134,7 +135,8 @@ func IsToken(s string) bool {
 	return len(s) > 0
 }
 
-// Clip keeps hostile names out of logs and error frames at full length.
+// Clip truncates s to 40 bytes, so that untrusted input cannot inflate logs and error
+// messages.
 func Clip(s string) string {
 	const most = 40 // bytes
 	if len(s) > most {
@@ -143,8 +145,8 @@ func Clip(s string) string {
 	return s
 }
 
-// Match reports whether name matches pattern: tokens with dots between, "*"
-// for exactly one token, a last ">" for one or more, as in NATS.
+// Match reports whether name matches pattern. As in NATS, tokens are separated by dots, "*"
+// matches exactly one token, and a final ">" matches one or more tokens.
 func Match(pattern, name string) bool {
 	for {
 		p, restP, moreP := strings.Cut(pattern, ".")
@@ -165,7 +167,7 @@ func Match(pattern, name string) bool {
 	}
 }
 
-// Overlap reports whether two patterns have a channel in common.
+// Overlap reports whether any channel matches both patterns.
 func Overlap(a, b string) bool {
 	for {
 		tokenA, restA, moreA := strings.Cut(a, ".")
@@ -183,7 +185,7 @@ func Overlap(a, b string) bool {
 	}
 }
 
-// Covers reports whether pattern a has all channels of pattern b.
+// Covers reports whether pattern a matches every channel that pattern b matches.
 func Covers(a, b string) bool { return covers(a, b, ".") }
 
 func covers(a, b, between string) bool {
@@ -203,17 +205,17 @@ func covers(a, b, between string) bool {
 	}
 }
 
-// CheckPattern reports why s cannot be a pattern for Match.
+// CheckPattern returns an error if s is not a valid pattern for Match.
 func CheckPattern(s string) error {
 	if len(s) == 0 || len(s) > MaxChannelBytes {
-		return fmt.Errorf("pattern has %d bytes: want 1 to %d", len(s), MaxChannelBytes)
+		return fmt.Errorf("pattern is %d bytes long: must be between 1 and %d", len(s), MaxChannelBytes)
 	}
 	tokens := strings.Split(s, ".")
 	for i, token := range tokens {
 		if token == "*" || token == ">" && i == len(tokens)-1 || IsToken(token) {
 			continue
 		}
-		return fmt.Errorf("pattern %q: want tokens of letters, digits, _ and -, \"*\", or a last \">\"", Clip(s))
+		return fmt.Errorf("pattern %q is invalid: each token must be \"*\", a final \">\", or consist of letters, digits, _ and -", Clip(s))
 	}
 	return nil
 }

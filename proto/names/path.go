@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// MaxPathBytes bounds what may follow the tenant in the path of a client.
+// MaxPathBytes limits the part of a client's URL path that follows the tenant.
 const MaxPathBytes = 512
 
-// MatchPath is Match for a path, without the slash before it: its parts have slashes
-// between. A path with an empty part, "." or ".." matches nothing, as a proxy may make
-// another one of it.
+// MatchPath is like Match, but for a slash-separated path without a leading slash. A path
+// with an empty, "." or ".." segment never matches, because a proxy may normalize it to a
+// different path.
 func MatchPath(pattern, path string) bool {
 	parts, wanted := strings.Split(path, "/"), strings.Split(pattern, "/")
 	for _, part := range parts {
@@ -29,18 +29,18 @@ func MatchPath(pattern, path string) bool {
 	return len(parts) == len(wanted)
 }
 
-// CoversPath reports whether pattern a has all paths of pattern b.
+// CoversPath reports whether pattern a matches every path that pattern b matches.
 func CoversPath(a, b string) bool { return covers(a, b, "/") }
 
-// CheckPathPattern reports why s cannot be a pattern for MatchPath.
+// CheckPathPattern returns an error if s is not a valid pattern for MatchPath.
 func CheckPathPattern(s string) error {
 	if len(s) == 0 || len(s) > MaxPathBytes {
-		return fmt.Errorf("pattern has %d bytes: want 1 to %d", len(s), MaxPathBytes)
+		return fmt.Errorf("pattern is %d bytes long: must be between 1 and %d", len(s), MaxPathBytes)
 	}
 	parts := strings.Split(s, "/")
 	for i, part := range parts {
 		if part == "" || part == "." || part == ".." || part == ">" && i < len(parts)-1 || strings.ContainsFunc(part, func(r rune) bool { return !IsPlain(r) }) {
-			return fmt.Errorf("pattern %q: want parts with slashes between, \"*\" for one, a last \">\" for the rest", Clip(s))
+			return fmt.Errorf("pattern %q must consist of slash-separated segments, with \"*\" for any one segment or a final \">\" for the rest", Clip(s))
 		}
 	}
 	return nil

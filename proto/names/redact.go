@@ -2,12 +2,13 @@ package names
 
 import "strings"
 
-// masked stands for a password, a token or a query. It is that of url.Redacted.
+// masked replaces a password, token or query string. It is the same placeholder that
+// url.URL.Redacted uses.
 const masked = "xxxxx"
 
-// RedactURLs is a list of URLs, with commas between, as logs, errors and screens
-// may have it: without passwords, tokens and queries. The text need not parse:
-// what an error shows is mostly wrong.
+// RedactURLs masks the passwords, tokens and query strings in a comma-separated list of
+// URLs, so that the list is safe to display. It also handles malformed URLs, which often
+// appear in error messages.
 func RedactURLs(list string) string {
 	var items []string
 	for item := range strings.SplitSeq(list, ",") {
@@ -28,19 +29,19 @@ func redactURL(text string) string {
 	if before, _, found := strings.Cut(rest, "?"); found && !strings.Contains(rest[len(before):], "@") {
 		rest = before + "?" + masked
 	}
-	at := strings.LastIndexByte(rest, '@') // a password that was not escaped may have another one
+	at := strings.LastIndexByte(rest, '@') // an unescaped password may also contain @
 	if at < 0 {
 		return scheme + maskPort(rest)
 	}
 	name, _, hasPassword := strings.Cut(rest[:at], ":")
-	if !hasPassword { // NATS takes it for a token
+	if !hasPassword { // NATS treats a user name without a password as a token
 		return scheme + masked + rest[at:]
 	}
 	return scheme + name + ":" + masked + rest[at:]
 }
 
-// maskPort masks what stands where a port should and is none: the begin of a
-// password with a comma in it.
+// maskPort masks a port that is not numeric. Such text may be the start of a password that
+// was split at a comma.
 func maskPort(address string) string {
 	colon := strings.LastIndexByte(address, ':')
 	port, _, _ := strings.Cut(address[colon+1:], "/")

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// decimal is a number in decimal notation. Comparisons of decimals are exact, which those of
-// floats are not for ids of more than 15 digits.
+// decimal is a parsed decimal number. Decimals are compared exactly, whereas float64 loses
+// precision for ids with more than 15 digits.
 type decimal struct {
 	sign int // -1, 0 or 1
-	// digits are the significant digits, without leading and trailing zeros. They are a part of
-	// the parsed text, so a decimal point may stand between them.
+	// digits holds the significant digits, without leading or trailing zeros. It is a
+	// substring of the parsed text, so it may contain a decimal point.
 	digits string
 	// magnitude is the exponent in 0.digits × 10^magnitude, or infinite.
 	magnitude int64

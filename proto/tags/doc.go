@@ -1,8 +1,8 @@
-// Package tags has the tags of publications, and the filters of subscriptions that
-// choose by them: what is valid, and what fits.
+// Package tags validates the tags of publications and matches them against subscription
+// filters.
 //
-// Vocabulary: a tag is a name and a text that the publisher gives a publication. A
-// condition is what one tag must be. A filter is a list of conditions that must all hold.
+// A tag is a name and a string value that the publisher attaches to a publication. A
+// condition tests one tag. A filter is a list of conditions that must all be met.
 //
-// It is pure: no goroutine, no state. A Filter is immutable and may be shared.
+// A [Filter] is immutable and safe for concurrent use.
 package tags

@@ -11,28 +11,29 @@ import (
 	"hawser/proto/names"
 )
 
-// Limits of one filter. It is judged once for each publication, whoever shares it.
+// Size limits for a filter. They bound the cost of evaluating it, which happens once per
+// publication for all subscribers that share the filter.
 const (
 	MaxConditions  = 16
-	MaxValues      = 64   // of one condition
-	MaxFilterBytes = 2048 // names and values together
+	MaxValues      = 64   // per condition
+	MaxFilterBytes = 2048 // total size of names and values
 )
 
-// What Condition.is may be.
+// The operators that are valid in Condition.Is.
 const (
-	In      = "in"     // one of the values
-	Not     = "not"    // none of the values; also without the tag
-	Prefix  = "prefix" // begins with one of the values
-	Less    = "lt"     // a number below the value, as the next three
+	In      = "in"     // the tag equals one of the values
+	Not     = "not"    // the tag is absent or equals none of the values
+	Prefix  = "prefix" // the tag starts with one of the values
+	Less    = "lt"     // this and the next three compare the tag numerically
 	AtMost  = "lte"
 	Greater = "gt"
 	AtLeast = "gte"
 )
 
-// comparisons lists all of them, for errors.
+// comparisons lists the operators for error messages.
 const comparisons = "in, not, prefix, lt, lte, gt or gte"
 
-// Filter is a checked list of conditions. Nil fits everything.
+// Filter is a validated list of conditions. A nil Filter matches everything.
 type Filter struct {
 	key        string
 	conditions []condition
@@ -42,17 +43,18 @@ type condition struct {
 	tag, is string
 	values  []string  // sorted
 	numbers []string  // sorted; the values that match numerically
-	equals  []decimal // numbers, parsed
-	number  decimal   // of a comparison
+	equals  []decimal // parsed form of numbers
+	number  decimal   // operand of a numeric comparison
 }
 
-// Compile checks the conditions of a subscription. None are no filter: nil.
+// Compile validates the conditions and returns their Filter. It returns nil if there are no
+// conditions.
 func Compile(all []*clientv1.Condition) (*Filter, error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
 	if len(all) > MaxConditions {
-		return nil, fmt.Errorf("filter: %d conditions: want at most %d", len(all), MaxConditions)
+		return nil, fmt.Errorf("filter has %d conditions: must have at most %d", len(all), MaxConditions)
 	}
 	f := &Filter{conditions: make([]condition, len(all))}
 	size := 0
@@ -68,7 +70,7 @@ func Compile(all []*clientv1.Condition) (*Filter, error) {
 		f.conditions[i] = one
 	}
 	if size > MaxFilterBytes {
-		return nil, fmt.Errorf("filter: %d bytes: want at most %d", size, MaxFilterBytes)
+		return nil, fmt.Errorf("filter is %d bytes long: must be at most %d", size, MaxFilterBytes)
 	}
 	slices.SortFunc(f.conditions, func(a, b condition) int { return strings.Compare(a.text(), b.text()) })
 	var key strings.Builder
@@ -85,10 +87,10 @@ func compile(c *clientv1.Condition) (one condition, err error) {
 		return one, err
 	}
 	if n := len(one.values); n == 0 || n > MaxValues {
-		return one, fmt.Errorf("%s has %d values: want 1 to %d", one.tag, n, MaxValues)
+		return one, fmt.Errorf("%s has %d values: must have between 1 and %d", one.tag, n, MaxValues)
 	}
 	if slices.ContainsFunc(one.values, func(v string) bool { return !utf8.ValidString(v) }) {
-		return one, fmt.Errorf("%s: a value is no UTF-8", one.tag)
+		return one, fmt.Errorf("%s: a value is not valid UTF-8", one.tag)
 	}
 	switch one.is {
 	case In, Not, Prefix:
@@ -100,11 +102,11 @@ func compile(c *clientv1.Condition) (one condition, err error) {
 	case Less, AtMost, Greater, AtLeast:
 		number, ok := parseDecimal(one.values[0])
 		if !ok || len(one.values) > 1 {
-			return one, fmt.Errorf("%s %s %s: want one number", one.tag, one.is, names.Clip(strings.Join(one.values, ", ")))
+			return one, fmt.Errorf("%s %s %s: the operand must be a single number", one.tag, one.is, names.Clip(strings.Join(one.values, ", ")))
 		}
 		one.number = number
 	default:
-		return one, fmt.Errorf("%s: %s is no comparison: want %s", one.tag, names.Clip(one.is), comparisons)
+		return one, fmt.Errorf("%s: unknown operator %s: must be %s", one.tag, names.Clip(one.is), comparisons)
 	}
 	return one, err
 }
@@ -123,7 +125,7 @@ func (c *condition) addNumbers(numbers []string) error {
 	return nil
 }
 
-// text tells a condition from all others.
+// text returns a canonical string that uniquely identifies the condition.
 func (c *condition) text() string {
 	b := append([]byte(c.tag), ' ')
 	b = append(append(b, c.is...), ' ')
@@ -136,7 +138,8 @@ func (c *condition) text() string {
 	return string(append(b, '\n'))
 }
 
-// Key is equal for filters that fit the same for the same reason; "" for nil.
+// Key returns a string that is equal for filters with the same conditions, regardless of
+// their order. It returns "" for a nil Filter.
 func (f *Filter) Key() string {
 	if f == nil {
 		return ""
@@ -144,7 +147,7 @@ func (f *Filter) Key() string {
 	return f.key
 }
 
-// Fits reports whether a publication with these tags is wanted.
+// Fits reports whether a publication with the given tags matches the filter.
 func (f *Filter) Fits(all map[string]string) bool {
 	if f == nil {
 		return true
@@ -195,7 +198,7 @@ func (c *condition) hasNumber(text string) bool {
 	return ok && found
 }
 
-// Pick returns the publications that fit.
+// Pick returns the publications that match the filter.
 func (f *Filter) Pick(all []*clientv1.Publication) []*clientv1.Publication {
 	if f == nil {
 		return all

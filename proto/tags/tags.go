@@ -12,17 +12,18 @@ import (
 	"hawser/proto/names"
 )
 
-// Limits of the tags of one publication: each copy of it carries them.
+// Size limits for the tags of a publication, which are sent to every subscriber.
 const (
 	MaxTags      = 16
 	MaxNameBytes = 64
-	MaxBytes     = 1024 // names and values together
+	MaxBytes     = 1024 // total size of names and values
 )
 
-// Check reports why a publication cannot have these tags. None at all is fine.
+// Check returns an error if the tags are invalid or exceed the limits. An empty set is
+// valid.
 func Check(all map[string]string) error {
 	if len(all) > MaxTags {
-		return fmt.Errorf("%d tags: want at most %d", len(all), MaxTags)
+		return fmt.Errorf("publication has %d tags: must have at most %d", len(all), MaxTags)
 	}
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -30,32 +31,33 @@ func Check(all map[string]string) error {
 			return err
 		}
 		if !utf8.ValidString(all[name]) {
-			return fmt.Errorf("the tag %s is no UTF-8", name)
+			return fmt.Errorf("tag %s is not valid UTF-8", name)
 		}
 		size += len(name) + len(all[name])
 	}
 	if size > MaxBytes {
-		return fmt.Errorf("the tags have %d bytes: want at most %d", size, MaxBytes)
+		return fmt.Errorf("tags are %d bytes long: must be at most %d", size, MaxBytes)
 	}
 	return nil
 }
 
-// checkName wants letters, digits, _, - and dots.
+// checkName returns an error unless name is 1 to MaxNameBytes letters, digits, underscores,
+// hyphens or dots.
 func checkName(name string) error {
 	if name == "" || len(name) > MaxNameBytes {
-		return fmt.Errorf("the name of a tag has %d bytes: want 1 to %d", len(name), MaxNameBytes)
+		return fmt.Errorf("tag name is %d bytes long: must be between 1 and %d", len(name), MaxNameBytes)
 	}
 	for i := range len(name) {
 		c := name[i]
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' && c != '-' && c != '.' {
-			return fmt.Errorf("the tag %s: want letters, digits, _, - and dots in its name", names.Clip(name))
+			return fmt.Errorf("tag name %s must contain only letters, digits, _, - and dots", names.Clip(name))
 		}
 	}
 	return nil
 }
 
-// Text is the value of a tag or of a filter. In JSON it is a string, a boolean or a number. A boolean
-// or a number is the text that it is written with.
+// Text is a value in a tag or a filter. In JSON, it may be a string, a boolean or a number.
+// Booleans and numbers are stored as their literal text.
 type Text string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -79,8 +81,9 @@ func Read(raw []byte) (map[string]string, error) {
 	return all, Check(all)
 }
 
-// Decode is Read without the check of the limits. Values follow the rules of Text, and a tag whose
-// value is null is omitted. An empty array, which PHP writes for an empty object, is accepted.
+// Decode is like Read but does not check the limits. Values are decoded as Text, and tags
+// with a null value are omitted. An empty array is accepted, because PHP writes one for an
+// empty object.
 func Decode(raw []byte) (map[string]string, error) {
 	var values map[string]json.RawMessage
 	if json.Unmarshal(raw, &values) != nil && string(bytes.Join(bytes.Fields(raw), nil)) != "[]" {
@@ -103,11 +106,11 @@ func Decode(raw []byte) (map[string]string, error) {
 	return all, nil
 }
 
-// Append appends the JSON object that Read reads, by name.
+// Append appends the tags to b as a JSON object, sorted by name.
 func Append(b []byte, all map[string]string) []byte {
 	text, err := json.Marshal(all) // sorts the keys
 	if err != nil {
-		panic("tags: " + err.Error()) // a map of texts always marshals
+		panic("tags: " + err.Error()) // a map of strings always marshals
 	}
 	return append(b, text...)
 }

@@ -1,10 +1,10 @@
-// Package httpstream stands in for a WebSocket where a proxy lets none through. What the
-// server says comes as lines of one long HTTP answer, and each message of the client is a
-// request of its own: PROTOCOL.md, "Without WebSocket". To its user a stream is a net.Conn
-// with a server of WebSockets behind it, so the client above needs no other code.
+// Package httpstream implements the HTTP streaming fallback for networks that block
+// WebSockets. Server messages arrive as lines in one long-lived HTTP response, and each
+// client message is sent as a separate request. See "Without WebSocket" in PROTOCOL.md.
 //
-// # Goroutines
+// The package exposes a net.Conn that behaves like a connection to a WebSocket server, so
+// the client uses the same code for both transports.
 //
-// Each stream has two: serve hands on what the server says, and command sends what the
-// client does. Close joins both.
+// Each connection runs two goroutines. One forwards server messages, and the other sends
+// client commands. Close waits for both to exit.
 package httpstream

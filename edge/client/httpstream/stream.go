@@ -22,26 +22,27 @@ import (
 )
 
 const (
-	// commandTimeout is how long the server may take for one request with commands.
+	// commandTimeout limits each HTTP request that carries commands.
 	commandTimeout = 10 * time.Second
-	// guid is of RFC 6455 §1.3.
+	// guid is the WebSocket handshake constant from RFC 6455 §1.3.
 	guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-	// lines is the media type of a stream.
+	// lines is the media type of the streaming response.
 	lines = "application/x-ndjson"
 )
 
-// Config is how a stream reaches its server.
+// Config configures an HTTP streaming connection.
 type Config struct {
-	// Transport is the stream's own, and carries its requests.
+	// Transport sends the connection's requests. It must not be shared.
 	Transport *http.Transport
-	// TLS has it go by https.
+	// TLS selects https instead of http.
 	TLS bool
-	// MaxMessageBytes is the longest message that the client takes: of a longer one it
-	// gets the beginning, which is enough for it to say no.
+	// MaxMessageBytes is the client's message size limit. A longer message is truncated
+	// just past the limit, which is enough for the client to reject it.
 	MaxMessageBytes int
 }
 
-// stream is both ends of a pipe: the client has one, and serve and command the other.
+// stream holds both ends of an in-memory pipe. The client uses one end, and the serve and
+// sendCommands goroutines use the other.
 type stream struct {
 	net.Conn // the client's end
 
@@ -52,13 +53,13 @@ type stream struct {
 	cancel context.CancelCauseFunc
 	work   sync.WaitGroup
 
-	url    string      // of the stream, once it is open; written by serve before command begins
-	secret []byte      // the line that begins each request with commands; empty if the node sent no secret
-	header http.Header // of each request
+	url    string      // URL for commands; set by serve before sendCommands starts
+	secret []byte      // first line of each command request; empty if the node sent no secret
+	header http.Header // headers for every request
 }
 
-// Dial returns a connection on which a client may do its WebSocket handshake. Nothing is
-// sent before that.
+// Dial returns a connection on which the client can perform a WebSocket handshake. No
+// network request is made until the handshake starts.
 func Dial(cfg Config) net.Conn {
 	near, far := net.Pipe()
 	s := &stream{Conn: near, cfg: cfg, far: far}
@@ -74,7 +75,8 @@ func Dial(cfg Config) net.Conn {
 	return s
 }
 
-// Read implements net.Conn. The end of the pipe has the reason of the stream's.
+// Read implements net.Conn. If the HTTP stream failed, Read returns that error instead of
+// io.EOF.
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.Conn.Read(p)
 	if why := context.Cause(s.ctx); errors.Is(err, io.EOF) && why != nil && !errors.Is(why, io.EOF) {
@@ -83,7 +85,7 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close implements net.Conn. It ends the stream without a word.
+// Close implements net.Conn. It aborts the HTTP stream without sending a close message.
 func (s *stream) Close() error {
 	err := s.Conn.Close()
 	s.cancel(net.ErrClosed)
@@ -93,7 +95,8 @@ func (s *stream) Close() error {
 	return err
 }
 
-// serve answers the handshake with what the server answers, and hands on its messages.
+// serve translates the client's handshake into a streaming request, and then forwards the
+// server's messages as WebSocket frames.
 func (s *stream) serve() error {
 	in := bufio.NewReader(s.far)
 	handshake, err := http.ReadRequest(in)
@@ -118,7 +121,7 @@ func (s *stream) serve() error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK || !strings.HasPrefix(answer.Header.Get("Content-Type"), lines) {
-		return answer.Write(s.far) // a refusal, or another server's page
+		return answer.Write(s.far) // pass on a rejection, or a response from another server
 	}
 	said := bufio.NewReader(answer.Body)
 	first, err := s.line(said)
@@ -127,10 +130,10 @@ func (s *stream) serve() error {
 	}
 	var opened struct{ Stream, Secret string }
 	if json.Unmarshal(first, &opened) != nil || opened.Stream == "" {
-		return errors.New("the server that answers is no hawser, or a proxy has changed what it says")
+		return errors.New("invalid streaming response: the server is not hawser, or a proxy modified the response")
 	}
 	s.url += separator(s.url) + "stream=" + opened.Stream
-	if opened.Secret != "" { // nodes of release 0.1 send none
+	if opened.Secret != "" { // release 0.1 does not send a secret
 		s.secret = []byte("secret=" + opened.Secret + "\n")
 	}
 	proof := sha1.Sum([]byte(handshake.Header.Get("Sec-WebSocket-Key") + guid))
@@ -138,13 +141,13 @@ func (s *stream) serve() error {
 		base64.StdEncoding.EncodeToString(proof[:]), handshake.Header.Get("Sec-WebSocket-Protocol")); err != nil {
 		return err
 	}
-	s.work.Go(func() { s.cancel(s.command(in)) })
+	s.work.Go(func() { s.cancel(s.sendCommands(in)) })
 	for {
 		line, err := s.line(said)
 		if err != nil {
 			return err
 		}
-		if ended, err := s.hand(line); ended || err != nil {
+		if ended, err := s.forwardLine(line); ended || err != nil {
 			return err
 		}
 	}
@@ -157,7 +160,8 @@ func separator(url string) string {
 	return "?"
 }
 
-// line reads a line without its end, or the beginning of one that is too long.
+// line reads one line and strips the newline. If the line is too long, it returns only the
+// first part.
 func (s *stream) line(in *bufio.Reader) (line []byte, err error) {
 	for {
 		part, err := in.ReadSlice('\n')
@@ -173,9 +177,9 @@ func (s *stream) line(in *bufio.Reader) (line []byte, err error) {
 	}
 }
 
-// hand gives the client a line as the frame that a WebSocket would bring. An empty one is
-// a sign of life, as a pong is.
-func (s *stream) hand(line []byte) (ended bool, err error) {
+// forwardLine writes a line from the server to the client as a WebSocket frame. An empty
+// line is a heartbeat and becomes a pong frame.
+func (s *stream) forwardLine(line []byte) (ended bool, err error) {
 	var b []byte
 	switch {
 	case len(line) == 0:
@@ -198,12 +202,13 @@ func (s *stream) hand(line []byte) (ended bool, err error) {
 	return ended, err
 }
 
-// command sends what the client says: a frame each, one after the other, as requests have
-// no order otherwise. Until one is answered the client's next write waits.
-func (s *stream) command(in *bufio.Reader) error {
+// sendCommands sends each of the client's messages as an HTTP request. It sends one request
+// at a time to preserve their order, so the client's next write blocks until the response
+// arrives.
+func (s *stream) sendCommands(in *bufio.Reader) error {
 	var message []byte
 	for {
-		h, payload, err := next(in)
+		h, payload, err := readFrame(in)
 		if err != nil {
 			return err
 		}
@@ -213,21 +218,21 @@ func (s *stream) command(in *bufio.Reader) error {
 		case frame.Ping:
 			payload = []byte(`{"ping":{}}`)
 		case frame.Close:
-			payload = nil // without commands: the end
+			payload = nil // an empty request closes the stream
 		default:
 			if message = append(message, payload...); !h.FIN {
 				continue
 			}
 			payload, message = message, nil
 		}
-		if err := s.say(payload); err != nil {
+		if err := s.postCommands(payload); err != nil {
 			return err
 		}
 	}
 }
 
-// next reads one frame of the client.
-func next(in *bufio.Reader) (h frame.Header, payload []byte, err error) {
+// readFrame reads and unmasks one frame from the client.
+func readFrame(in *bufio.Reader) (h frame.Header, payload []byte, err error) {
 	size := 0
 	for n := 2; size == 0; n++ {
 		b, err := in.Peek(n)
@@ -245,17 +250,17 @@ func next(in *bufio.Reader) (h frame.Header, payload []byte, err error) {
 	return h, payload, nil
 }
 
-func (s *stream) say(commands []byte) error {
+func (s *stream) postCommands(commands []byte) error {
 	ctx, cancel := context.WithTimeout(s.ctx, commandTimeout)
 	defer cancel()
 	answer, err := s.post(ctx, s.url, slices.Concat(s.secret, commands))
 	if err != nil {
-		return err // whether the server has them is not known
+		return err // the server may or may not have received the commands
 	}
 	defer answer.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 4<<10)) // so that the connection serves again
+	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 4<<10)) // drain the body so that the connection can be reused
 	if answer.StatusCode != http.StatusNoContent {
-		return fmt.Errorf("the server answered %s to a command", answer.Status)
+		return fmt.Errorf("server responded to a command with %s", answer.Status)
 	}
 	return nil
 }

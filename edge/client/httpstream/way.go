@@ -12,25 +12,27 @@ import (
 )
 
 const (
-	// maxFailed is how many handshakes in a row may fail before a stream is tried.
+	// maxFailed is the number of consecutive failed handshakes after which the client tries
+	// HTTP streaming.
 	maxFailed = 2
-	// FirstLook is how long a stream is in use before a look whether WebSockets pass by
-	// now. Each wait after that is ten times the one before, up to lastLook.
+	// FirstLook is how long the client uses HTTP streaming before it checks whether
+	// WebSockets work again. Each later interval is ten times longer, up to one hour.
 	FirstLook = 10 * time.Second
 	lastLook  = time.Hour
 )
 
-// Way chooses between WebSocket and stream. It is not safe for concurrent use.
+// Way chooses between WebSocket and HTTP streaming. It is not safe for concurrent use.
 type Way struct {
-	failed  int  // handshakes in a row
-	streams bool // a stream is in use, or was the last to be
+	failed  int  // consecutive failed WebSocket handshakes
+	streams bool // the current or most recent connection uses HTTP streaming
 }
 
-// Streams reports whether the next connection is a stream.
+// Streams reports whether the next connection should use HTTP streaming.
 func (w *Way) Streams() bool { return w.streams }
 
-// Blocked notes that a WebSocket did not open, though something answers there. It
-// returns whether to try a stream. sure: the answer says that no WebSocket will pass.
+// Blocked records a failed WebSocket handshake with a reachable server, and reports whether
+// to try HTTP streaming. Set sure if the response shows that WebSockets are blocked
+// permanently.
 func (w *Way) Blocked(sure bool) bool {
 	if w.failed++; w.failed < maxFailed && !sure {
 		return false
@@ -39,17 +41,19 @@ func (w *Way) Blocked(sure bool) bool {
 	return true
 }
 
-// Opened notes that WebSockets pass.
+// Opened records a successful WebSocket handshake.
 func (w *Way) Opened() { w.failed, w.streams = 0, false }
 
-// Stream notes whether a stream has a connection.
+// Stream records whether an HTTP streaming attempt succeeded.
 func (w *Way) Stream(works bool) { w.streams = works }
 
-// NextLook is the wait after one of d.
+// NextLook returns the interval before the next WebSocket check, given the previous
+// interval d.
 func NextLook(d time.Duration) time.Duration { return min(10*d, lastLook) }
 
-// healthPath is that of GET /ws/health, which PROTOCOL.md has. Where a balancer makes the
-// tenant's path of another one, it is taken for a neighbour of that.
+// healthPath returns the path of the health endpoint, normally /ws/health. If a load
+// balancer rewrites the tenant's path, the endpoint is assumed to be a sibling of that
+// path.
 func healthPath(tenant string) string {
 	if strings.HasPrefix(tenant, "/ws/") {
 		return "/ws/health"
@@ -57,8 +61,9 @@ func healthPath(tenant string) string {
 	return path.Join(path.Dir("/"+tenant), "health")
 }
 
-// Passes reports whether a WebSocket opens on conn, which leads to the server of tenant. It
-// needs no token for that, and closes conn.
+// Passes reports whether a WebSocket handshake succeeds on conn, which must be connected to
+// the tenant's server. It uses the health endpoint, so no token is needed. Passes closes
+// conn.
 func Passes(conn net.Conn, tenant url.URL, header http.Header, timeout time.Duration) bool {
 	defer conn.Close()
 	if conn.SetDeadline(time.Now().Add(timeout)) != nil {
@@ -88,5 +93,6 @@ func Passes(conn net.Conn, tenant url.URL, header http.Header, timeout time.Dura
 	}
 }
 
-// ErrPassed is why a client gives up a stream that works.
-var ErrPassed = errors.New("WebSockets pass again")
+// ErrPassed is the reason given when a client closes a working HTTP stream to switch back
+// to WebSocket.
+var ErrPassed = errors.New("WebSockets are available again")

@@ -1,14 +1,14 @@
-// Package js carries the built TypeScript SDK, so that a node can serve it, for
-// pages and for npm, without Node. The SDK itself is in src, its build in dist
-// (committed; CI rebuilds it and fails on a difference), its manual in
-// README.md.
+// Package js embeds the built JavaScript SDK so that a hawser node can serve it to browsers
+// and to npm without Node.js.
 //
-// Goroutines: none. It refuses to build anything: run npm run build here.
+// The TypeScript source is in src, and README.md is its manual. The build output in dist is
+// committed, and CI fails if it is out of date. To update it, run "npm run build" in this
+// directory.
 package js
 
 import _ "embed"
 
-// Module is the SDK as one minified ES module. Do not change it.
+// Module is the SDK as a single minified ES module. Callers must not modify it.
 //
 //go:embed dist/hawser.min.js
 var Module []byte

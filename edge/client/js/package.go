@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// files are what package.json publishes, and what npm adds by itself.
+// files holds the files that npm would include in the published package.
 //
 //go:embed package.json README.md LICENSE dist
 var files embed.FS
@@ -26,33 +26,34 @@ var Version = sync.OnceValue(func() string {
 		err = json.Unmarshal(text, &manifest)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("js: embedded package.json: %v", err)) // a test reads it
+		panic(fmt.Sprintf("js: embedded package.json: %v", err)) // covered by a test
 	}
 	return manifest.Version
 })
 
-// Package returns the SDK as the archive that npm install takes. Its bytes
-// depend on the files alone, as lock files keep their hash. Do not change them.
+// Package returns the SDK as a tarball for npm install. The output depends only on the
+// embedded files, because lock files record its hash. Callers must not modify the result.
 var Package = sync.OnceValue(func() []byte {
 	var archive bytes.Buffer
-	// Stored, not compressed: two Go releases may compress differently, and the
-	// nodes of one cluster may be built by both.
+	// Compression is disabled because its output may differ between Go releases, and the
+	// nodes of a cluster may be built with different releases.
 	z, err := gzip.NewWriterLevel(&archive, gzip.NoCompression)
 	if err != nil {
 		panic(fmt.Sprintf("js: %v", err)) // the level is valid
 	}
 	w := tar.NewWriter(z)
 	if err := errors.Join(fs.WalkDir(files, ".", addTo(w)), w.Close(), z.Close()); err != nil {
-		panic(fmt.Sprintf("js: archive of the embedded files: %v", err)) // a test makes it
+		panic(fmt.Sprintf("js: cannot archive the embedded files: %v", err)) // covered by a test
 	}
 	return archive.Bytes()
 })
 
-// packed is the time of each file. npm pack has the same: ZIP knows no earlier
-// year than 1980.
+// packed is the modification time of every file in the archive. It matches the fixed time
+// that npm pack uses, since ZIP cannot represent years before 1980.
 var packed = time.Date(1985, 10, 26, 8, 15, 0, 0, time.UTC)
 
-// addTo writes each file to w below package/, where npm looks.
+// addTo returns a function that writes each file to w under the package/ directory, as npm
+// requires.
 func addTo(w *tar.Writer) fs.WalkDirFunc {
 	return func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {

@@ -2,22 +2,24 @@ package machine
 
 import "time"
 
-// Backoff is as AWS' "full jitter": rand(0, min(BackoffMost, BackoffFirst × 2ⁿ)).
+// The reconnect delay is rand(0, min(BackoffMost, BackoffFirst × 2ⁿ)), which is known as
+// exponential backoff with full jitter.
 const (
 	BackoffFirst = 500 * time.Millisecond
 	BackoffMost  = 20 * time.Second
 )
 
-// AtOnce is the jitter of the first attempt after a healthy connection. Most often it
-// was the only one to end, and the user should not notice. When it ended with a whole
-// node, 100,000 clients come within this time. The other nodes take what
-// edge.accept_rate allows, and answer each other one with a slot of its own (503,
-// Retry-After). That refusal costs a client no more than a second, so a longer jitter
-// would delay all clients and spare none.
+// AtOnce is the maximum delay before the first attempt after a stable connection is lost.
+// Usually only that one connection failed, and the user should not notice the reconnect.
+//
+// If a whole node fails, all of its clients reconnect within this interval. The other nodes
+// accept as many as edge.accept_rate allows, and give each remaining client its own retry
+// time (503 with Retry-After). A rejection costs a client at most one second, so a longer
+// jitter would delay every client without any benefit.
 const AtOnce = 50 * time.Millisecond
 
-// Backoff returns the ceiling of the wait after n failures in a row.
+// Backoff returns the maximum delay after n consecutive failures.
 func Backoff(n int) time.Duration {
-	const doublings = 6 // 500 ms × 2⁶ is past BackoffMost
+	const doublings = 6 // 500 ms × 2⁶ exceeds BackoffMost
 	return min(BackoffMost, BackoffFirst<<min(n, doublings))
 }

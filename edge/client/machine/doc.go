@@ -1,26 +1,25 @@
-// Package machine has the state of a client and its one rule, Machine.Step, without
-// goroutines, sockets, clock or randomness. Package client runs it with real ones, the
-// simulator in virtual time. Applications use package client: this API may change with
-// each version.
+// Package machine implements the client's connection state machine. It uses no goroutines,
+// sockets, clocks or randomness, so package client can run it in real time and the
+// simulator can run it in virtual time.
 //
-// # Vocabulary
+// Applications should use package client. The API of this package may change in any
+// release.
 //
-//   - Attempt: one try to have a connection, from the token to the end of that
-//     connection. Attempts are numbered from 1, and events of older ones change nothing.
-//   - Round: one pass over the client's URLs, in one attempt or several. The backoff grows
-//     with each round that fails.
-//   - Move: the change to another node while connected. It is an attempt beside the
-//     connection in use, which it replaces.
-//   - Fenced: a move whose attempt the server has answered. From then on the server
-//     refuses commands on the older connection.
+// # Terminology
 //
-// # Use
+//   - An attempt covers getting a token, connecting and serving the connection until it
+//     ends. Attempts are numbered from 1, and events from outdated attempts are ignored.
+//   - A round is one pass over the client's URLs, in one or more attempts. The backoff
+//     grows after each failed round.
+//   - A move switches to another node without disconnecting. Its attempt runs alongside the
+//     current connection and then replaces it.
+//   - A move is fenced once the server has accepted its new connection. The server then
+//     rejects commands on the old connection.
 //
-// The caller passes events to Step one at a time, and carries out the returned effects in
-// their order before the next event. For each attempt that Dial or StartMove began, it
-// reports exactly one Lost, also for those that CancelMove, FinishMove and Disconnect end.
+// # Usage
 //
-// # Goroutines
-//
-// None.
+// Pass events to [Machine.Step] one at a time, and apply the returned effects in order
+// before the next event. Report exactly one [Lost] event for each attempt started by [Dial]
+// or [StartMove]. This includes attempts ended by [CancelMove], [FinishMove] or
+// [Disconnect].
 package machine

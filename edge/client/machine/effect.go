@@ -2,51 +2,51 @@ package machine
 
 import "time"
 
-// Effect is what the caller of Step has to do.
+// Effect is an action that the caller of Step must perform.
 type Effect interface{ isEffect() }
 
-// The effects.
+// The effects that Step can return.
 type (
-	// Enter: the state has changed. Suspended and Failed are always entered for the
-	// End of the event, which was a Lost.
+	// Enter reports a state change. Suspended and Failed are entered only in response to a
+	// Lost event, whose End is the reason.
 	Enter struct{ State State }
-	// Dial starts an attempt.
+	// Dial starts a connection attempt.
 	Dial struct {
 		Attempt int
 		Token   TokenReason
-		URL     string // where the server wants it to go; "" for the usual place
+		URL     string // redirect from the server; empty to use the configured URLs
 	}
-	// StartMove starts an attempt beside the connection in use, to take its place.
+	// StartMove starts an attempt that will replace the current connection.
 	StartMove struct {
 		Attempt int
 		To      Destination
 	}
-	// CancelMove ends the attempt of the last StartMove.
+	// CancelMove ends the attempt started by the last StartMove.
 	CancelMove struct{}
-	// ReleaseCommands has commands use the present connection again: the move that
-	// they waited for has failed.
+	// ReleaseCommands lets waiting commands use the current connection again after a failed
+	// move.
 	ReleaseCommands struct{}
-	// FinishMove puts the attempt of the last StartMove in the place of the
-	// connection in use, and ends that one once its commands are answered. Within is
-	// when the server would end it.
+	// FinishMove switches to the connection opened by the last StartMove. The old
+	// connection must be closed once its pending commands complete. Within is the time
+	// after which the server would close it.
 	FinishMove struct{ Within time.Duration }
-	// StartRetryTimer has RetryDue come after Floor + rand(0, Jitter). The jitter
-	// comes on top, as all clients of a stopped node are given the same floor.
+	// StartRetryTimer schedules RetryDue after Floor + rand(0, Jitter). The jitter is added
+	// to the floor because many clients may be given the same floor.
 	StartRetryTimer struct{ Floor, Jitter time.Duration }
-	// StartStableTimer has StableDue come when a connection counts as stable. A
-	// timer that runs begins anew.
+	// StartStableTimer schedules StableDue for the time at which the connection is
+	// considered stable. It restarts the timer if it is already running.
 	StartStableTimer struct{}
-	// StopStableTimer stops that timer.
+	// StopStableTimer cancels the pending StableDue event.
 	StopStableTimer struct{}
-	// Disconnect stops the retry timer, and ends the attempt in use.
+	// Disconnect stops the retry timer and ends the current attempt.
 	Disconnect struct{}
 )
 
-// TokenReason is why an attempt needs another token than the one before; "" when
-// it does not.
+// TokenReason indicates why an attempt needs a new token. It is empty if the previous token
+// can be reused.
 type TokenReason string
 
-// The reasons, as package client has them.
+// These values match the corresponding constants in package client.
 const (
 	TokenExpired  TokenReason = "expired"
 	TokenRejected TokenReason = "rejected"

@@ -7,22 +7,22 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// End is why an attempt failed, or why its connection ended.
+// End describes why an attempt failed or its connection ended.
 type End struct {
-	Code       cause.Code    // a row of cause.Table
-	Advice     cause.Advice  // what the client follows
-	RetryAfter time.Duration // how long the server wants the client to stay away
-	URL        string        // where the server wants the next attempt to go; "" for the usual place
-	Unanswered bool          // connect was sent, and the client does not know what became of it
+	Code       cause.Code    // a code listed in cause.Table
+	Advice     cause.Advice  // whether and how to reconnect
+	RetryAfter time.Duration // minimum delay requested by the server
+	URL        string        // redirect from the server; empty to use the configured URLs
+	Unanswered bool          // connect was sent, but its outcome is unknown
 
-	// Of a failed attempt by a client with several URLs.
-	MoreURLs bool          // its round continues, so the next attempt follows without a backoff
-	Spent    time.Duration // how long it took, which counts toward the backoff
+	// These fields apply to a failed attempt by a client with several URLs.
+	MoreURLs bool          // the round continues, so the next attempt needs no backoff
+	Spent    time.Duration // duration of the attempt, which counts toward the backoff
 }
 
-// EndOf returns the end by a close code, as cause.Table has it. A code without a
-// row is a newer server's or a proxy's: retrying is the harmless reading of it. So is
-// ClientGone, which comes from clients alone and not to them.
+// EndOf returns the End for a close code, based on cause.Table. An unknown code may come
+// from a newer server or a proxy, so it is treated as PeerLost and retried. The same
+// applies to ClientGone, which hawser never sends to clients.
 func EndOf(code cause.Code) End {
 	row := cause.Of(code)
 	if row.Code != code || code == cause.ClientGone {
@@ -31,8 +31,8 @@ func EndOf(code cause.Code) End {
 	return End{Code: row.Code, Advice: row.Advice}
 }
 
-// Announced returns the end that the server's disconnect message announces. It
-// knows more than the close code after it.
+// Announced returns the End for the server's disconnect message, which has more detail than
+// the close code that follows it.
 func Announced(m *clientv1.Disconnect) End {
 	e := EndOf(cause.Code(m.Code))
 	e.RetryAfter, e.URL = time.Duration(m.RetryAfterMs)*time.Millisecond, m.Url

@@ -2,40 +2,40 @@ package machine
 
 import "time"
 
-// Event is what Step is given.
+// Event is an input to Step.
 type Event interface{ isEvent() }
 
-// The events.
+// The events that Step accepts.
 type (
-	// ConnectCalled: the application wants a connection.
+	// ConnectCalled reports that the application called Connect.
 	ConnectCalled struct{}
-	// CloseCalled: the application wants no connection any more.
+	// CloseCalled reports that the application called Close.
 	CloseCalled struct{}
-	// Established: the server answered the connect command of an attempt.
+	// Established reports that the server accepted an attempt's connect command.
 	Established struct{ Attempt int }
-	// Lost: an attempt failed, or its connection ended.
+	// Lost reports that an attempt failed or its connection ended.
 	Lost struct {
 		Attempt int
 		End     End
 	}
-	// MoveRequested: the server asks for a move, on the connection of Attempt.
+	// MoveRequested reports a move request on the connection of the given attempt.
 	MoveRequested struct {
 		Attempt int
 		To      Destination
 	}
-	// MoveReady: the attempt of a move delivers all that the connection in use did.
+	// MoveReady reports that a move's new connection has restored all subscriptions.
 	MoveReady struct{ Attempt int }
-	// RetryDue: the retry timer has fired.
+	// RetryDue reports that the retry timer has fired.
 	RetryDue struct{}
-	// StableDue: the stability timer has fired.
+	// StableDue reports that the stability timer has fired.
 	StableDue struct{}
 )
 
-// Destination is where the server wants a session to be.
+// Destination describes the target of a move.
 type Destination struct {
-	URL    string        // "" for the usual place
-	Within time.Duration // the server closes the connection that it asked on after so long
-	Node   string        // the node that the server prefers; may be ""
+	URL    string        // empty to use the configured URLs
+	Within time.Duration // time until the server closes the old connection
+	Node   string        // the server's preferred node; may be empty
 
 	// Continued is true if the client tries the remaining URLs of the previous move.
 	Continued bool

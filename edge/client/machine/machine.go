@@ -2,11 +2,11 @@ package machine
 
 import "hawser/proto/cause"
 
-// State is where a client stands. The documentation of package client has the
-// table.
+// State is the connection state of a client. The documentation of package client describes
+// each state.
 type State uint8
 
-// The states.
+// The connection states.
 const (
 	Initialized State = iota
 	Connecting
@@ -21,38 +21,39 @@ func (s State) String() string {
 	return [...]string{"initialized", "connecting", "connected", "suspended", "failed", "closed"}[s]
 }
 
-// Machine is a client's state and what Step has to know of its past. It begins as
-// Initialized, with the exported fields set and all others zero.
+// Machine holds the state of a client's connection. To create one, set the exported fields.
+// The initial state is Initialized.
 type Machine struct {
-	CanRenew      bool // there is a way to get another token
-	MaxRejections int  // tokens refused in a row after which the client fails
+	CanRenew      bool // the client can get a new token
+	MaxRejections int  // consecutive token rejections after which the client fails
 
 	state    State
-	newest   int         // number of the newest attempt
-	attempt  int         // number of the one in use; events of older ones are ignored
-	failures int         // rounds that failed and unstable connections that ended, in a row
+	newest   int         // number of the most recent attempt
+	attempt  int         // number of the current attempt; events from older ones are ignored
+	failures int         // consecutive failed rounds and unstable connections
 	planned  int         // planned closes since the last stable connection
-	rejected int         // tokens refused, in a row
-	reason   TokenReason // why the next attempt needs another token; "" when it does not
-	url      string      // where the next attempt goes, by the server's word; "" for the usual place
-	strays   int         // attempts that ended after they had asked to connect: a node may still take them for newer connections
+	rejected int         // consecutive token rejections
+	reason   TokenReason // why the next attempt needs a new token, if it does
+	url      string      // the server's redirect for the next attempt, if any
+	strays   int         // abandoned attempts whose connect command a node may still process
 
-	// A move, while Connected. All zero without one.
-	moving int         // the attempt that is to take over
-	goal   Destination // where moving goes
-	fenced bool        // moving was answered: the connection in use can only deliver from here on
-	orphan bool        // the connection in use has ended under the move
-	after  Destination // where to move next, asked by moving itself; zero for no further move
+	// These fields describe a move in progress. They are zero at other times.
+	moving int         // number of the move's attempt
+	goal   Destination // destination of the move
+	fenced bool        // the new connection was accepted, so the old one can only receive
+	orphan bool        // the old connection ended during the move
+	after  Destination // next move, requested on the new connection; zero if there is none
 }
 
-// State returns the present state.
+// State returns the current state.
 func (m Machine) State() State { return m.state }
 
-// ForgivesReplaced reports whether the client would reconnect after a close with replaced.
+// ForgivesReplaced reports whether the client would reconnect after being closed with
+// cause.Replaced.
 func (m Machine) ForgivesReplaced() bool { return m.strays > 0 }
 
-// Step handles one event. Events that mean nothing in a state, as late ones do, change
-// nothing.
+// Step applies an event and returns the new machine and the effects to perform. Events that
+// do not apply to the current state, such as late events, are ignored.
 func (m Machine) Step(ev Event) (Machine, []Effect) {
 	switch ev := ev.(type) {
 	case ConnectCalled:
@@ -96,7 +97,7 @@ func (m Machine) dial() (Machine, []Effect) {
 	m.newest++
 	m.attempt = m.newest
 	start := Dial{m.attempt, m.reason, m.url}
-	m.reason, m.url = "", "" // the caller remembers the reason; a url is good once
+	m.reason, m.url = "", "" // the caller tracks the reason from here on, and a redirect is used only once
 	return m, []Effect{Enter{Connecting}, start}
 }
 
@@ -111,8 +112,7 @@ func (m Machine) establish(attempt int) (Machine, []Effect) {
 	return m, nil
 }
 
-// end takes the end of the connection in use, of an attempt for one, or of the
-// one beside it.
+// end handles a Lost event for the current attempt or for a move's attempt.
 func (m Machine) end(ev Lost) (Machine, []Effect) {
 	if m.state != Connecting && m.state != Connected {
 		return m, nil
@@ -129,21 +129,22 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 		m, rest := m.lose(ev.End)
 		return m, append(effects, rest...)
 	}
-	// The move is the best way back there is. Nor does replaced mean anything
-	// once the move has fenced: its own connection is the newer one. A node does
-	// not expect a continued move, so its replaced can arrive before Established.
+	// The move in progress is the fastest way to get a connection again, so let it
+	// continue. Replaced is expected after fencing, because the move's own connection
+	// caused it. In a continued move, which the node did not request, Replaced can arrive
+	// before Established.
 	m.orphan = true
 	return m, nil
 }
 
-// maxStrays bounds how often a client comes back after it was replaced: two that
-// share a session must not take turns for ever.
+// maxStrays limits how many times a client reconnects after being replaced. Without a
+// limit, two clients that share a session could replace each other forever.
 const maxStrays = 3
 
-// stray takes the end of an attempt whose connect a node may still read. That
-// makes it the newer connection, however long the client has been connected: so
-// it counts until the client has been stable from now on. A move that was given up
-// ends late, and in any state.
+// stray handles an abandoned attempt whose connect command a node may still process. That
+// command would replace the current connection, however old it is. The attempt is therefore
+// counted until the client has been stable for a full new period. A canceled move can
+// report its end late and in any state.
 func (m Machine) stray(ev Lost) (Machine, []Effect) {
 	m.strays = min(m.strays+1, maxStrays)
 	m, effects := m.end(ev)
@@ -153,10 +154,12 @@ func (m Machine) stray(ev Lost) (Machine, []Effect) {
 	return m, effects
 }
 
-// lose follows the advice of an end. Replaced means to stop, unless it may have
-// been by an attempt of the client's own: a node that was frozen, or cut off, reads
-// its connect long after the client has given up on it and gone elsewhere. Each
-// attempt is forgiven once: another client of the session replaces this one again.
+// lose applies the reconnect advice for a lost connection or failed attempt.
+//
+// Replaced normally means stop, but the client's own abandoned attempt can also cause it. A
+// frozen or partitioned node may process a connect command long after the client has
+// connected elsewhere. Each abandoned attempt therefore allows one reconnect. If another
+// client really is using the session, it replaces this client again.
 func (m Machine) lose(end End) (Machine, []Effect) {
 	stop := end.Advice == cause.Stop
 	if stop && m.strays > 0 && end.Code == cause.Replaced {
@@ -180,11 +183,11 @@ func (m Machine) lose(end End) (Machine, []Effect) {
 	return m, []Effect{StopStableTimer{}, Enter{Suspended}, retry}
 }
 
-// freePlannedCloses is how many planned closes in a row reset the backoff. More than that without
-// a stable connection between them are a server that flaps.
+// freePlannedCloses is the number of consecutive planned closes that reset the backoff.
+// More than this without a stable connection indicates a flapping server.
 const freePlannedCloses = 3
 
-// backOff returns the wait before the next attempt, and counts the failure.
+// backOff counts a failure and returns the delay before the next attempt.
 func (m Machine) backOff(end End) (Machine, StartRetryTimer) {
 	if m.state == Connecting && end.MoreURLs {
 		return m, StartRetryTimer{end.RetryAfter, AtOnce}

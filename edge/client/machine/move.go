@@ -1,21 +1,21 @@
 package machine
 
-// The rules of a move: make before break. The server asks for it by a push,
-// and goes on delivering until one side has closed this connection. The other
-// connection resumes the session, which fences this one: from then on its commands
-// are refused. So there are three parts:
+// A move opens the new connection before it closes the old one. The server requests the
+// move with a push message and keeps delivering on the old connection until either side
+// closes it. When the new connection resumes the session, the old one is fenced, which
+// means that the server rejects its commands. A move has three phases:
 //
-//	started   the other connection is dialed; this one does everything
-//	fenced    the other one was answered and subscribes; this one delivers
-//	finished  the other one is in use; this one waits for its last answers
+//	started   the new connection is being dialed; the old one handles everything
+//	fenced    the new connection is subscribing; the old one still delivers
+//	finished  the new connection is in use; the old one awaits pending responses
 //
-// The state stays Connected all along. A move that fails before it fences continues
-// with its remaining URLs, and its connection goes on until the server closes it. One that
-// fails later takes its connection with it, as that could send nothing more.
-// A connection that ends under its move leaves the move to succeed it.
+// The state remains Connected throughout. If a move fails before fencing, the client tries
+// the remaining URLs and keeps the old connection until the server closes it. If a move
+// fails after fencing, the client also closes the old connection, which can no longer send
+// commands. If the old connection ends during a move, the move continues.
 
-// requestMove begins a move, or another one in place of a move that has not fenced
-// yet. What the connection of a fenced move asks for comes after that move.
+// requestMove starts a move, replacing any move that is not yet fenced. A request that
+// arrives on a move's new connection is deferred until that move finishes.
 func (m Machine) requestMove(ev MoveRequested) (Machine, []Effect) {
 	switch {
 	case m.state != Connected || ev.Attempt != m.attempt && ev.Attempt != m.moving:
@@ -39,7 +39,7 @@ func (m Machine) startMove(to Destination) (Machine, []Effect) {
 	return m, []Effect{StartMove{m.moving, to}}
 }
 
-// finishMove puts the other connection in the place of the one in use.
+// finishMove switches to the new connection and starts any deferred move.
 func (m Machine) finishMove() (Machine, []Effect) {
 	m.attempt = m.moving
 	after, effects := m.after, []Effect{FinishMove{m.goal.Within}}
@@ -51,7 +51,7 @@ func (m Machine) finishMove() (Machine, []Effect) {
 	return m, append(effects, rest...)
 }
 
-// failMove takes the end of the other connection.
+// failMove handles the loss of a move's new connection.
 func (m Machine) failMove(end End) (Machine, []Effect) {
 	orphan, fenced, goal := m.orphan, m.fenced, m.goal
 	m = m.forgetMove()
@@ -69,7 +69,7 @@ func (m Machine) failMove(end End) (Machine, []Effect) {
 	return m, []Effect{ReleaseCommands{}}
 }
 
-// cancelMove ends the move there is, if any.
+// cancelMove cancels the move in progress, if any.
 func (m Machine) cancelMove() (Machine, []Effect) {
 	if m.moving == 0 {
 		return m, nil

@@ -147,7 +147,7 @@ func TestNode(t *testing.T) {
 	h := harness.Start(t, harness.Setup{Config: config, Args: []string{"--applications.listen=127.0.0.1:0", "--edge.stream_secret=required",
 		"--applications.keys=test:demo:publish+read+users:" + hex.EncodeToString(key[:])}})
 	serveRPC(t, harness.ConnectApp(t, h.NATS))
-	api := h.Log.Find("applications may call")["app"]
+	api := h.Log.Find("application API listening")["app"]
 	environ := append(startProxies(t, h.Edge), "HAWSER_URL=ws://"+h.Edge+"/ws/demo", fmt.Sprintf("HAWSER_API=http://%v", api))
 	t.Run("asyncio", func(t *testing.T) { unittest(t, []string{"tests.test_node", "tests.test_tutorial"}, environ...) })
 	t.Run("uvloop", func(t *testing.T) {

@@ -1,7 +1,6 @@
-// Package clientv1 is the schema of the messages between a client and hawser: client.proto,
-// and the Go code that internal/gen makes of it.
+// Package clientv1 contains the messages exchanged between a client and hawser. The code is
+// generated from client.proto.
 //
-// It has data only, no goroutine and no rule. Package codec has the wire forms, PROTOCOL.md
-// what the messages mean. A field number is never used twice, and a released message only
-// grows.
+// Package codec implements the wire encodings, and PROTOCOL.md specifies the behavior.
+// Released messages may gain fields, but field numbers are never reused.
 package clientv1

@@ -18,7 +18,7 @@ export async function* follow(calls: Calls, command: Command & Required<Pick<Com
   try {
     for (let taken = 0; ; ) {
       while (come.length === 0) await new Promise<void>((resolve) => (wake = resolve));
-      if (crowded) throw new HawserError("server", 500, "the server has sent more answers than were allowed", false);
+      if (crowded) throw new HawserError("server", 500, "the server sent more responses than the flow control window allows", false);
       const { answer, error } = come.shift()!;
       if (error) throw error;
       const { more, ...payload } = answer!.rpc ?? {};

@@ -108,7 +108,7 @@ export class Calls {
 
   #startTimer(id: number, timeoutMs: number): Stop {
     return this.#env.after(timeoutMs, () => {
-      this.#settle(id, { error: new HawserError("timeout", 504, `no answer within ${timeoutMs} ms`, true) });
+      this.#settle(id, { error: new HawserError("timeout", 504, `no response within ${timeoutMs} ms`, true) });
     });
   }
 
@@ -218,12 +218,12 @@ export class Calls {
   #overflow(link: Link | undefined): HawserError | undefined {
     const full = link ? !link.writable : this.#queued >= this.#maxQueue;
     if (!full) return undefined;
-    const most = `${this.#maxQueue} commands wait`;
+    const most = `${this.#maxQueue} commands are already waiting`;
     const why = link
-      ? "maxBufferedBytes wait in the socket already"
+      ? "the socket's send buffer exceeds maxBufferedBytes"
       : this.#ready
-        ? `${most} already, as the server takes no more in a second (edge.rate_messages)`
-        : `${most} for a connection already`;
+        ? `${most} because of the server's rate limit (edge.rate_messages)`
+        : `${most} for a connection`;
     return new HawserError("queue_full", 429, `not sent: ${why}`, true);
   }
 
@@ -236,6 +236,6 @@ export class Calls {
 }
 
 function tooLong(bytes: number, most?: number): HawserError {
-  const limit = most ? `and the server takes at most ${most}` : "more than the server takes";
-  return new HawserError("usage", 413, `the message has ${bytes} bytes, ${limit} (edge.max_message_bytes)`, false);
+  const limit = most ? `which exceeds the server's limit of ${most}` : "which exceeds the server's limit";
+  return new HawserError("usage", 413, `the message is ${bytes} bytes long, ${limit} (edge.max_message_bytes)`, false);
 }

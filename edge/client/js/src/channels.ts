@@ -350,7 +350,7 @@ export class Channels {
         if (this.#wants(channel, asking)) {
           if (error) this.#refused(channel, error);
           else {
-            if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect, as the channel keeps no history (channels: has class: history where it is kept)`);
+            if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
           }
         }
@@ -470,7 +470,7 @@ export class Channels {
         if (gone()) return;
         if (answer) channel.roll?.count(link, toPresence(answer.presence ?? {}), this.#ears(channel));
         else if (error?.temporary) this.#later(channel, () => this.#count(channel, link));
-        else this.#reports.hint(`${channel.name}: nobody hears of joins and leaves: ${error?.message} (channels: has presence: true where they are kept)`);
+        else this.#reports.hint(`${channel.name}: joins and leaves will not be reported: ${error?.message} (set presence: true in the channel rule)`);
       });
       return true;
     }, true);

@@ -188,7 +188,7 @@ export class Hawser {
   /** Checks the options of a call, and returns its command with the trace context, and its timeout. */
   #prepare<C extends Command>(command: C, options: CallOptions | undefined): [C, number] {
     if (this.state === "closed" || this.state === "failed") throw closedError();
-    const { traceparent, tracestate, timeoutMs } = readOptions("the options of a call", options);
+    const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
     return [{ ...trace, ...command }, readTimeout(timeoutMs, this.#settings.commandTimeoutMs)];
   }

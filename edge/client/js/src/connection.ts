@@ -91,7 +91,7 @@ export class Connection {
     this.#retired = new Retired(env);
     this.#route = new Route(settings.urls);
     this.#health = new Health((now) => reports.degraded(now));
-    const passes = new HawserError("disconnected", 1006, "disconnected: WebSockets pass again", true);
+    const passes = new HawserError("disconnected", 1006, "disconnected: WebSockets are available again", true);
     this.#way = new Way(env, settings.WebSocket, () => this.#link?.fail(passes));
     this.#tokens = new Tokens(env, settings, (error) => reports.error(error));
   }

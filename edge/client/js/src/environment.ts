@@ -46,7 +46,7 @@ export const realEnvironment: Environment = {
     try {
       const headers = { "Content-Type": "application/json" };
       const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body), signal: controller.signal });
-      if (!response.ok) throw new Error(`the server answered ${response.status}`);
+      if (!response.ok) throw new Error(`the server responded with ${response.status}`);
       return await response.json();
     } finally {
       clearTimeout(timer);

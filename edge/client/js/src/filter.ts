@@ -83,7 +83,7 @@ function compileTag(tag: string, given: unknown): Condition[] {
   checkTagName("filter", tag);
   const value = unwrapJSON(`filter: ${tag}`, given);
   const comparisons = definedEntries(typeOf(value) === "Object" ? (value as object) : { in: value });
-  if (comparisons.length === 0) throw usageError(`filter: ${tag} has no comparison`);
+  if (comparisons.length === 0) throw usageError(`filter: ${tag} has no operator`);
   return comparisons.map(([comparison, operand]) => {
     const values = Array.from(Array.isArray(operand) ? operand : [operand], (one) => toScalar(`filter: ${tag}`, one));
     if (values.length === 0 || values.length > MAX_VALUES) throw usageError(`filter: ${tag} has ${values.length} values, but needs 1 to ${MAX_VALUES}`);
@@ -105,7 +105,7 @@ function compileTest(tag: string, comparison: string, values: readonly Scalar[])
     return (text) => (text !== undefined && (texts.includes(text) || equalsNumber(text))) === (comparison === "in");
   }
   const holds = ORDERS.get(comparison);
-  if (!holds) throw usageError(`filter: ${tag} has the unknown comparison ${describe(comparison)}; use in, not, prefix, lt, lte, gt or gte`);
+  if (!holds) throw usageError(`filter: ${tag} has the unknown operator ${describe(comparison)}; use in, not, prefix, lt, lte, gt or gte`);
   const bound = texts.length === 1 && parseDecimal(texts[0]!);
   if (!bound) throw invalidValue(`filter: ${tag} ${comparison}`, "one number", texts.join());
   return (text = "") => {

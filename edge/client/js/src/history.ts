@@ -45,7 +45,7 @@ export function toGetHistory(channel: string, query: HistoryQuery | undefined): 
   const { newest, limit, ...rest } = readOptions("history: the query", query);
   const since = readPosition("history: since", rest.since);
   const before = readPosition("history: before", rest.before);
-  if (since && (newest || before)) throw usageError(`history: ${before ? "before" : "newest"} with since: want one of them`);
+  if (since && (newest || before)) throw usageError(`history: ${before ? "before" : "newest"} and since cannot be combined`);
   checkLimit("history: limit", limit, MAX_PAGE);
   return { channel, ...(since && { since }), ...(before && { before }), ...(limit && { limit }), ...(newest && { newest: true }), ...compileFilter(rest.filter).toMember() };
 }
@@ -53,7 +53,7 @@ export function toGetHistory(channel: string, query: HistoryQuery | undefined): 
 /** @internal @throws HawserError `usage` unless `limit` is absent or an integer from 1 to `most`. */
 export function checkLimit(name: string, limit: number | undefined, most = Infinity): void {
   if (limit === undefined || limit === null || (Number.isSafeInteger(limit) && limit >= 1 && limit <= most)) return;
-  throw usageError(`${name} ${describe(limit)}: want ${most === Infinity ? "an integer of at least 1" : `1 to ${most}`}`);
+  throw usageError(`${name} ${describe(limit)}: must be ${most === Infinity ? "an integer of at least 1" : `between 1 and ${most}`}`);
 }
 
 /** @internal Its answer. */

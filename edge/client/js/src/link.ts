@@ -95,7 +95,7 @@ export class Link {
     socket.onmessage = (event) => this.#read(event.data);
     socket.onclose = ({ code, reason }) => this.#lose(this.#opened ? this.#closed(code, reason) : notOpened(code));
     socket.onerror = ({ message }) => this.#failed(message);
-    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#timeOut("no welcome", settings.connectTimeoutMs));
+    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#timeOut("no response to connect", settings.connectTimeoutMs));
   }
 
   /** Whether the socket has room for one more command. */
@@ -143,7 +143,7 @@ export class Link {
     const pongMs = this.#sooner(this.#pongMs, SOON_PONG_MS);
     this.#setTimer(pongMs, () => {
       this.#silent = true;
-      this.#timeOut("no pong", pongMs);
+      this.#timeOut("no response to ping", pongMs);
     });
   }
 
@@ -198,7 +198,7 @@ export class Link {
     try {
       messages = decode(data);
     } catch (cause) {
-      const error = new HawserError("disconnected", 1002, "the server sent what is not hawser.v1.json", true, { cause });
+      const error = new HawserError("disconnected", 1002, "the server sent a message that is not valid hawser.v1.json", true, { cause });
       this.#drop(lossOf(error));
       return;
     }

@@ -165,7 +165,7 @@ const CONTROL = /[\0-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/
 
 function absolute(url: string | undefined): string {
   if (typeof url !== "string" && !(url as unknown as URL | undefined)?.href) throw invalidValue("url", "a string such as ws://host/ws/TENANT", url);
-  const refuse = (want: string, cause?: unknown) => usageError(`url ${JSON.stringify(url)}: want ${want}`, cause);
+  const refuse = (want: string, cause?: unknown) => usageError(`url ${JSON.stringify(url)}: expected ${want}`, cause);
   let whole = String(url).trim();
   if (!/^[a-z][a-z\d+.-]*:/i.test(whole)) {
     try {
@@ -187,17 +187,17 @@ function absolute(url: string | undefined): string {
 
 function check(settings: Settings): void {
   const { urls } = settings;
-  if (!urls.length) throw usageError("url []: want at least one");
+  if (!urls.length) throw usageError("url []: at least one URL is required");
   // A token that left over TLS is not sent without it.
-  if (new Set(urls.map((url) => url.split(":")[0])).size > 1) throw usageError(`url ${JSON.stringify(urls)}: want ws: for all, or wss:`);
+  if (new Set(urls.map((url) => url.split(":")[0])).size > 1) throw usageError(`url ${JSON.stringify(urls)}: all URLs must use the same scheme`);
   if (typeof settings.WebSocket !== "function") {
-    throw usageError("there is no global WebSocket here: pass the option WebSocket, such as that of the package ws");
+    throw usageError("no global WebSocket is available: set the WebSocket option, for example to the class from the ws package");
   }
   for (const name of Object.keys(defaults) as (keyof typeof defaults)[]) {
     const value = settings[name];
     const type = typeof defaults[name];
     if (typeof value !== type || (typeof value === "number" && !(value >= 1))) {
-      throw usageError(`${name} ${describe(value)}: want ${type === "number" ? "a number of at least 1" : `a ${type}`}`);
+      throw usageError(`${name} ${describe(value)}: must be ${type === "number" ? "a number of at least 1" : `a ${type}`}`);
     }
   }
   for (const name of ["clientName", "clientVersion"] as const) {
@@ -208,6 +208,6 @@ function check(settings: Settings): void {
   checkFunction("accept", settings.accept);
   if (settings.AppState && typeof settings.AppState.addEventListener !== "function") throw invalidValue("AppState", "the AppState of React Native", settings.AppState);
   if (settings.backoffMaxMs < settings.backoffMinMs) {
-    throw usageError(`backoffMaxMs ${settings.backoffMaxMs}: want at least backoffMinMs ${settings.backoffMinMs}`);
+    throw usageError(`backoffMaxMs ${settings.backoffMaxMs}: must be at least backoffMinMs ${settings.backoffMinMs}`);
   }
 }

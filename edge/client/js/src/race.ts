@@ -48,7 +48,7 @@ export class Race {
     const ms = this.#route.answerTimeoutMs;
     this.#stopTimer = this.#env.after(ms, () => {
       this.#abandoned = true;
-      link.fail(new HawserError("disconnected", 1006, `disconnected: no response to connect within ${ms} ms, so the next URL is tried`, true));
+      link.fail(new HawserError("disconnected", 1006, `disconnected: no response to connect within ${ms} ms; trying the next URL`, true));
     });
   }
 

@@ -131,7 +131,7 @@ export function useHawser(): Hawser {
 
 function useScope(): Scope {
   const scope = useContext(Context);
-  if (!scope) throw new Error("hawser: this component wants a <HawserProvider> above it");
+  if (!scope) throw new Error("hawser: this component must be rendered inside a <HawserProvider>");
   return scope;
 }
 

@@ -9,10 +9,10 @@ const MAX_TEXTS = 10;
 
 /** The settings of the server behind an error that does not name them, by its code. */
 const SETTINGS: Readonly<Record<number, string>> = {
-  403: "tokens grant channels in hw.sub and hw.pub, and the rules in channels: of hawser.yml say what others may",
-  404: "see channels: in hawser.yml for the patterns, and class: history for what is kept",
-  429: "see edge.max_channels",
-  4001: "hawser token check explains a token; see auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous",
+  403: "check the token's hw.sub and hw.pub claims, and the channel rules in hawser.yml",
+  404: "check that a channel rule in hawser.yml matches the channel; history requires class: history",
+  429: "check edge.max_channels",
+  4001: "run 'hawser token check' on the token, and check auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous",
 };
 
 /**
@@ -51,8 +51,8 @@ export class Reports {
 
   degraded(now: Degraded): void {
     this.emit("degraded", now);
-    if (now.reason === "history") this.#warn("degraded", "channels with history are unavailable now (history); other channels work");
-    else if (now.on) this.#warn("degraded", `the node cannot deliver now (${now.reason}): its log says why, such as a wrong nats.url, nats.user or nats.password_file`);
+    if (now.reason === "history") this.#warn("degraded", "channels with history are temporarily unavailable; other channels are not affected");
+    else if (now.on) this.#warn("degraded", `the node cannot deliver publications (${now.reason}); check its log for the cause, such as an incorrect nats.url, nats.user or nats.password_file`);
   }
 
   /** Writes `text` unless `event` has a listener, or it stands there already. */
@@ -70,7 +70,7 @@ export class Reports {
 export function unreached({ kind, code, message, temporary }: HawserError, url: string): HawserError {
   const { origin, protocol } = globalThis.location ?? {};
   const place = url.replace(/\?.*/, "");
-  const page = origin ? `, is this page's origin ${origin} in edge.origins, and does the page's Content-Security-Policy, if it has one, allow it` : "";
-  const secure = protocol === "https:" && place.startsWith("ws:") ? " A page of https: may only use wss:." : "";
-  return new HawserError(kind, code, `${message}. Is hawser at ${place}, is the path /ws/TENANT${page}?${secure}`, temporary);
+  const page = origin ? ` Also check that edge.origins includes this page's origin ${origin}, and that any Content-Security-Policy allows the connection.` : "";
+  const secure = protocol === "https:" && place.startsWith("ws:") ? " A page served over https: must use wss:." : "";
+  return new HawserError(kind, code, `${message}. Check that hawser is running at ${place} and that the path is /ws/TENANT.${page}${secure}`, temporary);
 }

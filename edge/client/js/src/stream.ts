@@ -77,7 +77,7 @@ export class StreamSocket implements WebSocketLike {
 
   async #post(url: string, request: RequestInit): Promise<Response> {
     const answer = await fetch(url, { method: "POST", credentials: this.#credentials, ...request });
-    if (!answer.ok) throw new Error(`the server answered ${answer.status}`);
+    if (!answer.ok) throw new Error(`the server responded with ${answer.status}`);
     return answer;
   }
 

@@ -111,7 +111,7 @@ export function checkSubscribeOptions(handler: unknown, { history, since, recove
   checkFunction("subscribe: leave", leave);
   if (recover !== "latest") checkFunction('subscribe: recover, unless it is "latest",', recover);
   checkLimit("subscribe: history", history);
-  if (history && since) throw usageError("subscribe: history with since: want one of them");
+  if (history && since) throw usageError("subscribe: history and since cannot be combined");
 }
 
 export interface SubscriptionEvents {
@@ -269,7 +269,7 @@ export class Subscription<T = unknown> {
   }
 
   #fail(cause: unknown): void {
-    const message = `recover of ${this.channel} failed: ${describe(cause)}`;
+    const message = `the recover function for ${this.channel} failed: ${describe(cause)}`;
     if (this.#state !== "ended") this.#leave(this, new HawserError("recover", 500, message, false, { cause }));
   }
 

@@ -104,7 +104,7 @@ export class Tokens {
     if (typeof source !== "function") return Promise.resolve(clean(source));
     return new Promise((resolve, reject) => {
       const limitMs = this.#settings.connectTimeoutMs;
-      const stop = this.#env.after(limitMs, () => reject(tokenError(`gave none within ${limitMs} ms`)));
+      const stop = this.#env.after(limitMs, () => reject(tokenError(`did not return within ${limitMs} ms`)));
       const call = async () => clean(await source(reason)); // async: catches what it throws at once, too
       call().then(resolve, (why) => reject(why instanceof HawserError ? why : tokenError(`failed: ${describe(why)}`, why))).finally(stop);
     });
@@ -114,7 +114,7 @@ export class Tokens {
 /** Endpoints and files end with a line break that is no part of the token. */
 function clean(token: string | null | undefined): string | undefined {
   if (token === undefined || token === null) return undefined;
-  if (typeof token !== "string") throw usageError(`token: got an ${typeof token}, maybe a whole JSON answer: want the text of a JWT`);
+  if (typeof token !== "string") throw usageError(`token: got an ${typeof token} instead of a JWT string; pass the token itself, not the whole JSON response`);
   return token.trim();
 }
 

@@ -257,7 +257,7 @@ export function byteLength(text: string): number {
 export function decode(frame: unknown): ServerMessage[] {
   const parsed: unknown = JSON.parse(frame as string);
   const messages = Array.isArray(parsed) ? parsed : [parsed];
-  if (!messages.every((m) => typeof m === "object" && m !== null)) throw new TypeError("want objects");
+  if (!messages.every((m) => typeof m === "object" && m !== null)) throw new TypeError("expected JSON objects");
   return messages;
 }
 

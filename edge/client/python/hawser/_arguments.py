@@ -27,14 +27,14 @@ def invalid_argument(name: str, expected: str, value: object) -> HawserError:
     try:
         shown = reprlib.repr(value)
     except ValueError:  # an integer with more digits than Python converts
-        shown = f"this {type(value).__name__}"
-    return usage_error(f"{name}: want {expected}, not {shown}")
+        shown = f"a value of type {type(value).__name__}"
+    return usage_error(f"{name}: expected {expected}, got {shown}")
 
 
 def check_text(name: str, value: object) -> str:
     """Accepts a string that UTF-8 can encode. The error omits the value, which may be a secret."""
     if not isinstance(value, str):
-        raise usage_error(f"{name}: want a string, not {type(value).__name__}")
+        raise usage_error(f"{name}: expected a string, got {type(value).__name__}")
     try:
         return value.encode().decode()  # also turns a member of a string enum into a plain string
     except UnicodeEncodeError:
@@ -67,7 +67,7 @@ def check_callback(name: str, value: object, *, may_be_async: bool = False) -> N
     if value is not None and not callable(value):
         raise invalid_argument(name, "a function", value)
     if not may_be_async and inspect.iscoroutinefunction(value):
-        raise usage_error(f"{name}: want a plain function, which may start a task")
+        raise usage_error(f"{name}: must be a regular function, not a coroutine function; start a task from it if necessary")
 
 
 def check_position(name: str, value: object) -> Position | None:

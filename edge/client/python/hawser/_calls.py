@@ -97,7 +97,7 @@ class Calls:
             while True:
                 answer = await answers.get()
                 if crowded:
-                    raise HawserError("server", 500, "the server has sent more answers than were allowed", False)
+                    raise HawserError("server", 500, "the server sent more responses than the flow control window allows", False)
                 if isinstance(answer, HawserError):
                     raise answer
                 found: Message = answer.get("rpc", {})
@@ -206,7 +206,7 @@ class Calls:
         return True
 
     def _start_timer(self, call_id: int, timeout: float) -> asyncio.TimerHandle:
-        late = HawserError("timeout", 504, f"no answer within {timeout:g} s", True)
+        late = HawserError("timeout", 504, f"no response within {timeout:g} s", True)
         return self._loop.call_later(timeout, self._settle, call_id, late)
 
     def _send(self, call: Call, link: Link) -> None:
@@ -239,13 +239,13 @@ class Calls:
         if link:
             if link.buffered <= MAX_BUFFERED:
                 return None
-            why = f"{MAX_BUFFERED} bytes wait in the socket already"
+            why = f"the socket's send buffer already holds {MAX_BUFFERED} bytes"
         elif self._queued < MAX_QUEUE:
             return None
         elif self._ready:
-            why = f"{MAX_QUEUE} commands wait already, as the server takes no more in a second (edge.rate_messages)"
+            why = f"{MAX_QUEUE} commands are already waiting because of the server's rate limit (edge.rate_messages)"
         else:
-            why = f"{MAX_QUEUE} commands wait for a connection already"
+            why = f"{MAX_QUEUE} commands are already waiting for a connection"
         return HawserError("queue_full", 429, f"not sent: {why}", True)
 
     def _next_id(self) -> int:
@@ -256,5 +256,5 @@ class Calls:
 
 
 def too_long(text: bytes, most: int = 0) -> HawserError:
-    limit = f"and the server takes at most {most}" if most else "more than the server takes"
-    return usage_error(f"the message has {len(text)} bytes, {limit} (edge.max_message_bytes)", 413)
+    limit = f"which exceeds the server's limit of {most}" if most else "which exceeds the server's limit"
+    return usage_error(f"the message is {len(text)} bytes long, {limit} (edge.max_message_bytes)", 413)

@@ -399,7 +399,7 @@ class Channels:
                         self._refused(channel, outcome)
                     else:
                         if latest and not outcome.get("subscribed", {}).get("recoverable"):
-                            log.warning("%s: recover=\"latest\" has no effect, as the channel keeps no history", channel.name)
+                            log.warning("%s: recover=\"latest\" has no effect because the channel has no history", channel.name)
                         self._accepted(channel, asking, outcome.get("subscribed", {}), read)
                 over()
 
@@ -513,8 +513,8 @@ class Channels:
                 elif outcome.temporary:
                     channel.call_later(BACKOFF_MIN, lambda: self._count(channel, link))
                 else:
-                    why = "channels: has presence: true where they are kept"
-                    log.warning("%s: nobody hears of joins and leaves: %s (%s)", channel.name, outcome.message, why)
+                    why = "set presence: true in the channel rule"
+                    log.warning("%s: joins and leaves will not be reported: %s (%s)", channel.name, outcome.message, why)
 
             self._send(link, {"presence": {"channel": channel.name}}, done)
             return True
@@ -564,7 +564,7 @@ class Channels:
         if channel.source and asking and channel.source is asking.link:
             self._suspend(channel)  # it was given up to ask for more
         level = logging.WARNING if channel.attempt == 1 else logging.INFO  # once may happen
-        log.log(level, "%s: not subscribed yet, and tried again: %s", channel.name, error)
+        log.log(level, "%s: subscribing failed and will be retried: %s", channel.name, error)
         ceiling = min(BACKOFF_MAX, BACKOFF_MIN * 2 ** min(channel.attempt, 30))
         channel.attempt += 1
         channel.call_later(random.random() * ceiling, lambda: self._ask(channel))

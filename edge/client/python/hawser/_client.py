@@ -36,7 +36,7 @@ class Client:
         try:
             self._loop = asyncio.get_running_loop()
         except RuntimeError:
-            raise usage_error("connect: make the client in a coroutine, as it belongs to the running event loop") from None
+            raise usage_error("connect: must be called from a coroutine, because the client needs a running event loop") from None
         self._settings = settings
         self._calls = Calls(settings.encoder)
         self._channels = Channels(settings, self._calls)
@@ -120,7 +120,7 @@ class Client:
         history = check_integer("subscribe: history", history or 0, 0, sys.maxsize)
         since = check_position("subscribe: since", since)
         if history and since:
-            raise usage_error("subscribe: history with since: want one of them")
+            raise usage_error("subscribe: history and since cannot be combined")
         if recover and recover != "latest" and not callable(recover):
             raise invalid_argument("subscribe: recover", 'a function or "latest"', recover)
         check_callback("subscribe: join", join or None)

@@ -21,7 +21,7 @@ def build_history(channel: str, *, since: object, before: object, newest: object
         if position := check_position(f"history: {name}", given):
             request[name] = wire_position(position)
     if "since" in request and (newest or "before" in request):
-        raise usage_error(f"history: {'newest' if newest else 'before'} with since: want one of them")
+        raise usage_error(f"history: {'newest' if newest else 'before'} and since cannot be combined")
     if limit is not None:
         request["limit"] = check_integer("history: limit", limit, 1, MAX_PAGE)
     if newest or "before" in request:  # a node that ignores before then returns a page that check_page recognizes

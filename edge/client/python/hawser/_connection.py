@@ -175,11 +175,11 @@ class Connection:
             # That a connection ends, and comes back at once, is no news.
             known = self._worked and previous == "connected" and error.code not in (SLOW_CONSUMER, RATE_LIMITED)
             level = logging.INFO if known else logging.DEBUG if str(error) == self._warned else logging.WARNING
-            log.log(level, "%s (the next try is in %.1f s)", error, retry_in)
+            log.log(level, "%s (retrying in %.1f s)", error, retry_in)
             if not known:
                 self._warned = str(error)
         elif error:  # failed: most often a call has it as its exception
-            log.log(logging.WARNING if self._worked else logging.INFO, "%s (the client has given up)", error)
+            log.log(logging.WARNING if self._worked else logging.INFO, "%s (not retrying)", error)
         elif state == "connected" and self.session:
             log.log(logging.WARNING if self._warned else logging.INFO, "connected to node %s", self.session.node)
             self._warned = ""
@@ -256,7 +256,7 @@ class Connection:
         self._await_end(link)
         race = None if link.welcome else self._race
         if race and not race.lost(link, loss):
-            return log.info("%s (other handshakes are pending)", loss.error)
+            return log.info("%s (other URLs are still being tried)", loss.error)
         if link.unanswered:
             self._stray()
         if race:
@@ -265,7 +265,7 @@ class Connection:
                 self._route.repeat(race.round, link.url)
             loss = self._way.missed(link, loss, bool(race.round.queue) and not loss.floor)
             if self._way.streams:
-                log.info("WebSockets do not get through: going on by HTTP")
+                log.info("WebSockets are blocked; falling back to HTTP streaming")
         if loss.foreign and self._worked:  # mostly a proxy without its server
             loss = loss._replace(advice="retry")
         if loss.error.code == TOKEN_EXPIRED and self._tokens.absent:  # the application decides anew about a login by cookie
@@ -312,7 +312,7 @@ class Connection:
             if blocks_delivery(link.degraded):
                 self._move_on(link)
         elif "error" in message:
-            log.info("the server says: %s", server_error(message["error"]))
+            log.info("error from the server: %s", server_error(message["error"]))
 
     def _answered(self, link: Link, message: Message) -> None:
         """A call that was not done because the session has a newer connection is done there.
@@ -363,7 +363,7 @@ class Connection:
         if now == self.degraded:
             return
         self.degraded = now
-        log.warning(f"the node cannot deliver now ({now.reason})" if now.on else "the node can deliver again, or another one is in use")
+        log.warning(f"the node cannot deliver publications ({now.reason})" if now.on else "publication delivery has resumed")
         if self._settings.on_degraded:
             self._loop.call_soon(self._settings.on_degraded, now)
 
@@ -645,7 +645,7 @@ def blocks_delivery(state: Degraded) -> bool:
 
 def moved_error() -> HawserError:
     """Ends the calls and streams that are still running on a connection that a move has replaced."""
-    message = "disconnected: the session moved to another node before the call ended; the call may or may not have been done"
+    message = "disconnected: the session moved to another node before the call finished; the call may or may not have been executed"
     return HawserError("disconnected", MOVED, message, True)
 
 

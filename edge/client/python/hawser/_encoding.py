@@ -53,7 +53,7 @@ def convert_standard_type(value: object) -> object:
         return str(value)
     if isinstance(value, Mapping):
         return dict(value)
-    raise TypeError(f"{type(value).__name__} has no JSON form (the option encoder can convert it)")
+    raise TypeError(f"{type(value).__name__} is not JSON serializable (use the encoder option to convert it)")
 
 
 def is_too_deep(text: str) -> bool:

@@ -9,9 +9,9 @@ Kind = Literal["server", "timeout", "queue_full", "disconnected", "closed", "tok
 # The settings of the server behind a refusal that does not name them, by code.
 # Those after HTTP are for commands about channels: an rpc has the codes of its service.
 HINTS = {
-    403: "tokens grant channels in hw.sub and hw.pub, and the rules in channels: of hawser.yml say what others may",
-    404: "see channels: in hawser.yml for the patterns, and class: history for what is kept",
-    4001: "hawser token check explains a token; see auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous",
+    403: "check the token's hw.sub and hw.pub claims, and the channel rules in hawser.yml",
+    404: "check that a channel rule in hawser.yml matches the channel; history requires class: history",
+    4001: "run `hawser token check` on the token, and check auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous",
 }
 
 
@@ -44,7 +44,7 @@ class HawserError(Exception):
 
 
 def closed_error() -> HawserError:
-    return HawserError("closed", 1000, "the client is closed: make another one")
+    return HawserError("closed", 1000, "the client is closed; create a new client")
 
 
 def usage_error(message: str, code: int = 400) -> HawserError:

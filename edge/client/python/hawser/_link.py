@@ -147,7 +147,7 @@ class Link:
         self._socket: _stream.Stream | _websocket.WebSocket = _stream.Stream(url, settings, self) if streams else _websocket.WebSocket(url, settings, self)
         limit = settings.connect_timeout
         # One timer: the deadline of connect, then the next ping, then its pong.
-        self._timer = self._loop.call_later(limit, self._time_out, "no welcome", limit)
+        self._timer = self._loop.call_later(limit, self._time_out, "no response to connect", limit)
 
     @property
     def buffered(self) -> int:
@@ -202,7 +202,7 @@ class Link:
         try:
             messages = decode(text)
         except (ValueError, RecursionError):
-            return self._drop(loss_of(HawserError("disconnected", 1002, "the server sent what is not hawser.v1.json", True)))
+            return self._drop(loss_of(HawserError("disconnected", 1002, "the server sent a message that is not valid hawser.v1.json", True)))
         if self._probing:
             self._watch()
         for message in messages:
@@ -290,7 +290,7 @@ class Link:
             if self._loop.time() - self._socket.read_at < pong:  # a ping frame
                 return self._watch()
             self.silent = True
-            self._time_out("no pong", pong)
+            self._time_out("no response to ping", pong)
 
         self._set_timer(pong, unheard)
 
@@ -298,7 +298,7 @@ class Link:
         self._timer.cancel()
         self._timer = self._loop.call_later(seconds, then)
 
-    def _time_out(self, what: Literal["no welcome", "no pong"], seconds: float) -> None:
+    def _time_out(self, what: Literal["no response to connect", "no response to ping"], seconds: float) -> None:
         self._drop(loss_of(HawserError("disconnected", 1006, f"disconnected: {what} from {self.url} within {seconds:g} s", True)))
 
     # The end.
@@ -328,12 +328,12 @@ def loss_of_refusal(refusal: _websocket.Refusal, url: str) -> Loss:
     advice = CAUSES[code].advice
     if temporary and advice == "stop":
         advice = "retry"
-    text = f"could not connect to {url}: the server answered {status}" + (f" {reason}" if reason else "") + f": {message}"
+    text = f"could not connect to {url}: the server responded with {status}" + (f" {reason}" if reason else "") + f": {message}"
     if not reason:
         path = re.sub(r"^wss?://[^/]*", "", url)
         text += (
-            " (not hawser's answer: does the proxy in front of it reach a node?)"
+            " (the response is not from hawser; check that the proxy can reach a node)"
             if status >= 500
-            else f" (not hawser's answer: is {path!r} the path of a tenant, /ws/TENANT, and does a proxy in front pass it on with Upgrade?)"
+            else f" (the response is not from hawser; check that {path!r} has the form /ws/TENANT and that any proxy forwards the Upgrade header)"
         )
     return Loss(advice, HawserError("disconnected", code, text, advice != "stop"), retry_after, foreign=not reason)

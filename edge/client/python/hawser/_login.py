@@ -27,5 +27,5 @@ async def build_login(command_id: int, login: Login, encoder: Encoder | None) ->
     except HawserError:
         raise
     except Exception as why:
-        raise HawserError("token", 401, f"the data function of login failed: {why!r}", True) from why
+        raise HawserError("token", 401, f"the login data function failed: {why!r}", True) from why
     return encode({"id": command_id, "rpc": {"method": login.method, **payload(data)}}, encoder)

@@ -74,5 +74,5 @@ class Race:
 
     def _abandon(self, link: Link, seconds: float) -> None:
         self._abandoned = True
-        message = f"disconnected: no response to connect from {link.url} within {seconds:g} s, so the next URL is tried"
+        message = f"disconnected: no response to connect from {link.url} within {seconds:g} s; trying the next URL"
         link.fail(HawserError("disconnected", 1006, message, True))

@@ -74,9 +74,9 @@ class Settings:
     def check(self) -> None:
         """Raises HawserError for the first option that cannot work."""
         if not self.urls:
-            raise usage_error("url: want at least one")
+            raise usage_error("url: at least one URL is required")
         if len({url.split(":")[0] for url in self.urls}) > 1:  # a token that left over TLS is not sent without it
-            raise usage_error(f"url {list(self.urls)}: want ws: for all, or wss:")
+            raise usage_error(f"url {list(self.urls)}: all URLs must use the same scheme")
         for name in ("accept", "on_state", "on_direct", "on_degraded", "on_resubscribed", "encoder"):
             check_callback(name, getattr(self, name) or None)
         check_callback("recover", self.recover or None, may_be_async=True)
@@ -84,17 +84,17 @@ class Settings:
             check_text("token", self.token)
         if self.login is not None:
             if not isinstance(self.login, Login):
-                raise usage_error(f"login: want hawser.Login(method, data), not {type(self.login).__name__}")
+                raise usage_error(f"login: expected hawser.Login(method, data), got {type(self.login).__name__}")
             check_text("login: method", self.login.method)
         check_ssl(self.ssl)
         for name in ("connect_timeout", "command_timeout"):
             if not getattr(self, name) > 0:
-                raise usage_error(f"{name} {getattr(self, name)}: want seconds above 0")
+                raise usage_error(f"{name} {getattr(self, name)}: must be a positive number of seconds")
         for name, value in (("name", self.name), ("version", self.version)):
             if len(check_text(name, value).encode()) > 64:
-                raise usage_error(f"{name}: want at most 64 bytes")
+                raise usage_error(f"{name}: must be at most 64 bytes")
         if not isinstance(self.headers, Mapping):
-            raise usage_error(f"headers: want a mapping, not {type(self.headers).__name__}")
+            raise usage_error(f"headers: expected a mapping, got {type(self.headers).__name__}")
         for header, value in self.headers.items():
             if re.search(r"[\r\n]", check_text("headers: name", header) + check_text(f"headers: {header!r}", value)):
                 raise usage_error(f"headers: {header!r} has a line break")
@@ -151,11 +151,11 @@ def urls_of(url: str | Sequence[str]) -> tuple[str, ...]:
 def checked(url: str) -> str:
     address = address_of(re.sub(r"^http", "ws", url.strip()))
     if address is None:
-        raise usage_error(f"url {url!r}: want ws://host/ws/TENANT")
+        raise usage_error(f"url {url!r}: expected ws://host/ws/TENANT")
     if "@" in address.netloc:
-        raise usage_error("url: want no user in it; tokens go into token=, a proxy's login into headers=")
+        raise usage_error("url: must not contain credentials; pass a token with token= and proxy credentials with headers=")
     route = address.path.split("?")[0]
     # Elsewhere a balancer may serve any path.
     if LOOPBACK.fullmatch(address.host) and re.match(r"/(ws(/|$))?$|/ws/", route) and not TENANT_PATH.fullmatch(route):
-        raise usage_error(f"url {url!r}: want the path /ws/TENANT, such as {address.scheme}://{address.netloc}/ws/demo")
+        raise usage_error(f"url {url!r}: expected the path /ws/TENANT, such as {address.scheme}://{address.netloc}/ws/demo")
     return f"{address.scheme}://{address.netloc}{address.path}"

@@ -75,7 +75,7 @@ async def request(method: str, url: str, settings: Settings, headers: dict[str, 
             first, *rest = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1").split("\r\n")
             status = first.partition(" ")[2][:3]
             if not first.startswith("HTTP/1.") or not status.isdecimal():
-                raise ValueError(f"the server answers {first[:80]!r}, which is no HTTP")
+                raise ValueError(f"the server's response is not HTTP: {first[:80]!r}")
             if status == "101" or not status.startswith("1"):
                 named = (line.partition(":") for line in rest if line)
                 return Answer(reader, writer, int(status), {name.strip().lower(): value.strip() for name, _, value in named})
@@ -182,7 +182,7 @@ class Stream:
             rest.append(end)
             size += len(end)
             if size > MAX_MESSAGE:
-                return 1006, f"a message of more than {MAX_MESSAGE} bytes"
+                return 1006, f"received a message of more than {MAX_MESSAGE} bytes"
             await asyncio.sleep(0)  # others have their turn
         return 1006, "the server ended the stream"
 
@@ -193,7 +193,7 @@ class Stream:
             return self._owner.received(line.decode())
         said = json.loads(line)
         if not isinstance(said, dict) or not said.get("stream"):  # pyright: ignore[reportUnknownMemberType]
-            raise ValueError("the server that answers is no hawser, or a proxy has changed what it says")
+            raise ValueError("the server is not hawser, or a proxy modified the response")
         self._name = str(said["stream"])  # pyright: ignore[reportUnknownArgumentType]
         if secret := said.get("secret"):  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
             self._secret = f"secret={secret}\n".encode()
@@ -215,7 +215,7 @@ class Stream:
                 answer = await asyncio.wait_for(request("POST", url, self._settings, headers, text), COMMAND_TIMEOUT)
                 answer.close()
                 if answer.status != 204:
-                    raise ValueError(f"the server answered {answer.status} to a command")
+                    raise ValueError(f"the server responded with {answer.status} to a command")
             except Exception as why:
                 self._end(1006, explain(why))  # whether the server has the frame is not known
                 return self.abort()
@@ -293,7 +293,7 @@ class Way:
             self._wait = min(10 * self._wait, LAST_LOOK)
             passes = await self._passes(link.url)
         self.streams = False
-        link.fail(HawserError("disconnected", 1006, "disconnected: WebSockets pass again", True))
+        link.fail(HawserError("disconnected", 1006, "disconnected: WebSockets are available again", True))
 
     async def _passes(self, url: str) -> bool:
         """Whether a WebSocket opens that needs no token: see PROTOCOL.md, GET /ws/health."""

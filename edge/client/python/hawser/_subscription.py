@@ -118,7 +118,7 @@ class Feed:
             return
         if not self._loses:
             self._loses = True
-            log.warning("%s: the application reads too slowly: %d publications are lost to it", self.channel, len(self._items) + 1)
+            log.warning("%s: dropped %d publications because the application is reading too slowly", self.channel, len(self._items) + 1)
         self._items.clear()
         self._add(Gap(self.channel, None, None, True))
 
@@ -252,7 +252,7 @@ class Feed:
                 if inspect.isawaitable(waits):
                     await waits
             else:
-                log.info("%s: publications are missing, and there is no recover: %s", self.channel, gap)
+                log.info("%s: publications were missed, and no recover function is set: %s", self.channel, gap)
         except asyncio.CancelledError:
             self._items.appendleft(gap)  # for whoever reads on
             raise

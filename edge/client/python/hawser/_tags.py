@@ -77,7 +77,7 @@ def format_tags(tags: object) -> dict[str, str]:
 
 def format_name(argument: str, name: object) -> str:
     """Returns the name of a tag. As in ``json.dumps``, an integer key becomes its text."""
-    return format_value(f"{argument}: name of a tag", name)
+    return format_value(f"{argument}: tag name", name)
 
 
 def parse_number(text: str) -> Decimal | None:
@@ -144,23 +144,23 @@ def compile_filter(given: object) -> CompiledFilter | None:
             raise invalid_argument("filter", "a tag name of 1 to 64 letters, digits, _, - and dots", tag)
         comparisons = wanted if isinstance(wanted, Mapping) else {"in": wanted}
         if not comparisons:
-            raise usage_error(f"filter: tag {tag!r} has no comparison")
+            raise usage_error(f"filter: tag {tag!r} has no operator")
         conditions += [compile_condition(tag, comparison, values) for comparison, values in comparisons.items()]
     if len(conditions) > MAX_CONDITIONS:
-        raise usage_error(f"filter: {len(conditions)} conditions: want at most {MAX_CONDITIONS}")
+        raise usage_error(f"filter has {len(conditions)} conditions, but the limit is {MAX_CONDITIONS}")
     size = sum(len(c.tag) + sum(len(value.encode()) for value in c.texts) for c in conditions)
     if size > MAX_FILTER_BYTES:
-        raise usage_error(f"filter: {size} bytes: want at most {MAX_FILTER_BYTES}")
+        raise usage_error(f"filter has {size} bytes, but the limit is {MAX_FILTER_BYTES}")
     return CompiledFilter(frozenset(conditions))
 
 
 def compile_condition(tag: str, comparison: object, given: object) -> Condition:
     name = f"filter: tag {tag!r}"
     if not isinstance(comparison, str) or comparison not in ("in", "not", "prefix", *ORDERINGS):
-        raise invalid_argument(name, "the comparison in, not, prefix, lt, lte, gt or gte", comparison)
+        raise invalid_argument(name, "one of the operators in, not, prefix, lt, lte, gt or gte", comparison)
     values = tuple(convert_value(name, value) for value in list_values(given))
     if not 1 <= len(values) <= MAX_VALUES:
-        raise usage_error(f"{name} has {len(values)} values: want 1 to {MAX_VALUES}")
+        raise usage_error(f"{name} has {len(values)} values, but needs 1 to {MAX_VALUES}")
     bound = None
     if comparison in ORDERINGS:
         bound = parse_number(str(values[0]))

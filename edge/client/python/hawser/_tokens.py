@@ -84,7 +84,7 @@ class Tokens:
                 life = await present(token)
             except HawserError as error:
                 left = self._expires - self._loop.time()
-                log.warning("the token was not refreshed, and ends in %.0f s: %s", left, error)
+                log.warning("cannot refresh the token, which expires in %.0f s: %s", left, error)
                 if not error.temporary or left <= LAST_REFRESH:
                     return  # the server closes with token_expired
                 wait = left / 2
@@ -106,9 +106,9 @@ class Tokens:
         except HawserError:
             raise
         except (asyncio.TimeoutError, TimeoutError) as why:
-            raise HawserError("token", 401, f"the token function gave none within {self._limit:g} s", True) from why
+            raise HawserError("token", 401, f"the token function did not return within {self._limit:g} s", True) from why
         except Exception as why:
             raise HawserError("token", 401, f"the token function failed: {why!r}", True) from why
         if not isinstance(token, str):
-            raise usage_error(f"token: got {type(token).__name__}, maybe a whole JSON answer: want the text of a JWT")
+            raise usage_error(f"token: got {type(token).__name__} instead of a JWT string; pass the token itself, not the whole JSON response")
         return check_text("token", token).strip()  # endpoints and files end with a line break

@@ -183,7 +183,7 @@ class WebSocket(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         if self._refusal:
             self._refuse()
-        hint = "" if self._open or self._address.scheme == "wss" else " without an answer (it may want TLS: wss:// instead of ws://)"
+        hint = "" if self._open or self._address.scheme == "wss" else " without a response (the port may require TLS; try wss:// instead of ws://)"
         self._end(1006, explain(exc) if exc else f"the server ended the connection{hint}")
         self._finish()
 
@@ -193,8 +193,8 @@ class WebSocket(asyncio.Protocol):
         """Reads the header of one response. Returns True after an interim response, because another response follows."""
         head, found, rest = bytes(self._input).partition(b"\r\n\r\n")
         if self._header_bytes + len(head) > MAX_HEADER or not b"HTTP/1.".startswith(head[:7]):
-            hint = "it may want TLS: wss:// instead of ws://" if self._address.scheme == "ws" else "is that hawser's port?"
-            self._fail(f"the port speaks no HTTP ({hint})")
+            hint = "it may require TLS; try wss:// instead of ws://" if self._address.scheme == "ws" else "check the port number"
+            self._fail(f"the port does not serve HTTP ({hint})")
             return False
         if not found:
             return False
@@ -204,7 +204,7 @@ class WebSocket(asyncio.Protocol):
         status = first.partition(" ")[2][:3]
         headers = parse_headers(lines)
         if len(status) < 3 or not status.isdecimal():
-            self._fail(f"the server answers {first[:80]!r}, which is no HTTP")
+            self._fail(f"the server's response is not HTTP: {first[:80]!r}")
         elif status == "101":
             self._accept_upgrade(headers)
         elif status.startswith("1"):  # such as 103 Early Hints, RFC 9110 section 15.2
@@ -226,7 +226,7 @@ class WebSocket(asyncio.Protocol):
             "Sec-WebSocket-Extensions": not headers.get("sec-websocket-extensions"),
         }
         if wrong := [name for name, passed in checks.items() if not passed]:
-            return self._fail(f"the server that answers is no hawser, or a proxy has changed the handshake (check {', '.join(wrong)})")
+            return self._fail(f"the server is not hawser, or a proxy modified the handshake (check {', '.join(wrong)})")
         self._open = True
         if self._owner:
             self._owner.opened()
@@ -263,9 +263,9 @@ class WebSocket(asyncio.Protocol):
                 break
             first, size, start = data[at], data[at + 1], at + 2
             if first & 0x70 or size & 0x80:
-                return self._fail("a frame with reserved bits or a mask", 1002)
+                return self._fail("received a frame with reserved bits or a mask", 1002)
             if first & 0x08 and (size > MAX_CONTROL or not first & 0x80):
-                return self._fail("a control frame that is fragmented or too long", 1002)
+                return self._fail("received a control frame that is fragmented or too long", 1002)
             if size >= 126:
                 start += 2 if size == 126 else 8
                 if len(data) < start:
@@ -273,9 +273,9 @@ class WebSocket(asyncio.Protocol):
                 least = 126 if size == 126 else 1 << 16
                 size = int.from_bytes(data[at + 2 : start], "big")
                 if size < least:  # RFC 6455 section 5.2
-                    return self._fail("a frame whose length does not use the shortest encoding", 1002)
+                    return self._fail("received a frame whose length does not use the shortest encoding", 1002)
             if size + len(self._parts or b"") > MAX_MESSAGE:
-                return self._fail(f"a message of more than {MAX_MESSAGE} bytes", 1009)
+                return self._fail(f"received a message of more than {MAX_MESSAGE} bytes", 1009)
             end = start + size
             if len(data) < end:
                 break
@@ -303,14 +303,14 @@ class WebSocket(asyncio.Protocol):
             return False
         elif kind in (TEXT, CONTINUATION):
             if (kind == TEXT) != (self._parts is None):
-                self._fail("fragments of a message out of order", 1002)
+                self._fail("received message fragments out of order", 1002)
                 return False
             return self._collect(content, last)
         elif kind == BINARY:
-            self._fail("a frame that is no text", 1003)
+            self._fail("received a binary frame instead of text", 1003)
             return False
         elif kind != PONG:
-            self._fail(f"a frame with the reserved opcode {kind}", 1002)
+            self._fail(f"received a frame with the reserved opcode {kind}", 1002)
             return False
         return True
 
@@ -324,7 +324,7 @@ class WebSocket(asyncio.Protocol):
         try:
             text = content.decode()
         except UnicodeDecodeError:
-            self._fail("text that is no UTF-8", 1007)
+            self._fail("received text that is not valid UTF-8", 1007)
             return False
         if self._owner:
             self._owner.received(text)
@@ -333,11 +333,11 @@ class WebSocket(asyncio.Protocol):
     def _hear_close(self, content: bytes) -> None:
         code = int.from_bytes(content[:2], "big") if len(content) >= 2 else 1005
         if content and not (1000 <= code <= 1003 or 1007 <= code <= 1014 or 3000 <= code <= 4999):  # RFC 6455 section 7.4
-            return self._fail("a close frame with an invalid status code", 1002)
+            return self._fail("received a close frame with an invalid status code", 1002)
         try:
             reason = content[2:].decode()
         except UnicodeDecodeError:
-            return self._fail("a close frame whose reason is not valid UTF-8", 1007)
+            return self._fail("received a close frame whose reason is not valid UTF-8", 1007)
         self._say_close(code if code != 1005 else 1000)
         self._end(code, reason)
         self._close_transport()
@@ -469,9 +469,9 @@ def read_refusal(status: int, body: bytes, retry_after: float) -> Refusal:
 def explain(why: Exception) -> str:
     """What a failed dial says, with what to look at."""
     if isinstance(why, ssl.SSLCertVerificationError):
-        return f"{why.verify_message} (the option ssl has the authorities to trust)"
+        return f"{why.verify_message} (use the ssl option to set the trusted certificate authorities)"
     if isinstance(why, ssl.SSLError) and "WRONG_VERSION_NUMBER" in str(why):
-        return "the port speaks no TLS (ws:// instead of wss://, or the port where TLS ends)"
+        return "the port does not use TLS (use ws:// instead of wss://, or connect to the TLS port)"
     # ValueError: a host name that IDNA or TLS rejects, or a malformed response.
     if not isinstance(why, (OSError, ValueError, EOFError, asyncio.TimeoutError, asyncio.LimitOverrunError)):
         log.error("unexpected exception in a connection to hawser", exc_info=why)

@@ -38,7 +38,7 @@ def decode(frame: str) -> list[Message]:
     if not isinstance(messages, list):
         messages = [messages]
     if not all(isinstance(message, dict) for message in messages):
-        raise ValueError("want objects")
+        raise ValueError("expected JSON objects")
     return messages
 
 

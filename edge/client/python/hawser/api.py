@@ -177,9 +177,9 @@ class App:
         except ValueError as why:
             raise usage_error(f"url {url!r}: {why}") from why
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.query or re.search(r"[^\x21-\x7e]", parts.path):
-            raise usage_error(f"url {url!r}: want http://host:8060 or https://…, as applications.listen has it")
+            raise usage_error(f"url {url!r}: expected the http:// or https:// address of applications.listen, such as http://host:8060")
         if not re.fullmatch(r"[\x21-\x7e]+", check_text("key", key).strip()):
-            raise usage_error("key: want what hawser token app prints")
+            raise usage_error("key: expected an API key from `hawser token app`")
         if timeout is not None:  # None: no timeout, as in the socket module
             timeout = check_seconds("timeout", timeout)
             if not 0 < timeout <= threading.TIMEOUT_MAX:
@@ -329,10 +329,10 @@ class App:
             text = response.read()
         except TimeoutError as why:
             self.close()
-            raise HawserError("timeout", 504, f"{method}: no answer within {self._timeout:g} s; it may still be done", True) from why
+            raise HawserError("timeout", 504, f"{method}: no response within {self._timeout:g} s; the request may still be executed", True) from why
         except (OSError, UnicodeError, http.client.HTTPException) as why:  # UnicodeError: a host name that IDNA rejects
             self.close()
-            message = f"{method}: {self._host} does not answer: {why!r}; is applications.listen there?"
+            message = f"{method}: no response from {self._host}: {why!r}; check that the address matches applications.listen"
             raise HawserError("disconnected", 1006, message, True) from why
         try:
             answer: Any = decode_json(text)
@@ -340,7 +340,7 @@ class App:
                 return dict(answer)
             message = str(answer["message"])
         except (ValueError, TypeError, LookupError):
-            message = f"not hawser's answer, is applications.listen there? {text[:120]!r}"
+            message = f"the response is not from hawser; check that the address matches applications.listen: {text[:120]!r}"
         raise HawserError("server", response.status, f"{method}: {message}", response.status in TEMPORARY)
 
     def _connection(self) -> http.client.HTTPConnection:
@@ -370,7 +370,7 @@ def extras(idempotency_key: Id, sender: Sender | None, tags: TagValues | None) -
 def target(what: str, user: Id, session: str) -> Message:
     user, session = format_id(f"{what}: user", user), format_id(f"{what}: session", session)
     if bool(user) == bool(session):
-        raise usage_error(f"{what}: want a user or a session")
+        raise usage_error(f"{what}: specify either a user or a session")
     return {"user": user} if user else {"session": session}
 
 

@@ -1,6 +1,7 @@
-// Command gen writes the close table of proto/cause as TypeScript, so that
-// the SDK follows the same advice as the docs and the metrics.
-// Run it from the module's root: go run ./edge/client/js/internal/gen
+// Command gen generates the JavaScript SDK's table of close causes from proto/cause. Run it
+// from the module root:
+//
+//	go run ./edge/client/js/internal/gen
 package main
 
 import (
@@ -13,14 +14,14 @@ import (
 	"hawser/proto/cause"
 )
 
-// target is relative to the module's root.
+// target is the output file, relative to the module root.
 const target = "edge/client/js/src/causes.ts"
 
 func main() {
 	var b bytes.Buffer
 	write(&b)
 	if err := os.WriteFile(target, b.Bytes(), 0o644); err != nil {
-		fmt.Fprintln(os.Stderr, "gen: run me from the module's root:", err)
+		fmt.Fprintln(os.Stderr, "gen: must be run from the module root:", err)
 		os.Exit(1)
 	}
 }
@@ -46,12 +47,12 @@ export interface Cause {
 export const causes: Readonly<Record<number, Cause>> = {
 `
 
-// write writes the whole file to w.
+// write writes the generated TypeScript to w.
 func write(w io.Writer) {
 	fmt.Fprint(w, head)
 	for _, row := range cause.Table {
 		if row.Code == cause.NodeLost {
-			continue // of accounts only: no client closes with it
+			continue // used only in records; clients never see this code
 		}
 		fmt.Fprintf(w, "  %d: { name: %s, advice: %s, sentence: %s },\n", row.Code,
 			strconv.Quote(row.Name), strconv.Quote(string(row.Advice)), strconv.Quote(row.Sentence))

@@ -1,0 +1,41 @@
+package client
+
+import "time"
+
+const (
+	// soonPing and soonPong are the lower bounds when watch shortens the server's ping
+	// interval and pong timeout.
+	soonPing = 10 * time.Second
+	soonPong = 5 * time.Second
+
+	never = 1000 * time.Hour
+)
+
+// watch starts monitoring the connection for an unresponsive server. The server's heartbeat
+// settings are chosen to save battery on phones and would take about 30 seconds to detect a
+// dead host, so the client uses shorter ones.
+func (s *socket) watch(ping, pong time.Duration) {
+	s.wire.setReadTimeout(ping + pong)
+	if ping <= 0 || pong <= 0 {
+		return
+	}
+	s.pong.Store(int64(sooner(pong, soonPong)))
+	s.ping.Store(int64(sooner(ping, soonPing)))
+	s.pingTimer.Reset(sooner(ping, soonPing))
+}
+
+// sooner returns 40% of d, raised to least if necessary, but never more than d.
+func sooner(d, least time.Duration) time.Duration { return min(d, max(least, d*2/5)) }
+
+// probe pings the server if nothing has been received for the ping interval. It runs on
+// writeLoop.
+func (s *socket) probe() {
+	ping := time.Duration(s.ping.Load())
+	if rest := ping - s.wire.silentFor(); rest > 0 {
+		s.pingTimer.Reset(rest)
+		return
+	}
+	s.wire.shortenRead(time.Duration(s.pong.Load()))
+	_ = s.ws.WritePing(nil) // readLoop detects a broken connection
+	s.pingTimer.Reset(ping)
+}

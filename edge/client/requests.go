@@ -1,0 +1,184 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	clientv1 "hawser/proto/client/v1"
+)
+
+// ownKind classifies internal commands, which the client sends automatically.
+type ownKind uint8
+
+const (
+	ownChannel  ownKind = iota // subscribe and unsubscribe
+	ownHistory                 // history pages for a backfill
+	ownPresence                // member lists for OnJoin and OnLeave
+	ownKinds    = iota
+)
+
+// request is an internal command and its response callback.
+type request struct {
+	command *clientv1.ClientMessage
+	done    answer
+}
+
+// sync sends pending subscription changes on s, as far as the server's rate limit allows.
+// It must be called from the session goroutine.
+//
+// pause is the delay before the remaining changes can be sent, or 0 if none remain. resting
+// reports whether any subscription is waiting to be retried. An error means that the socket
+// or ctx has ended.
+func (c *Client) sync(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
+	due, pause, resting := c.nextRequests(s, wake, time.Now())
+	for _, r := range due {
+		if err == nil {
+			_, err = s.send(ctx, r.command, r.done)
+		}
+		if err == nil {
+			continue
+		}
+		r.done(nil, err)
+		var refused *Error
+		if errors.As(err, &refused) {
+			err = nil // only this command failed, because it is too large
+		}
+	}
+	return pause, resting, err
+}
+
+// nextRequests returns the internal commands to send on s now. If wake is true,
+// subscriptions that are backing off are retried.
+func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []request, pause time.Duration, resting bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s != c.subscriptionSocket() {
+		return nil, 0, false
+	}
+	room, left := s.room(now), false
+	n := min(room, len(c.leaving))
+	for _, sub := range c.leaving[:n] {
+		due = append(due, c.unsubscribe(s, sub))
+	}
+	c.leaving = c.leaving[n:]
+	subs, resting := c.pendingSubscriptions(s, wake)
+	for _, sub := range subs {
+		kind := s.nextKind(sub)
+		if len(due) == room || kind != ownChannel && s.own[kind] == maxLookups {
+			left = true
+			continue
+		}
+		due = append(due, c.buildRequest(s, sub, kind))
+	}
+	more := s.recordSent(len(due), now)
+	if left || len(c.leaving) > 0 {
+		const least = 20 * time.Millisecond // also applies while waiting for responses, which wake the session anyway
+		pause = max(more, least)
+	}
+	return due, pause, resting
+}
+
+// pendingSubscriptions returns the subscriptions that need a command. New subscriptions
+// come first, because a caller is waiting for them. The caller must hold c.mu.
+func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscription, resting bool) {
+	for _, sub := range c.subs {
+		if wake && s.phases[sub] == rests {
+			delete(s.phases, sub)
+		}
+		if wake && s.presencePhases[sub] == rests {
+			delete(s.presencePhases, sub)
+		}
+		resting = resting || s.phases[sub] == rests || s.presencePhases[sub] == rests
+		if s.phases[sub] == idle || s.phases[sub] == live && sub.wantsPresence() && s.presencePhases[sub] == idle {
+			subs = append(subs, sub)
+		}
+	}
+	slices.SortFunc(subs, func(a, b *Subscription) int {
+		return cmp.Or(cmp.Compare(s.phases[a], s.phases[b]), order(a.granted, b.granted), cmp.Compare(a.channel, b.channel))
+	})
+	return subs, resting
+}
+
+// order compares two booleans, sorting false before true.
+func order(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// nextKind returns the kind of command that sub needs next. The caller must hold Client.mu.
+func (s *socket) nextKind(sub *Subscription) ownKind {
+	switch {
+	case s.phases[sub] == live:
+		return ownPresence
+	case sub.backfillOn(s).needsPage():
+		return ownHistory
+	}
+	return ownChannel
+}
+
+// buildRequest returns the next command for sub and marks it as in flight. The caller must
+// hold c.mu.
+func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) request {
+	switch kind {
+	case ownPresence:
+		s.presencePhases[sub] = asked
+		return c.request(s, kind, presenceOf(sub.channel),
+			func(m *clientv1.ServerMessage, err error) { c.handleMemberList(s, sub, m.GetPresence(), err) })
+	case ownHistory:
+		return c.requestPage(s, sub)
+	}
+	if sub.past.needsToggle() {
+		return c.requestToggle(s, sub)
+	}
+	c.claim(s, sub, asked)
+	since := sub.read.clone()
+	if sub.skip {
+		since = nil
+	}
+	subscribe := &clientv1.Subscribe{Channel: sub.channel, Since: since.proto(), Presence: sub.wantsPresence(), Filter: sub.filter, Grant: sub.grant}
+	if sub.latest {
+		subscribe.Recover = "latest"
+	}
+	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: subscribe}}
+	return c.request(s, kind, m, func(m *clientv1.ServerMessage, err error) { c.handleSubscribed(s, sub, since, m.GetSubscribed(), err) })
+}
+
+// unsubscribe returns the unsubscribe command for sub. The caller must hold c.mu.
+func (c *Client) unsubscribe(s *socket, sub *Subscription) request {
+	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}}}
+	return c.request(s, ownChannel, m, func(*clientv1.ServerMessage, error) { close(sub.left) })
+}
+
+// request wraps an internal command so that it counts as in flight until its response
+// arrives. The caller must hold c.mu.
+func (c *Client) request(s *socket, kind ownKind, m *clientv1.ClientMessage, done answer) request {
+	s.own[kind]++
+	return request{m, func(m *clientv1.ServerMessage, err error) {
+		c.mu.Lock()
+		s.own[kind]--
+		c.mu.Unlock()
+		done(m, err)
+		signal(s.nudge)
+	}}
+}
+
+// claim marks sub as pending on s and discards any request for it that is pending on the
+// old socket. Accepting both responses would make the subscription's position ambiguous.
+// The caller must hold c.mu.
+func (c *Client) claim(s *socket, sub *Subscription, p phase) {
+	s.phases[sub] = p
+	if sub.requestedAt.IsZero() {
+		sub.requestedAt = time.Now()
+	}
+	if c.socket != nil && c.socket != s && c.socket.phases[sub].pending() {
+		delete(c.socket.phases, sub)
+	}
+}
