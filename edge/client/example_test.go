@@ -11,15 +11,15 @@ import (
 	"hawser/edge/client"
 )
 
-// nodeURL is where clients of the tenant demo connect. For hawser dev that is
+// nodeURL is the endpoint of the demo tenant. With hawser dev, it is
 // ws://127.0.0.1:8080/ws/demo.
 var nodeURL = client.ServeExamples()
 
-// tokenFor stands for the question to your own backend, which signs the tokens
-// of its users.
+// tokenFor simulates a request to your own backend, which signs tokens for its
+// users.
 func tokenFor(context.Context, string) (string, error) { return "eyJhbGciOiJIUzI1NiJ9…", nil }
 
-// Connect, hear a channel and publish to it.
+// This example connects, subscribes to a channel and publishes to it.
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -31,9 +31,9 @@ func Example() {
 	if err := c.Connect(ctx); err != nil {
 		log.Fatal(err)
 	}
-	heard := make(chan string, 1)
+	received := make(chan string, 1)
 	_, err = c.Subscribe(ctx, "news", func(_ context.Context, p client.Publication) {
-		heard <- string(p.Data)
+		received <- string(p.Data)
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -41,19 +41,19 @@ func Example() {
 	if err := c.Publish(ctx, "news", []byte(`{"text":"hello"}`)); err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(<-heard)
+	fmt.Println(<-received)
 	// Output: {"text":"hello"}
 }
 
-// A token function is called for each token that the client needs: the first
-// one, and another in time before that runs out.
+// The client calls Token before it first connects, and again before each token
+// expires.
 func ExampleConfig_token() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	c, err := client.New(client.Config{
 		URL: nodeURL,
 		Token: func(ctx context.Context, _ client.TokenReason) (string, error) {
-			return tokenFor(ctx, "ann") // client.ErrUnauthorized when she may not connect at all
+			return tokenFor(ctx, "ann") // return client.ErrUnauthorized to stop retrying
 		},
 	})
 	if err != nil {
@@ -67,7 +67,7 @@ func ExampleConfig_token() {
 	// Output: connected as ann
 }
 
-// With History a subscription begins with the last publications of the channel.
+// The History option delivers the channel's most recent publications first.
 func ExampleClient_SubscribeWith_history() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -84,7 +84,7 @@ func ExampleClient_SubscribeWith_history() {
 		Channel: "chat",
 		History: 20,
 		Handler: func(_ context.Context, p client.Publication) {
-			from := "the application"
+			from := "the backend"
 			if p.Sender != nil {
 				from = p.Sender.User // verified by the server
 			}
@@ -101,7 +101,7 @@ func ExampleClient_SubscribeWith_history() {
 	// bob: "hi Ann"
 }
 
-// OnJoin gets the members that are there already, and then each that joins.
+// OnJoin is called for the existing members, and then for each new member.
 func ExampleClient_SubscribeWith_presence() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -136,7 +136,7 @@ func ExampleClient_SubscribeWith_presence() {
 	// Bob (bob) is here
 }
 
-// An rpc is answered by a service of the application.
+// RPC calls a service in your backend.
 func ExampleClient_RPC() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -160,7 +160,7 @@ func ExampleClient_RPC() {
 	// 503 no service answers
 }
 
-// A private channel wants a token that grants it.
+// Subscribing to a private channel requires a token that grants access to it.
 func ExampleClient_Subscribe_private() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -183,7 +183,7 @@ func ExampleClient_Subscribe_private() {
 	// Output: subscribing to this channel is not allowed: the token does not grant it
 }
 
-// A message that is longer than the server takes fails alone.
+// An oversized message fails its own call, and the connection stays open.
 func ExampleClient_Publish_tooLong() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
