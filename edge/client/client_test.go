@@ -367,7 +367,7 @@ func TestSilenceIsLoss(t *testing.T) {
 			t.Errorf("after 14s of silence: got %v, want connected", state)
 		}
 		pass(time.Second)
-		if _, err := c.State(); err == nil || err.Cause.Code != cause.PeerLost || !strings.Contains(err.Error(), "nothing read for 15s") {
+		if _, err := c.State(); err == nil || err.Cause.Code != cause.PeerLost || !strings.Contains(err.Error(), "no data received for 15s") {
 			t.Errorf("after 15s of silence: got %v", err)
 		}
 	})
@@ -381,7 +381,7 @@ func TestConnectTimeout(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3500*time.Millisecond)
 		defer cancel()
 		err := c.Connect(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "connection not established within ConnectTimeout 3s") {
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "connection not established within ConnectTimeout (3s)") {
 			t.Errorf("got %v", err)
 		}
 	})

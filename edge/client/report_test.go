@@ -42,7 +42,7 @@ func TestReports(t *testing.T) {
 		want  string // in the one line; "" for none
 		story func(t *testing.T, f *fake)
 	}{
-		{"a refused subscription", `subscription refused" channel=secret`, func(t *testing.T, f *fake) {
+		{"a refused subscription", `subscription rejected" channel=secret`, func(t *testing.T, f *fake) {
 			f.onSubscribe = func(string) *clientv1.Error { return &clientv1.Error{Code: 403, Message: "not yours"} }
 			c := start(t, f, nil)
 			connect(t, c)
@@ -68,7 +68,7 @@ func TestReports(t *testing.T) {
 			subscribe(t, c, "news", none)
 			end(f, "news")
 		}},
-		{"a client that failed behind the application's back", "client failed", func(t *testing.T, f *fake) {
+		{"a client that failed behind the application's back", "client connection failed", func(t *testing.T, f *fake) {
 			connect(t, start(t, f, nil))
 			f.disconnect(cause.Kicked, 0)
 			synctest.Wait()

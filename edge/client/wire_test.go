@@ -90,7 +90,7 @@ func TestHostileServer(t *testing.T) {
 		{"masked", "", frame.AppendMasked(nil, frame.Binary, []byte("x"), [4]byte{1, 2, 3, 4}), "masked server frame", cause.ProtocolError},
 		{"reserved bits", "", []byte{0xf2, 0}, "reserved bit", cause.ProtocolError},
 		{"bad UTF-8", "", text("\xff"), "UTF-8", cause.BadUTF8},
-		{"text on a binary protocol", "", text("{}"), "does not fit hawser.v1.proto", cause.WrongDataType},
+		{"text on a binary protocol", "", text("{}"), "wrong frame type for subprotocol hawser.v1.proto", cause.WrongDataType},
 		{"not protobuf", "", frame.Append(nil, frame.Binary, []byte{0x81, 3, 0xff, 0xff, 0xff}), "malformed", cause.ProtocolError},
 		{"a length that exceeds the frame", "", frame.Append(nil, frame.Binary, []byte{0x81, 0xff, 0xff, 0xff, 0xff, 0x0f}), "malformed", cause.ProtocolError},
 		{"a close frame and bytes behind it", "", append(frame.AppendClose(nil, cause.Overload, "busy"), 0xff, 0xff, 0xff), "overload", cause.ClientClosed},
@@ -170,7 +170,7 @@ func TestHandshakeStatus(t *testing.T) {
 		{"401 Unauthorized", "", Failed, cause.BadToken, "401 Unauthorized"}, // no token callback
 		{"403 Forbidden", origin, Failed, cause.Forbidden, "403 Forbidden, origin: pages of this origin may not connect: see edge.origins"},
 		{"403 Forbidden", "<html>", Failed, cause.Forbidden, "proxy or firewall"},
-		{"404 Not Found", "404 page not found\n", Failed, cause.BadRequest, `"404 page not found" (not hawser's answer: is "/ws/demo" the path of a tenant, /ws/<tenant>`},
+		{"404 Not Found", "404 page not found\n", Failed, cause.BadRequest, `"404 page not found" (the response is not from hawser; check that the path "/ws/demo" has the form /ws/<tenant>`},
 		{"400 Bad Request", "Client sent an HTTP request to an HTTPS server.\n", Failed, cause.BadRequest, "wss:// instead of ws://"},
 		{"429 Too Many Requests", "", Suspended, cause.RateLimited, "429 Too Many Requests"},
 		{"503 Service Unavailable", "", Suspended, cause.Overload, "check that the proxy can reach a node"},

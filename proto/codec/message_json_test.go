@@ -54,16 +54,16 @@ func TestMessageJSONOfPHP(t *testing.T) {
 
 func TestMessageJSONRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                        "not JSON",
-		`{"channel":`:             "not JSON",
-		`[1]`:                     "want an object",
-		`null`:                    "want an object",
-		"{\"channel\":\"\xff\"}":  "not UTF-8",
-		`{"channel":1}`:           "channel: want a string",
-		`{"data_base64":"?"}`:     "data_base64: want a string in base64",
-		`{"sender":{"claims":1}}`: "sender.claims: want an object",
-		`{"sender":{"name":"x"}}`: "sender.name: no such member",
-		`{"chanel":"a"}`:          "chanel: no such member",
+		``:                        "invalid JSON",
+		`{"channel":`:             "invalid JSON",
+		`[1]`:                     "expected an object",
+		`null`:                    "expected an object",
+		"{\"channel\":\"\xff\"}":  "not valid UTF-8",
+		`{"channel":1}`:           "channel: must be a string",
+		`{"data_base64":"?"}`:     "data_base64: must be a padded base64 string",
+		`{"sender":{"claims":1}}`: "sender.claims: must be an object",
+		`{"sender":{"name":"x"}}`: "sender.name: unknown field",
+		`{"chanel":"a"}`:          "chanel: unknown field",
 	} {
 		err := codec.UnmarshalMessage([]byte(text), new(appv1.PublishRequest))
 		if !errors.Is(err, codec.ErrMalformed) || !strings.Contains(err.Error(), want) {
@@ -71,10 +71,10 @@ func TestMessageJSONRefuses(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		`{"commands":[{"publish":{},"send":{}}]}`: "commands[0].publish and commands[0].send: want one of them",
-		`{"commands":[{"send":{"user":true}}]}`:   "commands[0].send.user: want a string",
-		`{"commands":{}}`:                         "commands: want an array",
-		`{"commands":[7]}`:                        "commands[0]: want an object",
+		`{"commands":[{"publish":{},"send":{}}]}`: "commands[0].publish and commands[0].send cannot be combined",
+		`{"commands":[{"send":{"user":true}}]}`:   "commands[0].send.user: must be a string",
+		`{"commands":{}}`:                         "commands: must be an array",
+		`{"commands":[7]}`:                        "commands[0]: must be an object",
 	} {
 		err := codec.UnmarshalMessage([]byte(text), new(appv1.BatchRequest))
 		if !errors.Is(err, codec.ErrMalformed) || !strings.Contains(err.Error(), want) {
@@ -85,12 +85,12 @@ func TestMessageJSONRefuses(t *testing.T) {
 
 func TestMessageJSONRefusesNumbers(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"limit":-1}`:             "limit: want a whole number from 0 to 4294967295",
-		`{"limit":4294967296}`:     "limit: want a whole number from 0 to 4294967295",
-		`{"since":{"seq":"1"}}`:    "since.seq: want a whole number, 0 or more",
-		`{"newest":1}`:             "newest: want true or false",
-		`{"since":[1]}`:            "since: want an object",
-		`{"limit":1,"offset":1.5}`: "offset: no such member",
+		`{"limit":-1}`:             "limit: must be an integer between 0 and 4294967295",
+		`{"limit":4294967296}`:     "limit: must be an integer between 0 and 4294967295",
+		`{"since":{"seq":"1"}}`:    "since.seq: must be a non-negative integer",
+		`{"newest":1}`:             "newest: must be true or false",
+		`{"since":[1]}`:            "since: must be an object",
+		`{"limit":1,"offset":1.5}`: "offset: unknown field",
 	} {
 		if err := codec.UnmarshalMessage([]byte(text), new(appv1.HistoryRequest)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)

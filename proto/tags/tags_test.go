@@ -62,12 +62,12 @@ func TestFilterKey(t *testing.T) {
 
 func TestBadFilter(t *testing.T) {
 	for want, c := range map[string]*clientv1.Condition{
-		"no comparison":   {Tag: "a", Is: "like", Values: []string{"1"}},
-		"want one number": {Tag: "a", Is: Less, Values: []string{"x"}},
-		"0 values":        {Tag: "a", Is: In},
-		"letters":         {Tag: "a b", Is: In, Values: []string{"1"}},
-		"2100 bytes":      {Tag: "abcd", Is: In, Values: []string{strings.Repeat("x", 2096)}},
-		"want 1 to 64":    {Tag: "", Is: In, Values: []string{"1"}},
+		"unknown operator":        {Tag: "a", Is: "like", Values: []string{"1"}},
+		"must be a single number": {Tag: "a", Is: Less, Values: []string{"x"}},
+		"0 values":                {Tag: "a", Is: In},
+		"letters":                 {Tag: "a b", Is: In, Values: []string{"1"}},
+		"2100 bytes":              {Tag: "abcd", Is: In, Values: []string{strings.Repeat("x", 2096)}},
+		"between 1 and 64":        {Tag: "", Is: In, Values: []string{"1"}},
 	} {
 		if _, err := Compile([]*clientv1.Condition{c}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", c, err, want)

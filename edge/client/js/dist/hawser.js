@@ -33,7 +33,7 @@ async function* follow(calls, command, timeoutMs) {
   try {
     for (let taken = 0; ; ) {
       while (come.length === 0) await new Promise((resolve) => wake = resolve);
-      if (crowded) throw new HawserError("server", 500, "the server has sent more answers than were allowed", false);
+      if (crowded) throw new HawserError("server", 500, "the server sent more responses than the flow control window allows", false);
       const { answer, error } = come.shift();
       if (error) throw error;
       const { more, ...payload } = answer.rpc ?? {};
@@ -51,28 +51,28 @@ async function* follow(calls, command, timeoutMs) {
 // src/causes.ts
 var causes = {
   1e3: { name: "client_closed", advice: "stop", sentence: "The client closed the connection normally." },
-  1001: { name: "client_gone", advice: "retry", sentence: "The page or app went away; it reconnects when it is back." },
-  1002: { name: "protocol_error", advice: "stop", sentence: "The client broke RFC 6455: unmasked, reserved or badly fragmented frames. Fix the client." },
-  1003: { name: "wrong_data_type", advice: "stop", sentence: "A binary frame came on hawser.v1.json or a text frame on hawser.v1.proto. Fix the client." },
+  1001: { name: "client_gone", advice: "retry", sentence: "The page was closed or the app was suspended. The client reconnects when it is active again." },
+  1002: { name: "protocol_error", advice: "stop", sentence: "The client violated RFC 6455, for example with an unmasked frame, a reserved opcode or invalid fragmentation. Fix the client." },
+  1003: { name: "wrong_data_type", advice: "stop", sentence: "The client sent a binary frame on hawser.v1.json or a text frame on hawser.v1.proto. Fix the client." },
   1005: { name: "no_status", advice: "retry", sentence: "The client sent a close frame without a code." },
-  1006: { name: "peer_lost", advice: "retry", sentence: "The TCP connection ended without a close frame: reset, network loss or a killed client." },
+  1006: { name: "peer_lost", advice: "retry", sentence: "The TCP connection ended without a close frame because of a reset, a network failure or a killed process." },
   1007: { name: "bad_utf8", advice: "stop", sentence: "A text message was not valid UTF-8. Fix the client." },
-  1009: { name: "too_big", advice: "stop", sentence: "A message was larger than edge.max_message_bytes. Send less or raise the limit." },
-  1011: { name: "internal", advice: "retry", sentence: "hawser failed on this connection; the log of the node has the reason." },
-  1012: { name: "shutdown", advice: "retry", sentence: "The node is stopping for maintenance; reconnect after the advised delay." },
-  1013: { name: "overload", advice: "retry", sentence: "The node is overloaded, or cannot authenticate the client for now. Reconnect after the advised delay." },
-  4001: { name: "bad_token", advice: "token", sentence: "The token is missing, forged, expired or for another tenant, or the application refused the login. Get new credentials." },
-  4307: { name: "moved", advice: "retry", sentence: "The session lives on another node now; connect to the url of the disconnect message, or to the usual one." },
-  4400: { name: "bad_request", advice: "stop", sentence: "A message was not JSON or protobuf of this protocol, or connect was not the first. Fix the client." },
-  4401: { name: "token_expired", advice: "token", sentence: "The token ran out on a live connection. Refresh it in time, or reconnect with a new one." },
-  4403: { name: "forbidden", advice: "stop", sentence: "This user may not connect here." },
-  4408: { name: "pong_timeout", advice: "retry", sentence: "The client answered no ping within edge.pong_timeout: dead, asleep or cut off." },
-  4409: { name: "replaced", advice: "stop", sentence: "A newer connection resumed this session; this older one gave way." },
-  4410: { name: "kicked", advice: "stop", sentence: "An operator or the application ended the session." },
-  4413: { name: "slow_consumer", advice: "retry", sentence: "The client read too slowly and its outbox passed edge.outbox_bytes." },
-  4429: { name: "rate_limited", advice: "retry", sentence: "The client sent far more than edge.rate_messages per second, and went on after errors 429." },
-  4430: { name: "session_limit", advice: "stop", sentence: "The user has newer sessions, as many as auth.max_sessions_per_user allows. To connect again ends the oldest of them." },
-  4440: { name: "connect_timeout", advice: "retry", sentence: "The client did not connect, or log in where a route requires it, within edge.connect_timeout." }
+  1009: { name: "too_big", advice: "stop", sentence: "A message exceeded edge.max_message_bytes. Send smaller messages or raise the limit." },
+  1011: { name: "internal", advice: "retry", sentence: "An internal server error occurred. See the node's log for details." },
+  1012: { name: "shutdown", advice: "retry", sentence: "The node is shutting down. Reconnect after the suggested delay." },
+  1013: { name: "overload", advice: "retry", sentence: "The node is overloaded or temporarily unable to authenticate the client. Reconnect after the suggested delay." },
+  4001: { name: "bad_token", advice: "token", sentence: "The token is missing, invalid, expired or for another tenant, or the backend rejected the login. Get new credentials." },
+  4307: { name: "moved", advice: "retry", sentence: "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL." },
+  4400: { name: "bad_request", advice: "stop", sentence: "A message could not be decoded, or the first command was not connect. Fix the client." },
+  4401: { name: "token_expired", advice: "token", sentence: "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token." },
+  4403: { name: "forbidden", advice: "stop", sentence: "The client is not allowed to connect." },
+  4408: { name: "pong_timeout", advice: "retry", sentence: "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network." },
+  4409: { name: "replaced", advice: "stop", sentence: "A newer connection resumed the session and replaced this connection." },
+  4410: { name: "kicked", advice: "stop", sentence: "An operator or the backend ended the session." },
+  4413: { name: "slow_consumer", advice: "retry", sentence: "The client read too slowly, so its send queue exceeded edge.outbox_bytes." },
+  4429: { name: "rate_limited", advice: "retry", sentence: "The client kept exceeding the edge.rate_messages limit after receiving 429 errors." },
+  4430: { name: "session_limit", advice: "stop", sentence: "The user exceeded auth.max_sessions_per_user, and this was the oldest session. Reconnecting ends another of the user's sessions." },
+  4440: { name: "connect_timeout", advice: "retry", sentence: "The client did not send connect, or complete a required login, within edge.connect_timeout." }
 };
 
 // src/loss.ts
@@ -242,7 +242,7 @@ function byteLength(text) {
 function decode(frame) {
   const parsed = JSON.parse(frame);
   const messages = Array.isArray(parsed) ? parsed : [parsed];
-  if (!messages.every((m) => typeof m === "object" && m !== null)) throw new TypeError("want objects");
+  if (!messages.every((m) => typeof m === "object" && m !== null)) throw new TypeError("expected JSON objects");
   return messages;
 }
 function toPosition(from) {
@@ -441,7 +441,7 @@ var Link = class {
     socket.onmessage = (event) => this.#read(event.data);
     socket.onclose = ({ code, reason }) => this.#lose(this.#opened ? this.#closed(code, reason) : notOpened(code));
     socket.onerror = ({ message }) => this.#failed(message);
-    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#timeOut("no welcome", settings.connectTimeoutMs));
+    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#timeOut("no response to connect", settings.connectTimeoutMs));
   }
   /** Whether the socket has room for one more command. */
   get writable() {
@@ -481,7 +481,7 @@ var Link = class {
     const pongMs = this.#sooner(this.#pongMs, SOON_PONG_MS);
     this.#setTimer(pongMs, () => {
       this.#silent = true;
-      this.#timeOut("no pong", pongMs);
+      this.#timeOut("no response to ping", pongMs);
     });
   }
   /** Gives the socket up for a reason of the owner's. */
@@ -530,7 +530,7 @@ var Link = class {
     try {
       messages = decode(data);
     } catch (cause) {
-      const error = new HawserError("disconnected", 1002, "the server sent what is not hawser.v1.json", true, { cause });
+      const error = new HawserError("disconnected", 1002, "the server sent a message that is not valid hawser.v1.json", true, { cause });
       this.#drop(lossOf(error));
       return;
     }
@@ -697,7 +697,7 @@ var Calls = class {
   }
   #startTimer(id, timeoutMs) {
     return this.#env.after(timeoutMs, () => {
-      this.#settle(id, { error: new HawserError("timeout", 504, `no answer within ${timeoutMs} ms`, true) });
+      this.#settle(id, { error: new HawserError("timeout", 504, `no response within ${timeoutMs} ms`, true) });
     });
   }
   /** Urgent calls go out by `link` from now on. */
@@ -795,8 +795,8 @@ var Calls = class {
   #overflow(link) {
     const full = link ? !link.writable : this.#queued >= this.#maxQueue;
     if (!full) return void 0;
-    const most = `${this.#maxQueue} commands wait`;
-    const why = link ? "maxBufferedBytes wait in the socket already" : this.#ready ? `${most} already, as the server takes no more in a second (edge.rate_messages)` : `${most} for a connection already`;
+    const most = `${this.#maxQueue} commands are already waiting`;
+    const why = link ? "the socket's send buffer exceeds maxBufferedBytes" : this.#ready ? `${most} because of the server's rate limit (edge.rate_messages)` : `${most} for a connection`;
     return new HawserError("queue_full", 429, `not sent: ${why}`, true);
   }
   #nextId() {
@@ -807,8 +807,8 @@ var Calls = class {
   }
 };
 function tooLong(bytes, most) {
-  const limit = most ? `and the server takes at most ${most}` : "more than the server takes";
-  return new HawserError("usage", 413, `the message has ${bytes} bytes, ${limit} (edge.max_message_bytes)`, false);
+  const limit = most ? `which exceeds the server's limit of ${most}` : "which exceeds the server's limit";
+  return new HawserError("usage", 413, `the message is ${bytes} bytes long, ${limit} (edge.max_message_bytes)`, false);
 }
 
 // src/decimal.ts
@@ -910,7 +910,7 @@ function compileTag(tag, given) {
   checkTagName("filter", tag);
   const value = unwrapJSON(`filter: ${tag}`, given);
   const comparisons = definedEntries(typeOf(value) === "Object" ? value : { in: value });
-  if (comparisons.length === 0) throw usageError(`filter: ${tag} has no comparison`);
+  if (comparisons.length === 0) throw usageError(`filter: ${tag} has no operator`);
   return comparisons.map(([comparison, operand]) => {
     const values = Array.from(Array.isArray(operand) ? operand : [operand], (one) => toScalar(`filter: ${tag}`, one));
     if (values.length === 0 || values.length > MAX_VALUES) throw usageError(`filter: ${tag} has ${values.length} values, but needs 1 to ${MAX_VALUES}`);
@@ -930,7 +930,7 @@ function compileTest(tag, comparison, values) {
     return (text) => (text !== void 0 && (texts.includes(text) || equalsNumber(text))) === (comparison === "in");
   }
   const holds = ORDERS.get(comparison);
-  if (!holds) throw usageError(`filter: ${tag} has the unknown comparison ${describe(comparison)}; use in, not, prefix, lt, lte, gt or gte`);
+  if (!holds) throw usageError(`filter: ${tag} has the unknown operator ${describe(comparison)}; use in, not, prefix, lt, lte, gt or gte`);
   const bound = texts.length === 1 && parseDecimal(texts[0]);
   if (!bound) throw invalidValue(`filter: ${tag} ${comparison}`, "one number", texts.join());
   return (text = "") => {
@@ -1057,7 +1057,7 @@ function checkSubscribeOptions(handler, { history, since, recover, join, leave }
   checkFunction("subscribe: leave", leave);
   if (recover !== "latest") checkFunction('subscribe: recover, unless it is "latest",', recover);
   checkLimit("subscribe: history", history);
-  if (history && since) throw usageError("subscribe: history with since: want one of them");
+  if (history && since) throw usageError("subscribe: history and since cannot be combined");
 }
 var Subscription = class {
   channel;
@@ -1187,7 +1187,7 @@ var Subscription = class {
     if (this.#state !== "ended") tell?.(member);
   }
   #fail(cause) {
-    const message = `recover of ${this.channel} failed: ${describe(cause)}`;
+    const message = `the recover function for ${this.channel} failed: ${describe(cause)}`;
     if (this.#state !== "ended") this.#leave(this, new HawserError("recover", 500, message, false, { cause }));
   }
   /** @internal */
@@ -1214,13 +1214,13 @@ function toGetHistory(channel, query) {
   const { newest, limit, ...rest } = readOptions("history: the query", query);
   const since = readPosition("history: since", rest.since);
   const before = readPosition("history: before", rest.before);
-  if (since && (newest || before)) throw usageError(`history: ${before ? "before" : "newest"} with since: want one of them`);
+  if (since && (newest || before)) throw usageError(`history: ${before ? "before" : "newest"} and since cannot be combined`);
   checkLimit("history: limit", limit, MAX_PAGE);
   return { channel, ...since && { since }, ...before && { before }, ...limit && { limit }, ...newest && { newest: true }, ...compileFilter(rest.filter).toMember() };
 }
 function checkLimit(name, limit, most = Infinity) {
   if (limit === void 0 || limit === null || Number.isSafeInteger(limit) && limit >= 1 && limit <= most) return;
-  throw usageError(`${name} ${describe(limit)}: want ${most === Infinity ? "an integer of at least 1" : `1 to ${most}`}`);
+  throw usageError(`${name} ${describe(limit)}: must be ${most === Infinity ? "an integer of at least 1" : `between 1 and ${most}`}`);
 }
 function toPage(channel, { publications = [], position, earlier, more = false, gap = false }) {
   return {
@@ -1763,7 +1763,7 @@ var Channels = class {
         if (this.#wants(channel, asking)) {
           if (error) this.#refused(channel, error);
           else {
-            if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect, as the channel keeps no history (channels: has class: history where it is kept)`);
+            if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
           }
         }
@@ -1872,7 +1872,7 @@ var Channels = class {
         if (gone()) return;
         if (answer) channel.roll?.count(link, toPresence(answer.presence ?? {}), this.#ears(channel));
         else if (error?.temporary) this.#later(channel, () => this.#count(channel, link));
-        else this.#reports.hint(`${channel.name}: nobody hears of joins and leaves: ${error?.message} (channels: has presence: true where they are kept)`);
+        else this.#reports.hint(`${channel.name}: joins and leaves will not be reported: ${error?.message} (set presence: true in the channel rule)`);
       });
       return true;
     }, true);
@@ -2309,7 +2309,7 @@ var Race = class {
     const ms = this.#route.answerTimeoutMs;
     this.#stopTimer = this.#env.after(ms, () => {
       this.#abandoned = true;
-      link.fail(new HawserError("disconnected", 1006, `disconnected: no response to connect within ${ms} ms, so the next URL is tried`, true));
+      link.fail(new HawserError("disconnected", 1006, `disconnected: no response to connect within ${ms} ms; trying the next URL`, true));
     });
   }
   /** Notes that `link` ended before its welcome, and reports whether the attempt is over. */
@@ -2353,10 +2353,10 @@ var Race = class {
 // src/reports.ts
 var MAX_TEXTS = 10;
 var SETTINGS = {
-  403: "tokens grant channels in hw.sub and hw.pub, and the rules in channels: of hawser.yml say what others may",
-  404: "see channels: in hawser.yml for the patterns, and class: history for what is kept",
-  429: "see edge.max_channels",
-  4001: "hawser token check explains a token; see auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous"
+  403: "check the token's hw.sub and hw.pub claims, and the channel rules in hawser.yml",
+  404: "check that a channel rule in hawser.yml matches the channel; history requires class: history",
+  429: "check edge.max_channels",
+  4001: "run 'hawser token check' on the token, and check auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous"
 };
 var Reports = class {
   #env;
@@ -2384,8 +2384,8 @@ var Reports = class {
   }
   degraded(now) {
     this.emit("degraded", now);
-    if (now.reason === "history") this.#warn("degraded", "channels with history are unavailable now (history); other channels work");
-    else if (now.on) this.#warn("degraded", `the node cannot deliver now (${now.reason}): its log says why, such as a wrong nats.url, nats.user or nats.password_file`);
+    if (now.reason === "history") this.#warn("degraded", "channels with history are temporarily unavailable; other channels are not affected");
+    else if (now.on) this.#warn("degraded", `the node cannot deliver publications (${now.reason}); check its log for the cause, such as an incorrect nats.url, nats.user or nats.password_file`);
   }
   /** Writes `text` unless `event` has a listener, or it stands there already. */
   #warn(event, text) {
@@ -2397,9 +2397,9 @@ var Reports = class {
 function unreached({ kind, code, message, temporary }, url) {
   const { origin, protocol } = globalThis.location ?? {};
   const place = url.replace(/\?.*/, "");
-  const page = origin ? `, is this page's origin ${origin} in edge.origins, and does the page's Content-Security-Policy, if it has one, allow it` : "";
-  const secure = protocol === "https:" && place.startsWith("ws:") ? " A page of https: may only use wss:." : "";
-  return new HawserError(kind, code, `${message}. Is hawser at ${place}, is the path /ws/TENANT${page}?${secure}`, temporary);
+  const page = origin ? ` Also check that edge.origins includes this page's origin ${origin}, and that any Content-Security-Policy allows the connection.` : "";
+  const secure = protocol === "https:" && place.startsWith("ws:") ? " A page served over https: must use wss:." : "";
+  return new HawserError(kind, code, `${message}. Check that hawser is running at ${place} and that the path is /ws/TENANT.${page}${secure}`, temporary);
 }
 
 // src/retired.ts
@@ -2526,7 +2526,7 @@ var Tokens = class {
     if (typeof source !== "function") return Promise.resolve(clean(source));
     return new Promise((resolve, reject) => {
       const limitMs = this.#settings.connectTimeoutMs;
-      const stop = this.#env.after(limitMs, () => reject(tokenError(`gave none within ${limitMs} ms`)));
+      const stop = this.#env.after(limitMs, () => reject(tokenError(`did not return within ${limitMs} ms`)));
       const call = async () => clean(await source(reason));
       call().then(resolve, (why) => reject(why instanceof HawserError ? why : tokenError(`failed: ${describe(why)}`, why))).finally(stop);
     });
@@ -2534,7 +2534,7 @@ var Tokens = class {
 };
 function clean(token) {
   if (token === void 0 || token === null) return void 0;
-  if (typeof token !== "string") throw usageError(`token: got an ${typeof token}, maybe a whole JSON answer: want the text of a JWT`);
+  if (typeof token !== "string") throw usageError(`token: got an ${typeof token} instead of a JWT string; pass the token itself, not the whole JSON response`);
   return token.trim();
 }
 function tokenError(what, cause) {
@@ -2700,7 +2700,7 @@ var Connection = class {
     this.#retired = new Retired(env);
     this.#route = new Route(settings.urls);
     this.#health = new Health((now) => reports.degraded(now));
-    const passes = new HawserError("disconnected", 1006, "disconnected: WebSockets pass again", true);
+    const passes = new HawserError("disconnected", 1006, "disconnected: WebSockets are available again", true);
     this.#way = new Way(env, settings.WebSocket, () => this.#link?.fail(passes));
     this.#tokens = new Tokens(env, settings, (error) => reports.error(error));
   }
@@ -3177,7 +3177,7 @@ var StreamSocket = class {
   }
   async #post(url, request) {
     const answer = await fetch(url, { method: "POST", credentials: this.#credentials, ...request });
-    if (!answer.ok) throw new Error(`the server answered ${answer.status}`);
+    if (!answer.ok) throw new Error(`the server responded with ${answer.status}`);
     return answer;
   }
   /** Opens the stream, and resolves once it has a name. */
@@ -3255,7 +3255,7 @@ var realEnvironment = {
     try {
       const headers = { "Content-Type": "application/json" };
       const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body), signal: controller.signal });
-      if (!response.ok) throw new Error(`the server answered ${response.status}`);
+      if (!response.ok) throw new Error(`the server responded with ${response.status}`);
       return await response.json();
     } finally {
       clearTimeout(timer);
@@ -3310,7 +3310,7 @@ var TENANT_PATH = /^\/ws\/(?!health$)[\w-]{1,64}(\/.+)?$/;
 var CONTROL = /[\0-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
 function absolute(url) {
   if (typeof url !== "string" && !url?.href) throw invalidValue("url", "a string such as ws://host/ws/TENANT", url);
-  const refuse = (want, cause) => usageError(`url ${JSON.stringify(url)}: want ${want}`, cause);
+  const refuse = (want, cause) => usageError(`url ${JSON.stringify(url)}: expected ${want}`, cause);
   let whole = String(url).trim();
   if (!/^[a-z][a-z\d+.-]*:/i.test(whole)) {
     try {
@@ -3330,16 +3330,16 @@ function absolute(url) {
 }
 function check(settings) {
   const { urls } = settings;
-  if (!urls.length) throw usageError("url []: want at least one");
-  if (new Set(urls.map((url) => url.split(":")[0])).size > 1) throw usageError(`url ${JSON.stringify(urls)}: want ws: for all, or wss:`);
+  if (!urls.length) throw usageError("url []: at least one URL is required");
+  if (new Set(urls.map((url) => url.split(":")[0])).size > 1) throw usageError(`url ${JSON.stringify(urls)}: all URLs must use the same scheme`);
   if (typeof settings.WebSocket !== "function") {
-    throw usageError("there is no global WebSocket here: pass the option WebSocket, such as that of the package ws");
+    throw usageError("no global WebSocket is available: set the WebSocket option, for example to the class from the ws package");
   }
   for (const name of Object.keys(defaults)) {
     const value = settings[name];
     const type = typeof defaults[name];
     if (typeof value !== type || typeof value === "number" && !(value >= 1)) {
-      throw usageError(`${name} ${describe(value)}: want ${type === "number" ? "a number of at least 1" : `a ${type}`}`);
+      throw usageError(`${name} ${describe(value)}: must be ${type === "number" ? "a number of at least 1" : `a ${type}`}`);
     }
   }
   for (const name of ["clientName", "clientVersion"]) {
@@ -3350,7 +3350,7 @@ function check(settings) {
   checkFunction("accept", settings.accept);
   if (settings.AppState && typeof settings.AppState.addEventListener !== "function") throw invalidValue("AppState", "the AppState of React Native", settings.AppState);
   if (settings.backoffMaxMs < settings.backoffMinMs) {
-    throw usageError(`backoffMaxMs ${settings.backoffMaxMs}: want at least backoffMinMs ${settings.backoffMinMs}`);
+    throw usageError(`backoffMaxMs ${settings.backoffMaxMs}: must be at least backoffMinMs ${settings.backoffMinMs}`);
   }
 }
 
@@ -3500,7 +3500,7 @@ var Hawser = class {
   /** Checks the options of a call, and returns its command with the trace context, and its timeout. */
   #prepare(command, options) {
     if (this.state === "closed" || this.state === "failed") throw closedError();
-    const { traceparent, tracestate, timeoutMs } = readOptions("the options of a call", options);
+    const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
     return [{ ...trace, ...command }, readTimeout(timeoutMs, this.#settings.commandTimeoutMs)];
   }

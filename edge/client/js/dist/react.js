@@ -281,7 +281,7 @@ function useHawser() {
 }
 function useScope() {
   const scope = useContext(Context);
-  if (!scope) throw new Error("hawser: this component wants a <HawserProvider> above it");
+  if (!scope) throw new Error("hawser: this component must be rendered inside a <HawserProvider>");
   return scope;
 }
 function useConnection() {

@@ -468,7 +468,7 @@ test("a server that does not wait for the reader of a stream ends it", async () 
       for (let n = 0; n < flood; n++) assert.deepEqual(await stream.next(), { done: false, value: 1 });
       await stream.return();
     } else {
-      assert.match((await failure(stream.next())).message, /more answers than were allowed/);
+      assert.match((await failure(stream.next())).message, /more responses than the flow control window allows/);
     }
     assert.deepEqual(socket().last("stream"), { id, stream: { end: true } });
   }

@@ -19,7 +19,7 @@ test("a handshake that never succeeded names the usual causes, once", async () =
     void client.connect();
     await settled();
     await socket().die();
-    for (const part of ["the WebSocket handshake failed", "ws://127.0.0.1:8080/ws/demo,", "/ws/TENANT", "http://localhost:5173 in edge.origins", "Content-Security-Policy"]) {
+    for (const part of ["the WebSocket handshake failed", "ws://127.0.0.1:8080/ws/demo and", "/ws/TENANT", "edge.origins includes this page's origin http://localhost:5173", "Content-Security-Policy"]) {
       assert.ok(world.warnings[0]!.includes(part), `${part} in ${world.warnings[0]}`);
     }
     assert.doesNotMatch(world.warnings[0]!, /https:|session/);
@@ -41,7 +41,7 @@ test("a page of https: is told that it needs wss:", async () => {
     void client.connect();
     await settled();
     await socket().fail();
-    assert.match(world.warnings[0]!, /may only use wss:/);
+    assert.match(world.warnings[0]!, /must use wss:/);
   });
 });
 
@@ -50,7 +50,7 @@ test("Node has no origin, and says why", async () => {
   void client.connect();
   await settled();
   await socket().fail(2, "Unexpected server response: 404");
-  assert.match(world.warnings[0]!, /Unexpected server response: 404\. Is hawser at ws:\/\/host\/ws\/demo, is the path \/ws\/TENANT\?$/);
+  assert.match(world.warnings[0]!, /Unexpected server response: 404\. Check that hawser is running at ws:\/\/host\/ws\/demo and that the path is \/ws\/TENANT\.$/);
 });
 
 test("whoever listens reads it there, and not in the console", async () => {

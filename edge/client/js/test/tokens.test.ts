@@ -166,7 +166,7 @@ test("a line break at the end of a token is none of it", async () => {
 test("a token that is no text is refused, without showing it", async () => {
   const { client } = bench({ token: (async () => ({ token: "secret" })) as never });
   const error: HawserError = await failure(client.connect());
-  assert.match(error.message, /want the text of a JWT/);
+  assert.match(error.message, /instead of a JWT string/);
   assert.doesNotMatch(error.message, /secret/);
   assert.equal(client.state, "failed");
 });

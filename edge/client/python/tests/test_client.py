@@ -126,7 +126,7 @@ class Reading(unittest.TestCase):
             await bench.server.say(*({"publication": {"channel": "fire", "data": number}} for number in range(1, 2000)))
             self.assertEqual(await self.read(fire, 2000 - 1026), list(range(1026, 2000)))
         self.assertEqual(gaps, [hawser.Gap("fire", None, None, True)])
-        self.assertIn("reads too slowly: 1025 publications are lost", logs.output[0])
+        self.assertIn("dropped 1025 publications because the application is reading too slowly", logs.output[0])
 
     @connected()
     async def test_a_trace_leads_through_publications(self, bench: Bench) -> None:
@@ -161,7 +161,7 @@ class Reading(unittest.TestCase):
                 await bench.server.answer("rpc", {"rpc": {}})
                 self.assertEqual(await reading, 65)
             else:
-                with self.assertRaisesRegex(hawser.HawserError, "more answers than were allowed"):
+                with self.assertRaisesRegex(hawser.HawserError, "more responses than the flow control window allows"):
                     await reading
                 self.assertEqual(bench.server.last("stream")["stream"], {"end": True})
 
@@ -261,7 +261,7 @@ class Calls(unittest.TestCase):
 
     @connected()
     async def test_a_call_ends_in_time(self, bench: Bench) -> None:
-        with self.assertRaisesRegex(hawser.HawserError, "no answer within 3 s") as late:
+        with self.assertRaisesRegex(hawser.HawserError, "no response within 3 s") as late:
             await bench.client.rpc("a.b", timeout=3)
         self.assertEqual(late.exception.code, 504)
 
@@ -302,10 +302,10 @@ class Connecting(unittest.TestCase):
 
         async def story() -> None:
             wrong: list[tuple[dict[str, Any], str]] = [
-                ({"url": "hawser.test"}, "want ws://host/ws/TENANT"),
-                ({"url": "ws://127.0.0.1:8080/"}, "want the path /ws/TENANT, such as ws://127.0.0.1:8080/ws/demo"),
-                ({"url": "ws://127.0.0.1:8080/ws//b"}, "want the path"),
-                ({"url": ["ws://a/ws/demo", "wss://b/ws/demo"]}, "want ws: for all"),
+                ({"url": "hawser.test"}, "expected ws://host/ws/TENANT"),
+                ({"url": "ws://127.0.0.1:8080/"}, "expected the path /ws/TENANT, such as ws://127.0.0.1:8080/ws/demo"),
+                ({"url": "ws://127.0.0.1:8080/ws//b"}, "expected the path"),
+                ({"url": ["ws://a/ws/demo", "wss://b/ws/demo"]}, "all URLs must use the same scheme"),
                 ({"url": []}, "at least one"),
                 ({"url": "ws://ann:secret@a/ws/demo"}, "no user"),
                 ({"url": URL, "on_state": nothing}, "plain function"),
@@ -388,7 +388,7 @@ class Connecting(unittest.TestCase):
             await dials[0].open()
             await dials[0].answer("connect", {"error": {"code": 401, "message": "forged signature", "temporary": False}})
             await dials[0].die(4001, "bad_token")
-            with self.assertRaisesRegex(hawser.HawserError, "bad_token: forged signature .hawser token check explains"):
+            with self.assertRaisesRegex(hawser.HawserError, "bad_token: forged signature .run `hawser token check`"):
                 await connecting
             self.assertEqual(client.state, "failed")
             await client.close()

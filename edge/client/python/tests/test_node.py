@@ -161,9 +161,9 @@ class Node(unittest.IsolatedAsyncioTestCase):
             for what in (client.subscribe("closed.1").ready(), client.publish("closed.1", 1), client.subscribe("closed.1").__anext__()):
                 with self.assertRaisesRegex(hawser.HawserError, r"^closed\.1: .* \(server 40[34]\)$"):
                     await what
-            with self.assertRaisesRegex(hawser.HawserError, "and the server takes at most 65536"):
+            with self.assertRaisesRegex(hawser.HawserError, "exceeds the server's limit of 65536"):
                 await client.publish("news", "x" * 70_000)
-        with self.assertRaisesRegex(hawser.HawserError, "the server answered 404 not_found: nothing here"):
+        with self.assertRaisesRegex(hawser.HawserError, "the server responded with 404 not_found: nothing here"):
             async with hawser.connect(URL.replace("/ws/demo", "/elsewhere")):
                 pass
 

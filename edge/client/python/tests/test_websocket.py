@@ -107,8 +107,8 @@ class Servers(unittest.IsolatedAsyncioTestCase):
             (b"\xc1\x01a", "reserved bits or a mask"),
             (b"\x81\x81aaaaa", "reserved bits or a mask"),
             (said(0, b"{}"), "out of order"),
-            (said(2, b"{}"), "no text"),
-            (said(1, b"\xff"), "no UTF-8"),
+            (said(2, b"{}"), "binary frame instead of text"),
+            (said(1, b"\xff"), "text that is not valid UTF-8"),
             (b"\x81\x7f" + b"\x7f" * 8, "a message of more than"),
         ):
 
@@ -196,17 +196,17 @@ class Servers(unittest.IsolatedAsyncioTestCase):
     async def test_refusals_say_why(self) -> None:
         full = b'{"error":{"code":503,"reason":"full","message":"this node holds all the connections it may","temporary":true}}'
         for answer, why in (
-            (b"HTTP/1.1 503 X\r\nRetry-After: 7\r\nContent-Length: %d\r\n\r\n%s" % (len(full), full), "suspended True: .* answered 503 full: this node holds"),
-            (b"HTTP/1.1 403 Forbidden\r\n\r\n<html>", "suspended False: .* answered 403: Forbidden .not hawser's answer: is '/ws/demo'"),
+            (b"HTTP/1.1 503 X\r\nRetry-After: 7\r\nContent-Length: %d\r\n\r\n%s" % (len(full), full), "suspended True: .* responded with 503 full: this node holds"),
+            (b"HTTP/1.1 403 Forbidden\r\n\r\n<html>", "suspended False: .* responded with 403: Forbidden .the response is not from hawser; check that '/ws/demo'"),
             (b"HTTP/1.0 502 Bad Gateway\r\n\r\nno backend\n", "suspended False: .*'no backend' .*does the proxy"),
-            (b"HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: x\r\n\r\n", "suspended False: .*no hawser"),
+            (b"HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: x\r\n\r\n", "suspended False: .*not hawser"),
             (b"HTTP/1.1 503 X\r\nTransfer-Encoding: chunked\r\n\r\n9;a=b\r\n%s\r\n%x\r\n%s\r\n0\r\n\r\n" % (full[:9], len(full) - 9, full[9:]), "503 full: this node"),
             (b"HTTP/1.1 103 Early Hints\r\n\r\n" * 1000, "suspended False: .*no HTTP"),
-            (b"SSH-2.0-OpenSSH\r\n", "suspended False: .*no HTTP .it may want TLS"),
-            (b"", "suspended False: .*the server ended the connection without an answer .it may want TLS"),
+            (b"SSH-2.0-OpenSSH\r\n", "suspended False: .*does not serve HTTP .it may require TLS"),
+            (b"", "suspended False: .*the server ended the connection without a response .the port may require TLS"),
         ):
             self.assertRegex(await self.refusal(answer), why)
-        self.assertRegex(await self.refusal(b"HTTP/1.1 400 Bad Request\r\n\r\n", "wss"), "suspended False: .*the port speaks no TLS")
+        self.assertRegex(await self.refusal(b"HTTP/1.1 400 Bad Request\r\n\r\n", "wss"), "suspended False: .*the port does not use TLS")
 
     async def test_what_refuses_websockets_may_let_a_stream_through(self) -> None:
         """Where both are refused for good, what the WebSocket got decides."""
@@ -218,7 +218,7 @@ class Servers(unittest.IsolatedAsyncioTestCase):
             (blocked, away, "suspended .*502"),
             (blocked, no_stream, "failed .*403"),
             (page, page, "failed .*200"),
-            (b"", no_stream, "suspended .*without an answer"),
+            (b"", no_stream, "suspended .*without a response"),
         ):
 
             async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, socket: bytes = socket, stream: bytes = stream) -> None:
