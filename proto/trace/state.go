@@ -84,7 +84,7 @@ func Inject(carrier string, set func(name, value string)) {
 	}
 }
 
-// Extract returns the carrier for a request's headers. The function values must return all
+// Extract returns the carrier for a request's headers. The values function must return all
 // values of a header, like http.Header.Values.
 func Extract(values func(name string) []string) string {
 	parents := values(Header)
