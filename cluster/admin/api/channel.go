@@ -57,9 +57,9 @@ type ChannelRule struct {
 	// Pattern is the rule's channel name pattern.
 	Pattern string `json:"pattern"`
 	// Subscribe and Publish control client access: allow (all clients), token (clients
-	// whose token grants access) or refuse (no clients).
-	Subscribe string `json:"subscribe" enum:"allow,token,refuse"`
-	Publish   string `json:"publish" enum:"allow,token,refuse"`
+	// whose token grants access), app (clients that a hook allows) or refuse (no clients).
+	Subscribe string `json:"subscribe" enum:"allow,token,app,refuse"`
+	Publish   string `json:"publish" enum:"allow,token,app,refuse"`
 	// PublishTo is the destination of client publications: app, channel or hook.
 	PublishTo string `json:"publish_to" enum:"app,channel,hook"`
 	// Class is the delivery class: fire (at most once) or history (stored in a JetStream

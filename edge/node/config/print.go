@@ -24,7 +24,7 @@ Only the auth section is required. Run "hawser config check FILE" to validate a 
 
 // referenceIntro is the introduction of the configuration reference.
 //
-//go:embed reference.md
+//go:embed reference.md.tmpl
 var referenceIntro string
 
 // commentWidth is the column at which YAML comments are wrapped.
