@@ -33,7 +33,7 @@ var sessionOperations = []operation{
 		summary: "Check that the session journal accounts for every connection. This scans the whole journal, which can take several seconds.",
 		output:  api.Audit{}, serve: (*Server).auditJournal},
 	{id: "getLosses", method: http.MethodGet, path: "/v1/journal/losses", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Group recently lost connections by common factors, such as the network, the node or the time until the failure.",
+		summary: "Group recently lost connections by common factors, such as the network, the node or the age of the connection.",
 		query:   []parameter{{name: "since", kind: "duration", text: "How far back to look. The default is 1h."}},
 		output:  api.Losses{}, serve: (*Server).getLosses},
 }

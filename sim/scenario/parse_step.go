@@ -71,7 +71,7 @@ func (p *parser) moment(what string) (at, jitter time.Duration) {
 }
 
 // stepArgs lists the arguments that every verb accepts.
-var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "probability of each occurrence"}}
+var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "probability that the step runs each time it is due"}}
 
 // effect parses the targets, duration and arguments that follow a verb.
 func (p *parser) effect(verb *Verb, step *Step) {
