@@ -26,26 +26,26 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// apiKey is the bearer token of the load, and the api key of Centrifugo.
+// apiKey is the API key that the benchmark uses with both hawser and Centrifugo.
 const apiKey = "bench"
 
-// apiBatch is how many publications the second case has in a request.
+// apiBatch is the number of publications per request in the batched case.
 const apiBatch = 100
 
-// apiOptions are those of `hawser bench api`.
+// apiOptions holds the flags of `hawser bench api`.
 type apiOptions struct {
 	options
-	centrifugo string // the program; empty: no comparison
+	centrifugo string // path of the binary; empty disables the comparison
 }
 
 func newAPICommand(o *options, launch server.Launcher) *cobra.Command {
 	a := apiOptions{}
 	cmd := &cobra.Command{
 		Use:   "api",
-		Short: "Publish by HTTP, as a backend does",
-		Long: "api starts a node and publishes over --conns connections that are kept open, each with one request at a\n" +
-			"time; once with a publication a request, and once with " + fmt.Sprint(apiBatch) + ". --centrifugo does the same with Centrifugo's\n" +
-			"HTTP API and a NATS server as its broker. Build it once:\n\n  " + centrifugoBuild,
+		Short: "Measure publishing through the HTTP API",
+		Long: "Start a node and publish over --conns persistent HTTP connections, each with one request in flight.\n" +
+			"The benchmark runs twice: with one publication per request, and with " + fmt.Sprint(apiBatch) + ".\n\nWith --centrifugo, it also measures Centrifugo's\n" +
+			"HTTP API, using NATS as the broker. To install Centrifugo:\n\n  " + centrifugoBuild,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return o.validate() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,22 +53,22 @@ func newAPICommand(o *options, launch server.Launcher) *cobra.Command {
 			return runAPI(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), a, launch)
 		},
 	}
-	cmd.Flags().StringVar(&a.centrifugo, "centrifugo", "", "the program of Centrifugo, to compare with")
+	cmd.Flags().StringVar(&a.centrifugo, "centrifugo", "", "path of a Centrifugo binary to compare with")
 	return cmd
 }
 
-// apiTarget is a server with an API.
+// apiTarget is a server whose HTTP API is being measured.
 type apiTarget struct {
 	name    string
 	address string // host:port of the API
-	path    string // of a publication
-	batch   string // path of many
-	header  string // with the key
+	path    string // URL path for a single publication
+	batch   string // URL path for a batch
+	header  string // header line that carries the API key
 	meters  []server.Meter
 	close   func()
 }
 
-// runAPI measures hawser, and Centrifugo when asked to.
+// runAPI measures hawser and, if requested, Centrifugo.
 func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch server.Launcher) error {
 	ctx, stop := interruptible(ctx)
 	defer stop()
@@ -76,7 +76,7 @@ func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch s
 	openers := []func(context.Context, server.Launcher, apiOptions) (*apiTarget, error){openHawserAPI}
 	if o.centrifugo != "" {
 		openers = append(openers, openCentrifugoAPI)
-		report.note("centrifugo: its CPU includes that of its NATS server, which is the one inside an idle hawser")
+		report.addNote("centrifugo: CPU includes its NATS server, which is embedded in an otherwise idle hawser node")
 	}
 	for _, open := range openers {
 		t, err := open(ctx, launch, o)
@@ -84,7 +84,7 @@ func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch s
 			return err
 		}
 		for _, publications := range []int{1, apiBatch} {
-			fmt.Fprintf(progress, "api: %s: %d publications a request\n", t.name, publications)
+			fmt.Fprintf(progress, "api: %s: batch size %d\n", t.name, publications)
 			run, err := t.measure(ctx, o, publications)
 			if err != nil {
 				t.close()
@@ -112,8 +112,8 @@ func openHawserAPI(ctx context.Context, launch server.Launcher, _ apiOptions) (*
 		meters: []server.Meter{server.NewMeter("http://"+c.Addrs.Admin, 0)}, close: c.Stop}, nil
 }
 
-// openCentrifugoAPI starts one server, whose broker is the NATS server inside a
-// hawser that does nothing else.
+// openCentrifugoAPI starts one Centrifugo server. Its broker is the embedded NATS server of
+// an otherwise idle hawser node.
 func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions) (*apiTarget, error) {
 	broker, err := server.StartHawser(ctx, launch)
 	if err != nil {
@@ -149,7 +149,7 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 	return t, nil
 }
 
-// request is the bytes of a request with some publications.
+// request returns an encoded HTTP request with the given number of publications.
 func (t *apiTarget) request(publications, payload int) []byte {
 	type object map[string]any
 	one := object{"channel": "bench.api", "data": strings.Repeat("x", max(payload-2, 0))}
@@ -170,7 +170,7 @@ func (t *apiTarget) request(publications, payload int) []byte {
 func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int) (Run, error) {
 	run := Run{Target: t.name, Scenario: "api", Case: fmt.Sprint(publications), Conns: o.conns}
 	request := t.request(publications, o.payload)
-	if err := t.post(ctx, request, time.Now(), new(latency.Histogram)); err != nil { // one, to find out what is wrong
+	if err := t.post(ctx, request, time.Now(), new(latency.Histogram)); err != nil { // fail early if the server rejects the request
 		return run, err
 	}
 	before, err := t.cpu(ctx)
@@ -213,8 +213,8 @@ func (t *apiTarget) cpu(ctx context.Context) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// post sends request again and again over one connection, at least once, until the
-// end. It is as cheap as can be, since client and server share the machine.
+// post sends request repeatedly on one connection until the end time, and at least once. It
+// avoids http.Client to leave more CPU for a server on the same machine.
 func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, times *latency.Histogram) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address)
 	if err != nil {
@@ -234,7 +234,7 @@ func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, tim
 		}
 		body, err := io.ReadAll(answer.Body)
 		if err != nil || answer.StatusCode != http.StatusOK || bytes.Contains(body, []byte(`"error":`)) {
-			return fmt.Errorf("bench: the server answered %s %.200s: %w", answer.Status, body, errors.Join(err, errors.New("want it published")))
+			return fmt.Errorf("bench: server responded with %s %.200s: %w", answer.Status, body, errors.Join(err, errors.New("publish failed")))
 		}
 		times.Add(time.Since(began), 1)
 		if !time.Now().Before(end) {

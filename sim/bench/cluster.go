@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	clusterConns = 3000 // unless --conns says another number
-	// clusterMost bounds the whole command.
-	clusterMost = 40 * time.Minute
-	maxChannels = 100_000 // the most that --channels takes
-	maxWeight   = 10_000  // as cluster.weight
+	clusterConns = 3000 // default for --conns
+	// clusterTimeout limits the duration of the whole command.
+	clusterTimeout = 40 * time.Minute
+	maxChannels    = 100_000 // upper limit for --channels
+	maxWeight      = 10_000  // same limit as cluster.weight
 )
 
 // clusterOptions are the flags of `hawser bench cluster`.
@@ -31,7 +31,7 @@ type clusterOptions struct {
 	weights   []int
 	placement string
 	other     string // "", "accept" or "centrifugo"
-	// centrifugo is the program for other.
+	// centrifugo is the path of the Centrifugo binary.
 	centrifugo string
 	phases     []string
 	rest       time.Duration
@@ -41,13 +41,14 @@ type clusterOptions struct {
 func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 	o := new(clusterOptions)
 	cmd := &cobra.Command{Use: "cluster", Args: cobra.NoArgs,
-		Short: "what a cluster costs beyond its nodes: three nodes behind a balancer that knows nothing",
-		Long: "cluster starts three nodes with embedded NATS and leads --conns clients to them in turn, as a balancer\n" +
-			"that knows nothing does. Clients keep their resume token, come back when they are cut, and follow the\n" +
-			"server's move messages. It uses loopback only and ends all that it started:\n\n" +
+		Short: "Measure a three-node cluster behind a round-robin load balancer",
+		Long: "Start three nodes with embedded NATS and distribute --conns clients among them round-robin.\n" +
+			"Clients keep their resume tokens, reconnect after a disconnect, and follow move requests.\n" +
+			"The command uses only loopback addresses and stops every process that it starts.\n\n" +
 			"  hawser bench cluster --conns 12000 --compare accept\n\n" +
-			"The phases, each with figures of its own:\n" + clusterHelp() + "\n\n" +
-			"--compare centrifugo plays " + strings.Join(centrifugoPhases, ", ") + " on three Centrifugo servers with a NATS broker too. Build it once:\n\n" +
+			"Results are reported separately for each phase:\n" + clusterHelp() + "\n\n" +
+			"--compare centrifugo also runs the phases " + strings.Join(centrifugoPhases, ", ") + " on three Centrifugo servers\n" +
+			"with a NATS broker. To install Centrifugo and run the comparison:\n\n" +
 			"  " + centrifugoBuild + "\n" +
 			"  hawser bench cluster --conns 12000 --compare centrifugo --centrifugo $HOME/bin/centrifugo",
 		PreRunE: func(*cobra.Command, []string) error {
@@ -58,79 +59,79 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return runCluster(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch)
 		}}
 	f := cmd.Flags()
-	f.IntVar(&o.conns, "conns", clusterConns, "clients, over all nodes")
-	f.IntVar(&o.channels, "channels", 1000, "channels that the clients are spread over, one each")
+	f.IntVar(&o.conns, "conns", clusterConns, "total number of clients")
+	f.IntVar(&o.channels, "channels", 1000, "number of channels; each client subscribes to one")
 	f.IntSliceVar(&o.weights, "weights", []int{100, 100, 100}, "weight of each node")
-	f.StringVar(&o.placement, "placement", "relay", "cluster.placement of the nodes: relay, redirect, accept")
-	f.StringVar(&o.other, "compare", "", "do the same with other servers: accept, hawser with that placement as a control; centrifugo")
-	f.StringVar(&o.centrifugo, "centrifugo", "", "the program for --compare centrifugo")
-	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "which phases, in this order; connect is always the first")
-	f.DurationVar(&o.rest, "rest", 30*time.Second, "how long the cluster is left alone before its memory is read, and before relays are counted again")
+	f.StringVar(&o.placement, "placement", "relay", "cluster.placement setting of the nodes: relay, redirect or accept")
+	f.StringVar(&o.other, "compare", "", "repeat the benchmark for comparison: accept (hawser with that placement) or centrifugo")
+	f.StringVar(&o.centrifugo, "centrifugo", "", "path of the Centrifugo binary for --compare centrifugo")
+	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run; they always run in the default order, and connect always runs")
+	f.DurationVar(&o.rest, "rest", 30*time.Second, "idle time before memory is measured and before relayed sessions are counted again")
 	return cmd
 }
 
-// validate reports the first flag that cannot work.
+// validate returns an error for the first invalid flag.
 func (o clusterOptions) validate() error {
 	o.options.conns, o.options.other = o.conns, ""
 	if err := o.options.validate(); err != nil {
 		return err
 	}
 	if o.conns < clusterNodes {
-		return fmt.Errorf("--conns %d: want at least one for each of %d nodes", o.conns, clusterNodes)
+		return fmt.Errorf("--conns %d: must be at least %d, one for each node", o.conns, clusterNodes)
 	}
-	// While one node is away, each of the others may have half of the clients,
-	// pass all of these on and serve as many of its neighbour's.
+	// While one node is down, each remaining node may accept half of the clients, relay all
+	// of them, and serve the same number relayed by the other node.
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
-		return fmt.Errorf("cluster needs up to 3 descriptors in a node for 2 clients: %w", err)
+		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}
 	if o.channels < 1 || o.channels > maxChannels {
-		return fmt.Errorf("--channels %d: want 1 to %d", o.channels, maxChannels)
+		return fmt.Errorf("--channels %d: must be between 1 and %d", o.channels, maxChannels)
 	}
 	if len(o.weights) != clusterNodes {
-		return fmt.Errorf("--weights: got %d, want %d", len(o.weights), clusterNodes)
+		return fmt.Errorf("--weights: got %d values, but there are %d nodes", len(o.weights), clusterNodes)
 	}
 	for _, w := range o.weights {
 		if w < 1 || w > maxWeight {
-			return fmt.Errorf("--weights %d: want 1 to %d each", w, maxWeight)
+			return fmt.Errorf("--weights %d: each weight must be between 1 and %d", w, maxWeight)
 		}
 	}
 	if !slices.Contains([]string{"relay", "redirect", "accept"}, o.placement) {
-		return fmt.Errorf("--placement %q: want relay, redirect or accept", o.placement)
+		return fmt.Errorf("--placement %q: must be relay, redirect or accept", o.placement)
 	}
 	switch o.other {
 	case "", "accept":
 	case "centrifugo":
 		if o.centrifugo == "" {
-			return fmt.Errorf("--compare centrifugo: want its program in --centrifugo: %s", centrifugoBuild)
+			return fmt.Errorf("--compare centrifugo requires --centrifugo PATH; install the binary with: %s", centrifugoBuild)
 		}
 		if o.protocol != "proto" {
-			return fmt.Errorf("--compare centrifugo --protocol %s: want proto", o.protocol)
+			return fmt.Errorf("--protocol %s: must be proto with --compare centrifugo", o.protocol)
 		}
 	default:
-		return fmt.Errorf("--compare %q: want accept or centrifugo", o.other)
+		return fmt.Errorf("--compare %q: must be accept or centrifugo", o.other)
 	}
 	if o.rest <= 0 || o.rest > maxDuration {
-		return fmt.Errorf("--rest %v: want above 0 and at most %v", o.rest, maxDuration)
+		return fmt.Errorf("--rest %v: must be greater than 0 and at most %v", o.rest, maxDuration)
 	}
 	for _, name := range o.phases {
 		if !slices.Contains(clusterPhaseNames(), name) {
-			return fmt.Errorf("--phases %q: want some of %s", name, strings.Join(clusterPhaseNames(), ", "))
+			return fmt.Errorf("--phases %q: must be one of %s", name, strings.Join(clusterPhaseNames(), ", "))
 		}
 	}
 	return nil
 }
 
-// channel is that of a client.
+// channel returns the channel that the given client subscribes to.
 func (o clusterOptions) channel(client int) string {
 	return "bench.cluster." + strconv.Itoa(client%o.channels)
 }
 
-// runCluster measures a cluster, and another one when asked to, and prints what
-// there is, also after an error.
+// runCluster measures a hawser cluster and, if requested, a second cluster for comparison.
+// After an error, it prints the results collected so far.
 func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, launch server.Launcher) error {
 	ctx, stop := interruptible(ctx)
 	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterMost, fmt.Errorf("bench: cluster: not done within %v", clusterMost))
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterTimeout, fmt.Errorf("bench: cluster: timed out after %v", clusterTimeout))
 	defer cancel()
 	report := newReport(o.options)
 	name := "hawser"
@@ -142,10 +143,10 @@ func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, 
 		o.placement = o.other
 		err = report.measureCluster(ctx, progress, "hawser accept", o, launch, openHawserCluster)
 	} else if err == nil && o.other == "centrifugo" {
-		report.note("centrifugo: its CPU and memory include those of its NATS server, which is the one inside an idle hawser")
+		report.addNote("centrifugo: CPU and memory include its NATS server, which is embedded in an otherwise idle hawser node")
 		err = report.measureCluster(ctx, progress, "centrifugo", o, launch, openCentrifugoCluster)
 	}
-	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) { // some libraries only say that ctx ended
+	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) { // some libraries return ctx.Err() without the cause
 		err = fmt.Errorf("%w: %w", cause, err)
 	}
 	if len(report.Runs) == 0 {
@@ -155,18 +156,19 @@ func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, 
 	return errors.Join(err, report.write(out, o.format))
 }
 
-// clusterOpener starts a cluster. The caller closes it, also after an error.
+// clusterOpener starts a cluster. The caller must close the cluster even if an error is
+// returned.
 type clusterOpener func(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error)
 
-// measureCluster plays the phases on one cluster.
+// measureCluster starts a cluster and runs the selected phases on it.
 func (r *Report) measureCluster(ctx context.Context, progress io.Writer, name string, o clusterOptions, launch server.Launcher, open clusterOpener) error {
-	fmt.Fprintf(progress, "cluster: %s: %d nodes start\n", name, clusterNodes)
+	fmt.Fprintf(progress, "cluster: %s: starting %d nodes\n", name, clusterNodes)
 	c, err := open(ctx, launch, name, o)
 	defer c.close()
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	s, err := newClusterStory(ctx, c, o, progress)
+	s, err := newClusterRun(ctx, c, o, progress)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

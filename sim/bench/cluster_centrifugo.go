@@ -14,21 +14,21 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// centrifugoBuild is how to get the program for --centrifugo. It is no
-// dependency: only this comparison starts it.
+// centrifugoBuild is the command that installs the binary for --centrifugo. Centrifugo is
+// not a module dependency.
 const centrifugoBuild = "GOBIN=$HOME/bin go install github.com/centrifugal/centrifugo/v6@v6.9.1"
 
-// centrifugoPhases are those that make sense without sessions that resume.
+// centrifugoPhases lists the phases that do not require resumable sessions.
 var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
 
-// openCentrifugoCluster starts Centrifugo servers whose broker is the NATS
-// server inside a hawser that does nothing else. They read the subjects that
-// applications of hawser publish to, so that the publisher is the same. The
-// caller closes the cluster, also after an error.
+// openCentrifugoCluster starts Centrifugo servers that use the embedded NATS server of an
+// otherwise idle hawser node as their broker. They subscribe to hawser's publish subjects,
+// so the same publisher works for both products. The caller must close the cluster even if
+// an error is returned.
 func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
 	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{},
-		phases: centrifugoPhases,
-		whole:  func(map[string]float64) bool { return true }} // they need not know each other
+		phases:       centrifugoPhases,
+		seesAllNodes: func(map[string]float64) bool { return true }} // no membership to wait for
 	var err error
 	if c.dir, err = os.MkdirTemp("", "hawser-bench-"); err != nil {
 		return c, fmt.Errorf("bench: %w", err)
@@ -55,8 +55,8 @@ func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name str
 	return c, c.start(ctx, c.servers...)
 }
 
-// writeCentrifugoConfig writes the configuration of one server. It sends no
-// statistics: all of a benchmark stays on this host.
+// writeCentrifugoConfig writes the configuration file of one server. It disables usage
+// statistics so that no traffic leaves the host.
 func writeCentrifugoConfig(file string, edge netip.AddrPort, nats string) error {
 	type section map[string]any
 	on := section{"enabled": true}

@@ -8,18 +8,18 @@ import (
 	"hawser/cluster/fabric"
 )
 
-// playDeliver publishes to each channel in turn, as an application does, and
-// waits until every client has its message.
-func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
+// runDeliver publishes to every channel through NATS and waits for each client to receive
+// its message. It repeats this for --duration.
+func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	p, err := fabric.DialPublisher(s.cluster.nats, "")
 	if err != nil {
 		return err
 	}
 	defer p.Close()
-	s.swarm.play(func(l *loop) script { return counter{l} })
+	s.swarm.setScript(func(l *loop) script { return counter{l} })
 	s.swarm.each(func(l *loop) {
 		for _, p := range l.peers {
-			p.order = stampOrder{Next: s.number}
+			p.order = stampOrder{next: s.number}
 			p.visit.client.moved = false
 		}
 	})
@@ -27,7 +27,7 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 	if err := s.round(ctx, p, payload); err != nil { // warm-up
 		return err
 	}
-	s.swarm.take()
+	s.swarm.takeCounts()
 	all := s.cluster.meters()
 	before, err := all.Read(ctx)
 	if err != nil {
@@ -38,7 +38,7 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 		if err := s.round(ctx, p, payload); err != nil {
 			return err
 		}
-		sum.add(s.swarm.take())
+		sum.add(s.swarm.takeCounts())
 	}
 	after, err := all.Read(ctx)
 	if err != nil {
@@ -56,9 +56,10 @@ func playDeliver(ctx context.Context, s *clusterStory, r *Run) error {
 	return s.addWeight(ctx, r)
 }
 
-// awaitLate waits, for socketTimeout at most, until the clients that did not move have all
-// messages. It returns how many are missing then, and how many of these at clients that moved.
-func (s *clusterStory) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
+// awaitLate waits up to socketTimeout for the clients that did not move to receive all
+// messages. It returns the total number of missing messages, and the number missed by
+// clients that moved.
+func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
 	_, err = s.swarm.await(ctx, 0, socketTimeout, func() int {
 		lost, inMoves = s.swarm.losses(s.number)
 		return inMoves - lost
@@ -66,13 +67,13 @@ func (s *clusterStory) awaitLate(ctx context.Context) (lost, inMoves int, err er
 	return lost, inMoves, err
 }
 
-// lateMessage is how long nothing may come until the rest of a round counts as
-// late: a client that moves may miss a message of a channel without history.
+// lateMessage is how long a round waits without progress before it gives up. A client that
+// moves may miss a message on a channel without history.
 const lateMessage = time.Second
 
-// round publishes one message to each channel, and returns when all have come
-// that will.
-func (s *clusterStory) round(ctx context.Context, p *fabric.Publisher, payload []byte) error {
+// round publishes one message to each channel. It returns when every client has received a
+// message or when deliveries have stopped.
+func (s *clusterRun) round(ctx context.Context, p *fabric.Publisher, payload []byte) error {
 	putStamp(payload, s.number, s.swarm.now())
 	s.number++
 	for i := range min(s.options.channels, s.options.conns) {

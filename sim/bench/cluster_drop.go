@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// singleDrops is how many connections are dropped, one at a time.
+	// singleDrops is the number of disconnects in the drop phase.
 	singleDrops = 200
-	// droppedClients is how many clients they are of.
+	// droppedClients is the number of clients that share those disconnects.
 	droppedClients = 10
 )
 
-// playDrop ends single connections of clients of the Go SDK, and measures how
-// long each takes to be connected again.
-func playDrop(ctx context.Context, s *clusterStory, r *Run) error {
+// runDrop closes the connections of Go SDK clients one at a time and measures how long each
+// client takes to reconnect.
+func runDrop(ctx context.Context, s *clusterRun, r *Run) error {
 	var all []*droppable
 	defer func() {
 		for _, d := range all {
@@ -47,24 +47,24 @@ func playDrop(ctx context.Context, s *clusterStory, r *Run) error {
 	return nil
 }
 
-// droppable is a client of the Go SDK whose connections can be cut.
+// droppable is a Go SDK client whose connections the benchmark can close.
 type droppable struct {
 	client *client.Client
-	back   chan time.Time // holds one: when the client was subscribed again; never closed
+	back   chan time.Time // capacity 1; receives the time of each resubscription; never closed
 
 	mu    sync.Mutex
 	conns []net.Conn // guarded by mu; two during a move
 }
 
-// newDroppable connects a client by way of the balancer.
-func (s *clusterStory) newDroppable(ctx context.Context, channel string) (*droppable, error) {
+// newDroppable connects a client through the simulated load balancer.
+func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppable, error) {
 	d := &droppable{back: make(chan time.Time, 1)}
 	var err error
 	d.client, err = client.New(client.Config{
 		URL: "ws://balancer/ws/demo",
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // else the server sent the client there
-				address = s.clients.turn().String()
+			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // a node's address is a redirect and is dialed directly
+				address = s.clients.nextNode().String()
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
 			if err == nil {
@@ -77,10 +77,10 @@ func (s *clusterStory) newDroppable(ctx context.Context, channel string) (*dropp
 		OnResubscribed: func(context.Context, client.Resubscribed) {
 			select {
 			case d.back <- time.Now():
-			default: // of a loss that was not ours
+			default: // caused by an unplanned disconnect
 			}
 		},
-		StableAfter: time.Millisecond, // each drop counts as the first for long
+		StableAfter: time.Millisecond, // reset the backoff between drops
 	})
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
@@ -95,8 +95,7 @@ func (s *clusterStory) newDroppable(ctx context.Context, channel string) (*dropp
 	return d, nil
 }
 
-// drop cuts the client off, and returns how long it took to be subscribed
-// again.
+// drop closes the client's connections and returns the time that it took to resubscribe.
 func (d *droppable) drop(ctx context.Context) (time.Duration, error) {
 	select {
 	case <-d.back:
@@ -105,7 +104,7 @@ func (d *droppable) drop(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	d.mu.Lock()
 	for _, conn := range d.conns {
-		_ = conn.Close() // the client may have done so
+		_ = conn.Close() // may already be closed
 	}
 	d.conns = nil
 	d.mu.Unlock()
@@ -113,7 +112,7 @@ func (d *droppable) drop(ctx context.Context) (time.Duration, error) {
 	case at := <-d.back:
 		return at.Sub(began), nil
 	case <-time.After(clusterWait):
-		return 0, fmt.Errorf("bench: a client did not come back within %v", clusterWait)
+		return 0, fmt.Errorf("bench: a client did not reconnect within %v", clusterWait)
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}
@@ -122,5 +121,5 @@ func (d *droppable) drop(ctx context.Context) (time.Duration, error) {
 func (d *droppable) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), socketTimeout)
 	defer cancel()
-	_ = d.client.Close(ctx) // what is left ends with the nodes
+	_ = d.client.Close(ctx) // stopping the nodes closes any remaining connections
 }

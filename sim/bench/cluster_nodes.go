@@ -15,28 +15,27 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// clusterNodes is how many servers a measured cluster has.
+// clusterNodes is the number of servers in the cluster under test.
 const clusterNodes = 3
 
-// cluster is the servers of one target.
+// cluster is a group of servers that is measured as one target.
 type cluster struct {
 	// Immutable.
-	name    string
-	dir     string // of the nodes' data
-	servers []*server.Server
-	whole   func(metrics map[string]float64) bool // a node knows all others
-	nats    string                                // where applications publish
-	broker  *server.Process                       // nil: NATS is inside the nodes
-	path    string                                // of the URL of clients, with its query
-	dialect dialect                               // nil: hawser's own protocol
-	phases  []string                              // that can be played
+	name         string
+	dir          string // parent of the nodes' data directories
+	servers      []*server.Server
+	seesAllNodes func(metrics map[string]float64) bool // reports whether a node sees all members
+	nats         string                                // NATS URL for publishing
+	broker       *server.Process                       // nil if the nodes embed NATS
+	path         string                                // path and query of the client URL
+	dialect      dialect                               // nil for the hawser protocol
+	phases       []string                              // supported phases
 }
 
-// openHawserCluster starts hawsers that found a cluster together, with the NATS
-// servers inside them, and returns when all of them are ready. The caller
-// closes it, also after an error.
+// openHawserCluster bootstraps a cluster with embedded NATS and waits until all nodes are
+// ready. The caller must close the cluster even if an error is returned.
 func openHawserCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
-	c := &cluster{name: name, path: "/ws/demo", phases: clusterPhaseNames(), whole: func(m map[string]float64) bool {
+	c := &cluster{name: name, path: "/ws/demo", phases: clusterPhaseNames(), seesAllNodes: func(m map[string]float64) bool {
 		return m["hawser_cluster_nodes_placeable"] == clusterNodes
 	}}
 	var err error
@@ -66,8 +65,8 @@ func openHawserCluster(ctx context.Context, launch server.Launcher, name string,
 	return c, c.start(ctx, c.servers...)
 }
 
-// start starts some of the nodes side by side, and returns when all of the
-// cluster know each other.
+// start starts the given nodes concurrently and waits until every node sees the full
+// membership.
 func (c *cluster) start(ctx context.Context, some ...*server.Server) error {
 	for _, m := range some {
 		if err := m.Start(); err != nil {
@@ -75,14 +74,14 @@ func (c *cluster) start(ctx context.Context, some ...*server.Server) error {
 		}
 	}
 	for _, m := range c.servers {
-		if err := m.Ready(ctx, c.whole); err != nil {
+		if err := m.Ready(ctx, c.seesAllNodes); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// close ends all nodes at once: there is nothing to drain for.
+// close kills all nodes without draining them.
 func (c *cluster) close() {
 	var ending sync.WaitGroup
 	for _, m := range c.servers {
@@ -95,7 +94,7 @@ func (c *cluster) close() {
 	_ = os.RemoveAll(c.dir)
 }
 
-// edges are where clients reach the nodes.
+// edges returns the client addresses of the nodes.
 func (c *cluster) edges() (all []netip.AddrPort) {
 	for _, m := range c.servers {
 		all = append(all, m.Edge)
@@ -103,7 +102,8 @@ func (c *cluster) edges() (all []netip.AddrPort) {
 	return all
 }
 
-// meters are those of all processes: NATS costs the same wherever it runs.
+// meters returns a meter for every process. A separate NATS server is included to keep
+// comparisons fair.
 func (c *cluster) meters() (all server.Meters) {
 	for _, m := range c.servers {
 		all = append(all, m.Meter)
@@ -114,15 +114,15 @@ func (c *cluster) meters() (all server.Meters) {
 	return all
 }
 
-// freeAddresses are n addresses of loopback that nothing listens on, and that a node
-// gets again after a restart.
+// freeAddresses returns n unused loopback addresses that a node can bind again after a
+// restart.
 func freeAddresses(n int) (all []string, err error) {
 	for range n {
 		l, err := freeport.Hold("127.0.0.1")
 		if err != nil {
 			return nil, fmt.Errorf("bench: %w", err)
 		}
-		defer l.Close() // all are held until all are known
+		defer l.Close() // hold the port until all have been chosen
 		all = append(all, l.Addr().String())
 	}
 	return all, nil

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// clusterPhase is one part of the story, and a row of the report.
+// clusterPhase is one step of the cluster benchmark. Each phase is reported separately.
 type clusterPhase struct {
 	name string
 	help string
-	run  func(ctx context.Context, s *clusterStory, r *Run) error
+	run  func(ctx context.Context, s *clusterRun, r *Run) error
 }
 
-// clusterPhases, in the order in which they are played.
+// clusterPhases lists the phases in execution order.
 var clusterPhases = []clusterPhase{
-	{"connect", "all clients connect to a cold cluster", playConnect},
-	{"deliver", "publications to all channels, one by one; memory and descriptors of the nodes", playDeliver},
-	{"reconnect", "all clients lose TCP at once and come back with their tokens; then as deliver", playReconnect},
-	{"drop", "clients of the Go SDK lose TCP, one at a time", playDrop},
-	{"kill", "kill -9 of one node, which then starts again", playKill},
-	{"restart", "a rolling restart by TERM, one node after the other", playRestart},
+	{"connect", "connect all clients to a newly started cluster", runClusterConnect},
+	{"deliver", "publish to every channel, then measure memory and file descriptors", runDeliver},
+	{"reconnect", "drop all connections at once, resume the sessions, then repeat deliver", runReconnect},
+	{"drop", "drop the connections of Go SDK clients one at a time", runDrop},
+	{"kill", "kill one node with SIGKILL, then restart it", runKill},
+	{"restart", "restart the nodes one at a time with SIGTERM", runRestart},
 }
 
 func clusterPhaseNames() (all []string) {
@@ -31,7 +31,7 @@ func clusterPhaseNames() (all []string) {
 	return all
 }
 
-// clusterHelp is a line for each phase.
+// clusterHelp returns one line of help for each phase.
 func clusterHelp() string {
 	var b strings.Builder
 	for _, p := range clusterPhases {
@@ -40,26 +40,26 @@ func clusterHelp() string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-func playConnect(ctx context.Context, s *clusterStory, r *Run) error {
+func runClusterConnect(ctx context.Context, s *clusterRun, r *Run) error {
 	return s.measureConnects(ctx, r, s.clients.connect)
 }
 
-func playReconnect(ctx context.Context, s *clusterStory, r *Run) error {
+func runReconnect(ctx context.Context, s *clusterRun, r *Run) error {
 	if err := s.measureConnects(ctx, r, s.clients.drop); err != nil {
 		return err
 	}
-	return playDeliver(ctx, s, r)
+	return runDeliver(ctx, s, r)
 }
 
-// measureConnects measures what it takes until all clients are connected after
-// do, with --window of them coming up at once.
-func (s *clusterStory) measureConnects(ctx context.Context, r *Run, do func()) error {
+// measureConnects calls do and measures the time and CPU needed to connect all clients,
+// with at most --window concurrent attempts.
+func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) error {
 	all := s.cluster.meters()
 	before, err := all.Read(ctx)
 	if err != nil {
 		return err
 	}
-	s.clients.take()
+	s.clients.takeCounts()
 	atOnce := s.clients.window.Swap(int64(s.options.window))
 	defer s.clients.window.Store(atOnce)
 	began := time.Now()
@@ -77,37 +77,37 @@ func (s *clusterStory) measureConnects(ctx context.Context, r *Run, do func()) e
 	return s.addPlaces(ctx, r)
 }
 
-// calm is how long nothing must happen to clients after a fault: those that are
-// cut by way of another node learn it later.
-const calm = 2 * time.Second
+// quietPeriod is how long all clients must stay connected after a fault. Relayed clients
+// notice a failed node later than direct clients.
+const quietPeriod = 2 * time.Second
 
-// playKill ends the second node as a crash does.
-func playKill(ctx context.Context, s *clusterStory, r *Run) error {
+// runKill kills the second node to simulate a crash, then restarts it.
+func runKill(ctx context.Context, s *clusterRun, r *Run) error {
 	victim := s.cluster.servers[1]
-	s.clients.take()
+	s.clients.takeCounts()
 	victim.Kill()
-	if err := s.awaitClients(ctx, calm); err != nil {
+	if err := s.awaitClients(ctx, quietPeriod); err != nil {
 		return err
 	}
-	s.addCuts(r, s.clients.take())
+	s.addCuts(r, s.clients.takeCounts())
 	if err := s.cluster.start(ctx, victim); err != nil {
 		return err
 	}
 	return s.addPlaces(ctx, r)
 }
 
-// addCuts adds how many clients lost their connection, and for how long.
-func (s *clusterStory) addCuts(r *Run, count roamed) {
+// addCuts records how many clients were disconnected and for how long.
+func (s *clusterRun) addCuts(r *Run, count clientStats) {
 	r.add("cut_percent", 100*float64(count.cuts)/float64(s.options.conns))
 	if count.cuts > 0 {
 		r.addBack(&count.back)
-		fmt.Fprintf(s.progress, "cluster: %s: %d connections were cut, the first: %v\n", s.cluster.name, count.cuts, count.first)
+		fmt.Fprintf(s.progress, "cluster: %s: %d connections lost; first error: %v\n", s.cluster.name, count.cuts, count.first)
 	}
 }
 
-// playRestart stops each node as a deployment does, and starts it again.
-func playRestart(ctx context.Context, s *clusterStory, r *Run) error {
-	s.clients.take()
+// runRestart performs a rolling restart of all nodes.
+func runRestart(ctx context.Context, s *clusterRun, r *Run) error {
+	s.clients.takeCounts()
 	began := time.Now()
 	for _, m := range s.cluster.servers {
 		if err := m.Terminate(ctx); err != nil {
@@ -118,10 +118,10 @@ func playRestart(ctx context.Context, s *clusterStory, r *Run) error {
 		}
 	}
 	took := time.Since(began)
-	if err := s.awaitClients(ctx, calm); err != nil {
+	if err := s.awaitClients(ctx, quietPeriod); err != nil {
 		return err
 	}
-	count := s.clients.take()
+	count := s.clients.takeCounts()
 	r.add("restart_seconds", took.Seconds())
 	r.add("moved_count", float64(count.moves))
 	s.addCuts(r, count)

@@ -9,10 +9,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// roamer is a client of a cluster, which outlives its connections: it comes
-// back when one is lost, and changes to another node when it is asked to, as
-// proto/PROTOCOL.md has it in "Reconnecting" and "Moving". All its connections
-// belong to one loop.
+// roamer is a cluster client that outlives its connections. It reconnects and follows move
+// requests as specified under "Reconnecting" and "Moving" in proto/PROTOCOL.md. All of its
+// connections belong to the same loop.
 type roamer struct {
 	// Immutable.
 	all     *roamers
@@ -20,27 +19,27 @@ type roamer struct {
 	channel string
 
 	// Guarded by loop.mu.
-	token    string         // resume token of the newest connection; "" before the first
-	used     *peer          // subscribed; nil while the client is away
-	next     *peer          // on its way: to come back, or to take over from used
-	moving   bool           // the server asked for another connection
-	goal     netip.AddrPort // where the next attempt goes by the server's word; zero: to the balancer
-	least    time.Duration  // wait before the next attempt by the server's word
-	lost     time.Duration  // since when the client is away
-	failures int            // attempts in a row
-	refusals int            // nodes in a row that do not listen
-	order    stampOrder     // of its messages, while it is away
-	moved    bool           // since the messages are counted
+	token      string         // latest resume token; empty before the first connection
+	active     *peer          // subscribed connection; nil while disconnected
+	next       *peer          // pending connection for a reconnect or move
+	moving     bool           // the server has requested a move
+	redirect   netip.AddrPort // address given by the server; zero means the load balancer
+	retryAfter time.Duration  // minimum retry delay given by the server
+	lost       time.Duration  // time of the disconnect
+	failures   int            // consecutive failed attempts
+	refusals   int            // consecutive refused connections
+	order      stampOrder     // sequence state, saved while disconnected
+	moved      bool           // moved since message counting began
 }
 
-// visit is one connection of a roamer. Its methods are called with the loop's
-// mu held. They do nothing for the peers of other scenarios, which have none.
+// visit is one connection of a roamer. Its methods require the loop's mu. Peers in other
+// scenarios have a nil visit, and the methods accept a nil receiver.
 type visit struct {
 	client *roamer
 	to     netip.AddrPort
 }
 
-// address is where a peer connects to.
+// address returns the address that the peer should dial.
 func (v *visit) address(s *swarm) netip.AddrPort {
 	if v == nil {
 		return s.addr
@@ -48,7 +47,7 @@ func (v *visit) address(s *swarm) netip.AddrPort {
 	return v.to
 }
 
-// resumeToken is for the peer's connect command.
+// resumeToken returns the token to send in the connect command.
 func (v *visit) resumeToken() string {
 	if v == nil {
 		return ""
@@ -56,8 +55,8 @@ func (v *visit) resumeToken() string {
 	return v.client.token
 }
 
-// heard takes what the server says about the session.
-func (v *visit) heard(m *clientv1.ServerMessage) {
+// handleMessage processes the connected, move and disconnect messages.
+func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 	if v == nil {
 		return
 	}
@@ -68,26 +67,26 @@ func (v *visit) heard(m *clientv1.ServerMessage) {
 	case *clientv1.ServerMessage_Move:
 		to, ours := r.all.nodeAt(body.Move.Url)
 		if (ours || body.Move.Url == "") && (r.next == nil || r.next.visit.to != to) {
-			r.moving, r.goal = true, to
-			r.all.call(r, 0)
+			r.moving, r.redirect = true, to
+			r.all.scheduleDial(r, 0)
 		}
 	case *clientv1.ServerMessage_Disconnect:
-		if r.next == nil { // else a move is under way, which succeeds this connection
-			r.goal, _ = r.all.nodeAt(body.Disconnect.Url)
-			r.least = time.Duration(body.Disconnect.RetryAfterMs) * time.Millisecond
+		if r.next == nil { // otherwise a pending move replaces this connection
+			r.redirect, _ = r.all.nodeAt(body.Disconnect.Url)
+			r.retryAfter = time.Duration(body.Disconnect.RetryAfterMs) * time.Millisecond
 		}
 	}
 }
 
-// joined has the connection take over from the one before, if there is one.
+// joined makes p the active connection and closes the previous connection, if any.
 func (v *visit) joined(p *peer) {
 	if v == nil {
 		return
 	}
 	r := v.client
-	if before := r.used; before != nil {
+	if before := r.active; before != nil {
 		r.loop.tally.ready--
-		r.loop.goodbye(before)
+		r.loop.closeGracefully(before)
 		r.all.countMove()
 		r.moved = true
 		p.order = before.order
@@ -95,109 +94,109 @@ func (v *visit) joined(p *peer) {
 		p.order = r.order
 		r.all.countBack(r.all.swarm.now() - r.lost)
 	}
-	r.used, r.next, r.failures, r.refusals = p, nil, 0, 0
-	if r.moving { // on, as it was asked meanwhile
-		r.all.call(r, 0)
+	r.active, r.next, r.failures, r.refusals = p, nil, 0, 0
+	if r.moving { // another move was requested in the meantime
+		r.all.scheduleDial(r, 0)
 	}
 }
 
-// ended has the client come back, unless it has another connection: a move
-// that fails leaves the one in use as it is.
+// ended schedules a reconnect unless the client has another connection. A failed move does
+// not affect the active connection.
 func (v *visit) ended(p *peer, err error) {
 	if v == nil {
 		return
 	}
 	r := v.client
 	switch p {
-	case r.used:
+	case r.active:
 		r.leave()
 		r.all.countCut(err)
 	case r.next:
 		r.next = nil
 	}
-	if r.used == nil && r.next == nil {
-		r.comeBack(err)
+	if r.active == nil && r.next == nil {
+		r.reconnect(err)
 	}
 }
 
-// The waits of proto/PROTOCOL.md, "Reconnecting".
+// Backoff intervals from "Reconnecting" in proto/PROTOCOL.md.
 const (
-	comeBackFirst = 50 * time.Millisecond
-	comeBackNext  = 500 * time.Millisecond
-	comeBackMost  = 20 * time.Second
-	// attemptMost is how long an attempt may take, as edge/client has it.
-	attemptMost = 10 * time.Second
+	backoffFirst = 50 * time.Millisecond
+	backoffBase  = 500 * time.Millisecond
+	backoffMax   = 20 * time.Second
+	// attemptTimeout limits a connection attempt. It matches edge/client.
+	attemptTimeout = 10 * time.Second
 )
 
-// comeBack dials again after the wait that the protocol asks for. Each
-// connection that joined counts as a stable one, as if the faults were minutes
-// apart. A balancer passes a client on at once when a node does not listen.
-// Needs mu.
-func (r *roamer) comeBack(err error) {
-	wait := r.least
-	r.least = 0
+// reconnect schedules a dial with the backoff that the protocol requires. Every successful
+// connection resets the backoff, as if faults were minutes apart. If a node refuses the
+// connection, the next node is tried immediately, as a load balancer would do. The caller
+// must hold mu.
+func (r *roamer) reconnect(err error) {
+	wait := r.retryAfter
+	r.retryAfter = 0
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		if r.refusals++; r.refusals%len(r.all.nodes) != 0 {
-			r.all.call(r, 0)
+			r.all.scheduleDial(r, 0)
 			return
 		}
 	}
-	most := comeBackFirst
+	most := backoffFirst
 	if r.failures > 0 {
-		most = min(comeBackMost, comeBackNext<<min(r.failures, 6))
+		most = min(backoffMax, backoffBase<<min(r.failures, 6))
 	}
 	r.failures++
-	r.all.call(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))
+	r.all.scheduleDial(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))
 }
 
-// dial opens the connection that is due, in a slot that the caller has taken.
+// dial opens the scheduled connection. The caller must have acquired a window slot.
 func (r *roamer) dial() {
 	l := r.loop
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r.next != nil || r.used != nil && !r.moving { // done meanwhile, or to be done after next
+	if r.next != nil || r.active != nil && !r.moving { // already connected, or an attempt is pending
 		l.swarm.release()
 		return
 	}
-	to := r.goal
-	r.moving, r.goal = false, netip.AddrPort{}
+	to := r.redirect
+	r.moving, r.redirect = false, netip.AddrPort{}
 	if !to.IsValid() {
-		to = r.all.turn()
+		to = r.all.nextNode()
 	}
 	r.next = &peer{loop: l, index: r.all.dials(), channel: r.channel, began: l.swarm.now(), visit: &visit{r, to}}
 	l.open(r.next)
 }
 
-// leave notes that the connection in use has ended. Needs mu.
+// leave records that the active connection has ended. The caller must hold mu.
 func (r *roamer) leave() {
-	r.order = r.used.order
-	r.used, r.lost = nil, r.all.swarm.now()
+	r.order = r.active.order
+	r.active, r.lost = nil, r.all.swarm.now()
 }
 
-// drop ends the connection in use without a word, as a network does, and has
-// the client come back.
+// drop closes the active connection without a close frame, to simulate a network failure,
+// and schedules a reconnect.
 func (r *roamer) drop() {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
-	if r.used == nil {
+	if r.active == nil {
 		return
 	}
 	r.loop.tally.ready--
-	r.loop.end(r.used)
+	r.loop.end(r.active)
 	r.leave()
 	r.all.countDrop()
 	if r.next == nil {
-		r.comeBack(nil)
+		r.reconnect(nil)
 	}
 }
 
-// expire ends an attempt that takes too long.
+// expire aborts a connection attempt that has timed out.
 func (r *roamer) expire() {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
-	if p := r.next; p != nil && r.all.swarm.now()-p.began > attemptMost {
+	if p := r.next; p != nil && r.all.swarm.now()-p.began > attemptTimeout {
 		r.loop.fail(p, errAttempt)
 	}
 }
 
-var errAttempt = errors.New("the server did not answer within " + attemptMost.String())
+var errAttempt = errors.New("connection attempt timed out after " + attemptTimeout.String())

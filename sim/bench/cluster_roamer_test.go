@@ -85,14 +85,14 @@ func (r *roaming) used(want *peer) {
 	r.t.Helper()
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
-	if got := r.all.all[0].used; got != want {
+	if got := r.all.all[0].active; got != want {
 		r.t.Fatalf("the client uses %+v, want %+v", got, want)
 	}
 }
 
 func (r *roaming) took(moves, cuts int) {
 	r.t.Helper()
-	if got := r.all.take(); got.moves != moves || got.cuts != cuts {
+	if got := r.all.takeCounts(); got.moves != moves || got.cuts != cuts {
 		r.t.Errorf("got %d moves and %d cuts, want %d and %d", got.moves, got.cuts, moves, cuts)
 	}
 }

@@ -14,38 +14,37 @@ import (
 	"hawser/proto/latency"
 )
 
-// roamers are all clients of a cluster, with the balancer that they go through:
-// it leads each connection to the next node in turn, and knows nothing of how
-// they are.
+// roamers holds all clients of a cluster. It also acts as their load balancer, assigning
+// connections to nodes round-robin without health checks.
 type roamers struct {
 	// Immutable after newRoamers.
 	swarm *swarm
-	nodes []netip.AddrPort // where clients reach each node
+	nodes []netip.AddrPort // client address of each node
 	all   []*roamer
 	stop  context.CancelFunc
 	loops sync.WaitGroup // dialLoop and expireLoop
 
-	turns  atomic.Int64  // connections that the balancer has led
-	dialed atomic.Int64  // connections
-	window atomic.Int64  // connections that may be joining at once
-	wake   chan struct{} // holds one: calls has a new first; never closed
+	turns  atomic.Int64  // connections assigned by the load balancer
+	dialed atomic.Int64  // total connections dialed
+	window atomic.Int64  // limit on concurrent connection attempts
+	wake   chan struct{} // capacity 1; signals a new earliest entry in calls; never closed
 
-	mu    sync.Mutex // may be taken while a loop's mu is held, not the other way round
-	calls callQueue  // guarded by mu; at most a few for each client
-	count roamed     // guarded by mu
+	mu    sync.Mutex  // lock order: a loop's mu first, then this one
+	calls callQueue   // guarded by mu; at most a few for each client
+	count clientStats // guarded by mu
 }
 
-// roamed is what the clients went through since it was last taken.
-type roamed struct {
-	up    int               // clients that are connected now; kept when taken
-	moves int               // changes to another node without a gap
-	cuts  int               // connections lost, but for those that were dropped on purpose
-	last  time.Time         // when a client came back, moved or was cut, or this was taken
-	back  latency.Histogram // from the loss until the client was subscribed again
-	first error             // of the first cut
+// clientStats counts client events since the last call to takeCounts.
+type clientStats struct {
+	up    int               // clients currently connected; not reset by takeCounts
+	moves int               // completed moves to another node
+	cuts  int               // lost connections, excluding deliberate drops
+	last  time.Time         // time of the last reconnect, move, disconnect or reset
+	back  latency.Histogram // time from disconnect to resubscription
+	first error             // cause of the first lost connection
 }
 
-// newRoamers makes n clients, spread over the channels, and connects none.
+// newRoamers creates n clients spread over the channels. It does not connect them.
 func newRoamers(s *swarm, nodes []netip.AddrPort, n int, channel func(index int) string) *roamers {
 	ctx, stop := context.WithCancel(context.Background())
 	r := &roamers{swarm: s, nodes: nodes, stop: stop, wake: make(chan struct{}, 1)}
@@ -58,22 +57,22 @@ func newRoamers(s *swarm, nodes []netip.AddrPort, n int, channel func(index int)
 	return r
 }
 
-// close ends the dialing. The swarm has the connections, and ends them.
+// close stops dialing. Open connections belong to the swarm, which closes them.
 func (r *roamers) close() {
 	r.stop()
 	r.loops.Wait()
 }
 
-// turn is the node that the balancer leads the next connection to.
-func (r *roamers) turn() netip.AddrPort {
+// nextNode returns the address of the next node in round-robin order.
+func (r *roamers) nextNode() netip.AddrPort {
 	return r.nodes[int(r.turns.Add(1)-1)%len(r.nodes)]
 }
 
-// dials is the index of the next connection, see sourcePorts.
+// dials returns the index for the next connection. See sourcePorts.
 func (r *roamers) dials() int { return int(r.dialed.Add(1) - 1) }
 
-// nodeAt is the address that a URL of the server's names. ours is false for
-// whatever is no node of the cluster: no load goes there.
+// nodeAt returns the address in a URL sent by the server. ours is false if the address is
+// not a node of this cluster, in which case it must not be dialed.
 func (r *roamers) nodeAt(raw string) (at netip.AddrPort, ours bool) {
 	u, err := url.Parse(raw)
 	if err != nil {
@@ -86,34 +85,34 @@ func (r *roamers) nodeAt(raw string) (at netip.AddrPort, ours bool) {
 	return at, true
 }
 
-// connect has all clients connect for the first time.
+// connect schedules the first connection of every client.
 func (r *roamers) connect() {
 	now := r.swarm.now()
 	for _, client := range r.all {
 		client.loop.mu.Lock()
 		client.lost = now
 		client.loop.mu.Unlock()
-		r.call(client, 0)
+		r.scheduleDial(client, 0)
 	}
 }
 
-// drop ends all connections at once.
+// drop closes all connections at once.
 func (r *roamers) drop() {
 	for _, client := range r.all {
 		client.drop()
 	}
 }
 
-// call is one appointment to dial.
-type call struct {
+// scheduledDial is an entry in the dial queue.
+type scheduledDial struct {
 	client *roamer
 	at     time.Duration
 }
 
-// call has a client dial after a wait.
-func (r *roamers) call(client *roamer, wait time.Duration) {
+// scheduleDial queues a dial for client after the given delay.
+func (r *roamers) scheduleDial(client *roamer, wait time.Duration) {
 	r.mu.Lock()
-	heap.Push(&r.calls, call{client, r.swarm.now() + wait})
+	heap.Push(&r.calls, scheduledDial{client, r.swarm.now() + wait})
 	first := r.calls[0].client == client
 	r.mu.Unlock()
 	if !first {
@@ -121,13 +120,13 @@ func (r *roamers) call(client *roamer, wait time.Duration) {
 	}
 	select {
 	case r.wake <- struct{}{}:
-	default: // it is awake
+	default: // a wakeup is already pending
 	}
 }
 
-// due takes the first client whose time has come; without one it says how long
-// that takes.
-func (r *roamers) due() (client *roamer, wait time.Duration) {
+// nextDue removes and returns the first client that is due to dial. If none is due, it
+// returns the time to wait.
+func (r *roamers) nextDue() (client *roamer, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.calls) == 0 {
@@ -136,16 +135,16 @@ func (r *roamers) due() (client *roamer, wait time.Duration) {
 	if wait = r.calls[0].at - r.swarm.now(); wait > 0 {
 		return nil, wait
 	}
-	return heap.Pop(&r.calls).(call).client, 0
+	return heap.Pop(&r.calls).(scheduledDial).client, 0
 }
 
-// windowLook is how often dialLoop looks for room in the window.
-const windowLook = 200 * time.Microsecond
+// windowPollInterval is how often dialLoop checks for a free window slot.
+const windowPollInterval = 200 * time.Microsecond
 
-// dialLoop dials what is due, with at most the window joining at once.
+// dialLoop starts scheduled dials and enforces the limit on concurrent attempts.
 func (r *roamers) dialLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		client, wait := r.due()
+		client, wait := r.nextDue()
 		if client == nil {
 			select {
 			case <-ctx.Done():
@@ -155,16 +154,16 @@ func (r *roamers) dialLoop(ctx context.Context) {
 			continue
 		}
 		for len(r.swarm.slots) >= int(r.window.Load()) {
-			if pause(ctx, windowLook) != nil {
+			if pause(ctx, windowPollInterval) != nil {
 				return
 			}
 		}
-		r.swarm.slots <- struct{}{} // only this loop takes them
+		r.swarm.slots <- struct{}{} // only this goroutine acquires slots
 		client.dial()
 	}
 }
 
-// expireLoop ends attempts that nothing comes of: they would hold their slots.
+// expireLoop aborts attempts that have timed out, which frees their slots.
 func (r *roamers) expireLoop(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -213,17 +212,17 @@ func (r *roamers) countCut(err error) {
 	}
 }
 
-// take returns what was counted, and counts anew.
-func (r *roamers) take() roamed {
+// takeCounts returns the counters and resets them.
+func (r *roamers) takeCounts() clientStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	taken := r.count
-	r.count = roamed{up: taken.up, last: time.Now()}
+	r.count = clientStats{up: taken.up, last: time.Now()}
 	return taken
 }
 
-// awaitAll waits until all clients are connected, and nothing has happened to
-// any of them for so long.
+// awaitAll waits until all clients are connected and none has changed state for the given
+// period.
 func (r *roamers) awaitAll(ctx context.Context, calm time.Duration) error {
 	for {
 		r.mu.Lock()
@@ -238,13 +237,13 @@ func (r *roamers) awaitAll(ctx context.Context, calm time.Duration) error {
 	}
 }
 
-// callQueue implements heap.Interface, the earliest first.
-type callQueue []call
+// callQueue implements heap.Interface, ordered by due time.
+type callQueue []scheduledDial
 
 func (q callQueue) Len() int           { return len(q) }
 func (q callQueue) Less(i, j int) bool { return q[i].at < q[j].at }
 func (q callQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
-func (q *callQueue) Push(x any)        { *q = append(*q, x.(call)) }
+func (q *callQueue) Push(x any)        { *q = append(*q, x.(scheduledDial)) }
 func (q *callQueue) Pop() any {
 	last := (*q)[len(*q)-1]
 	*q = (*q)[:len(*q)-1]

@@ -15,16 +15,16 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// Command returns `hawser bench`.
+// Command returns the `hawser bench` command.
 func Command() *cobra.Command { return newCommand(server.ThisProgram) }
 
 func newCommand(launch server.Launcher) *cobra.Command {
 	o := new(options)
 	parent := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure a hawser: connections, memory, fan-out and echo",
-		Long: "bench puts load on a hawser from this process and prints what it did and what it cost the server.\n" +
-			"With --spawn it starts the server itself and ends it afterwards:\n\n" +
+		Short: "Benchmark a server: connections, memory, fan-out and echo",
+		Long: "Generate load on a hawser server and report throughput, latency and the server's CPU and memory usage.\n" +
+			"With --spawn, the command starts its own server and stops it afterwards:\n\n" +
 			"  hawser bench all --spawn --compare bare-gws",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -32,7 +32,7 @@ func newCommand(launch server.Launcher) *cobra.Command {
 	addFlags(parent, o)
 	add := func(name, help string, which []scenario) {
 		parent.AddCommand(&cobra.Command{Use: name, Short: help, Args: cobra.NoArgs,
-			// Before RunE, so that hawser exits with 2 as for other bad flags.
+			// Validate in PreRunE so that the exit code is 2, as for other invalid flags.
 			PreRunE: func(*cobra.Command, []string) error { return o.validate() },
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return runCommand(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch, which)
@@ -41,17 +41,17 @@ func newCommand(launch server.Launcher) *cobra.Command {
 	for _, s := range scenarios {
 		add(s.name, s.help, []scenario{s})
 	}
-	add("all", "all of them, one after the other", scenarios)
+	add("all", "Run connect, idle, fanout and echo in sequence", scenarios)
 	parent.AddCommand(
 		newCrowdCommand(o, launch), newCrowdClientCommand(o), newClusterCommand(o, launch), newAPICommand(o, launch),
 		newBareCommand("bare-gws", bare.ServeGWS), newBareCommand("bare-epoll", bare.ServeEpoll))
 	return parent
 }
 
-// newBareCommand runs a compared server: the child of --compare.
+// newBareCommand returns the hidden command that --compare runs as a child process.
 func newBareCommand(name string, serve func(context.Context, io.Writer) error) *cobra.Command {
 	return &cobra.Command{Use: name, Hidden: true, Args: cobra.NoArgs,
-		Short: "Run the server that --compare " + name + " compares with",
+		Short: "Run the comparison server for --compare " + name,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := interruptible(cmd.Context())
 			defer stop()
@@ -61,35 +61,35 @@ func newBareCommand(name string, serve func(context.Context, io.Writer) error) *
 
 func addFlags(cmd *cobra.Command, o *options) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "where clients connect: ws://host:port/ws/<tenant>")
-	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "where applications publish; empty publishes over a WebSocket")
-	f.StringVar(&o.prefix, "prefix", "hw", "first token of the NATS subjects")
-	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "admin endpoint of the server, for its CPU and memory; empty for none")
-	f.IntVar(&o.pid, "pid", 0, "process id of a server on this host: read /proc instead of --admin")
-	f.StringVar(&o.token, "token", "", "token for the connect command of all connections")
-	f.BoolVar(&o.own, "i-own-this-target", false, "allow a target that is not this host")
-	f.BoolVar(&o.spawn, "spawn", false, "start the server, on free ports, and end it afterwards; --url, --admin and a --nats that is not empty are then not used")
-	f.StringVar(&o.other, "compare", "", "put the same load on another server as well: bare-gws, or bare-epoll (Linux)")
-	f.IntVar(&o.conns, "conns", 1000, "connections; crowd: of each server")
-	f.DurationVar(&o.duration, "duration", 3*time.Second, "how long each case of fanout and echo lasts, and crowd holds its connections")
-	f.StringVar(&o.stall, "stall", "", "fanout: measure each burst once more while this share of the clients does not read, such as 1%")
-	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "fanout: messages published back to back")
-	f.IntVar(&o.payload, "payload", 128, "bytes of a message")
-	f.IntVar(&o.rate, "rate", 0, "connect: connections a second; echo: messages a second over all connections; 0 for as fast as answers come")
-	f.IntVar(&o.window, "window", 128, "connections that may be coming up at once")
-	f.StringVar(&o.protocol, "protocol", "proto", "proto or json")
-	f.StringVar(&o.engine, "engine", "auto", "how this side reads: poll (Linux), goroutine, or auto for the lighter")
-	f.DurationVar(&o.tolerance, "loss-timeout", 10*time.Second, "how long a message may take before it counts as lost")
-	f.StringVarP(&o.format, "output", "o", "table", "how to print: table, json")
+	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>")
+	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "NATS URL to publish to; if empty, publish over a WebSocket")
+	f.StringVar(&o.prefix, "prefix", "hw", "NATS subject prefix")
+	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "admin URL for reading the server's CPU and memory usage; empty to disable")
+	f.IntVar(&o.pid, "pid", 0, "process ID of a local server; reads usage from /proc instead of --admin")
+	f.StringVar(&o.token, "token", "", "token that every client sends in its connect command")
+	f.BoolVar(&o.own, "i-own-this-target", false, "allow a target that is not on a loopback address")
+	f.BoolVar(&o.spawn, "spawn", false, "start a temporary server on free ports; ignores --url, --admin and a non-empty --nats")
+	f.StringVar(&o.other, "compare", "", "repeat the benchmark on a minimal server: bare-gws, or bare-epoll (Linux only)")
+	f.IntVar(&o.conns, "conns", 1000, "number of connections (for crowd, per server)")
+	f.DurationVar(&o.duration, "duration", 3*time.Second, "duration of each measurement (for crowd, how long to hold the connections)")
+	f.StringVar(&o.stall, "stall", "", "fanout: repeat each measurement while this percentage of clients stops reading, such as 1%")
+	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "fanout: burst sizes, in messages published back to back")
+	f.IntVar(&o.payload, "payload", 128, "payload size in bytes")
+	f.IntVar(&o.rate, "rate", 0, "connections per second (connect) or total messages per second (echo); 0 means as fast as the server responds")
+	f.IntVar(&o.window, "window", 128, "maximum number of concurrent connection attempts")
+	f.StringVar(&o.protocol, "protocol", "proto", "wire format: proto or json")
+	f.StringVar(&o.engine, "engine", "auto", "client I/O engine: poll (Linux only), goroutine, or auto to use poll if available")
+	f.DurationVar(&o.tolerance, "loss-timeout", 10*time.Second, "time to wait for a message before counting it as lost")
+	f.StringVarP(&o.format, "output", "o", "table", "output format: table or json")
 }
 
-// interruptible ends the context on INT and TERM.
+// interruptible returns a context that is canceled on SIGINT or SIGTERM.
 func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 }
 
-// runCommand runs scenarios on all targets and prints the report, also what
-// there is of it when one failed.
+// runCommand runs the scenarios on all targets and prints the report. If a scenario fails,
+// it prints the results collected so far.
 func runCommand(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher, which []scenario) error {
 	ctx, stop := interruptible(ctx)
 	defer stop()
@@ -108,18 +108,18 @@ func runCommand(ctx context.Context, out, progress io.Writer, o options, launch 
 	return errors.Join(err, r.report.write(out, o.format))
 }
 
-// runner is one command.
+// runner holds the state of one invocation.
 type runner struct {
 	options  options
 	launch   server.Launcher
 	progress io.Writer
 	report   *Report
-	source   int // of the next swarm, see swarm.source
+	source   int // first source address of the next swarm; see swarm.source
 }
 
-// run runs one scenario on all targets. Servers of ours are started anew for
-// each: what a server keeps of ten thousand connections that have gone would
-// make those of the next scenario look cheap.
+// run runs one scenario on all targets. Spawned servers are restarted for each scenario,
+// because memory left over from earlier connections would make new connections look cheaper
+// than they are.
 func (r *runner) run(ctx context.Context, s scenario) error {
 	targets, err := openTargets(ctx, r.options, r.launch)
 	defer func() {
@@ -131,7 +131,7 @@ func (r *runner) run(ctx context.Context, s scenario) error {
 		return err
 	}
 	for _, t := range targets {
-		r.report.note(noteMeter(t))
+		r.report.addNote(noteMeter(t))
 		fmt.Fprintf(r.progress, "%s: %s, %d connections\n", s.name, t.name, r.options.conns)
 		t.source = r.source
 		runs, err := s.run(ctx, t, r.options)

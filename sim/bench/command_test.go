@@ -231,7 +231,7 @@ func TestServerGoesAway(t *testing.T) {
 		t.Errorf("got %d lost, want 10", got)
 	}
 	c.Stop()
-	for s.take().ready > 0 {
+	for s.takeCounts().ready > 0 {
 		if err := pause(t.Context(), time.Millisecond); err != nil {
 			t.Fatal(err)
 		}

@@ -14,30 +14,30 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// The bounds of a crowd.
+// Limits of the crowd benchmark.
 const (
 	maxServers   = 64
-	crowdMost    = 20 * time.Minute // of the whole command
-	crowdJoining = 5 * time.Minute  // until all connections are up
-	// crowdBytes is what one connection may take of this machine, both ends:
-	// some 9.5 KB of kernel memory and 3 KB of the two processes, measured with
-	// this scenario, and room.
+	crowdTimeout = 20 * time.Minute // timeout for the whole command
+	crowdJoining = 5 * time.Minute  // timeout for opening all connections
+	// crowdBytes is the memory budget for both ends of one connection. It covers about 9.5
+	// KB in the kernel and 3 KB in the two processes, as measured by this scenario, plus
+	// headroom.
 	crowdBytes = 20 << 10
 )
 
 // newCrowdCommand returns `hawser bench crowd`.
 func newCrowdCommand(o *options, launch server.Launcher) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd", Args: cobra.NoArgs,
-		Short: "more connections than one process may open: many servers, as many clients",
-		Long: "crowd starts servers and as many client processes, each below the limit of open files of its own,\n" +
-			"brings up --conns connections on each server, holds them for --duration, and then asks every one of\n" +
-			"them to answer. It uses loopback only and ends all that it started:\n\n" +
+		Short: "Measure very large connection counts using multiple processes",
+		Long: "Start several servers and one client process for each, so that no process exceeds its open file limit.\n" +
+			"Open --conns connections to each server, hold them for --duration, then ping every connection.\n" +
+			"The command uses only loopback addresses and stops every process that it starts.\n\n" +
 			"  hawser bench crowd --servers 12 --conns 17000",
 		PreRunE: func(*cobra.Command, []string) error { return o.validateCrowd() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runCrowd(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch)
 		}}
-	cmd.Flags().IntVar(&o.servers, "servers", 12, "server processes, and client processes, one for each")
+	cmd.Flags().IntVar(&o.servers, "servers", 12, "number of server processes; each gets its own client process")
 	return cmd
 }
 
@@ -46,25 +46,25 @@ func (o options) validateCrowd() error {
 		return err
 	}
 	if o.servers < 1 || o.servers > maxServers {
-		return fmt.Errorf("--servers %d: want 1 to %d", o.servers, maxServers)
+		return fmt.Errorf("--servers %d: must be between 1 and %d", o.servers, maxServers)
 	}
 	if o.other != "" {
-		return fmt.Errorf("--compare %s: crowd measures hawser only: compare with idle", o.other)
+		return fmt.Errorf("--compare %s: not supported by crowd; use the idle scenario to compare memory", o.other)
 	}
 	m, ok := server.ReadMemory()
 	if fit := m.Available / crowdBytes; ok && int64(o.servers*o.conns) > fit {
-		return fmt.Errorf("--servers %d --conns %d: this machine has memory for %d connections with both their ends: want fewer",
+		return fmt.Errorf("--servers %d --conns %d: this machine only has enough memory for %d connections",
 			o.servers, o.conns, fit)
 	}
 	return nil
 }
 
-// runCrowd measures a crowd and prints the report, also when not every
-// connection answered, which is its error.
+// runCrowd runs the crowd benchmark and prints the report. If some connections did not
+// respond, it still prints the report and returns an error.
 func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher) error {
 	ctx, stop := interruptible(ctx)
 	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, crowdMost, fmt.Errorf("bench: crowd: not done within %v", crowdMost))
+	ctx, cancel := context.WithTimeoutCause(ctx, crowdTimeout, fmt.Errorf("bench: crowd: timed out after %v", crowdTimeout))
 	defer cancel()
 	c := &crowd{options: o, launch: launch, progress: progress}
 	defer c.close()
@@ -75,13 +75,12 @@ func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch se
 	report := newReport(o)
 	report.Runs = []Run{r}
 	if _, ok := r.value("kernel_bytes_per_connection"); ok {
-		report.note("kernel memory is that of both ends of a connection, and of the whole machine (Slab of /proc/meminfo)")
+		report.addNote("kernel memory covers both ends of each connection and is measured machine-wide (Slab in /proc/meminfo)")
 	}
 	return errors.Join(err, report.write(out, o.format))
 }
 
-// crowd is many servers of ours and as many clients, all children. Owned by
-// run.
+// crowd manages the server and client child processes. It is owned by run.
 type crowd struct {
 	// Immutable.
 	options  options
@@ -89,10 +88,11 @@ type crowd struct {
 	progress io.Writer
 
 	servers []*target
-	clients []*crowdClient // one for each server, once it is dialed
+	clients []*crowdClient // one per server, added when started
 }
 
-// close ends all children: the clients first, or the servers would drain.
+// close stops all child processes. Clients stop first so that the servers have nothing to
+// drain.
 func (c *crowd) close() {
 	var ending sync.WaitGroup
 	for _, client := range c.clients {
@@ -105,14 +105,14 @@ func (c *crowd) close() {
 	ending.Wait()
 }
 
-// measure is the story of a crowd: up, hold, weigh, ask.
+// measure opens the connections, holds them, measures memory, and pings every connection.
 func (c *crowd) measure(ctx context.Context) (Run, error) {
 	total := c.options.servers * c.options.conns
 	r := Run{Target: "hawser", Scenario: "crowd", Case: strconv.Itoa(c.options.servers) + " servers", Conns: total}
 	if err := c.openServers(ctx); err != nil {
 		return r, err
 	}
-	before, err := c.weigh(ctx)
+	before, err := c.measureMemory(ctx)
 	if err != nil {
 		return r, err
 	}
@@ -122,19 +122,19 @@ func (c *crowd) measure(ctx context.Context) (Run, error) {
 		return r, err
 	}
 	took := time.Since(began)
-	fmt.Fprintf(c.progress, "crowd: %d connections are up after %.1f s\n", joined, took.Seconds())
+	fmt.Fprintf(c.progress, "crowd: opened %d connections in %.1f s\n", joined, took.Seconds())
 	if err := pause(ctx, c.options.duration); err != nil {
 		return r, err
 	}
 	if err := settle(ctx, c.meters()); err != nil {
 		return r, err
 	}
-	after, err := c.weigh(ctx)
+	after, err := c.measureMemory(ctx)
 	if err != nil {
 		return r, err
 	}
 	began = time.Now()
-	answers, err := c.ask(ctx)
+	answers, err := c.pingAll(ctx)
 	if err != nil {
 		return r, err
 	}
@@ -146,13 +146,13 @@ func (c *crowd) measure(ctx context.Context) (Run, error) {
 	r.add("answer_seconds", time.Since(began).Seconds())
 	r.addWeight(before, after, joined)
 	if answers.Answered < total {
-		return r, fmt.Errorf("bench: %d of %d connections answered; %d had ended, the first: %s",
+		return r, fmt.Errorf("bench: %d of %d connections responded and %d were closed; first error: %s",
 			answers.Answered, total, answers.Failed, answers.Error)
 	}
 	return r, nil
 }
 
-// openServers starts the servers, and has each make what it makes once.
+// openServers starts the servers and warms them up.
 func (c *crowd) openServers(ctx context.Context) error {
 	o := c.options
 	o.spawn = true
@@ -166,11 +166,11 @@ func (c *crowd) openServers(ctx context.Context) error {
 			return fmt.Errorf("server %d: %w", i, err)
 		}
 	}
-	fmt.Fprintf(c.progress, "crowd: %d servers are up\n", o.servers)
+	fmt.Fprintf(c.progress, "crowd: started %d servers\n", o.servers)
 	return nil
 }
 
-// connect starts the clients, which connect at once, and waits for all.
+// connect starts the client processes and waits until all of them have connected.
 func (c *crowd) connect(ctx context.Context) (joined int, err error) {
 	for i, t := range c.servers {
 		client, err := startCrowdClient(c.launch, c.options, t, i*sources(c.options.conns))
@@ -184,25 +184,26 @@ func (c *crowd) connect(ctx context.Context) (joined int, err error) {
 		return 0, err
 	}
 	if sum.Failed > 0 {
-		return 0, fmt.Errorf("bench: %d of %d connections failed, the first: %s",
+		return 0, fmt.Errorf("bench: %d of %d connections failed; first error: %s",
 			sum.Failed, c.options.servers*c.options.conns, sum.Error)
 	}
 	return sum.Joined, nil
 }
 
-// ask has every client ask all its connections, and counts the answers.
-func (c *crowd) ask(ctx context.Context) (crowdReport, error) {
+// pingAll tells every client process to ping its connections and returns the combined
+// report.
+func (c *crowd) pingAll(ctx context.Context) (crowdReport, error) {
 	for _, client := range c.clients {
-		if err := client.ask(); err != nil {
+		if err := client.pingAll(); err != nil {
 			return crowdReport{}, err
 		}
 	}
 	return c.gather(ctx, c.options.tolerance+server.StartTimeout)
 }
 
-// gather adds the next report of every client.
+// gather waits for the next report from every client process and returns the sum.
 func (c *crowd) gather(ctx context.Context, most time.Duration) (sum crowdReport, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("no answer within %v", most))
+	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("no response within %v", most))
 	defer cancel()
 	for _, client := range c.clients {
 		r, err := client.report(ctx)
@@ -214,15 +215,15 @@ func (c *crowd) gather(ctx context.Context, most time.Duration) (sum crowdReport
 	return sum, nil
 }
 
-// weight is the memory of all servers, and of the machine's kernel.
+// weight is the memory usage of all servers and of the kernel.
 type weight struct {
 	servers server.Usage
 	kernel  server.Memory
-	known   bool // kernel is
+	known   bool // whether kernel is valid
 }
 
-// weigh reads all servers, without their garbage.
-func (c *crowd) weigh(ctx context.Context) (w weight, err error) {
+// measureMemory forces a garbage collection on all servers and reads their memory usage.
+func (c *crowd) measureMemory(ctx context.Context) (w weight, err error) {
 	all := c.meters()
 	all.Collect(ctx)
 	if w.servers, err = all.Read(ctx); err != nil {
@@ -240,7 +241,7 @@ func (c *crowd) meters() server.Meters {
 	return all
 }
 
-// addWeight adds what each of n connections weighs.
+// addWeight records the memory used per connection, given n connections.
 func (r *Run) addWeight(before, after weight, n int) {
 	per := func(name string, before, after int64) {
 		r.add(name+"_bytes_per_connection", float64(after-before)/float64(n))

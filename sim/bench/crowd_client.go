@@ -14,17 +14,17 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// crowdReport is one line of a crowd client's output: the first when all
-// connections are up or have failed, one more after each order to ask.
+// crowdReport is one line of a crowd client's output. The client writes a report when all
+// connections have succeeded or failed, and another after each ping command.
 type crowdReport struct {
-	Crowd    bool   `json:"crowd"` // true: distinguishes the line from others
+	Crowd    bool   `json:"crowd"` // always true; identifies the line as a report
 	Joined   int    `json:"joined"`
 	Answered int    `json:"answered"`
-	Failed   int    `json:"failed"`          // connections that ended, or never joined
-	Error    string `json:"error,omitempty"` // of the first of them
+	Failed   int    `json:"failed"`          // connections that closed or never subscribed
+	Error    string `json:"error,omitempty"` // cause of the first failure
 }
 
-// add adds all of other.
+// add merges other into r.
 func (r *crowdReport) add(other crowdReport) {
 	r.Joined += other.Joined
 	r.Answered += other.Answered
@@ -34,21 +34,22 @@ func (r *crowdReport) add(other crowdReport) {
 	}
 }
 
-// newCrowdClientCommand runs the connections of one server: the child of
-// crowd. It takes an order a line, and ends when its input does: also when its
-// parent was killed.
+// newCrowdClientCommand returns the hidden command that holds the connections to one server
+// of a crowd. It reads one command per line and exits at the end of its input, so it also
+// exits if its parent is killed.
 func newCrowdClientCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd-client", Hidden: true, Args: cobra.NoArgs,
-		Short:   "Hold the connections of one server of crowd",
+		Short:   "Hold the connections to one server for bench crowd",
 		PreRunE: func(*cobra.Command, []string) error { return o.validate() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serveCrowdClient(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout(), *o)
 		}}
-	cmd.Flags().IntVar(&o.source, "source", 0, "which 127.0.0.x to dial from")
+	cmd.Flags().IntVar(&o.source, "source", 0, "index of the 127.0.0.x source address to dial from")
 	return cmd
 }
 
-// serveCrowdClient connects, then asks all connections at each line of in.
+// serveCrowdClient opens the connections, then pings all of them for each line read from
+// in.
 func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o options) error {
 	u, addr, err := resolve(ctx, o.url, false)
 	if err != nil {
@@ -59,7 +60,7 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 		return err
 	}
 	defer s.close()
-	joining, cancel := context.WithTimeoutCause(ctx, crowdJoining, fmt.Errorf("not all joined within %v", crowdJoining))
+	joining, cancel := context.WithTimeoutCause(ctx, crowdJoining, fmt.Errorf("connections were not established within %v", crowdJoining))
 	defer cancel()
 	if err := s.connect(joining, o.conns, 0, sameChannel("bench.crowd")); err != nil {
 		return err
@@ -69,7 +70,7 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 		return err
 	}
 	for orders := bufio.NewScanner(in); orders.Scan(); {
-		if err := s.ask(ctx, o.tolerance); err != nil {
+		if err := s.pingAll(ctx, o.tolerance); err != nil {
 			return err
 		}
 		if err := reports.Encode(s.crowdReport()); err != nil {
@@ -79,9 +80,9 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 	return nil
 }
 
-// crowdReport is what happened since the last one.
+// crowdReport returns the counts since the previous report.
 func (s *swarm) crowdReport() crowdReport {
-	t := s.take()
+	t := s.takeCounts()
 	r := crowdReport{Crowd: true, Joined: t.joined, Answered: t.answered, Failed: t.failed}
 	if t.firstError != nil {
 		r.Error = t.firstError.Error()
@@ -89,15 +90,15 @@ func (s *swarm) crowdReport() crowdReport {
 	return r
 }
 
-// ask sends a ping command on every connection, and returns when all have
-// answered or most is over.
-func (s *swarm) ask(ctx context.Context, most time.Duration) error {
+// pingAll sends a ping command on every connection and waits for the responses or the
+// timeout.
+func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 	asked := 0
 	s.each(func(l *loop) {
 		for _, p := range l.peers {
 			if p.phase == ready {
 				asked++
-				l.ask(p)
+				l.sendPing(p)
 			}
 		}
 	})
@@ -109,21 +110,21 @@ func (s *swarm) ask(ctx context.Context, most time.Duration) error {
 	return nil
 }
 
-// answered is how many peers have answered since the last take.
+// answered returns the number of ping responses since the last takeCounts.
 func (s *swarm) answered() int {
 	n := 0
 	s.each(func(l *loop) { n += l.tally.answered })
 	return n
 }
 
-// crowdClient is the parent's side of a client process.
+// crowdClient is the parent's handle to a client process.
 type crowdClient struct {
 	*server.Process
 	orders  io.WriteCloser
-	reports chan crowdReport // never closed; see hear
+	reports chan crowdReport // never closed; see handleLine
 }
 
-// startCrowdClient starts the client of one server.
+// startCrowdClient starts the client process for one server.
 func startCrowdClient(launch server.Launcher, o options, t *target, source int) (*crowdClient, error) {
 	command, err := launch("bench", "crowd-client", "--url", t.url.String(),
 		"--conns", strconv.Itoa(o.conns), "--window", strconv.Itoa(o.window), "--source", strconv.Itoa(source),
@@ -137,16 +138,16 @@ func startCrowdClient(launch server.Launcher, o options, t *target, source int) 
 	}
 	c := &crowdClient{Process: server.NewProcess("crowd client "+strconv.Itoa(source), command, func() {}),
 		orders: orders, reports: make(chan crowdReport, 1)}
-	if err := c.Start(c.hear); err != nil {
+	if err := c.Start(c.handleLine); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// hear takes a line of the client's output. As a client reports once for each
-// order, and orders wait for reports, the queue of one is never full; a report
-// that finds it so is not ours and is dropped.
-func (c *crowdClient) hear(line string) {
+// handleLine parses a line of the client's output. The client reports once per command and
+// the parent waits for each report, so the queue is only full if a report is unsolicited.
+// Such a report is dropped.
+func (c *crowdClient) handleLine(line string) {
 	var r crowdReport
 	if json.Unmarshal([]byte(line), &r) != nil || !r.Crowd {
 		return
@@ -157,8 +158,8 @@ func (c *crowdClient) hear(line string) {
 	}
 }
 
-// ask orders the client to ask all its connections; report has the answer.
-func (c *crowdClient) ask() error {
+// pingAll tells the client to ping all its connections. Call report to get the result.
+func (c *crowdClient) pingAll() error {
 	if _, err := io.WriteString(c.orders, "ask\n"); err != nil {
 		return fmt.Errorf("bench: %s: %w\n%s", c.Name, err, c.Output())
 	}
@@ -177,8 +178,8 @@ func (c *crowdClient) report(ctx context.Context) (crowdReport, error) {
 	}
 }
 
-// close ends the client: its input ends, and a signal stops what it still does.
+// close closes the client's input and then stops the process with a signal.
 func (c *crowdClient) close() {
-	_ = c.orders.Close() // it may have ended
+	_ = c.orders.Close() // the process may have exited
 	c.Stop()
 }

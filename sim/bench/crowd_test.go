@@ -113,7 +113,7 @@ func TestCrowdClientCountsTheSilent(t *testing.T) {
 	}
 	var answers crowdReport
 	ask := func() {
-		if err := client.ask(); err != nil {
+		if err := client.pingAll(); err != nil {
 			t.Fatal(err)
 		}
 		r, err := client.report(t.Context())

@@ -10,33 +10,32 @@ import (
 	"hawser/edge/frame"
 )
 
-// dialect is the protocol of a compared server that does not speak hawser's.
-// Its methods are called with the loop's mu held.
+// dialect is the client protocol of another product. Its methods are called with the loop's
+// mu held.
 type dialect interface {
-	// hello connects and subscribes to the peer's channel.
+	// hello returns the message that connects and subscribes to the peer's channel.
 	hello(p *peer) []byte
-	// message takes the payload of one message. Its error ends the peer.
+	// message processes the payload of one message. An error closes the peer.
 	message(p *peer, payload []byte) error
 }
 
-// centrifugal is the protobuf form of Centrifugo's client protocol: in both
-// directions a message is commands or replies, each after its length.
+// centrifugal implements the protobuf variant of Centrifugo's client protocol. Each message
+// is a sequence of length-prefixed commands or replies.
 type centrifugal struct{}
 
 var _ dialect = centrifugal{}
 
-// The field numbers of github.com/centrifugal/protocol, client.proto, that
-// centrifugal knows.
+// Field numbers from client.proto in github.com/centrifugal/protocol.
 const (
-	centrifugoID              = 1 // of Command
+	centrifugoID              = 1 // in Command
 	centrifugoConnect         = 4
 	centrifugoSubscribe       = 5
-	centrifugoChannel         = 1 // of SubscribeRequest
-	centrifugoError           = 2 // of Reply
+	centrifugoChannel         = 1 // in SubscribeRequest
+	centrifugoError           = 2 // in Reply
 	centrifugoPush            = 4
 	centrifugoSubscribeResult = 6
-	centrifugoPub             = 4 // of Push
-	centrifugoData            = 4 // of Publication
+	centrifugoPub             = 4 // in Push
+	centrifugoData            = 4 // in Publication
 )
 
 func (centrifugal) hello(p *peer) []byte {
@@ -57,11 +56,11 @@ func (centrifugal) message(p *peer, payload []byte) error {
 	for len(payload) > 0 {
 		length, n := binary.Uvarint(payload)
 		if n <= 0 || length > uint64(len(payload)-n) {
-			return errors.New("a reply of Centrifugo is cut short")
+			return errors.New("truncated reply from Centrifugo")
 		}
 		reply := payload[n:][:length]
 		payload = payload[n+int(length):]
-		if length == 0 { // a ping, answered by its like
+		if length == 0 { // an empty reply is a ping; send an empty command as the pong
 			p.loop.send(p, frame.Binary, []byte{0})
 			continue
 		}
@@ -73,7 +72,7 @@ func (centrifugal) message(p *peer, payload []byte) error {
 			continue
 		}
 		if refusal, ok := field(reply, centrifugoError); ok {
-			return fmt.Errorf("refused by Centrifugo: %q", refusal)
+			return fmt.Errorf("rejected by Centrifugo: %q", refusal)
 		}
 		if _, ok := field(reply, centrifugoSubscribeResult); ok && p.phase != ready {
 			p.phase = ready

@@ -1,72 +1,73 @@
-// Package bench is the load tool behind `hawser bench`: it measures any hawser
-// from another process, and can start the server it measures.
+// Package bench implements `hawser bench`, a load generator that measures a hawser server
+// from a separate process. It can also start the server under test.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Target: the server under load: a URL for clients, a meter, and a way to
-//     publish. Either hawser, or a bare server that the same load is put on for
-//     comparison (package bare).
-//   - Scenario: connect, idle, fanout or echo (scenario.go). A Run is the
-//     result of one scenario in one case (such as "burst 16") on one target.
-//   - Crowd: the scenario that one process has too few file descriptors for:
-//     server processes, and a client process for each (crowd_client.go).
-//   - Cluster: three servers and their clients, in phases that are a Run each
-//     (cluster_phases.go). Roamer: a client that outlives its connections
-//     (cluster_roamer.go). Visit: one of these, a peer with a client behind it.
-//   - Dialect: the protocol of a compared server that does not speak hawser's:
-//     Centrifugo's (dialect.go).
-//   - Stalled: a peer that stops reading while others are measured (stall.go).
-//   - Swarm: the connections of one scenario, split over loops. Peer: one of
-//     them. Script: what a scenario does when a peer joins or gets a message.
-//   - Meter: the server's own word on its CPU and memory: /metrics, or /proc
-//     (package server).
-//   - Stamp: what each message begins with: its number in its channel, and when
-//     it was sent or should have been (package stamp).
+//   - A target is the server under load: hawser, or a minimal server from package bare that
+//     receives the same load for comparison.
+//   - A scenario is one of connect, idle, fanout and echo (scenario.go). A Run holds the
+//     results of one scenario on one target for one case, such as "burst 16".
+//   - A peer is one client connection. A swarm is the set of peers in a scenario, divided
+//     among event loops. A script handles the messages that peers receive.
+//   - A stalled peer has stopped reading, to show the effect on other peers (stall.go).
+//   - A crowd uses several server and client processes to open more connections than one
+//     process has file descriptors for (crowd.go).
+//   - The cluster benchmark runs three servers through a series of phases, each reported as
+//     a Run (cluster_phases.go). Its clients, called roamers, reconnect and follow move
+//     requests. A visit is one connection of a roamer.
+//   - A dialect is the client protocol of another product, currently only Centrifugo
+//     (dialect.go).
+//   - A meter reads a server's CPU and memory usage from /metrics or /proc (package
+//     server).
+//   - A stamp is the sequence number and send time at the start of each payload (stamp.go).
 //
-// # What the figures mean
+// # Interpreting the results
 //
-// Latency is from the stamp to the end of the read that brought the message,
-// in this process, so it includes this tool's own queueing: on a machine that
-// client and server share, look at server CPU per delivery first. Open loop
-// echo counts from when a message was due, not from when it could be sent.
-// Lost, duplicated and reordered are exact: each peer follows the numbers.
+// Latency runs from the time in the stamp to the end of the read that returned the message,
+// so it includes queueing in this process. If client and server share a machine, server CPU
+// per delivery is the more reliable figure. Open-loop echo measures from the time that a
+// message was scheduled, even if it was sent later. The counts of lost, duplicated and
+// reordered messages are exact, because every peer tracks sequence numbers.
 //
-// To compare a single message with bare epoll, publish over a WebSocket to
-// both with --nats "": hawser's still goes through NATS and back, in between.
-// With --stall all figures are those of the peers that read, but for
-// stalled_reset_count: the stalled whose reset was seen. A server that ends
-// one with a FIN is right too, and not in it.
+// To compare single messages with bare epoll, pass --nats "" to publish to both servers
+// over a WebSocket. Inside hawser, the message still makes a round trip through NATS.
 //
-// A crowd's answers are to a ping command, which the session answers and not
-// the socket. Its kernel memory is that of both ends of a connection.
+// With --stall, all figures except stalled_reset_count describe the peers that keep
+// reading. That figure counts the stalled peers that saw a TCP reset. Closing a stalled
+// peer with a FIN is also correct, but is not counted.
 //
-// A cluster's clients are led to the nodes in turn, whatever state these are in,
-// and on to the next one that listens. --window bounds them while all of them
-// connect; after a fault they come as the protocol says, which is within 50 ms,
-// and that wait is in the times until they are back. Relayed sessions are those
-// that a node serves for another one, by the nodes' metrics.
+// The crowd benchmark checks its connections with a ping command, which is answered by the
+// session and not by the transport. Its kernel memory figure covers both ends of each
+// connection.
+//
+// The cluster benchmark assigns clients to nodes round-robin, without health checks, and
+// tries the next node if a connection is refused. --window limits concurrent attempts only
+// while all clients connect at once. After a fault, clients wait up to 50 ms as the
+// protocol requires, and the reported reconnect times include that delay. The number of
+// relayed sessions comes from the nodes' metrics.
 //
 // # Goroutines
 //
-//   - run: the command's own goroutine; drives the scenario and reads meters.
-//   - loop: one a core (poll engine), or one a connection (goroutine engine);
-//     owns reads. Everything a loop holds is guarded by its mu, so that run can
-//     act on peers too. Joined by swarm.close.
-//   - Three a spawned server or crowd client, joined by server.Process.Stop.
-//   - roamers: dialLoop and expireLoop, joined by roamers.close.
-//   - In the child, the bare servers' own; the process ends with them. A crowd
-//     client reads its orders on its main goroutine, and ends when they do.
+//   - The command's goroutine, called run in comments, drives the scenario and reads the
+//     meters.
+//   - The poll engine reads on one goroutine per core, and the goroutine engine on one per
+//     connection. A loop's state is guarded by its mu, so run can also act on peers.
+//     swarm.close waits for these goroutines.
+//   - Each child process has three goroutines, which server.Process.Stop waits for.
+//   - roamers runs dialLoop and expireLoop until roamers.close.
+//   - A bare server's goroutines end with its process. A crowd client reads commands on its
+//     main goroutine and exits at the end of its input.
 //
 // # Queues
 //
-//   - crowdClient.reports, one: a report without an order is dropped.
-//   - roamers.calls: the clients that are to dial, bounded by their number and
-//     by what the nodes ask them to do.
+//   - crowdClient.reports holds one report. Unsolicited reports are dropped if it is full.
+//   - roamers.calls holds scheduled dials. It is bounded by the number of clients and the
+//     move requests that they receive.
 //
-// # What it refuses
+// # Limits
 //
-// Load on others' servers: a target that is not loopback needs
-// --i-own-this-target. Anything endless: every scenario is bounded in
-// connections, time and messages. TLS: a balancer's cost would be measured as
-// hawser's. More connections than the process has file descriptors for.
+// A target outside loopback requires --i-own-this-target. Every scenario is bounded in
+// connections, time and messages. The tool does not support TLS, so that the cost of a load
+// balancer is not attributed to hawser. It rejects a connection count above the process's
+// file descriptor limit.
 package bench

@@ -7,12 +7,11 @@ import (
 	"time"
 )
 
-// socketTimeout bounds a dial, and a write that the server does not read.
+// socketTimeout limits dials and blocked writes.
 const socketTimeout = 10 * time.Second
 
-// goroutineEngine reads each connection on a goroutine of its own. It runs
-// everywhere and costs the machine more than what it measures; figures of it
-// are for systems without the poll engine.
+// goroutineEngine reads each connection on its own goroutine. It is portable, but uses more
+// resources than the server under test, so it is meant for systems without the poll engine.
 type goroutineEngine struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -39,7 +38,7 @@ func (e *goroutineEngine) dial(p *peer) (socket, error) {
 	return s, nil
 }
 
-// read is the life of one connection.
+// read dials one connection and reads from it until it closes.
 func (e *goroutineEngine) read(p *peer, s *goroutineSocket) {
 	ctx, cancel := context.WithTimeout(e.ctx, socketTimeout)
 	defer cancel()
@@ -75,7 +74,7 @@ type goroutineSocket struct {
 	closed bool
 }
 
-// write implements socket. It blocks the loop while the server does not read.
+// write implements socket. It blocks the loop if the server stops reading.
 func (s *goroutineSocket) write(b []byte) error {
 	if err := s.conn.SetWriteDeadline(time.Now().Add(socketTimeout)); err != nil {
 		return err

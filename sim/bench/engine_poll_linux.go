@@ -14,11 +14,11 @@ import (
 
 const pollOffered = true
 
-// pollWait is how long a loop may not notice that it is to stop, in ms.
+// pollWait is the epoll timeout in milliseconds. It bounds how long a loop takes to stop.
 const pollWait = 50
 
-// pollEngine waits with one epoll and one thread a loop: an idle connection
-// costs a struct here, so that the tool is not what is measured.
+// pollEngine uses one epoll instance and one thread per loop. An idle connection costs only
+// a struct, so the load generator has little effect on the results.
 type pollEngine struct {
 	swarm *swarm
 	polls []*poll
@@ -26,12 +26,12 @@ type pollEngine struct {
 	loops sync.WaitGroup
 }
 
-// poll is the epoll of one loop.
+// poll is the epoll instance of one loop.
 type poll struct {
 	// Immutable after newPollEngine.
 	engine *pollEngine
 	loop   *loop
-	fd     int // of the epoll
+	fd     int // epoll descriptor
 
 	// Guarded by loop.mu.
 	sockets []*pollSocket // by descriptor
@@ -106,7 +106,8 @@ func startConnect(to netip.AddrPort, source int) (fd int, err error) {
 func connectFrom(fd int, to netip.AddrPort, source int) error {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	if to.Addr().Is4() && to.Addr().IsLoopback() {
-		// All of 127.0.0.0/8 is this host, on Linux: each address has its own ports.
+		// On Linux, all of 127.0.0.0/8 is local, and each source address has its own port
+		// range.
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
 		if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, byte(1 + source%250)}}); err != nil {
 			return os.NewSyscallError("bind", err)
@@ -122,7 +123,7 @@ func connectFrom(fd int, to netip.AddrPort, source int) error {
 	return nil
 }
 
-// add watches a socket that is connecting. Needs loop.mu.
+// add registers a connecting socket with epoll. The caller must hold loop.mu.
 func (p *poll) add(s *pollSocket) error {
 	for len(p.sockets) <= s.fd {
 		p.sockets = append(p.sockets, nil)
@@ -142,7 +143,7 @@ func (p *poll) run() {
 	for !p.engine.stop.Load() {
 		n, err := unix.EpollWait(p.fd, p.events, pollWait)
 		if err != nil && !errors.Is(err, unix.EINTR) {
-			panic(fmt.Sprintf("bench: epoll_wait on our own descriptor %d: %v", p.fd, err))
+			panic(fmt.Sprintf("bench: epoll_wait on descriptor %d: %v", p.fd, err))
 		}
 		p.loop.mu.Lock()
 		for i := range max(n, 0) {
@@ -152,14 +153,14 @@ func (p *poll) run() {
 	}
 }
 
-// handle takes one event. The generation distinguishes a socket from an older
-// one of the same descriptor, closed after epoll_wait had reported it.
+// handle processes one event. The generation check discards events for a socket that was
+// closed after epoll_wait returned and whose descriptor has been reused.
 func (p *poll) handle(event *unix.EpollEvent) {
 	s := p.sockets[event.Fd]
 	if s == nil || s.generation != event.Pad {
 		return
 	}
-	if s.stalled { // nothing comes but the end
+	if s.stalled { // only close events are enabled
 		p.loop.fail(s.peer, io.ErrUnexpectedEOF)
 		return
 	}
@@ -180,9 +181,9 @@ type pollSocket struct {
 	fd         int
 	generation int32
 	open       bool   // TCP is connected
-	writing    bool   // epoll watches for room to write
-	stalled    bool   // epoll watches for the end only
-	out        []byte // what the kernel did not take; nil when none
+	writing    bool   // waiting for the socket to become writable
+	stalled    bool   // waiting only for the connection to close
+	out        []byte // unsent bytes, or nil
 }
 
 func (s *pollSocket) event() unix.EpollEvent {
@@ -197,7 +198,7 @@ func (s *pollSocket) event() unix.EpollEvent {
 	return event
 }
 
-// writable finishes the connect, or writes what was kept.
+// writable completes a pending connect or writes buffered output.
 func (s *pollSocket) writable() error {
 	if !s.open {
 		code, err := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_ERROR)
@@ -243,7 +244,7 @@ func (s *pollSocket) write(b []byte) error {
 	return s.watch(false)
 }
 
-// watch sets whether epoll reports room to write.
+// watch enables or disables write readiness events.
 func (s *pollSocket) watch(writing bool) error {
 	if s.writing == writing {
 		return nil
@@ -253,12 +254,12 @@ func (s *pollSocket) watch(writing bool) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.poll.fd, unix.EPOLL_CTL_MOD, s.fd, &event))
 }
 
-// stallBuffer is the receive buffer of a stalled peer in bytes, which the
-// kernel doubles: small, so that the server notices within a test.
+// stallBuffer is the receive buffer size of a stalled peer, in bytes. The kernel doubles
+// this value. It is small so that the server detects the stall quickly.
 const stallBuffer = 4 << 10
 
-// stall implements staller. It sees a reset at once; a FIN waits behind what
-// the peer does not read.
+// stall implements staller. A reset is detected immediately, but a FIN stays queued behind
+// the unread data.
 func (s *pollSocket) stall() error {
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, stallBuffer); err != nil {
 		return os.NewSyscallError("setsockopt", err)
@@ -268,7 +269,7 @@ func (s *pollSocket) stall() error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.poll.fd, unix.EPOLL_CTL_MOD, s.fd, &event))
 }
 
-// readable reads once; epoll reports again while there is more.
+// readable performs one read. Epoll reports the socket again if more data remains.
 func (s *pollSocket) readable() {
 	n, err := unix.Read(s.fd, s.poll.buf)
 	switch {
@@ -282,7 +283,7 @@ func (s *pollSocket) readable() {
 	}
 }
 
-// close implements socket. Closing takes the descriptor out of the epoll.
+// close implements socket. Closing the descriptor also removes it from epoll.
 func (s *pollSocket) close() {
 	s.poll.sockets[s.fd] = nil
 	_ = unix.Close(s.fd)

@@ -2,5 +2,5 @@
 
 package bench
 
-// checkFiles has nothing to ask on this system; a dial says when it is enough.
+// checkFiles does nothing on this platform. Dials fail when the limit is reached.
 func checkFiles(int) error { return nil }

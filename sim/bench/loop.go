@@ -12,53 +12,53 @@ import (
 	"hawser/proto/latency"
 )
 
-// socket is the engine's side of a peer. Its methods are called with the
-// loop's mu held.
+// socket is a peer's connection as implemented by an engine. Its methods are called with
+// the loop's mu held.
 type socket interface {
-	// write sends b, or keeps what the kernel does not take.
+	// write sends b and buffers any bytes that the kernel does not accept.
 	write(b []byte) error
-	// close ends the socket; nothing of it comes any more.
+	// close closes the socket. No further events are delivered for it.
 	close()
 }
 
-// script is what a scenario does with its peers. Its methods are called with
+// script handles the messages that a scenario's peers receive. Its methods are called with
 // the loop's mu held and must not block.
 type script interface {
 	publication(p *peer, data []byte)
 	refused(p *peer, e *clientv1.Error)
 }
 
-// loop is one share of a swarm. An engine feeds it. It is not an actor: run
-// and the engine both take mu and act.
+// loop holds a subset of a swarm's peers. Both the engine and run operate on it directly
+// while holding mu.
 type loop struct {
 	// Immutable after newSwarm.
 	swarm  *swarm
 	codec  codec.Protocol
-	opcode frame.Opcode // of data frames
+	opcode frame.Opcode // opcode for data frames
 
 	mu     sync.Mutex
 	peers  []*peer    // guarded by mu
-	script script     // guarded by mu; nil: messages are only counted
+	script script     // guarded by mu; if nil, messages are only counted
 	tally  tally      // guarded by mu
-	masks  *rand.Rand // guarded by mu; a load tool's masks need not be unpredictable
+	masks  *rand.Rand // guarded by mu; a benchmark does not need secure masks
 	out    []byte     // guarded by mu; the frame being built
 	body   []byte     // guarded by mu; the message being built
 }
 
-// tally is what a loop has counted since it was last taken.
+// tally holds a loop's counters since the last call to takeCounts.
 type tally struct {
-	joins      latency.Histogram // dial to subscribed
-	deliveries latency.Histogram // stamp to read
+	joins      latency.Histogram // time from dial to subscription
+	deliveries latency.Histogram // time from send to receipt
 	joined     int
-	failed     int // peers that ended before swarm.close, or never joined
-	ready      int // peers that are joined now; kept when taken
+	failed     int // peers that closed early or never subscribed
+	ready      int // peers currently subscribed; not reset by takeCounts
 	received   int
-	strange    int // publications without a stamp of ours
+	unstamped  int // publications without a valid stamp
 	duplicated int
 	reordered  int
-	refused    int // error answers
-	answered   int // peers that answered loop.ask
-	cut        int // stalled peers that the server ended
+	refused    int // error responses
+	answered   int // responses to sendPing
+	cut        int // stalled peers closed by the server
 	firstError error
 }
 
@@ -69,7 +69,7 @@ func (l *loop) dial(index int, channel string) {
 	l.open(&peer{loop: l, index: index, channel: channel, began: l.swarm.now()})
 }
 
-// open starts the connection of a new peer. Needs mu.
+// open starts the connection of a new peer. The caller must hold mu.
 func (l *loop) open(p *peer) {
 	l.peers = append(l.peers, p)
 	s, err := l.swarm.engine.dial(p)
@@ -80,14 +80,14 @@ func (l *loop) open(p *peer) {
 	p.socket = s
 }
 
-// opened sends the HTTP request once TCP is there. Needs mu.
+// opened sends the upgrade request after TCP has connected. The caller must hold mu.
 func (l *loop) opened(p *peer) {
 	if err := p.socket.write(l.swarm.request); err != nil {
 		l.fail(p, err)
 	}
 }
 
-// arrived takes bytes from the socket. Needs mu.
+// arrived processes bytes read from the socket. The caller must hold mu.
 func (l *loop) arrived(p *peer, b []byte) {
 	if p.phase == gone {
 		return
@@ -97,7 +97,7 @@ func (l *loop) arrived(p *peer, b []byte) {
 	}
 }
 
-// join sends connect and subscribe, in one frame. Needs mu.
+// join sends the connect and subscribe commands in one frame. The caller must hold mu.
 func (l *loop) join(p *peer) {
 	if d := l.swarm.dialect; d != nil {
 		l.send(p, frame.Binary, d.hello(p))
@@ -123,32 +123,33 @@ func (l *loop) join(p *peer) {
 	l.send(p, l.opcode, b)
 }
 
-// publish sends data to the peer's own channel. Needs mu.
+// publish sends data to the peer's own channel. The caller must hold mu.
 func (l *loop) publish(p *peer, data []byte) {
 	l.body = codec.AppendClient(l.body[:0], l.codec, &clientv1.ClientMessage{
 		Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: p.channel, Data: data}}})
 	l.send(p, l.opcode, l.body)
 }
 
-// ask sends a ping command, which only a live session answers. Needs mu.
-func (l *loop) ask(p *peer) {
-	p.asked = true
+// sendPing sends a ping command to verify that the session is alive. The caller must hold
+// mu.
+func (l *loop) sendPing(p *peer) {
+	p.pingPending = true
 	l.body = codec.AppendClient(l.body[:0], l.codec, &clientv1.ClientMessage{
-		Id: askID, Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}})
+		Id: pingID, Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}})
 	l.send(p, l.opcode, l.body)
 }
 
-const askID = 3 // connect is 1, subscribe 2
+const pingID = 3 // connect is 1, subscribe 2
 
-// answered counts the first answer to ask. Needs mu.
+// answered counts the first response to sendPing. The caller must hold mu.
 func (l *loop) answered(p *peer) {
-	if p.asked {
-		p.asked = false
+	if p.pingPending {
+		p.pingPending = false
 		l.tally.answered++
 	}
 }
 
-// send writes one frame. Needs mu.
+// send writes one frame. The caller must hold mu.
 func (l *loop) send(p *peer, op frame.Opcode, payload []byte) {
 	if p.phase == gone {
 		return
@@ -161,7 +162,7 @@ func (l *loop) send(p *peer, op frame.Opcode, payload []byte) {
 	}
 }
 
-// joined counts a peer that is subscribed. Needs mu.
+// joined records that a peer has subscribed. The caller must hold mu.
 func (l *loop) joined(p *peer) {
 	l.tally.joins.Add(l.swarm.now()-p.began, 1)
 	l.tally.joined++
@@ -170,7 +171,7 @@ func (l *loop) joined(p *peer) {
 	p.visit.joined(p)
 }
 
-// publication hands a message to the script. Needs mu.
+// publication passes a publication to the script. The caller must hold mu.
 func (l *loop) publication(p *peer, data []byte) {
 	l.tally.received++
 	if l.script != nil {
@@ -178,7 +179,7 @@ func (l *loop) publication(p *peer, data []byte) {
 	}
 }
 
-// refused counts an error answer. Needs mu.
+// refused records an error response. The caller must hold mu.
 func (l *loop) refused(p *peer, e *clientv1.Error) {
 	l.tally.refused++
 	if l.script != nil {
@@ -186,30 +187,31 @@ func (l *loop) refused(p *peer, e *clientv1.Error) {
 	}
 }
 
-// stamped reads and counts the stamp of a message. Needs mu.
+// stamped parses a message's stamp and records its order and latency. The caller must hold
+// mu.
 func (l *loop) stamped(p *peer, data []byte) (sent time.Duration, ok bool) {
 	number, sent, ok := readStamp(data)
 	if !ok {
-		l.tally.strange++
+		l.tally.unstamped++
 		return 0, false
 	}
-	switch p.order.See(number) {
-	case Duplicated:
+	switch p.order.observe(number) {
+	case arrivedTwice:
 		l.tally.duplicated++
 		return 0, false
-	case Reordered:
+	case arrivedLate:
 		l.tally.reordered++
 	}
 	l.tally.deliveries.Add(l.swarm.now()-sent, 1)
 	return sent, true
 }
 
-// fail ends a peer that should have lived. Needs mu.
+// fail closes a peer after an error. The caller must hold mu.
 func (l *loop) fail(p *peer, err error) {
 	if p.phase == gone {
 		return
 	}
-	if p.phase == stalled { // the server's right
+	if p.phase == stalled { // the server is allowed to close a stalled peer
 		l.tally.cut++
 		l.end(p)
 		return
@@ -227,7 +229,7 @@ func (l *loop) fail(p *peer, err error) {
 	p.visit.ended(p, err)
 }
 
-// end closes the socket of a peer. Needs mu.
+// end closes a peer's socket. The caller must hold mu.
 func (l *loop) end(p *peer) {
 	p.phase = gone
 	p.in, p.text = nil, nil
@@ -236,8 +238,9 @@ func (l *loop) end(p *peer) {
 	}
 }
 
-// goodbye says close to a live peer and ends it. Needs mu.
-func (l *loop) goodbye(p *peer) {
+// closeGracefully sends a close frame to an open peer and closes its socket. The caller
+// must hold mu.
+func (l *loop) closeGracefully(p *peer) {
 	if p.phase == gone {
 		return
 	}
@@ -250,8 +253,8 @@ func (l *loop) goodbye(p *peer) {
 	}
 }
 
-// take returns what was counted, and counts anew.
-func (l *loop) take() tally {
+// takeCounts returns the counters and resets them.
+func (l *loop) takeCounts() tally {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.tally
@@ -259,7 +262,7 @@ func (l *loop) take() tally {
 	return t
 }
 
-// add adds all of other.
+// add merges other into t.
 func (t *tally) add(other *tally) {
 	t.joins.Merge(&other.joins)
 	t.deliveries.Merge(&other.deliveries)
@@ -267,7 +270,7 @@ func (t *tally) add(other *tally) {
 	t.failed += other.failed
 	t.ready += other.ready
 	t.received += other.received
-	t.strange += other.strange
+	t.unstamped += other.unstamped
 	t.duplicated += other.duplicated
 	t.reordered += other.reordered
 	t.refused += other.refused

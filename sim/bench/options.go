@@ -15,7 +15,7 @@ import (
 	"hawser/proto/names"
 )
 
-// options are the flags. The zero value is not useful; see addFlags for the
+// options holds the command-line flags. The zero value is not usable; addFlags sets the
 // defaults.
 type options struct {
 	// The target.
@@ -25,13 +25,13 @@ type options struct {
 	admin  string
 	pid    int
 	token  string
-	own    bool // the operator says that a target off this host may be loaded
+	own    bool // allow a target outside loopback
 	spawn  bool
 	other  string // "", "bare-gws" or "bare-epoll"
 
 	// The load.
 	conns     int
-	duration  time.Duration // of each case
+	duration  time.Duration // per case
 	bursts    []int
 	payload   int
 	rate      int
@@ -39,13 +39,13 @@ type options struct {
 	protocol  string
 	engine    string
 	format    string
-	tolerance time.Duration // how long a message may take before it counts as lost
-	stall     string        // fanout: share of the clients, as "1%"; "" for none
+	tolerance time.Duration // time after which a message counts as lost
+	stall     string        // fanout only: percentage of stalled clients, such as "1%"
 	servers   int           // crowd only
 	source    int           // crowd's clients only: see swarm.source
 }
 
-// The bounds of the flags.
+// Upper limits for the flags.
 const (
 	maxConns    = 1_000_000
 	maxDuration = 10 * time.Minute
@@ -55,32 +55,33 @@ const (
 	maxWindow   = 4096
 )
 
-// validate reports the first flag that cannot work, with its value and range.
+// validate returns an error for the first invalid flag, including its value and the
+// accepted range.
 func (o options) validate() error {
 	for _, n := range []struct {
 		flag               string
 		value, least, most int
 	}{
 		{"conns", o.conns, 1, maxConns},
-		{"payload", o.payload, MinBytes, maxPayload},
+		{"payload", o.payload, minPayload, maxPayload},
 		{"rate", o.rate, 0, maxRate},
 		{"window", o.window, 1, maxWindow},
 	} {
 		if n.value < n.least || n.value > n.most {
-			return fmt.Errorf("--%s %d: want %d to %d", n.flag, n.value, n.least, n.most)
+			return fmt.Errorf("--%s %d: must be between %d and %d", n.flag, n.value, n.least, n.most)
 		}
 	}
 	for flag, d := range map[string]time.Duration{"duration": o.duration, "loss-timeout": o.tolerance} {
 		if d <= 0 || d > maxDuration {
-			return fmt.Errorf("--%s %v: want above 0 and at most %v", flag, d, maxDuration)
+			return fmt.Errorf("--%s %v: must be greater than 0 and at most %v", flag, d, maxDuration)
 		}
 	}
 	if len(o.bursts) == 0 {
-		return errors.New("--bursts: want at least one number")
+		return errors.New("--bursts: at least one burst size is required")
 	}
 	for _, b := range o.bursts {
 		if b < 1 || b > maxBurst {
-			return fmt.Errorf("--bursts %d: want 1 to %d", b, maxBurst)
+			return fmt.Errorf("--bursts %d: must be between 1 and %d", b, maxBurst)
 		}
 	}
 	for flag, choice := range map[string][]string{
@@ -90,7 +91,7 @@ func (o options) validate() error {
 		"compare":  {o.other, "", "bare-gws", "bare-epoll"},
 	} {
 		if !slices.Contains(choice[1:], choice[0]) {
-			return fmt.Errorf("--%s %q: want %s", flag, choice[0], strings.Join(choice[1:], " or "))
+			return fmt.Errorf("--%s %q: must be %s", flag, choice[0], strings.Join(choice[1:], " or "))
 		}
 	}
 	if err := o.validateStall(); err != nil {
@@ -106,8 +107,8 @@ func (o options) codec() codec.Protocol {
 	return codec.Proto
 }
 
-// resolve checks a client URL and finds its address. Other hosts are refused
-// unless own: a typing error must not put load on the servers of others.
+// resolve validates a client URL and resolves its address. Unless own is set, it rejects
+// addresses outside loopback, so that a typo cannot send load to someone else's server.
 func resolve(ctx context.Context, raw string, own bool) (*url.URL, netip.AddrPort, error) {
 	fail := func(format string, args ...any) (*url.URL, netip.AddrPort, error) {
 		return nil, netip.AddrPort{}, fmt.Errorf("--url: "+format, args...)
@@ -117,10 +118,10 @@ func resolve(ctx context.Context, raw string, own bool) (*url.URL, netip.AddrPor
 		return fail("%w", err)
 	}
 	if u.Scheme != "ws" || u.Host == "" {
-		return fail("%q: want ws://host:port/ws/<tenant>; measure wss behind its balancer", u.Redacted())
+		return fail("%q: must have the form ws://host:port/ws/<tenant>; wss is not supported, so connect to the node behind the load balancer", u.Redacted())
 	}
 	if tenant, ok := strings.CutPrefix(u.Path, "/ws/"); !ok {
-		return fail("path %q: want /ws/<tenant>", u.Path)
+		return fail("path %q: must be /ws/<tenant>", u.Path)
 	} else if err := names.CheckTenant(tenant); err != nil {
 		return fail("%w", err)
 	}
@@ -137,7 +138,7 @@ func resolve(ctx context.Context, raw string, own bool) (*url.URL, netip.AddrPor
 		return fail("%w", err)
 	}
 	if !addr.Addr().IsLoopback() && !own {
-		return fail("%s is not this host: put load only on what is yours, and say so with --i-own-this-target", addr.Addr())
+		return fail("%s is not a loopback address; if the server is yours, pass --i-own-this-target", addr.Addr())
 	}
 	return u, addr, nil
 }

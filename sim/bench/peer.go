@@ -19,49 +19,49 @@ import (
 	"hawser/sim/bench/bare"
 )
 
-// peer is one connection of the load without its socket: what came in goes to
-// received, what is to go out to loop.write. Guarded by its loop's mu.
+// peer is the protocol state of one connection. Input is passed to received, and output
+// goes through loop.send. A peer is guarded by its loop's mu.
 type peer struct {
-	loop    *loop
-	index   int    // in the swarm
-	channel string // that it subscribes to
-	socket  socket // of the engine
-	began   time.Duration
-	phase   phase
-	order   stampOrder
-	in      []byte // an incomplete frame or response head; nil when none
-	text    []byte // fragments of an open message; nil when none
-	number  uint32 // echo: of the next message
-	waits   bool   // echo: refused for now, to be sent again
-	asked   bool   // crowd: a ping command has no answer yet
-	visit   *visit // cluster: of the client whose connection this is; nil in other scenarios
+	loop        *loop
+	index       int    // position in the swarm
+	channel     string // channel to subscribe to
+	socket      socket // provided by the engine
+	began       time.Duration
+	phase       phase
+	order       stampOrder
+	in          []byte // an incomplete frame or response head; nil when none
+	text        []byte // fragments of an incomplete message, or nil
+	number      uint32 // echo: sequence number of the next message
+	waits       bool   // echo: the last publish was rejected and must be retried
+	pingPending bool   // crowd: a ping command is outstanding
+	visit       *visit // cluster: link to the owning client; nil in other scenarios
 }
 
-// phase is how far a peer is.
+// phase is the state of a peer's connection.
 type phase uint8
 
 const (
-	upgrading  phase = iota // TCP or the HTTP answer is not there yet
+	upgrading  phase = iota // waiting for TCP or the upgrade response
 	connecting              // connect and subscribe were sent
 	joining                 // connected
 	ready                   // subscribed
-	stalled                 // subscribed, and does not read any more
+	stalled                 // subscribed but no longer reading
 	gone                    // closed, by either side
 )
 
 const (
-	maxHead    = 16 << 10 // bytes of the HTTP answer
-	maxMessage = 8 << 20  // bytes; a server under test sends ours back
+	maxHead    = 16 << 10 // size limit of the HTTP response header, in bytes
+	maxMessage = 8 << 20  // size limit of a received message, in bytes
 )
 
-// upgradeRequest is the HTTP request of all peers of a swarm.
+// upgradeRequest returns the HTTP upgrade request that all peers in a swarm send.
 func upgradeRequest(u *url.URL, p codec.Protocol) []byte {
 	return fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\nSec-WebSocket-Protocol: %s\r\n\r\n",
 		u.RequestURI(), u.Host, bare.Key, p.Subprotocol())
 }
 
-// received takes the next bytes of the stream. Its error ends the peer.
+// received processes the next bytes from the socket. An error closes the peer.
 func (p *peer) received(b []byte) error {
 	whole := b
 	if p.in != nil {
@@ -75,18 +75,19 @@ func (p *peer) received(b []byte) error {
 	case len(rest) == 0:
 		p.in = nil
 	case p.in == nil || len(rest) != len(p.in):
-		p.in = append([]byte(nil), rest...) // b is the loop's
+		p.in = append([]byte(nil), rest...) // copy, because the loop reuses b
 	}
 	return nil
 }
 
-// consume takes whole pieces from b and returns the rest.
+// consume processes the HTTP response and all complete frames in b. It returns the
+// remaining bytes.
 func (p *peer) consume(b []byte) ([]byte, error) {
 	if p.phase == upgrading {
 		end := bytes.Index(b, []byte("\r\n\r\n"))
 		if end < 0 {
 			if len(b) > maxHead {
-				return nil, errors.New("the HTTP answer does not end")
+				return nil, errors.New("HTTP response header is too long")
 			}
 			return b, nil
 		}
@@ -101,7 +102,7 @@ func (p *peer) consume(b []byte) ([]byte, error) {
 		h, size := frame.Next(b)
 		if size == 0 || size > len(b) {
 			if size > maxMessage {
-				return nil, fmt.Errorf("frame of %d bytes: want at most %d", size, maxMessage)
+				return nil, fmt.Errorf("frame of %d bytes exceeds the limit of %d", size, maxMessage)
 			}
 			return b, nil
 		}
@@ -116,7 +117,7 @@ func (p *peer) consume(b []byte) ([]byte, error) {
 func checkUpgrade(head []byte) error {
 	line, _, _ := strings.Cut(string(head), "\r\n")
 	if !strings.HasPrefix(line, "HTTP/1.1 101") {
-		return fmt.Errorf("the server answered %q", line)
+		return fmt.Errorf("server responded with %q", line)
 	}
 	if !bytes.Contains(head, []byte(bare.Accept)) {
 		return errors.New("the server's Sec-WebSocket-Accept is wrong")
@@ -139,7 +140,7 @@ func (p *peer) frame(h frame.Header, payload []byte) error {
 		return p.message(payload)
 	}
 	if p.text = append(p.text, payload...); len(p.text) > maxMessage {
-		return fmt.Errorf("message of more than %d bytes", maxMessage)
+		return fmt.Errorf("message exceeds %d bytes", maxMessage)
 	}
 	if !h.FIN {
 		return nil
@@ -157,8 +158,8 @@ func closeError(payload []byte) error {
 	return fmt.Errorf("closed by the server: %d %s", code, payload[2:])
 }
 
-// message takes the payload of one message. Publications of the binary
-// protocol, which are all that matter in number, are read without decoding.
+// message processes the payload of one message. Binary publications make up almost all
+// traffic, so they take a fast path that avoids full decoding.
 func (p *peer) message(payload []byte) error {
 	if d := p.loop.swarm.dialect; d != nil {
 		return d.message(p, payload)
@@ -189,7 +190,7 @@ func (p *peer) message(payload []byte) error {
 }
 
 func (p *peer) answer(m *clientv1.ServerMessage) error {
-	p.visit.heard(m)
+	p.visit.handleMessage(m)
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Connected:
 		p.phase = joining
@@ -202,7 +203,7 @@ func (p *peer) answer(m *clientv1.ServerMessage) error {
 		p.loop.answered(p)
 	case *clientv1.ServerMessage_Error:
 		if p.phase != ready {
-			return fmt.Errorf("refused by the server: %d %s", body.Error.Code, body.Error.Message)
+			return fmt.Errorf("rejected by the server: %d %s", body.Error.Code, body.Error.Message)
 		}
 		p.loop.refused(p, body.Error)
 	case *clientv1.ServerMessage_Unsubscribed:
@@ -211,14 +212,14 @@ func (p *peer) answer(m *clientv1.ServerMessage) error {
 	return nil
 }
 
-// The field numbers of client.proto that publicationData knows.
+// Field numbers from client.proto that publicationData uses.
 const (
-	fieldPublication = 10 // of ServerMessage
-	fieldData        = 3  // of Publication
+	fieldPublication = 10 // in ServerMessage
+	fieldData        = 3  // in Publication
 )
 
-// publicationData returns the data of the record at the start of b and the
-// record's size; size is 0 when it is not a whole publication.
+// publicationData returns the data and total size of the publication record at the start of
+// b. The size is 0 if b does not start with a complete publication.
 func publicationData(b []byte) (data []byte, size int) {
 	if b[0] != codec.TypePublication {
 		return nil, 0
@@ -236,7 +237,7 @@ func publicationData(b []byte) (data []byte, size int) {
 	return data, 1 + n + int(length)
 }
 
-// field finds the bytes of a length-delimited field.
+// field returns the contents of a length-delimited protobuf field.
 func field(b []byte, number protowire.Number) ([]byte, bool) {
 	for len(b) > 0 {
 		num, kind, n := protowire.ConsumeTag(b)

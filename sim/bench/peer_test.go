@@ -94,13 +94,13 @@ func TestPeerCountsWhatItGets(t *testing.T) {
 			string(messages(p, &clientv1.ServerMessage{Id: 9, Body: &clientv1.ServerMessage_Error{Error: &clientv1.Error{Code: 429}}}))
 		for _, size := range []int{1, 2, 3, 7, 64, 1 << 20} {
 			s, l, peer, socket := newScripted(t, p)
-			s.play(func(l *loop) script { return counter{l} })
+			s.setScript(func(l *loop) script { return counter{l} })
 			for rest := []byte(stream); len(rest) > 0; {
 				n := min(size, len(rest))
 				l.arrived(peer, rest[:n])
 				rest = rest[n:]
 			}
-			got := s.take()
+			got := s.takeCounts()
 			if got.firstError != nil || got.joined != 1 || got.received != 5 || got.reordered != 1 ||
 				got.duplicated != 1 || got.refused != 1 || got.deliveries.Total() != 4 || s.lost(6) != 2 {
 				t.Errorf("%s in pieces of %d: got %d joined, %d received, %d reordered, %d duplicated, %d refused, %d lost, %v",
@@ -162,7 +162,7 @@ func TestPeerFailures(t *testing.T) {
 		s, l, peer, socket := newScripted(t, codec.Proto)
 		l.arrived(peer, []byte(c.sent))
 		l.arrived(peer, []byte("more")) // means nothing any more
-		got := s.take()
+		got := s.takeCounts()
 		if got.failed != 1 || got.ready != 0 || got.firstError == nil || !strings.Contains(got.firstError.Error(), c.want) || !socket.closed {
 			t.Errorf("%s: got %d failed, %v, want %q", name, got.failed, got.firstError, c.want)
 		}
@@ -176,7 +176,7 @@ func TestPeerWriteFailure(t *testing.T) {
 	s, l, peer, socket := newScripted(t, codec.Proto)
 	socket.err = errors.New("broken pipe")
 	l.arrived(peer, []byte(upgraded))
-	if got := s.take(); got.failed != 1 || got.firstError == nil {
+	if got := s.takeCounts(); got.failed != 1 || got.firstError == nil {
 		t.Errorf("got %d failed, %v", got.failed, got.firstError)
 	}
 	s.close() // and nothing happens twice

@@ -20,16 +20,16 @@ import (
 	"hawser/proto/codec"
 )
 
-// publisher publishes to the channel of a fan-out.
+// publisher sends the messages of the fanout scenario.
 type publisher interface {
 	// publish queues one message.
 	publish(data []byte) error
-	// flush sends what is queued.
+	// flush sends the queued messages.
 	flush(ctx context.Context) error
 	close()
 }
 
-// natsPublisher publishes as an application does.
+// natsPublisher publishes through NATS, like a backend.
 type natsPublisher struct {
 	*fabric.Publisher
 	tenant, channel string
@@ -47,9 +47,9 @@ func (p natsPublisher) publish(data []byte) error       { return p.Publish(p.ten
 func (p natsPublisher) flush(ctx context.Context) error { return p.Flush(ctx) }
 func (p natsPublisher) close()                          { p.Close() }
 
-// socketPublisher publishes as a client does, over one connection of its own:
-// for servers without NATS. It reads nothing but the handshake: publish
-// commands have id 0, so that no answers come.
+// socketPublisher publishes over its own WebSocket connection, for servers without NATS. It
+// stops reading after the handshake. Its publish commands have ID 0, so the server does not
+// respond to them.
 type socketPublisher struct {
 	conn    net.Conn
 	codec   codec.Protocol
@@ -70,7 +70,7 @@ func dialSocket(ctx context.Context, c swarmConfig, channel string) (publisher, 
 	return p, nil
 }
 
-// handshake upgrades and connects.
+// handshake performs the WebSocket upgrade and sends the connect command.
 func (p *socketPublisher) handshake(c swarmConfig) error {
 	if err := p.conn.SetDeadline(time.Now().Add(socketTimeout)); err != nil {
 		return err
@@ -84,7 +84,7 @@ func (p *socketPublisher) handshake(c swarmConfig) error {
 		return err
 	}
 	if response.StatusCode != http.StatusSwitchingProtocols {
-		return fmt.Errorf("the server answered %s", response.Status)
+		return fmt.Errorf("server responded with %s", response.Status)
 	}
 	p.append(&clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{
 		Token: c.token, ClientName: "hawser-bench"}}})
@@ -97,15 +97,15 @@ func (p *socketPublisher) handshake(c swarmConfig) error {
 	return p.conn.SetDeadline(time.Time{})
 }
 
-// connected reads the answer to connect.
+// connected reads the response to the connect command.
 func (p *socketPublisher) connected(br *bufio.Reader) error {
-	head, err := br.Peek(4) // the longest header of an answer below 64 KiB
+	head, err := br.Peek(4) // longest header of a frame under 64 KiB
 	if err != nil {
 		return err
 	}
 	h, size := frame.Next(head)
 	if size == 0 {
-		return errors.New("the answer to connect is too long")
+		return errors.New("connect response is too long")
 	}
 	b := make([]byte, size)
 	if _, err := io.ReadFull(br, b); err != nil {
@@ -116,12 +116,12 @@ func (p *socketPublisher) connected(br *bufio.Reader) error {
 		return err
 	}
 	if messages[0].GetConnected() == nil {
-		return fmt.Errorf("the server answered connect with %v", messages[0])
+		return fmt.Errorf("unexpected response to connect: %v", messages[0])
 	}
 	return nil
 }
 
-// append queues one frame. The zero mask is a legal one, and costs nothing.
+// append queues one frame. It uses a zero mask, which is valid and cheap.
 func (p *socketPublisher) append(m *clientv1.ClientMessage) {
 	op := frame.Binary
 	if p.codec.Text() {

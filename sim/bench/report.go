@@ -13,8 +13,8 @@ import (
 	"hawser/proto/latency"
 )
 
-// Report is the result of one command. Its JSON is for machines that compare:
-// names are not reused for another meaning.
+// Report is the result of one command. Programs consume its JSON form, so the meaning of a
+// name must never change.
 type Report struct {
 	Machine  Machine  `json:"machine"`
 	Protocol string   `json:"protocol"`
@@ -24,7 +24,8 @@ type Report struct {
 	Notes    []string `json:"notes,omitempty"`
 }
 
-// Machine is where both sides ran, if the target is on loopback.
+// Machine describes the host that generated the load. A loopback target ran on the same
+// host.
 type Machine struct {
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
@@ -32,7 +33,7 @@ type Machine struct {
 	Go   string `json:"go"`
 }
 
-// Run is one scenario in one case on one target.
+// Run holds the results of one case of a scenario on one target.
 type Run struct {
 	Target   string  `json:"target"`
 	Scenario string  `json:"scenario"`
@@ -41,13 +42,14 @@ type Run struct {
 	Values   []Value `json:"values"`
 }
 
-// Value is one figure. Its name ends in its unit.
+// Value is a single measurement. Its name ends with its unit.
 type Value struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 }
 
-// Ratio is a figure of the compared server divided by the target's.
+// Ratio is a measurement of the comparison server divided by the same measurement of the
+// target.
 type Ratio struct {
 	Scenario string  `json:"scenario"`
 	Case     string  `json:"case,omitempty"`
@@ -66,7 +68,7 @@ func newReport(o options) *Report {
 // add appends a value.
 func (r *Run) add(name string, value float64) { r.Values = append(r.Values, Value{name, value}) }
 
-// addLatency appends the quantiles that are reported of a histogram.
+// addLatency appends the quantiles and the maximum of a latency histogram.
 func (r *Run) addLatency(name string, h *latency.Histogram) {
 	for _, q := range []struct {
 		name string
@@ -77,8 +79,8 @@ func (r *Run) addLatency(name string, h *latency.Histogram) {
 	r.add(name+"_max_ms", float64(h.Max().Microseconds())/1000)
 }
 
-// note adds what the reader should know, once.
-func (r *Report) note(text string) {
+// addNote adds a footnote to the report, unless it is empty or already present.
+func (r *Report) addNote(text string) {
 	if text != "" && !slices.Contains(r.Notes, text) {
 		r.Notes = append(r.Notes, text)
 	}
@@ -93,11 +95,12 @@ func (r *Run) value(name string) (float64, bool) {
 	return 0, false
 }
 
-// compared are the figures worth a ratio: costs of the server.
+// compared lists the server cost measurements for which ratios are reported.
 var compared = []string{"server_cpu_us_per_connection", "server_cpu_ns_per_delivery", "server_cpu_us_per_echo", "server_cpu_us_per_publication",
 	"user_bytes_per_connection", "rss_bytes_per_connection"}
 
-// compare fills Ratios: the second target's costs over the first's.
+// compare fills in Ratios by dividing the second target's costs by those of the first
+// target.
 func (r *Report) compare() {
 	for _, own := range r.Runs {
 		for _, other := range r.Runs {
@@ -126,7 +129,7 @@ func (r *Report) write(w io.Writer, format string) error {
 	return r.table(w)
 }
 
-// table prints a table for each scenario: a line for each value, a column for
+// table prints one table per scenario, with a row for each measurement and a column for
 // each case and target.
 func (r *Report) table(w io.Writer) error {
 	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s, payload %d bytes\n",
@@ -156,7 +159,7 @@ func (r *Report) table(w io.Writer) error {
 	return nil
 }
 
-// figures are the names of all values of these runs, in the order they came.
+// figures returns the names of all measurements in runs, in order of first appearance.
 func figures(runs []Run) []string {
 	var all []Value
 	for _, run := range runs {
@@ -165,7 +168,7 @@ func figures(runs []Run) []string {
 	return distinct(all, func(v Value) string { return v.Name })
 }
 
-// distinct are the names of a list, each once.
+// distinct returns the names of the list's elements without duplicates.
 func distinct[T any](list []T, name func(T) string) []string {
 	var names []string
 	for _, v := range list {
@@ -176,10 +179,10 @@ func distinct[T any](list []T, name func(T) string) []string {
 	return names
 }
 
-// columns are the runs of a scenario, case by case.
+// columns returns the runs of a scenario, grouped by case.
 func (r *Report) columns(scenario string) []Run {
 	var runs []Run
-	first := make(map[string]int) // case to where it came first
+	first := make(map[string]int) // index of the first run of each case
 	for i, run := range r.Runs {
 		if run.Scenario == scenario {
 			runs = append(runs, run)
@@ -195,7 +198,7 @@ func (r *Report) columns(scenario string) []Run {
 // footer prints ratios and notes.
 func (r *Report) footer(w io.Writer) {
 	if len(r.Ratios) > 0 {
-		fmt.Fprintf(w, "\n%s costs, as a multiple of %s's\n", r.Runs[len(r.Runs)-1].Target, r.Runs[0].Target)
+		fmt.Fprintf(w, "\ncost of %s relative to %s\n", r.Runs[len(r.Runs)-1].Target, r.Runs[0].Target)
 	}
 	for _, ratio := range r.Ratios {
 		fmt.Fprintf(w, "  %s\t%s %s %s\n", number(ratio.Ratio), ratio.Scenario, ratio.Case, ratio.Name)
@@ -205,7 +208,7 @@ func (r *Report) footer(w io.Writer) {
 	}
 }
 
-// row prints one line with a cell of each run.
+// row prints a table row with one cell per run.
 func row(w io.Writer, name string, runs []Run, cell func(Run) string) {
 	fmt.Fprintf(w, "%s\t", name)
 	for _, run := range runs {
@@ -214,8 +217,8 @@ func row(w io.Writer, name string, runs []Run, cell func(Run) string) {
 	fmt.Fprintln(w)
 }
 
-// number prints at most three digits behind the point, and none for large
-// numbers: more would be noise.
+// number formats v with up to three decimal places. Larger numbers get fewer, because the
+// extra digits would be noise.
 func number(v float64) string {
 	digits := 0
 	switch {

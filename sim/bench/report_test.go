@@ -13,7 +13,7 @@ import (
 	"hawser/sim/bench/server"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 // sample is a report with every kind of part.
 func sample() *Report {
@@ -66,7 +66,7 @@ func TestReportGolden(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := filepath.Join("testdata", name)
-		if *update {
+		if *rewrite {
 			if err := os.WriteFile(path, got.Bytes(), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -76,7 +76,7 @@ func TestReportGolden(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got.Bytes(), want) {
-			t.Errorf("%s: got\n%s\nwant\n%s\nrun with -update if that is meant", name, got.Bytes(), want)
+			t.Errorf("%s: got\n%s\nwant\n%s\nrun with -rewrite if that is meant", name, got.Bytes(), want)
 		}
 	}
 }

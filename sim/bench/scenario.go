@@ -11,25 +11,25 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// scenario measures one thing on one target.
+// scenario is a benchmark that runs against a single target.
 type scenario struct {
 	name string
 	help string
 	run  func(ctx context.Context, t *target, o options) ([]Run, error)
 }
 
-// scenarios, in the order of `bench all`.
+// scenarios lists the scenarios in the order that `bench all` runs them.
 var scenarios = []scenario{
-	{"connect", "how fast connections come up, from dial to subscribed", runConnect},
-	{"idle", "what a connection costs that does nothing", runIdle},
-	{"fanout", "one publication to all connections, in bursts", runFanout},
-	{"echo", "publish to an own channel and wait for it: one at a time, or at --rate", runEcho},
+	{"connect", "Measure the connection rate and the time from dial to subscription", runConnect},
+	{"idle", "Measure the memory used by an idle connection", runIdle},
+	{"fanout", "Measure the delivery of publications to all connections, in bursts", runFanout},
+	{"echo", "Measure the round trip of a publication to the client's own channel", runEcho},
 }
 
-// sameChannel has all peers of a swarm subscribe to one channel.
+// sameChannel returns a function that assigns the same channel to every peer.
 func sameChannel(name string) func(int) string { return func(int) string { return name } }
 
-// ownChannel gives each peer a channel.
+// ownChannel assigns a separate channel to each peer.
 func ownChannel(index int) string { return "bench.echo." + strconv.Itoa(index) }
 
 func runConnect(ctx context.Context, t *target, o options) ([]Run, error) {
@@ -46,7 +46,7 @@ func runConnect(ctx context.Context, t *target, o options) ([]Run, error) {
 		return nil, err
 	}
 	took := s.now() - begin
-	sum := s.take()
+	sum := s.takeCounts()
 	if sum.joined == 0 {
 		return nil, fmt.Errorf("%w: %w", errNoneJoined, sum.firstError)
 	}
@@ -85,8 +85,8 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 	if !known {
 		return nil, server.ErrNoMeter
 	}
-	if ended := s.take().failed; ended > 0 {
-		return nil, fmt.Errorf("bench: %d idle connections ended", ended)
+	if ended := s.takeCounts().failed; ended > 0 {
+		return nil, fmt.Errorf("bench: %d idle connections were closed", ended)
 	}
 	r := Run{Target: t.name, Scenario: "idle", Conns: o.conns}
 	per := func(name string, before, after int64) {
@@ -102,27 +102,27 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 	return []Run{r}, nil
 }
 
-// settleQuiet is how long the resident size must not have fallen: longer than
-// the 10 s for which JetStream keeps the buffer that a storm of connects wrote
-// to the journal (nats-server, CacheExpire). That is up to 4 MB, whatever the
-// number of connections. Tests have less.
+// settleQuiet is how long the resident set size must stop falling before it counts as
+// stable. It exceeds the 10 s for which JetStream caches the journal writes from a burst of
+// connects (CacheExpire in nats-server). That cache takes up to 4 MB regardless of the
+// number of connections. Tests shorten this interval.
 var settleQuiet = 13 * time.Second
 
 const (
-	settleMost   = 30 * time.Second // and if it never rests, it is taken as it is
-	settleLook   = 2 * time.Second  // each look leaves garbage in a server that answers by /metrics
-	settleReturn = 3 * time.Second  // Go's time to return to the system what it has collected
+	settleTimeout  = 30 * time.Second // stop waiting even if memory is still falling
+	settleInterval = 2 * time.Second  // long, because each /metrics request creates garbage
+	settleReturn   = 3 * time.Second  // time for Go to return freed memory to the OS
 )
 
-// settle waits until the server's resident size stops falling: what a storm of
-// connects left behind is not what idle connections cost. Servers that give
-// nothing back are done after settleQuiet.
+// settle waits until the server's resident set size stops falling, so that garbage from
+// connecting is not attributed to idle connections. If the server releases no memory,
+// settle returns after settleQuiet.
 func settle(ctx context.Context, m server.Meter) error {
-	look := min(settleLook, settleQuiet)
+	look := min(settleInterval, settleQuiet)
 	ticker := time.NewTicker(look)
 	defer ticker.Stop()
 	var least int64
-	for waited, quiet := time.Duration(0), time.Duration(0); waited < settleMost && quiet < settleQuiet; waited += look {
+	for waited, quiet := time.Duration(0), time.Duration(0); waited < settleTimeout && quiet < settleQuiet; waited += look {
 		u, err := m.Read(ctx)
 		if errors.Is(err, server.ErrNoMeter) {
 			return nil
@@ -141,9 +141,9 @@ func settle(ctx context.Context, m server.Meter) error {
 	return nil
 }
 
-// warmUp has the server make what it makes once: pools, shards, the interest
-// in a channel. It would be counted as the first connection's. Few connections
-// do, and leave little behind that would make the others look cheap.
+// warmUp triggers the server's one-time allocations, such as pools, shards and the
+// channel's NATS subscription, so that they are not attributed to connections. It uses only
+// a few connections, because leftover memory would make later connections look cheaper.
 func warmUp(ctx context.Context, t *target, o options) error {
 	o.conns = min(o.conns, 16)
 	s, err := newSwarm(t.swarmConfig(o))
@@ -155,7 +155,7 @@ func warmUp(ctx context.Context, t *target, o options) error {
 	return err
 }
 
-// counter is the script that checks and times publications.
+// counter is a script that records the order and latency of publications.
 type counter struct{ loop *loop }
 
 func (c counter) publication(p *peer, data []byte) { c.loop.stamped(p, data) }
@@ -175,12 +175,12 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 		return nil, err
 	}
 	defer publisher.close()
-	s.play(func(l *loop) script { return counter{l} })
+	s.setScript(func(l *loop) script { return counter{l} })
 	f := &fanout{target: t, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
 	if _, err := f.round(ctx, o.bursts[0]); err != nil { // warm-up
 		return nil, err
 	}
-	s.take()
+	s.takeCounts()
 	var runs []Run
 	for _, burst := range o.bursts {
 		r, err := f.measure(ctx, burst)
@@ -202,26 +202,26 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 
 const fanoutChannel = "bench.fanout"
 
-// fanout publishes in rounds: a burst back to back, then a wait until every
-// peer has all of it.
+// fanout publishes in rounds. Each round sends a burst and waits until every peer has
+// received it.
 type fanout struct {
 	target    *target
 	options   options
 	swarm     *swarm
 	publisher publisher
 	payload   []byte
-	number    uint32 // of the next message
-	stalled   int    // peers that do not read
+	number    uint32 // sequence number of the next message
+	stalled   int    // number of stalled peers
 }
 
-// measure runs rounds of one burst size for the duration.
+// measure runs rounds of one burst size for --duration.
 func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	lostBefore := f.swarm.lost(f.number)
 	messages, stuck := 0, false
 	var took time.Duration
 	sum := new(tally)
 	before, after, known, err := f.target.metered(ctx, func() error {
-		begin := f.swarm.now() // the meter's own time does not count
+		begin := f.swarm.now() // exclude the time spent reading the meter
 		defer func() { took = f.swarm.now() - begin }()
 		for f.swarm.now()-begin < f.options.duration && !stuck {
 			complete, err := f.round(ctx, burst)
@@ -230,7 +230,7 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 			}
 			stuck = !complete
 			messages += burst
-			sum.add(f.swarm.take())
+			sum.add(f.swarm.takeCounts())
 			sum.ready = 0
 		}
 		return nil
@@ -245,7 +245,7 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	r.add("lost_count", float64(f.swarm.lost(f.number)-lostBefore))
 	r.add("duplicated_count", float64(sum.duplicated))
 	r.add("reordered_count", float64(sum.reordered))
-	r.add("failed_count", float64(sum.failed)) // connections
+	r.add("failed_count", float64(sum.failed)) // counts connections, not messages
 	r.add("deliveries_per_second", float64(deliveries)/took.Seconds())
 	r.addLatency("delivery", &sum.deliveries)
 	r.addCPU(before, after, known, time.Nanosecond, "server_cpu_ns_per_delivery", deliveries)
@@ -256,8 +256,8 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	return r, nil
 }
 
-// round publishes one burst and waits for it. complete is false when it had
-// not all come within the tolerance.
+// round publishes one burst and waits for its delivery. complete is false if some messages
+// did not arrive within --loss-timeout.
 func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error) {
 	want := 0
 	f.swarm.each(func(l *loop) { want += l.tally.ready * burst })
@@ -279,12 +279,12 @@ func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error
 	return f.swarm.awaitReceived(ctx, want, f.options.tolerance)
 }
 
-// awaitReceived waits until want publications have come since the last take.
+// awaitReceived waits until want publications have arrived since the last takeCounts.
 func (s *swarm) awaitReceived(ctx context.Context, want int, most time.Duration) (bool, error) {
 	return s.await(ctx, want, most, s.received)
 }
 
-// await waits until count has reached want.
+// await waits until count reaches want. It returns false on timeout.
 func (s *swarm) await(ctx context.Context, want int, most time.Duration, count func() int) (bool, error) {
 	for begin := s.now(); count() < want; {
 		if s.now()-begin > most {
@@ -300,14 +300,14 @@ func (s *swarm) await(ctx context.Context, want int, most time.Duration, count f
 // echo is the script of the echo scenario.
 type echo struct {
 	loop    *loop
-	closed  bool   // a peer sends the next message when it has the last
-	payload []byte // guarded by loop.mu, as all of echo
+	closed  bool   // closed loop: send the next message when the previous one returns
+	payload []byte // guarded by loop.mu, like all fields of echo
 	stopped bool
 	echoes  int
 }
 
-// send publishes a peer's next message, stamped with the time it was due. It returns
-// false when the peer cannot.
+// send publishes a peer's next message, stamped with its scheduled time. It returns false
+// if the scenario has stopped or the peer is not subscribed.
 func (e *echo) send(p *peer, due time.Duration) bool {
 	if e.stopped || p.phase != ready {
 		return false
@@ -328,8 +328,8 @@ func (e *echo) publication(p *peer, data []byte) {
 	}
 }
 
-// refused has the peer try again at the next tick, when the server's rate
-// limit has had a little time.
+// refused schedules a retry for the next tick, which gives the server's rate limit time to
+// recover.
 func (e *echo) refused(p *peer, _ *clientv1.Error) { p.waits = true }
 
 func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
@@ -341,7 +341,7 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 	if _, err := s.join(ctx, o.conns, ownChannel); err != nil {
 		return nil, err
 	}
-	s.play(func(l *loop) script {
+	s.setScript(func(l *loop) script {
 		return &echo{loop: l, closed: o.rate == 0, payload: newStampedPayload(o.payload)}
 	})
 	begin := s.now()
@@ -355,10 +355,10 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 		return nil, err
 	}
 	took := s.now() - begin
-	sum := s.take()
+	sum := s.takeCounts()
 	echoes := int(sum.deliveries.Total())
 	if echoes == 0 {
-		return nil, fmt.Errorf("bench: no echo came back (%d refused by the server): clients must be allowed to publish to channels", sum.refused)
+		return nil, fmt.Errorf("bench: no echoes received (%d publications rejected); the server must allow clients to publish to channels", sum.refused)
 	}
 	r := Run{Target: t.name, Scenario: "echo", Case: "closed loop", Conns: o.conns}
 	if o.rate > 0 {
@@ -372,10 +372,10 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 	return []Run{r}, nil
 }
 
-// echoTick is how often the echo scenario looks at what is due.
+// echoTick is how often the echo scenario checks for messages to send.
 const echoTick = time.Millisecond
 
-// closedLoop keeps one message of each peer under way.
+// closedLoop keeps one message per peer in flight.
 func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 	begin := s.now()
 	s.eachPeer(func(e *echo, p *peer) { e.send(p, s.now()) })
@@ -386,7 +386,7 @@ func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 		s.eachPeer(func(e *echo, p *peer) {
 			if p.waits {
 				p.waits = false
-				p.order.Next = p.number // the refused message never comes
+				p.order.next = p.number // skip the rejected message
 				e.send(p, s.now())
 			}
 		})
@@ -395,8 +395,9 @@ func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// openLoop sends at a rate for d, whatever comes back, from one peer after the
-// other. Then it waits for the answers under way: the slow ones count too.
+// openLoop sends at a fixed rate for d, rotating through the peers, without waiting for
+// responses. It then waits for outstanding responses so that slow ones are included in the
+// results.
 func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate int) error {
 	begin, sent := s.now(), 0
 	next := make([]int, len(s.loops))
@@ -418,7 +419,7 @@ func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate i
 			return err
 		}
 	}
-	_, err := s.await(ctx, sent, tolerance, s.heard)
+	_, err := s.await(ctx, sent, tolerance, s.responseCount)
 	return err
 }
 

@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// staller is a socket that can stop reading and still tell when the server
-// ends it: the poll engine's.
+// staller is a socket that can stop reading and still detect that the server has closed it.
+// Only the poll engine's sockets implement it.
 type staller interface {
-	// stall stops reading for good. Called with the loop's mu held.
+	// stall stops reading permanently. It is called with the loop's mu held.
 	stall() error
 }
 
-// maxStall is the largest share of clients that may stall, in percent: those
-// that read are what is measured.
+// maxStall is the highest percentage of clients that may stall. The remaining clients
+// provide the measurements.
 const maxStall = 50
 
-// stallShare is --stall in percent; 0 without it.
+// stallShare returns the percentage given by --stall, or 0 if the flag is not set.
 func (o options) stallShare() (float64, error) {
 	if o.stall == "" {
 		return 0, nil
@@ -28,7 +28,7 @@ func (o options) stallShare() (float64, error) {
 	digits, ok := strings.CutSuffix(o.stall, "%")
 	share, err := strconv.ParseFloat(digits, 64)
 	if !ok || err != nil || !(share > 0 && share <= maxStall) {
-		return 0, fmt.Errorf("--stall %q: want a percentage above 0%% and at most %d%%, such as 1%%", o.stall, maxStall)
+		return 0, fmt.Errorf("--stall %q: must be a percentage greater than 0%% and at most %d%%, such as 1%%", o.stall, maxStall)
 	}
 	return share, nil
 }
@@ -41,25 +41,25 @@ func (o options) validateStall() error {
 	case share == 0:
 		return nil
 	case o.conns < 2:
-		return fmt.Errorf("--stall %s: want at least 2 connections, one of which reads", o.stall)
+		return fmt.Errorf("--stall %s: requires at least 2 connections", o.stall)
 	case !pollOffered || o.engine == "goroutine":
-		return errors.New("--stall: the goroutine engine cannot stop reading: want --engine poll, on Linux")
+		return errors.New("--stall: requires --engine poll, which is only available on Linux")
 	}
 	return nil
 }
 
-// stallers is how many connections stall: at least one, and never all.
+// stallers returns the number of connections to stall: at least one, but never all.
 func (o options) stallers() int {
 	share, err := o.stallShare()
 	if err != nil {
-		panic(fmt.Sprintf("bench: stallers before validate: %v", err))
+		panic(fmt.Sprintf("bench: stallers called before validate: %v", err))
 	}
 	return min(int(math.Ceil(float64(o.conns)*share/100)), o.conns-1)
 }
 
-// measureStalled repeats a measurement while some peers do not read, and says
-// how the latency of the others compares. New peers then take the place of the
-// stalled, so that the next burst begins as this one did.
+// measureStalled repeats a measurement with some peers stalled and reports the change in
+// latency for the other peers. It then replaces the stalled peers so that the next burst
+// size starts from the same state.
 func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Run, error) {
 	n := f.options.stallers()
 	if err := f.swarm.stall(n); err != nil {
@@ -82,7 +82,7 @@ func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Ru
 	return r, f.swarm.replaceStalled(ctx, n, f.number)
 }
 
-// stall has n ready peers stop reading, spread over the loops.
+// stall stops reading on n subscribed peers, spread evenly over the loops.
 func (s *swarm) stall(n int) error {
 	var err error
 	for i, l := range s.loops {
@@ -99,15 +99,15 @@ func (s *swarm) stall(n int) error {
 	return err
 }
 
-// stall has a ready peer stop reading. Needs mu.
+// stall stops reading on a subscribed peer. The caller must hold mu.
 func (l *loop) stall(p *peer) error {
 	l.tally.ready--
 	p.phase = stalled
 	return p.socket.(staller).stall()
 }
 
-// replaceStalled ends the stalled peers and dials n others, which expect number
-// next. Nothing may be under way.
+// replaceStalled closes the stalled peers and dials n new peers that expect number as the
+// next sequence number. No messages may be in flight.
 func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {
@@ -123,7 +123,7 @@ func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error 
 	s.each(func(l *loop) {
 		for _, p := range l.peers {
 			if p.index >= first {
-				p.order.Next = number
+				p.order.next = number
 			}
 		}
 	})

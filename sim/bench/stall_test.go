@@ -81,7 +81,7 @@ func TestStalledReadersAreCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer publisher.close()
-	s.play(func(l *loop) script { return counter{l} })
+	s.setScript(func(l *loop) script { return counter{l} })
 	f := &fanout{target: target, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
 	if err := s.stall(o.stallers()); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestStalledReadersAreCut(t *testing.T) {
 		if complete, err := f.round(t.Context(), 1); err != nil || !complete {
 			t.Fatalf("healthy peers: got %v, %v", complete, err)
 		}
-		sum := s.take()
+		sum := s.takeCounts()
 		if cut += sum.cut; sum.failed > 0 {
 			t.Fatalf("%d healthy peers failed: %v", sum.failed, sum.firstError)
 		}

@@ -6,44 +6,42 @@ import (
 	"time"
 )
 
-// This file has what each message of the load begins with, its number in its
-// channel and a time, and tells from the numbers that came which messages were lost,
-// reordered or duplicated.
-
-// A stamp is the start of a payload: number and time in hexadecimal of fixed
-// width, inside a JSON string, so that a payload is the same bytes in both
+// Every payload starts with a stamp: a sequence number and a timestamp in fixed-width
+// hexadecimal. The payload is a JSON string, so the same bytes are valid in both
 // subprotocols.
 //
 //	"0000002a 000000012a05f200 xxxx…"
 const (
-	numberAt = 1 // offset, after the quote
+	numberAt = 1 // offset just past the opening quote
 	timeAt   = numberAt + 8 + 1
 	stampEnd = timeAt + 16
-	// MinBytes is a payload of a stamp and the quotes only.
-	MinBytes = stampEnd + 1
+	// minPayload is the size of a payload that holds only a stamp and the quotes.
+	minPayload = stampEnd + 1
 )
 
-// newStampedPayload returns a payload of size bytes, at least MinBytes.
+// newStampedPayload returns a payload of size bytes, or minPayload bytes if size is
+// smaller.
 func newStampedPayload(size int) []byte {
-	b := bytes.Repeat([]byte{'x'}, max(size, MinBytes))
+	b := bytes.Repeat([]byte{'x'}, max(size, minPayload))
 	b[0], b[len(b)-1] = '"', '"'
 	b[timeAt-1] = ' '
-	if len(b) > MinBytes {
+	if len(b) > minPayload {
 		b[stampEnd] = ' '
 	}
 	putStamp(b, 0, 0)
 	return b
 }
 
-// putStamp writes a number and a time into a payload.
+// putStamp writes a sequence number and a timestamp into a payload.
 func putStamp(payload []byte, number uint32, at time.Duration) {
 	putHex(payload[numberAt:numberAt+8], uint64(number))
 	putHex(payload[timeAt:stampEnd], uint64(at))
 }
 
-// readStamp returns the number and the time of a payload. ok is false for a payload that is not ours.
+// readStamp returns a payload's sequence number and timestamp. ok is false if the payload
+// has no valid stamp.
 func readStamp(payload []byte) (number uint32, at time.Duration, ok bool) {
-	if len(payload) < MinBytes {
+	if len(payload) < minPayload {
 		return 0, 0, false
 	}
 	n, err := strconv.ParseUint(string(payload[numberAt:numberAt+8]), 16, 32)
@@ -63,4 +61,52 @@ func putHex(dst []byte, v uint64) {
 		dst[i] = digits[v&15]
 		v >>= 4
 	}
+}
+
+// stampOrder tracks the sequence numbers that one peer receives on one channel, to detect
+// lost, reordered and duplicated messages. The zero value expects 0.
+type stampOrder struct {
+	next    uint32              // next expected sequence number
+	missing map[uint32]struct{} // numbers below next that have not arrived
+}
+
+// arrival classifies a received sequence number.
+type arrival uint8
+
+const (
+	arrivedInOrder arrival = iota
+	arrivedLate            // a higher number arrived first
+	arrivedTwice           // the number was already received
+)
+
+// observe records and classifies a received sequence number.
+func (o *stampOrder) observe(n uint32) arrival {
+	switch {
+	case n == o.next:
+		o.next++
+		return arrivedInOrder
+	case n > o.next:
+		if o.missing == nil {
+			o.missing = make(map[uint32]struct{})
+		}
+		for ; o.next < n; o.next++ {
+			o.missing[o.next] = struct{}{}
+		}
+		o.next++
+		return arrivedInOrder
+	}
+	if _, ok := o.missing[n]; ok {
+		delete(o.missing, n)
+		return arrivedLate
+	}
+	return arrivedTwice
+}
+
+// lost returns how many sequence numbers below sent have not arrived.
+func (o *stampOrder) lost(sent uint32) int {
+	n := len(o.missing)
+	if sent > o.next {
+		n += int(sent - o.next)
+	}
+	return n
 }

@@ -15,54 +15,53 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// engine opens the sockets of a swarm and reads them: poll on Linux, or a
-// goroutine a connection.
+// engine opens and reads the sockets of a swarm, using either epoll or one goroutine per
+// connection.
 type engine interface {
-	// dial starts a connection; opened, arrived and fail of the peer's loop
-	// follow. Called with the loop's mu held.
+	// dial starts a connection. The engine later calls opened, arrived and fail on the
+	// peer's loop. dial is called with the loop's mu held.
 	dial(p *peer) (socket, error)
-	// close stops reading and joins the engine's goroutines.
+	// close stops reading and waits for the engine's goroutines to exit.
 	close()
 }
 
-// swarm is the connections of one scenario.
+// swarm holds the connections of one scenario.
 type swarm struct {
 	// Immutable after newSwarm.
-	addr    netip.AddrPort // of the target
+	addr    netip.AddrPort // address of the target
 	token   string
 	request []byte
-	dialect dialect   // nil: hawser's own protocol
-	epoch   time.Time // zero of all times in stamps and tallies
-	source  int       // which 127.0.0.x the first peers dial from
+	dialect dialect   // nil for the hawser protocol
+	epoch   time.Time // origin of all times in stamps and counters
+	source  int       // index of the first 127.0.0.x source address
 	engine  engine
 	loops   []*loop
-	slots   chan struct{} // one for each peer that is not joined yet; never closed
+	slots   chan struct{} // semaphore for pending connection attempts; never closed
 
 	// Owned by run.
 	dialed int
 }
 
-// swarmConfig says what a swarm connects to.
+// swarmConfig holds the parameters of a swarm.
 type swarmConfig struct {
 	url    *url.URL
 	addr   netip.AddrPort
 	token  string
 	codec  codec.Protocol
 	engine string // "poll", "goroutine", or "auto"
-	window int    // peers that may be joining at once
+	window int    // limit on concurrent connection attempts
 	source int    // see swarm
-	// dialect is what the servers speak; nil for hawser's own protocol.
+	// dialect is the server's protocol, or nil for the hawser protocol.
 	dialect dialect
 }
 
-// sourcePorts is how many connections one source address is used for: below
-// half the 28,232 ports of the default net.ipv4.ip_local_port_range. connect(2)
-// takes every other port first, and looks through all of those again for each
-// connection once they are taken. The ports of the swarm before may also still
-// be in TIME_WAIT.
+// sourcePorts is the number of connections per source address. It is less than half of the
+// 28,232 ports in the default net.ipv4.ip_local_port_range. connect(2) prefers every second
+// port, and rescans all of those for each new connection once they are in use. Ports from
+// the previous swarm may also still be in TIME_WAIT.
 const sourcePorts = 10_000
 
-// sources is how many source addresses n connections take.
+// sources returns the number of source addresses needed for n connections.
 func sources(n int) int { return 1 + n/sourcePorts }
 
 func newSwarm(c swarmConfig) (*swarm, error) {
@@ -88,7 +87,7 @@ func newSwarm(c swarmConfig) (*swarm, error) {
 	return s, err
 }
 
-// newEngine makes the engine of that name. auto is the lighter one.
+// newEngine creates the named engine. "auto" selects the poll engine if it is available.
 func newEngine(name string, s *swarm) (engine, error) {
 	switch {
 	case name == "goroutine", name == "auto" && !pollOffered:
@@ -96,18 +95,18 @@ func newEngine(name string, s *swarm) (engine, error) {
 	case name == "poll" || name == "auto":
 		return newPollEngine(s)
 	}
-	return nil, fmt.Errorf("bench: engine %q: want auto, poll or goroutine", name)
+	return nil, fmt.Errorf("bench: engine %q: must be auto, poll or goroutine", name)
 }
 
-// now is the time in stamps.
+// now returns the current time on the clock that stamps use.
 func (s *swarm) now() time.Duration { return time.Since(s.epoch) }
 
-// release gives back the slot of a peer that joined or never will.
+// release frees the slot of a peer that has subscribed or failed.
 func (s *swarm) release() { <-s.slots }
 
-// connect adds n peers, with at most the window of them joining at once and at
-// most rate a second (0: no limit). channel names the channel of each. It
-// returns when all have joined or failed.
+// connect adds n peers and waits until all of them have subscribed or failed. It limits
+// concurrent attempts to the window size and starts at most rate attempts per second; 0
+// means no limit. channel returns the channel of each peer.
 func (s *swarm) connect(ctx context.Context, n, rate int, channel func(index int) string) error {
 	begin := s.now()
 	for i := range n {
@@ -128,7 +127,7 @@ func (s *swarm) connect(ctx context.Context, n, rate int, channel func(index int
 	return s.settled(ctx)
 }
 
-// settled returns when no peer is joining.
+// settled waits until no connection attempts are pending.
 func (s *swarm) settled(ctx context.Context) error {
 	for filled := range cap(s.slots) {
 		select {
@@ -137,7 +136,7 @@ func (s *swarm) settled(ctx context.Context) error {
 			for range filled {
 				s.release()
 			}
-			return fmt.Errorf("bench: connections are still joining: %w", context.Cause(ctx))
+			return fmt.Errorf("bench: connection attempts are still pending: %w", context.Cause(ctx))
 		}
 	}
 	for range cap(s.slots) {
@@ -155,50 +154,51 @@ func (s *swarm) each(do func(*loop)) {
 	}
 }
 
-// play gives all loops a script, one of make each.
-func (s *swarm) play(make func(*loop) script) {
+// setScript calls make for each loop and installs the resulting script.
+func (s *swarm) setScript(make func(*loop) script) {
 	s.each(func(l *loop) { l.script = make(l) })
 }
 
-// take returns the sum of what the loops have counted since the last take.
-func (s *swarm) take() *tally {
+// takeCounts returns the combined counters of all loops and resets them.
+func (s *swarm) takeCounts() *tally {
 	sum := new(tally)
 	for _, l := range s.loops {
-		t := l.take()
+		t := l.takeCounts()
 		sum.add(&t)
 	}
 	return sum
 }
 
-// received is how many publications have come since the last take.
+// received returns the number of publications since the last takeCounts.
 func (s *swarm) received() int {
 	n := 0
 	s.each(func(l *loop) { n += l.tally.received })
 	return n
 }
 
-// heard counts the publications and errors since the last take.
-func (s *swarm) heard() int {
+// responseCount returns the number of publications and errors since the last takeCounts.
+func (s *swarm) responseCount() int {
 	n := 0
 	s.each(func(l *loop) { n += l.tally.received + l.tally.refused })
 	return n
 }
 
-// lost counts the messages of those numbered below sent that live peers have
-// not got.
+// lost returns how many messages with sequence numbers below sent have not reached the
+// subscribed peers.
 func (s *swarm) lost(sent uint32) int {
 	all, _ := s.losses(sent)
 	return all
 }
 
-// losses returns what lost counts, and how much of it is at clients of a cluster that moved.
+// losses returns the same total as lost, and the part of it missed by cluster clients that
+// moved.
 func (s *swarm) losses(sent uint32) (all, inMoves int) {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {
 			if p.phase != ready {
 				continue
 			}
-			n := p.order.Lost(sent)
+			n := p.order.lost(sent)
 			all += n
 			if p.visit != nil && p.visit.client.moved {
 				inMoves += n
@@ -208,32 +208,32 @@ func (s *swarm) losses(sent uint32) (all, inMoves int) {
 	return all, inMoves
 }
 
-// close says goodbye to all peers and joins the engine.
+// close closes all peers and stops the engine.
 func (s *swarm) close() {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {
-			l.goodbye(p)
+			l.closeGracefully(p)
 		}
 	})
 	s.engine.close()
 }
 
-var errNoneJoined = errors.New("bench: no connection could join")
+var errNoneJoined = errors.New("bench: cannot connect and subscribe")
 
-// join connects n peers and fails when some of them could not join: figures
-// of half a swarm mislead.
+// join connects n peers. It returns an error if any peer fails, because results for a
+// partial swarm would be misleading.
 func (s *swarm) join(ctx context.Context, n int, channel func(int) string) (*tally, error) {
 	if err := s.connect(ctx, n, 0, channel); err != nil {
 		return nil, err
 	}
-	t := s.take()
+	t := s.takeCounts()
 	if t.joined < n {
-		return t, fmt.Errorf("%w: %d of %d failed, the first: %w", errNoneJoined, t.failed, n, t.firstError)
+		return t, fmt.Errorf("%w: %d of %d connections failed; first error: %w", errNoneJoined, t.failed, n, t.firstError)
 	}
 	return t, nil
 }
 
-// pause waits for d or the end of ctx.
+// pause sleeps for d or until ctx is done.
 func pause(ctx context.Context, d time.Duration) error {
 	if d > 0 {
 		ticks.Sleep(ctx, d)

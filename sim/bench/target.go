@@ -17,16 +17,16 @@ type target struct {
 	name  string
 	url   *url.URL
 	addr  netip.AddrPort
-	nats  string // empty: publish over a WebSocket
+	nats  string // if empty, publish over a WebSocket
 	meter server.Meter
-	child *server.Process // nil when the server ran already
+	child *server.Process // nil if the server was not spawned
 
 	// Owned by run.
-	source int // of the next swarm, see swarm.source
+	source int // first source address of the next swarm; see swarm.source
 }
 
-// openTargets starts or finds what is to be measured: hawser first. The caller
-// closes them, also after an error.
+// openTargets starts or resolves the servers to measure, with hawser first. The caller must
+// close the returned targets even if there is an error.
 func openTargets(ctx context.Context, o options, launch server.Launcher) (targets []*target, err error) {
 	own, err := openHawser(ctx, o, launch)
 	if err != nil {
@@ -60,7 +60,7 @@ func openHawser(ctx context.Context, o options, launch server.Launcher) (*target
 			return nil, err
 		}
 		if o.nats == "" {
-			t.nats = "" // publish as a client does, as on a bare server
+			t.nats = "" // publish over a WebSocket, as with a bare server
 		}
 		return t, nil
 	}
@@ -71,8 +71,8 @@ func openHawser(ctx context.Context, o options, launch server.Launcher) (*target
 	return &target{name: "hawser", url: u, addr: addr, nats: o.nats, meter: server.NewMeter(o.admin, o.pid)}, nil
 }
 
-// childTarget is a server of ours. Its CPU is read from /metrics as well: the
-// same way for all.
+// childTarget returns the target for a spawned server. All spawned servers are measured
+// through /metrics so that their results are comparable.
 func childTarget(ctx context.Context, c *server.Process) (*target, error) {
 	u, addr, err := resolve(ctx, "ws://"+c.Addrs.Edge+"/ws/demo", false)
 	if err != nil {
@@ -81,7 +81,7 @@ func childTarget(ctx context.Context, c *server.Process) (*target, error) {
 	return &target{name: c.Name, url: u, addr: addr, nats: c.Addrs.NATS, child: c, meter: server.NewMeter("http://"+c.Addrs.Admin, 0)}, nil
 }
 
-// close ends a server of ours.
+// close stops the server if this command started it.
 func (t *target) close() {
 	if t.child != nil {
 		t.child.Stop()
@@ -89,8 +89,8 @@ func (t *target) close() {
 }
 
 func (t *target) swarmConfig(o options) swarmConfig {
-	// Each swarm dials from addresses of its own, where there are several: the
-	// ports of the one before are in TIME_WAIT for a minute.
+	// Give each swarm new source addresses where possible, because the previous swarm's
+	// ports stay in TIME_WAIT for a minute.
 	source := t.source
 	t.source += sources(o.conns)
 	return swarmConfig{url: t.url, addr: t.addr, token: o.token, codec: o.codec(), engine: o.engine, window: o.window, source: source}
@@ -103,8 +103,8 @@ func (t *target) publisher(ctx context.Context, o options, channel string) (publ
 	return dialSocket(ctx, t.swarmConfig(o), channel)
 }
 
-// metered measures what the server uses while do runs. Without a meter it
-// reports so by known.
+// metered returns the server's resource usage before and after calling do. known is false
+// if the target has no meter.
 func (t *target) metered(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
 	before, err = t.meter.Read(ctx)
 	known = !errors.Is(err, server.ErrNoMeter)
@@ -121,20 +121,21 @@ func (t *target) metered(ctx context.Context, do func() error) (before, after se
 	return before, after, true, err
 }
 
-// addCPU adds the server's CPU for each of n things, in unit.
+// addCPU records the server's CPU time per operation for n operations, in the given unit.
 func (r *Run) addCPU(before, after server.Usage, known bool, unit time.Duration, name string, n int) {
 	if known && n > 0 {
 		r.add(name, float64(after.CPU-before.CPU)/float64(unit)/float64(n))
 	}
 }
 
-// noteMeter says how far the server's own figures go.
+// noteMeter returns a caveat about the target's CPU and memory figures, or "" if there is
+// none.
 func noteMeter(t *target) string {
 	switch _, none := t.meter.(server.NoMeter); {
 	case none:
-		return fmt.Sprintf("no CPU and memory of %s: give --admin http://host:port or --pid", t.name)
+		return fmt.Sprintf("CPU and memory of %s were not measured; pass --admin http://host:port or --pid", t.name)
 	case t.child == nil:
-		return fmt.Sprintf("%s was not started by this command: what it did before and for others is in its CPU and memory", t.name)
+		return fmt.Sprintf("%s was not started by this command, so its CPU and memory figures may include other activity", t.name)
 	}
 	return ""
 }

@@ -12,8 +12,8 @@ import (
 	"hawser/sim/fault"
 )
 
-// brokersOf are the NATS servers that a fault hits: all, one by chance, or the
-// leader of the history.
+// brokersOf returns the NATS servers that a fault affects: all servers, a random server, or
+// the leader of the history stream.
 func (w *world) brokersOf(ctx context.Context, f *fault.Fault, which string) ([]*broker, error) {
 	switch which {
 	case "all":
@@ -34,7 +34,7 @@ func (w *world) brokersOf(ctx context.Context, f *fault.Fault, which string) ([]
 	return w.brokers[i : i+1], nil
 }
 
-// killBrokers kills NATS servers, all at once.
+// killBrokers kills the NATS servers that the fault selects.
 func (w *world) killBrokers(ctx context.Context, f *fault.Fault) error {
 	hit, err := w.brokersOf(ctx, f, f.Word("servers"))
 	for _, b := range hit {
@@ -43,7 +43,7 @@ func (w *world) killBrokers(ctx context.Context, f *fault.Fault) error {
 	return err
 }
 
-// pauseBroker stops a NATS server as a hypervisor does.
+// pauseBroker suspends one NATS server to simulate a paused virtual machine.
 func (w *world) pauseBroker(ctx context.Context, f *fault.Fault) error {
 	hit, err := w.brokersOf(ctx, f, "one")
 	if err != nil || !hit[0].process.Running() {
@@ -54,7 +54,7 @@ func (w *world) pauseBroker(ctx context.Context, f *fault.Fault) error {
 
 func (w *world) resumeBrokers(context.Context, *fault.Fault) error {
 	for _, b := range w.brokers {
-		_ = b.process.Signal(syscall.SIGCONT) // one that was killed meanwhile has ended
+		_ = b.process.Signal(syscall.SIGCONT) // fails if the server was killed in the meantime
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (w *world) startBrokers(context.Context, *fault.Fault) error {
 	return nil
 }
 
-// splitBrokers cuts one server off from the others. Nodes still reach it.
+// splitBrokers partitions one NATS server from the others. Nodes can still reach it.
 func (w *world) splitBrokers(_ context.Context, f *fault.Fault) error {
 	lost := int(f.Seed % uint64(len(w.brokers)))
 	var one, others []string
@@ -88,10 +88,10 @@ func (w *world) splitBrokers(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// streamWithin is how long the streams may take to change their leaders.
+// streamWithin is the timeout for JetStream lookups and leader changes.
 const streamWithin = 20 * time.Second
 
-// moveStreams has the leaders of the history step down.
+// moveStreams forces the leader of each history stream to step down.
 func (w *world) moveStreams(ctx context.Context, _ *fault.Fault) error {
 	ctx, cancel := context.WithTimeout(ctx, streamWithin)
 	defer cancel()
@@ -105,7 +105,7 @@ func (w *world) moveStreams(ctx context.Context, _ *fault.Fault) error {
 		if err != nil {
 			return err
 		}
-		w.driver.Tell(event.Event{Kind: event.Note, Text: fmt.Sprintf("%s, which led %s, was told to step down: %s", info.Cluster.Leader, info.Config.Name, answer.Data)})
+		w.driver.Tell(event.Event{Kind: event.Note, Text: fmt.Sprintf("requested that %s step down as leader of %s: %s", info.Cluster.Leader, info.Config.Name, answer.Data)})
 	}
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"hawser/sim/driver"
 )
 
-// baseConfig is that of all nodes. Its replicas are explicit: nodes see proxies, and
-// could not count the NATS servers.
+// baseConfig returns the configuration shared by all nodes. It sets the replica count
+// explicitly, because nodes connect through proxies and cannot count the NATS servers.
 func (w *world) baseConfig(user config.Config) (config.Config, error) {
 	servers := len(w.brokers)
 	if w.programs.Embedded {

@@ -11,7 +11,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// damageDisk makes of a dead node's disk what a fault says.
+// damageDisk puts a stopped node's disk into the state that a fault specifies.
 func (m *machine) damageDisk(how string) error {
 	switch how {
 	case "kept":
@@ -23,13 +23,13 @@ func (m *machine) damageDisk(how string) error {
 	case "unsynced-lost":
 		return tear(filepath.Join(m.disk(), "audit.jsonl"))
 	}
-	return fmt.Errorf("chaos: disk=%s", how)
+	return fmt.Errorf("chaos: unsupported value disk=%s", how)
 }
 
-// backup is where a copy of the disk from the begin of the run is.
+// backup returns the path of the disk copy taken at the start of the run.
 func (m *machine) backup() string { return filepath.Join(m.dir, "backup") }
 
-// refill replaces a directory by a copy of another one, or by nothing.
+// refill replaces dir with a copy of the directory by. If by is empty, it leaves dir empty.
 func refill(dir, by string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
@@ -40,8 +40,8 @@ func refill(dir, by string) error {
 	return os.CopyFS(dir, os.DirFS(by))
 }
 
-// tear cuts the end off a file that a node appends to without syncing, in the
-// middle of a line. All else it syncs, and a power failure leaves that as it is.
+// tear truncates a file in the middle of its last line, as a power failure may do to
+// unsynced appends. Nodes sync all other files.
 func tear(file string) error {
 	info, err := os.Stat(file)
 	if errors.Is(err, os.ErrNotExist) {
@@ -50,11 +50,11 @@ func tear(file string) error {
 	if err != nil {
 		return err
 	}
-	const half = 40 // bytes, of a line
+	const half = 40 // bytes; less than one line
 	return os.Truncate(file, max(0, info.Size()-half))
 }
 
-// backUp copies the disk of each node, where a fault will want it.
+// backUp copies each node's disk if the scenario has a fault that restores an old disk.
 func (w *world) backUp() error {
 	if !slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Args["disk"] == "old" }) {
 		return nil
@@ -68,8 +68,7 @@ func (w *world) backUp() error {
 	return nil
 }
 
-// copyDisk copies it while the process that writes to it does not move, as a
-// snapshot of a machine does.
+// copyDisk pauses the process and copies its disk, like a virtual machine snapshot.
 func (m *machine) copyDisk(to string) error {
 	if err := m.process.Pause(); err != nil {
 		return err

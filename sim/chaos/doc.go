@@ -1,57 +1,58 @@
-// Package chaos runs tier S3: real processes of hawser on this machine, with
-// kill -9, SIGSTOP, real sockets and disks, on loopback and in real time. What
-// the other tiers only model, kernels, descriptors, files and schedulers, is the
-// real thing here, and so nothing happens twice in the same way.
+// Package chaos implements simulator tier S3, which runs real hawser processes on the local
+// machine. It uses real sockets, disks, signals and time. It exercises the kernel behavior
+// that other tiers only model, so its runs are not reproducible.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Programs: the binaries that a run starts.
-//   - Process: a child of this one, that never outlives it.
-//   - Machine: runs the processes of a node, one at a time, on its disk.
-//   - Broker: a server of the NATS cluster, each in a process of its own.
-//   - Network: all that is between them. A stream is one connection through it, a
-//     way one direction of it, a Toxic what happens to the bytes there.
+//   - Programs lists the binaries that a run starts.
+//   - A Process is a child process that never outlives its parent.
+//   - A machine runs successive processes of one node on the same disk.
+//   - A broker is a NATS server that runs in its own process.
+//   - The Network proxies the traffic between all of these. A stream is one proxied
+//     connection, a way is one direction of a stream, and a Toxic describes the impairments
+//     applied to it.
 //
-// # What goes through the Network
+// # Proxied traffic
 //
-//	clients → nodes    in memory on the client's side, so that one costs one descriptor
-//	node → node        by the peer port that the ring has; the hello names the node that dials
-//	node → NATS        a port for each pair, which only that node knows
-//	NATS → NATS        a port for each pair
+//	client → node  in memory on the client side, so each client uses one descriptor
+//	node → node    through the peer port published in the ring; the hello identifies the sender
+//	node → NATS    through a dedicated port for each pair
+//	NATS → NATS    through a dedicated port for each pair
 //
-// Applications, the admin endpoint, /readyz and /metrics go past it: they are how the
-// run sees the cluster, and operators have networks of their own.
+// Backends, the admin endpoint, /readyz and /metrics bypass the Network. The run uses them
+// to observe the cluster, as an operator would on a management network.
 //
-// A cut holds back all bytes, and also the ends of connections. What was sent into it
-// arrives afterwards. A dial by port is accepted by the kernel, and then silent.
+// A cut link delays all data and connection closes until it is restored. If a process dials
+// a proxy port across a cut link, the kernel accepts the connection but no data flows.
 //
-// # How faults are done
+// # Fault injection
 //
-//	F1 to F14           by the Network
-//	F17, F61 to F69     hostile clients, against real sockets
-//	F20, F21, F28, F29  SIGKILL, then a start with the disk that the fault says; "power" cuts
-//	                    the machine off first
+//	F1 to F14           Network rules
+//	F17, F61 to F69     hostile clients on real sockets
+//	F20, F21, F28, F29  SIGKILL, then a restart with the disk state that the fault specifies;
+//	                    "power" first disconnects the machine from the network
 //	F22                 SIGSTOP and SIGCONT
-//	F30                 a second process on a copy of the disk. The later start wins; the
-//	                    other exits, and is started again as by a service manager
-//	F50, F51, F52, F55  SIGKILL or SIGSTOP of NATS servers, a cut between them, JetStream's API
-//	F80                 SIGTERM, then a start, of another binary if Programs has one
+//	F30                 a second process on a copy of the disk; the older process exits
+//	                    and is restarted, as a service manager would do
+//	F50, F51, F52, F55  SIGKILL or SIGSTOP of NATS servers, a partition, or the JetStream API
+//	F80                 SIGTERM, then a restart with Programs.Next
 //
 // # Goroutines
 //
-//   - Run's own, and those of package driver. Run joins all others.
-//   - awaitExit: one for each process.
-//   - acceptLoop: one for each port. run: one for each stream, with a reader and a
-//     writer for each way.
+// Besides the goroutines of package driver, there is one awaitExit per process and one
+// acceptLoop per port. Each stream has a run goroutine, plus a reader and a writer per
+// direction. Run waits for all of them.
 //
-// # Queues and their overflows
+// # Queues
 //
-//	chunks of a way   32 of up to 16 KiB   its sender waits, as for a full window
-//	log of a process  64 KiB               its beginning is dropped
+// Each direction of a stream buffers 32 chunks of up to 16 KiB. When the buffer is full,
+// the sender blocks, as it would on a full TCP window. The last 64 KiB of each process's
+// log are kept.
 //
-// # What it refuses to do
+// # Safety
 //
-// It leaves no process behind, however it ends; on Linux also when it is killed
-// itself, which only a directory hawser-chaos-… among the temporary files then
-// tells of. It judges nothing. It listens on loopback only, and needs no rights.
+// A run always stops its child processes. On Linux, they also exit if the run itself is
+// killed, which leaves only a temporary directory named hawser-chaos-*. The package listens
+// only on loopback and needs no privileges. It does not check guarantees; package check
+// does.
 package chaos

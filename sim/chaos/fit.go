@@ -7,13 +7,12 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Fit returns a scenario that takes length, with all of its times in
-// proportion. The time for what must come true after the last fault stays, as
-// that is hawser's and not the scenario's.
+// Fit returns a copy of s with its timeline scaled to the given length. The settle period
+// after the last fault is not scaled, because it depends on hawser's own timeouts.
 func Fit(s *scenario.Scenario, length time.Duration) (*scenario.Scenario, error) {
 	heal := length - s.Settle
 	if heal < time.Second {
-		return nil, fmt.Errorf("chaos: %v are too short for %s: want its settle of %v and a second at least", length, s.Name, s.Settle)
+		return nil, fmt.Errorf("chaos: %v is too short for %s; the length must exceed its settle time of %v by at least 1s", length, s.Name, s.Settle)
 	}
 	factor := heal.Seconds() / s.HealAt().Seconds()
 	scale := func(d time.Duration) time.Duration {
@@ -28,7 +27,7 @@ func Fit(s *scenario.Scenario, length time.Duration) (*scenario.Scenario, error)
 	}
 	if s.Random != nil {
 		random := *s.Random
-		random.Rate /= factor // as many faults as there would be
+		random.Rate /= factor // keep the expected number of faults
 		fit.Random = &random
 	}
 	return &fit, nil

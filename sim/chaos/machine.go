@@ -19,13 +19,13 @@ type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	id     string
-	dir    string // has hawser.yml, and disk and its copies
+	dir    string // holds hawser.yml, the disk and its copies
 	config *config.Config
 	log    *Tail
 
-	// Guarded by driver.Node: each call comes after the one before.
-	process *Process // the present one, or the last
-	binary  string   // of the next process
+	// driver.Node serializes access to these fields.
+	process *Process // current or most recent process
+	binary  string   // binary for the next start
 }
 
 func (w *world) newMachine(id string, c *config.Config) *machine {
@@ -35,7 +35,8 @@ func (w *world) newMachine(id string, c *config.Config) *machine {
 
 func (m *machine) disk() string { return filepath.Join(m.dir, "disk") }
 
-// powerFault is the id of the network's rules for a machine without power.
+// powerFault returns the ID of the network rules that isolate the machine during a power
+// failure.
 func (m *machine) powerFault() string { return "power of " + m.id }
 
 // Start implements driver.Machine.
@@ -98,11 +99,11 @@ func (p *nodeProcess) Ready() string {
 	return ""
 }
 
-// Terminate implements driver.Process. A node that is told to end starts again with
-// the next version, as in a deployment.
+// Terminate implements driver.Process. The node restarts with Programs.Next, as in an
+// upgrade.
 func (p *nodeProcess) Terminate() {
 	p.m.binary = p.m.w.programs.Next
-	_ = p.Signal(syscall.SIGTERM) // it may have ended, which Exited says
+	_ = p.Signal(syscall.SIGTERM) // fails if the process has already exited
 }
 
 // Kill implements driver.Process.
@@ -111,8 +112,8 @@ func (p *nodeProcess) Kill() error {
 	return nil
 }
 
-// yamlOf is a configuration file with what differs from the defaults, so that
-// another version reads it too.
+// yamlOf returns a configuration file that contains only non-default settings, so that
+// other versions of hawser can read it.
 func yamlOf(c config.Config) []byte {
 	defaults := make(map[string]string)
 	for _, k := range config.Keys(config.Default()) {
@@ -127,7 +128,7 @@ func yamlOf(c config.Config) []byte {
 			continue
 		}
 		name, _ := strings.CutPrefix(k.Path, k.Section()+".")
-		if name == k.Path { // channels has no section
+		if name == k.Path { // channels is a top-level key
 			fmt.Fprintf(&text, "%s: %s\n", k.Path, value)
 			continue
 		}
@@ -138,7 +139,7 @@ func yamlOf(c config.Config) []byte {
 			section = k.Section()
 			fmt.Fprintf(&text, "%s:\n", section)
 		}
-		quoted, _ := json.Marshal(value) // a string always encodes, and YAML reads it
+		quoted, _ := json.Marshal(value) // cannot fail; a JSON string is valid YAML
 		if k.IsList() {
 			quoted, _ = json.Marshal(strings.Split(value, ","))
 		}
@@ -147,7 +148,7 @@ func yamlOf(c config.Config) []byte {
 	return []byte(text.String())
 }
 
-// cleanEnviron is the environment without settings of hawser.
+// cleanEnviron returns the environment without HAWSER_ variables.
 func cleanEnviron() []string {
 	return slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "HAWSER_") })
 }

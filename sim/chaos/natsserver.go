@@ -19,22 +19,22 @@ import (
 	"hawser/proto/support/freeport"
 )
 
-// NATSServer says what a nats-server process is: the one argument of the
-// command that runs ServeNATS, as JSON.
+// NATSServer configures a nats-server process. It is passed as a JSON argument to the
+// command that calls ServeNATS.
 type NATSServer struct {
 	Name   string   `json:"name"`
-	Listen string   `json:"listen"` // for clients
-	Route  string   `json:"route"`  // for the other servers
-	Routes []string `json:"routes"` // theirs
-	Store  string   `json:"store"`  // directory of its streams
+	Listen string   `json:"listen"` // client listen address
+	Route  string   `json:"route"`  // cluster listen address
+	Routes []string `json:"routes"` // cluster addresses of the other servers
+	Store  string   `json:"store"`  // JetStream storage directory
 }
 
-// natsStart is how long a server may take to listen.
+// natsStart is the time allowed for a server to start listening.
 const natsStart = 10 * time.Second
 
-// ServeNATS is the whole life of a nats-server process: it serves until stdin
-// ends, which it does with the parent. The simulator runs its NATS cluster so,
-// as it must be able to kill one server without a node.
+// ServeNATS runs a NATS server until stdin is closed, which happens when the parent exits.
+// The simulator runs NATS in separate processes so that it can kill a server without
+// killing a node.
 func ServeNATS(spec string, stdin io.Reader) error {
 	var s NATSServer
 	if err := json.Unmarshal([]byte(spec), &s); err != nil {
@@ -50,9 +50,9 @@ func ServeNATS(spec string, stdin io.Reader) error {
 	}
 	running.Start()
 	if !running.ReadyForConnections(natsStart) {
-		return errors.New("chaos: nats-server does not listen")
+		return errors.New("chaos: nats-server did not start listening")
 	}
-	_, _ = io.Copy(io.Discard, stdin) // its end is what matters
+	_, _ = io.Copy(io.Discard, stdin) // wait for EOF
 	running.Shutdown()
 	running.WaitForShutdown()
 	return nil
@@ -64,8 +64,9 @@ func (s NATSServer) options() (*server.Options, error) {
 	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || s.Route == "" {
 		return o, err
 	}
-	// Clients must not hear of the addresses behind the proxies. Neither should
-	// servers: they advertise an address without a listener, and have their routes.
+	// Hide the real addresses so that all traffic goes through the proxies. Servers
+	// advertise an unused address to each other and connect only through their configured
+	// routes.
 	o.Cluster = server.ClusterOpts{Name: "sim", NoAdvertise: true, Advertise: "127.0.0.1:1"}
 	if o.Cluster.Host, o.Cluster.Port, err = hostPort(s.Route); err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (b *broker) start() error {
 
 // NATS implements driver.Tier.
 func (w *world) NATS(name string) (*nats.Conn, error) {
-	quiet := func(*nats.Conn, *nats.Subscription, error) {} // servers die here; the default prints that
+	quiet := func(*nats.Conn, *nats.Subscription, error) {} // the default handler prints the expected errors
 	return nats.Connect(strings.Join(w.natsURLs, ","), nats.Name(name), nats.ErrorHandler(quiet), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
 		nats.ReconnectWait(100*time.Millisecond), nats.ReconnectJitter(50*time.Millisecond, 0), nats.ReconnectBufSize(-1), nats.PingInterval(2*time.Second))
 }
@@ -128,8 +129,8 @@ func (w *world) startNATS(n int) error {
 	return nil
 }
 
-// planBrokers gives n servers their addresses. Each route goes through the
-// network, by a port that only one server knows.
+// planBrokers assigns addresses to n servers. Each route goes through its own proxy port on
+// the Network.
 func (w *world) planBrokers(n int) (all []*broker, err error) {
 	var free freeport.Reservation
 	defer free.Release()
@@ -156,7 +157,7 @@ func (w *world) planBrokers(n int) (all []*broker, err error) {
 	return all, nil
 }
 
-// pickAll sets each address to a free port of host.
+// pickAll sets each address to a free port on host.
 func pickAll(free *freeport.Reservation, host string, addresses ...*string) (err error) {
 	for _, address := range addresses {
 		if *address, err = free.Pick(host); err != nil {

@@ -14,31 +14,30 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Network is everything between the processes: each connection is a stream
-// between two named ends, and each direction of it obeys the rules that fit.
-// Ends are "c0", "c1", … for clients, "n1", … for nodes, and "nats1", … for NATS
-// servers. All methods may be called by any goroutine.
+// Network proxies connections between named endpoints and applies the matching rules to
+// each direction. Clients are named "c0", "c1" and so on, nodes start at "n1", and NATS
+// servers start at "nats1". All methods are safe for concurrent use.
 type Network struct {
-	random func() *rand.Rand // one for each direction of a stream
+	random func() *rand.Rand // returns a new generator for one direction of a stream
 	group  sync.WaitGroup    // acceptLoop and the goroutines of streams
 
 	mu        sync.Mutex
-	links     []rule // by the scenario: the last that fits counts
-	faults    []rule // all that fit count, on top of the link
+	links     []rule // baseline conditions; the last matching rule applies
+	faults    []rule // all matching rules apply, in addition to the link
 	changed   chan struct{}
 	streams   map[*stream]bool
 	listeners []net.Listener
 	closed    bool
 }
 
-// rule is a Toxic between two groups of ends, in one direction.
+// rule applies a Toxic to the traffic from one group of endpoints to another.
 type rule struct {
 	id       string
 	from, to []string
 	toxic    Toxic
 }
 
-// NewNetwork makes a Network without rules. seed decides jitter and loss.
+// NewNetwork returns a Network with no rules. The seed determines jitter and packet loss.
 func NewNetwork(seed uint64) *Network {
 	source, mu := rand.New(rand.NewPCG(seed, 0)), new(sync.Mutex)
 	return &Network{changed: make(chan struct{}), streams: make(map[*stream]bool), random: func() *rand.Rand {
@@ -48,15 +47,14 @@ func NewNetwork(seed uint64) *Network {
 	}}
 }
 
-// Link says how the network is from one group to another while nothing is
-// wrong. Of several the last that fits counts. Groups are words for ends as in
-// scenario.Fits.
+// Link sets the baseline conditions from one group to another. If several links match, the
+// last one applies. Groups are lists of the patterns that scenario.Fits accepts.
 func (n *Network) Link(from, to []string, t Toxic) {
 	n.add(&n.links, rule{from: from, to: to, toxic: t})
 }
 
-// Break adds a fault in one direction, on top of all others. id is for Mend;
-// several rules may share it.
+// Break adds a fault in one direction, in addition to any existing faults. Pass id to Mend
+// to remove it. Several rules may share an ID.
 func (n *Network) Break(id string, from, to []string, t Toxic) {
 	n.add(&n.faults, rule{id: id, from: from, to: to, toxic: t})
 }
@@ -68,7 +66,7 @@ func (n *Network) add(rules *[]rule, r rule) {
 	n.change()
 }
 
-// Mend takes the faults of an id away.
+// Mend removes all faults with the given ID.
 func (n *Network) Mend(id string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,14 +80,14 @@ func (n *Network) Mend(id string) {
 	n.change()
 }
 
-// change wakes the streams that wait. It needs mu.
+// change wakes the streams that are waiting for a rule change. The caller must hold mu.
 func (n *Network) change() {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
 
-// between is what holds from one end to another now, and what is closed when
-// that may have changed.
+// between returns the current conditions from one endpoint to another, and a channel that
+// is closed when the rules change.
 func (n *Network) between(from, to string) (Toxic, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -101,24 +99,23 @@ func (n *Network) between(from, to string) (Toxic, <-chan struct{}) {
 	}
 	for _, r := range n.faults {
 		if fits(r.from, from) && fits(r.to, to) {
-			t = t.and(r.toxic)
+			t = t.combine(r.toxic)
 		}
 	}
 	return t, n.changed
 }
 
-// fits reports whether an end belongs to a group.
+// fits reports whether an endpoint belongs to a group.
 func fits(group []string, end string) bool {
 	return slices.ContainsFunc(group, func(word string) bool { return scenario.Fits(word, end) })
 }
 
-// errCut ends a dial after Close.
+// errCut is returned by Dial and Listen after Close.
 var errCut = errors.New("chaos: the network is closed")
 
-// Dial connects one end to another, which listens on address. While a link
-// between them is cut it waits, as for a SYN that is lost. Bytes take the
-// rules' way; the connection in the caller's hand is in memory, so that only the
-// other side costs a descriptor.
+// Dial connects endpoint from to endpoint to, which listens on address. It blocks while the
+// link is cut, as if the SYN had been lost. The returned connection is an in-memory pipe,
+// so only the proxy's side uses a file descriptor.
 func (n *Network) Dial(ctx context.Context, from, to, address string) (net.Conn, error) {
 	if err := n.handshake(ctx, from, to); err != nil {
 		return nil, err
@@ -130,13 +127,13 @@ func (n *Network) Dial(ctx context.Context, from, to, address string) (net.Conn,
 	}
 	near, inner := net.Pipe()
 	if !n.carry(newStream(n, from, to, inner), func(context.Context) (net.Conn, error) { return far, nil }) {
-		_ = far.Close() // no caller has it
+		_ = far.Close() // never returned to the caller
 		return nil, errCut
 	}
 	return near, nil
 }
 
-// handshake takes the time of a round trip, or waits until there is one.
+// handshake simulates the round trip of a TCP handshake. It blocks while the link is cut.
 func (n *Network) handshake(ctx context.Context, from, to string) error {
 	random := n.random()
 	for _, way := range [][2]string{{from, to}, {to, from}} {
@@ -158,9 +155,9 @@ func (n *Network) handshake(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// Listen opens a port for connections to an end that itself listens on
-// address. sender returns the end that a connection comes from, once it has read as
-// much of it as it needs; what it read is passed on.
+// Listen opens a proxy port for endpoint to, which listens on address. For each connection,
+// sender identifies the originating endpoint. Any bytes that sender reads to do so are
+// forwarded.
 func (n *Network) Listen(host, to, address string, sender func(net.Conn) (from string, read []byte, err error)) (string, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
@@ -177,7 +174,7 @@ func (n *Network) Listen(host, to, address string, sender func(net.Conn) (from s
 	return l.Addr().String(), nil
 }
 
-// From names the sender to Listen, for a port that only one end knows.
+// From returns a sender function for Listen that always reports the given endpoint.
 func From(end string) func(net.Conn) (string, []byte, error) {
 	return func(net.Conn) (string, []byte, error) { return end, nil, nil }
 }
@@ -188,14 +185,14 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // out of descriptors: the next one may do better
+		if err != nil { // probably out of descriptors; retry later
 			time.Sleep(retransmission)
 			continue
 		}
 		s := newStream(n, "", to, conn)
 		s.sender = sender
 		n.carry(s, func(ctx context.Context) (net.Conn, error) {
-			if err := n.handshake(ctx, s.from, to); err != nil { // run has set from
+			if err := n.handshake(ctx, s.from, to); err != nil { // run has set s.from by now
 				return nil, err
 			}
 			var dialer net.Dialer
@@ -204,13 +201,12 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 	}
 }
 
-// carry runs a stream until it ends. It reports false when the network is
-// closed.
+// carry starts forwarding a stream. It returns false if the network is closed.
 func (n *Network) carry(s *stream, dial func(context.Context) (net.Conn, error)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
-		_ = s.near.Close() // it never began
+		_ = s.near.Close() // no data was forwarded
 		return false
 	}
 	n.streams[s] = true
@@ -223,18 +219,18 @@ func (n *Network) carry(s *stream, dial func(context.Context) (net.Conn, error))
 	return true
 }
 
-// Ending is how Drop ends connections.
+// Ending selects how Drop closes connections.
 type Ending string
 
-// The endings.
+// Ways to drop a connection.
 const (
-	Reset  Ending = "rst"    // both ends get a reset
-	Finish Ending = "fin"    // both ends get the end of the stream
-	Silent Ending = "silent" // nothing passes any more, and neither end notices
+	Reset  Ending = "rst"    // both endpoints receive a reset
+	Finish Ending = "fin"    // both endpoints receive a FIN
+	Silent Ending = "silent" // traffic stops and neither endpoint is notified
 )
 
-// Drop ends all connections between two groups, whichever end dialed, and returns how
-// many there were.
+// Drop closes all connections between two groups, regardless of which side dialed. It
+// returns the number of connections affected.
 func (n *Network) Drop(some, others []string, how Ending) (dropped int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -247,19 +243,19 @@ func (n *Network) Drop(some, others []string, how Ending) (dropped int) {
 	return dropped
 }
 
-// Streams is how many connections there are.
+// Streams returns the number of open connections.
 func (n *Network) Streams() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.streams)
 }
 
-// Close ends all connections and waits until every goroutine has ended.
+// Close closes all connections and waits for all goroutines to exit.
 func (n *Network) Close() {
 	n.mu.Lock()
 	n.closed = true
 	for _, l := range n.listeners {
-		_ = l.Close() // it has no data to lose
+		_ = l.Close() // a listener has no buffered data
 	}
 	for s := range n.streams {
 		s.drop(Reset)

@@ -12,20 +12,20 @@ import (
 	"hawser/sim/chaos/suspend"
 )
 
-// Process is a child of this one. Its goroutines are awaitExit and those of
-// exec.Cmd, which copy its output; Kill waits for them.
+// Process is a child process. Kill waits for its goroutines: awaitExit and the exec.Cmd
+// goroutines that copy output.
 type Process struct {
 	// Immutable after StartProcess.
 	Name    string
 	command *exec.Cmd
-	stdin   io.Closer // ends with us, so that children may notice where nothing ties them
+	stdin   io.Closer // closes when the parent exits, which the child can detect on any OS
 	exited  chan struct{}
 
 	code int // written before exited is closed
 }
 
-// StartProcess runs command with its output going to out. On Linux the child is
-// killed when this process ends in any way.
+// StartProcess starts command and sends its output to out. On Linux, the child is killed
+// when this process exits for any reason.
 func StartProcess(name string, command, environ []string, out io.Writer) (*Process, error) {
 	p := &Process{Name: name, exited: make(chan struct{})}
 	p.command = exec.Command(command[0], command[1:]...)
@@ -35,30 +35,31 @@ func StartProcess(name string, command, environ []string, out io.Writer) (*Proce
 		return nil, fmt.Errorf("chaos: start %s: %w", name, err)
 	}
 	p.stdin = stdin
-	tie(p.command)
+	bindToParent(p.command)
 	if err := p.command.Start(); err != nil {
 		return nil, fmt.Errorf("chaos: start %s: %w", name, err)
 	}
-	go p.awaitExit() // joined by Kill
+	go p.awaitExit() // Kill waits for this goroutine
 	return p, nil
 }
 
 func (p *Process) awaitExit() {
-	_ = p.command.Wait() // the code says it
+	_ = p.command.Wait() // the exit code is recorded below
 	p.code = p.command.ProcessState.ExitCode()
 	close(p.exited)
 }
 
-// Signal sends one. It fails when the process has ended.
+// Signal sends a signal to the process. It fails if the process has exited.
 func (p *Process) Signal(s os.Signal) error { return p.command.Process.Signal(s) }
 
-// Pause returns when the process has stopped. SIGCONT ends that.
+// Pause sends SIGSTOP and waits until the process has stopped. Send SIGCONT to resume it.
 func (p *Process) Pause() error { return suspend.Process(p.command.Process) }
 
-// Exited is closed when the process has ended and its output is complete.
+// Exited returns a channel that is closed when the process has exited and all its output
+// has been copied.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Running reports whether it has not.
+// Running reports whether the process has not yet exited.
 func (p *Process) Running() bool {
 	select {
 	case <-p.exited:
@@ -68,33 +69,34 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Code is the exit code after Exited; -1 when a signal ended it.
+// Code waits for the process to exit and returns its exit code, or -1 if a signal
+// terminated it.
 func (p *Process) Code() int {
 	<-p.exited
 	return p.code
 }
 
-// Kill ends the process as a crash does, and waits for it. A paused one too.
+// Kill kills the process, even if it is paused, and waits for it to exit.
 func (p *Process) Kill() {
-	_ = p.command.Process.Kill() // it may have ended
+	_ = p.command.Process.Kill() // may have already exited
 	<-p.exited
-	_ = p.stdin.Close() // its reader has ended
+	_ = p.stdin.Close() // the reader has exited
 }
 
-// tailBytes is how much of its end a Tail keeps.
+// tailBytes is the amount of recent output that a Tail returns.
 const tailBytes = 32 << 10
 
-// Tail is the end of a log. It implements io.Writer for several writers.
+// Tail is an io.Writer that keeps the end of a log. It is safe for concurrent use.
 type Tail struct {
-	line func([]byte) // called with each whole line, before Write returns; may be nil
+	line func([]byte) // optional; called by Write for each complete line
 
 	mu   sync.Mutex
 	text []byte // guarded by mu
-	part []byte // guarded by mu; of a line that is not whole
+	part []byte // guarded by mu; the incomplete last line
 }
 
-// NewTail makes one. line is given each whole line, without its end, and must
-// not keep it.
+// NewTail returns a Tail that calls line for each complete line, without the newline. The
+// callback must not retain the slice.
 func NewTail(line func([]byte)) *Tail { return &Tail{line: line} }
 
 // Write implements io.Writer.
@@ -118,7 +120,7 @@ func (t *Tail) Write(p []byte) (int, error) {
 	}
 }
 
-// String is what is kept, from the begin of a line.
+// String returns the end of the log, starting at a line boundary.
 func (t *Tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +132,7 @@ func (t *Tail) String() string {
 	return string(text)
 }
 
-// lastLine returns the last one, whole or not.
+// lastLine returns the last line, even if it is incomplete.
 func (t *Tail) lastLine() string {
 	text := strings.TrimSpace(t.String())
 	return text[strings.LastIndexByte(text, '\n')+1:]

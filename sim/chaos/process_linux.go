@@ -7,17 +7,16 @@ import (
 	"syscall"
 )
 
-// tie makes a process end with this one, however this one ends. Ctrl-C is not
-// for it: what a node does with that would be one more fault.
-func tie(command *exec.Cmd) {
+// bindToParent arranges for the child to be killed when this process exits. It also puts
+// the child in its own process group, because Ctrl-C would act as an unplanned fault.
+func bindToParent(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
-// loopback is the i-th address of this machine. A node with an address of its
-// own finds its ports free after a restart: what others connect from is
-// another one. Between picking a port and listening on it a run beside this one
-// could take it: so all but the first, whose ports are held, are addresses of
-// this process, and of no other among 64,000.
+// loopback returns the i-th loopback address. Each node gets its own address, so outgoing
+// connections cannot take its ports during a restart. Every address except the first also
+// includes the process ID (modulo 64,000), so a concurrent run cannot take a port between
+// its selection and its use. Ports on the first address are kept open instead.
 func loopback(i int) string {
 	if i == 0 {
 		return "127.0.0.1"

@@ -7,9 +7,10 @@ import (
 	"syscall"
 )
 
-// tie keeps Ctrl-C from a process: what a node does with that would be one more
-// fault. Only Linux ends one with its parent.
-func tie(command *exec.Cmd) { command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+// bindToParent puts the child in its own process group, because Ctrl-C would act as an
+// unplanned fault. Only Linux can kill a child automatically when its parent exits.
+func bindToParent(command *exec.Cmd) { command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// loopback is the one address that other systems have by default.
+// loopback returns 127.0.0.1, the only loopback address that other systems configure by
+// default.
 func loopback(int) string { return "127.0.0.1" }

@@ -15,37 +15,37 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Programs are what a run starts. The zero value runs this very program, as
-// the command does.
+// Programs specifies the binaries that a run starts. The zero value uses the current
+// executable for everything.
 type Programs struct {
-	// Hawser is the path of the binary of the nodes. Default: this program.
+	// Hawser is the path of the node binary. The default is the current executable.
 	Hawser string
-	// Next is that of the binary that nodes are restarted with: the version that
-	// a deployment brings. Default: Hawser.
+	// Next is the path of the binary that nodes restart with, to simulate an upgrade. The
+	// default is Hawser.
 	Next string
-	// NATS is a command that runs ServeNATS with its last argument, which is
-	// added. Default: this program with "sim nats-server".
+	// NATS is a command that calls ServeNATS. The server's configuration is appended as the
+	// last argument. The default is the current executable with "sim nats-server".
 	NATS []string
-	// Embedded has the nodes run the NATS servers, which die with them. Faults of
-	// NATS cannot be played then: its servers tell each other addresses that lead
-	// past the network.
+	// Embedded runs the NATS servers inside the nodes. NATS faults are then unavailable,
+	// because the servers advertise addresses that bypass the Network.
 	Embedded bool
-	// Settled, when it is closed, ends the time to settle: whoever judges the run has
-	// seen that all is well again. nil: all of that time passes.
+	// Settled ends the settle period early when it is closed. The caller closes it after
+	// verifying that the cluster has recovered. If it is nil, the full period elapses.
 	Settled <-chan struct{}
 }
 
-// Run plays a scenario on this machine with the zero Programs; see there.
+// Run calls Programs.Run with the default programs.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	return Programs{}.Run(ctx, s, seed, cfg, log)
 }
 
-// Run plays a scenario with processes, sockets and signals of this machine, on
-// loopback only, and returns when all of them have ended. It takes the time
-// that the scenario says, and that of starting and ending. cfg is the nodes'
-// configuration; what concerns the machine, and channels for the clients, are
-// set here. An error says that the run is void, and is no verdict on the
-// cluster. seed decides what is hit and when, but not what the kernel does.
+// Run runs a scenario in real time on loopback and returns after all its processes have
+// exited. cfg is the node configuration; Run overrides the machine-specific settings and
+// the channel rules. The seed determines the targets and timing of faults, but not the
+// kernel's behavior.
+//
+// An error means that the run is invalid. It does not mean that the cluster violated a
+// guarantee.
 func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (err error) {
 	if err := p.fill(); err != nil {
 		return err
@@ -72,14 +72,14 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 		w.network.Link([]string{l.From}, []string{l.To}, t)
 		w.network.Link([]string{l.To}, []string{l.From}, t)
 	}
-	if err := w.form(cfg); err != nil {
+	if err := w.startCluster(cfg); err != nil {
 		return fmt.Errorf("chaos: the cluster did not form: %w", err)
 	}
 	w.binary = p.Next
 	return w.driver.Play()
 }
 
-// restartAfter is RestartSec of deploy's unit.
+// restartAfter matches RestartSec in the systemd unit in deploy.
 const restartAfter = 2 * time.Second
 
 func newTransport() *http.Transport { return &http.Transport{MaxIdleConnsPerHost: 2} }
@@ -97,8 +97,8 @@ func (p *Programs) fill() error {
 	return nil
 }
 
-// form starts NATS and the nodes, and waits until all are ready.
-func (w *world) form(cfg config.Config) (err error) {
+// startCluster starts NATS and the nodes, and waits until all of them are ready.
+func (w *world) startCluster(cfg config.Config) (err error) {
 	if !w.programs.Embedded {
 		if err := w.startNATS(3); err != nil {
 			return err

@@ -7,24 +7,23 @@ import (
 	"sync/atomic"
 )
 
-// stream is one connection through the Network: near is the end that dialed.
-// run is its goroutine, with a reader and a writer for each direction, which it
-// joins.
+// stream is one connection through the Network. near is the side that dialed. The run
+// goroutine starts a reader and a writer for each direction and waits for them.
 type stream struct {
 	// Immutable after newStream.
 	network *Network
 	near    net.Conn
-	sender  func(net.Conn) (from string, read []byte, err error) // nil: from is known
+	sender  func(net.Conn) (from string, read []byte, err error) // nil if from is already known
 
 	// Guarded by Network.mu.
 	from, to string
 
-	gone   atomic.Int32  // ends from which no more comes
-	over   chan struct{} // closed when that is both
+	gone   atomic.Int32  // number of directions whose reader has finished
+	over   chan struct{} // closed when both readers have finished
 	silent chan struct{} // closed by drop(Silent)
-	done   chan struct{} // closed by drop, otherwise
-	once   sync.Once     // of done
-	hush   sync.Once     // of silent
+	done   chan struct{} // closed by any other drop
+	once   sync.Once     // closes done
+	hush   sync.Once     // closes silent
 
 	mu  sync.Mutex
 	far net.Conn // guarded by mu; nil until it is dialed
@@ -35,7 +34,8 @@ func newStream(n *Network, from, to string, near net.Conn) *stream {
 		over: make(chan struct{}), silent: make(chan struct{}), done: make(chan struct{})}
 }
 
-// drop ends both sides. Only the first call does something, but for Silent.
+// drop closes both sides of the stream. With Silent, it stops traffic but leaves the
+// sockets open. Repeated calls have no effect.
 func (s *stream) drop(how Ending) {
 	if how == Silent {
 		s.hush.Do(func() { close(s.silent) })
@@ -54,13 +54,14 @@ func (s *stream) drop(how Ending) {
 
 func end(c net.Conn, how Ending) {
 	if tcp, isTCP := c.(*net.TCPConn); isTCP && how == Reset {
-		_ = tcp.SetLinger(0) // fails on a closed one
+		_ = tcp.SetLinger(0) // fails if already closed
 	}
-	_ = c.Close() // it may be closed already
+	_ = c.Close() // may already be closed
 }
 
-// reach keeps the far end, unless the stream has ended meanwhile.
-func (s *stream) reach(far net.Conn) bool {
+// setFar stores the dialed connection. If the stream has already ended, it resets the
+// connection and returns false.
+func (s *stream) setFar(far net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
@@ -73,14 +74,14 @@ func (s *stream) reach(far net.Conn) bool {
 	}
 }
 
-// run carries bytes until both ends have ended or one was cut.
+// run forwards data until both sides have closed or the stream is dropped.
 func (s *stream) run(dial func(context.Context) (net.Conn, error)) {
 	defer s.drop(Reset)
 	var first []byte
 	if s.sender != nil {
 		from, read, err := s.sender(s.near)
 		if err != nil {
-			return // it said nothing that could be passed on
+			return // the sender could not be identified
 		}
 		s.network.mu.Lock()
 		s.from, first = from, read
@@ -89,14 +90,14 @@ func (s *stream) run(dial func(context.Context) (net.Conn, error)) {
 	there, back := newWay(s, s.from, s.to), newWay(s, s.to, s.from)
 	var group sync.WaitGroup
 	defer group.Wait()
-	defer s.drop(Reset) // before the wait, as it ends what is waited for
+	defer s.drop(Reset) // runs before group.Wait, to unblock the goroutines
 	if len(first) > 0 {
-		there.chunks <- chunk{data: first} // there is room
+		there.chunks <- chunk{data: first} // the channel is empty, so this cannot block
 	}
 	group.Go(func() { there.read(s.near) })
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	group.Go(func() { // an end that gives up dialing is closed
+	group.Go(func() { // cancel the dial if the client disconnects
 		select {
 		case <-there.ended:
 		case <-s.done:
@@ -106,7 +107,7 @@ func (s *stream) run(dial func(context.Context) (net.Conn, error)) {
 		cancel()
 	})
 	far, err := dial(ctx)
-	if err != nil || !s.reach(far) {
+	if err != nil || !s.setFar(far) {
 		return
 	}
 	cancel()
@@ -115,5 +116,5 @@ func (s *stream) run(dial func(context.Context) (net.Conn, error)) {
 	writers.Go(func() { there.write(far) })
 	writers.Go(func() { back.write(s.near) })
 	writers.Wait()
-	s.drop(Finish) // all is said: a reset would take the last of it back
+	s.drop(Finish) // a reset could discard data that is still in flight
 }

@@ -5,37 +5,38 @@ import (
 	"time"
 )
 
-// Toxic is what a directed link does to the bytes that it carries. The fields
-// are named after the toxics of toxiproxy, and mean what they do there. The zero
-// Toxic does nothing.
+// Toxic describes the impairments on one direction of a link. The fields have the same
+// names and meanings as the toxics in toxiproxy. The zero Toxic has no effect.
 type Toxic struct {
-	// Latency is how long each byte is on its way, and Jitter what is added to it,
-	// uniformly. Bytes never overtake each other.
+	// Latency is the one-way delay. Jitter is the maximum of a uniformly distributed extra
+	// delay. Data is never reordered.
 	Latency, Jitter time.Duration
-	// Loss is the share of segments that are lost, 0 to 1. TCP sends them again,
-	// so a lost one holds up all behind it: for 200 ms, 400 ms, …, RFC 6298.
+	// Loss is the probability of losing a segment, from 0 to 1. As in TCP, a lost segment
+	// is retransmitted and delays all later data by 200 ms, then 400 ms, and so on (RFC
+	// 6298).
 	Loss float64
-	// Bandwidth is in bytes a second; 0 is no limit.
+	// Bandwidth is the rate limit in bytes per second. 0 means no limit.
 	Bandwidth int
-	// Slicer is how many bytes are written at a time, with SlicerDelay between;
-	// 0 is as they come.
+	// Slicer splits writes into pieces of this many bytes, separated by SlicerDelay. 0
+	// disables splitting.
 	Slicer      int
 	SlicerDelay time.Duration
-	// SlowClose is how long the end of a connection is held back.
+	// SlowClose delays the delivery of a connection close.
 	SlowClose time.Duration
-	// Cut lets nothing pass, neither bytes nor ends, until it is taken away: both
-	// sides believe that the other is there. It is toxiproxy's timeout of 0.
+	// Cut blocks data and connection closes until it is removed, so both sides still appear
+	// connected. It corresponds to a timeout of 0 in toxiproxy.
 	Cut bool
-	// Timeout is Cut, with the connection closed after so long; 0 is off.
+	// Timeout blocks traffic like Cut and closes the connection after this duration. 0
+	// disables it.
 	Timeout time.Duration
-	// ResetPeer ends connections with RST after so long; 0 is off.
+	// ResetPeer resets connections after this duration. 0 disables it.
 	ResetPeer time.Duration
-	// LimitData closes a connection after so many bytes; 0 is no limit.
+	// LimitData closes a connection after this many bytes. 0 means no limit.
 	LimitData int64
 }
 
-// and is both toxics on one link.
-func (t Toxic) and(u Toxic) Toxic {
+// combine returns the effect of applying both t and u to the same link.
+func (t Toxic) combine(u Toxic) Toxic {
 	t.Latency, t.Jitter = t.Latency+u.Latency, t.Jitter+u.Jitter
 	t.Loss = 1 - (1-t.Loss)*(1-u.Loss)
 	t.Bandwidth = int(least(int64(t.Bandwidth), int64(u.Bandwidth)))
@@ -48,7 +49,7 @@ func (t Toxic) and(u Toxic) Toxic {
 	return t
 }
 
-// least is the smaller of two limits, of which 0 is none.
+// least returns the smaller of two limits, where 0 means unlimited.
 func least(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return a + b
@@ -56,16 +57,16 @@ func least(a, b int64) int64 {
 	return min(a, b)
 }
 
-// stops reports whether no byte passes.
+// stops reports whether t blocks all traffic.
 func (t Toxic) stops() bool { return t.Cut || t.Timeout > 0 }
 
 const (
-	segmentBytes   = 1448                   // of TCP over Ethernet with timestamps
-	retransmission = 200 * time.Millisecond // Linux's least timeout; it doubles
-	most           = 6                      // doublings; beyond, a link is cut and not lossy
+	segmentBytes       = 1448                   // TCP segment size on Ethernet with timestamps
+	retransmission     = 200 * time.Millisecond // minimum retransmission timeout on Linux
+	maxRetransmissions = 6                      // limit on retransmissions; use Cut to model more
 )
 
-// delay is how long size bytes that are sent now are on their way.
+// delay returns a random transit time for size bytes.
 func (t Toxic) delay(size int, random *rand.Rand) time.Duration {
 	d := t.Latency
 	if t.Jitter > 0 {
@@ -76,7 +77,7 @@ func (t Toxic) delay(size int, random *rand.Rand) time.Duration {
 	}
 	for range (size + segmentBytes - 1) / segmentBytes {
 		wait := retransmission
-		for n := 0; n < most && random.Float64() < t.Loss; n++ {
+		for n := 0; n < maxRetransmissions && random.Float64() < t.Loss; n++ {
 			d += wait
 			wait *= 2
 		}

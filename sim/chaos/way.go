@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// chunk is what was read at once, or the end.
+// chunk is the result of one read: either data or the end of the stream.
 type chunk struct {
 	data []byte
-	due  time.Time // it arrives
-	end  error     // of the stream; nil: it goes on
+	due  time.Time // delivery time
+	end  error     // non-nil in the final chunk
 }
 
 const (
-	readBytes  = 16 << 10 // at a time
-	waysChunks = 32       // on their way; beyond, the sender waits as for a full window
+	readBytes  = 16 << 10 // size of the read buffer
+	waysChunks = 32       // chunks in flight before the sender blocks
 )
 
 // way is one direction of a stream.
@@ -26,14 +26,14 @@ type way struct {
 	// Immutable after newWay.
 	stream   *stream
 	from, to string
-	chunks   chan chunk    // closed never; the last one has an end
-	ended    chan struct{} // closed by read when no more comes
+	chunks   chan chunk    // never closed; the final chunk has end set
+	ended    chan struct{} // closed when read returns
 
-	reader, writer lens // owned by read and write
+	reader, writer ruleCache // owned by read and write respectively
 }
 
-// lens is what one goroutine knows of the rules.
-type lens struct {
+// ruleCache is one goroutine's cached view of the network rules.
+type ruleCache struct {
 	random  *rand.Rand
 	toxic   Toxic
 	changed <-chan struct{}
@@ -41,13 +41,14 @@ type lens struct {
 
 func newWay(s *stream, from, to string) *way {
 	return &way{stream: s, from: from, to: to, chunks: make(chan chunk, waysChunks), ended: make(chan struct{}),
-		reader: lens{random: s.network.random()}, writer: lens{random: s.network.random()}}
+		reader: ruleCache{random: s.network.random()}, writer: ruleCache{random: s.network.random()}}
 }
 
-// look returns what holds now.
-func (w *way) look(l *lens) Toxic {
+// currentToxic returns the impairments in effect, and refreshes the cache if the rules have
+// changed.
+func (w *way) currentToxic(l *ruleCache) Toxic {
 	select {
-	case <-l.changed: // nil at first: never
+	case <-l.changed: // nil on the first call, so never ready
 	default:
 		if l.changed != nil {
 			return l.toxic
@@ -57,7 +58,7 @@ func (w *way) look(l *lens) Toxic {
 	return l.toxic
 }
 
-// read takes from one end until it ends.
+// read queues data from src until src closes.
 func (w *way) read(src net.Conn) {
 	defer func() {
 		close(w.ended)
@@ -70,7 +71,7 @@ func (w *way) read(src net.Conn) {
 	var sum int64
 	for {
 		n, err := src.Read(buffer)
-		t, now := w.look(&w.reader), time.Now()
+		t, now := w.currentToxic(&w.reader), time.Now()
 		if limit := t.LimitData; limit > 0 && sum+int64(n) >= limit {
 			n, err = int(max(0, limit-sum)), io.EOF
 		}
@@ -97,7 +98,7 @@ func (w *way) send(c chunk) bool {
 	}
 }
 
-// write gives to the other end until there is nothing more.
+// write delivers queued chunks to dst until the stream ends.
 func (w *way) write(dst net.Conn) {
 	for {
 		var c chunk
@@ -106,7 +107,7 @@ func (w *way) write(dst net.Conn) {
 		case <-w.stream.done:
 			return
 		}
-		if !w.arrive(c.due) {
+		if !w.awaitDelivery(c.due) {
 			w.stream.drop(Reset)
 			return
 		}
@@ -121,27 +122,27 @@ func (w *way) write(dst net.Conn) {
 	}
 }
 
-// finish passes the end of a stream on.
+// finish forwards the end of the stream to dst.
 func (w *way) finish(dst net.Conn, why error) {
 	if errors.Is(why, syscall.ECONNRESET) {
 		w.stream.drop(Reset)
 		return
 	}
 	if half, canHalf := dst.(*net.TCPConn); canHalf {
-		_ = half.CloseWrite() // it may be closed already
+		_ = half.CloseWrite() // may already be closed
 		return
 	}
-	_ = dst.Close() // in memory there are no halves
+	_ = dst.Close() // an in-memory pipe cannot be half-closed
 }
 
-// arrive waits until bytes that are due get through. It reports false when they
-// never will.
-func (w *way) arrive(due time.Time) bool {
+// awaitDelivery waits until the due time has passed and the link allows traffic. It returns
+// false if the data can never be delivered.
+func (w *way) awaitDelivery(due time.Time) bool {
 	if !w.wait(time.Until(due), nil) {
 		return false
 	}
 	for {
-		t := w.look(&w.writer)
+		t := w.currentToxic(&w.writer)
 		select {
 		case <-w.stream.silent:
 			return w.wait(forever, nil)
@@ -156,7 +157,7 @@ func (w *way) arrive(due time.Time) bool {
 				return false
 			}
 		case t.Timeout > 0:
-			if w.wait(t.Timeout, w.writer.changed); w.look(&w.writer).Timeout > 0 {
+			if w.wait(t.Timeout, w.writer.changed); w.currentToxic(&w.writer).Timeout > 0 {
 				return false
 			}
 		default:
@@ -167,8 +168,8 @@ func (w *way) arrive(due time.Time) bool {
 
 const forever = time.Duration(1<<63 - 1)
 
-// wait is over after d, when changed is closed, or, reporting false, with the
-// stream: that is also when both of its ends have gone while nothing passes.
+// wait returns true after d has elapsed or changed is closed. It returns false if the
+// stream is dropped, or if both sides close during an unlimited wait.
 func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	if d <= 0 {
 		return true
@@ -191,14 +192,14 @@ func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	}
 }
 
-// put writes as fast, and in such pieces, as the link allows.
+// put writes data to dst, applying the link's bandwidth limit and slicing.
 func (w *way) put(dst net.Conn, data []byte) error {
 	for len(data) > 0 {
-		t, piece := w.look(&w.writer), data
+		t, piece := w.currentToxic(&w.writer), data
 		if t.Slicer > 0 {
 			piece = data[:min(t.Slicer, len(data))]
 		}
-		if t.Bandwidth > 0 { // in pieces of 50 ms, so that a change is felt soon
+		if t.Bandwidth > 0 { // write 50 ms of data at a time so that rule changes apply quickly
 			piece = piece[:min(len(piece), max(1, t.Bandwidth/20))]
 			if !w.wait(time.Duration(len(piece))*time.Second/time.Duration(t.Bandwidth), nil) {
 				return net.ErrClosed

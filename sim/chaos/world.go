@@ -15,7 +15,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// world is a cluster on this machine, as package driver needs it.
+// world implements driver.Tier with local processes.
 type world struct {
 	// Immutable after Run.
 	programs Programs
@@ -23,18 +23,18 @@ type world struct {
 	dir      string
 	network  *Network
 	web      *http.Client  // for /readyz
-	base     config.Config // of all nodes
-	brokers  []*broker     // none with Programs.Embedded
-	natsURLs []string      // of the servers themselves, past the network
+	base     config.Config // shared by all nodes
+	brokers  []*broker     // empty if Programs.Embedded is set
+	natsURLs []string      // direct URLs that bypass the network
 	driver   *driver.Driver
-	binary   string   // of new machines: Next from the time that all are connected
-	routes   []string // between embedded servers
-	founders []string // admin endpoints of the nodes that found the cluster
+	binary   string   // binary for new machines; Programs.Next once the cluster has formed
+	routes   []string // routes between embedded NATS servers
+	founders []string // admin endpoints of the bootstrap nodes
 }
 
 var _ driver.Tier = (*world)(nil)
 
-// verbs are those that this tier does itself.
+// verbs returns the scenario verbs that this tier implements.
 func (w *world) verbs() map[string]driver.Verb {
 	impair := driver.Verb{Begin: w.impair, End: w.repair}
 	return map[string]driver.Verb{
@@ -49,8 +49,7 @@ func (w *world) verbs() map[string]driver.Verb {
 	}
 }
 
-// impair does what a verb of the network says to all that passes between two
-// sides.
+// impair applies a network fault to all traffic between the fault's two sides.
 func (w *world) impair(_ context.Context, f *fault.Fault) error {
 	t := toxicOf(f)
 	w.network.Break(f.ID, f.Nodes, f.Others, t)
@@ -65,7 +64,7 @@ func (w *world) repair(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// toxicOf is what a verb with its arguments does to a link.
+// toxicOf converts a network fault to a Toxic.
 func toxicOf(f *fault.Fault) Toxic {
 	switch f.Verb {
 	case "slow-link":
@@ -86,14 +85,14 @@ func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// takeOffline ends the connections of clients, and has each dial wait.
+// takeOffline resets the clients' connections and blocks their new dials.
 func (w *world) takeOffline(_ context.Context, f *fault.Fault) error {
 	w.network.Break(f.ID, w.driver.HitClients(f), everyEnd, Toxic{Cut: true})
 	w.network.Drop(w.driver.HitClients(f), everyEnd, Reset)
 	return nil
 }
 
-// stallClients holds back what is sent to clients. They still send.
+// stallClients blocks traffic to the clients. They can still send.
 func (w *world) stallClients(_ context.Context, f *fault.Fault) error {
 	w.network.Break(f.ID, everyEnd, w.driver.HitClients(f), Toxic{Cut: true})
 	return nil
@@ -106,8 +105,8 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 	return w.network.Dial(ctx, client, n.ID, n.Edge)
 }
 
-// newNode plans the node of that number, with its addresses and its ways to the
-// others and to NATS.
+// newNode configures the node with the given number, including its addresses and its
+// proxies for peer and NATS traffic.
 func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, error) {
 	n := &driver.Node{Config: w.base}
 	c, host := &n.Config, loopback(number)
@@ -139,7 +138,8 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	return n, refill(m.disk(), "")
 }
 
-// pickAddresses gives a process of a node free ports, and others a way to it.
+// pickAddresses assigns free ports to a node process and advertises a proxy for its peer
+// port.
 func (w *world) pickAddresses(id string, c *config.Config, host string, free *freeport.Reservation) (err error) {
 	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err
@@ -148,8 +148,8 @@ func (w *world) pickAddresses(id string, c *config.Config, host string, free *fr
 	return err
 }
 
-// plan plans the nodes of some numbers. The first ones found the cluster, and let
-// in the others.
+// plan configures the nodes with the given numbers. The lowest-numbered nodes bootstrap the
+// cluster, and the others join through them.
 func (w *world) plan(numbers ...int) ([]*driver.Node, error) {
 	var free freeport.Reservation
 	defer free.Release()
@@ -190,8 +190,8 @@ func (w *world) Join(_ context.Context, number int) (*driver.Node, error) {
 	return nodes[0], nil
 }
 
-// Twin implements driver.Tier. Ports of its own let the process start; everything
-// else is the node's.
+// Twin implements driver.Tier. The second process has the same configuration as the node,
+// except for its ports and data directory.
 func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 	var free freeport.Reservation
 	defer free.Release()

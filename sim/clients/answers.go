@@ -8,8 +8,8 @@ import (
 	"hawser/sim/event"
 )
 
-// SessionEvent returns the event in a message that applications get on
-// hw.event.<tenant>.session.<what>.
+// SessionEvent converts a message from the subject hw.event.<tenant>.session.<what> to a
+// simulator event.
 func SessionEvent(data []byte) event.Event {
 	var s journal.SessionEvent
 	if err := json.Unmarshal(data, &s); err != nil {
@@ -22,8 +22,8 @@ func SessionEvent(data []byte) event.Event {
 	return e
 }
 
-// AdminAnswer returns the event for the cluster's answer to the operation id. A nil
-// outcome without an error says that there was nothing to do.
+// AdminAnswer converts the result of the admin operation id to an event. A nil outcome with
+// a nil error means that there was nothing to do.
 func AdminAnswer(id string, outcome *api.Outcome, err error) event.Event {
 	e := event.Event{Kind: event.AdminAnswered, ID: id, OK: err == nil}
 	switch {

@@ -18,8 +18,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// app is an application that publishes with plain NATS. What goes to history it
-// sends again under the same id until the stream has acknowledged it.
+// app is a backend that publishes through NATS. On channels with history, it retries with
+// the same message ID until JetStream acknowledges the publication.
 type app struct {
 	// Immutable after startApp.
 	cfg     *Config
@@ -30,24 +30,24 @@ type app struct {
 	targets []Target
 	stop    context.CancelFunc
 
-	running sync.WaitGroup // the writers
+	running sync.WaitGroup // tracks the writer goroutines
 
 	mu      sync.Mutex
 	streams map[string]streamEnd // by name
 }
 
-// streamEnd is the position in the last acknowledgement of a stream.
+// streamEnd is the latest acknowledged position in a JetStream stream.
 type streamEnd struct {
 	epoch string
 	last  uint64
 }
 
-// writers is how many publications of an application may wait for their
-// acknowledgements at once; those of one channel wait in line.
+// writers is the number of publications that an app may have in flight. Each channel has at
+// most one.
 const writers = 8
 
-// startApp connects an application, which publishes until close. It returns nil
-// for one without channels or rate.
+// startApp connects an app, which publishes until it is closed. It returns nil if the app
+// has no channels or a rate of zero.
 func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	a := &app{cfg: c, name: fmt.Sprintf("a%d", number), plan: plan, targets: Targets(c.Scenario, plan), streams: make(map[string]streamEnd)}
 	if len(a.targets) == 0 || plan.Rate <= 0 {
@@ -69,20 +69,20 @@ func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 		for i := k; i < len(a.targets); i += many {
 			mine = append(mine, a.targets[i])
 		}
-		random, rate := c.dice(appDice, number*writers+k), plan.Rate*float64(len(mine))/float64(len(a.targets))
+		random, rate := c.newRand(appRandStream, number*writers+k), plan.Rate*float64(len(mine))/float64(len(a.targets))
 		a.running.Go(func() { a.write(ctx, k, mine, rate, random) })
 	}
 	return a, nil
 }
 
-// write is one writer, the only one of its channels. A publication that waits for
-// its acknowledgement holds up the next ones, as their order depends on it.
+// write runs one writer, which is the app's only publisher on its channels. It waits for
+// each acknowledgement before it continues, to preserve order.
 func (a *app) write(ctx context.Context, writer int, targets []Target, rate float64, random *rand.Rand) {
 	next := time.Now()
 	for n := 0; ; n++ {
 		next = next.Add(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
 		if late := time.Since(next); late > time.Second {
-			next = time.Now() // after an outage: no burst
+			next = time.Now() // do not catch up after an outage
 		}
 		if !ticks.Sleep(ctx, time.Until(next)) || ctx.Err() != nil {
 			return
@@ -98,20 +98,19 @@ func (a *app) write(ctx context.Context, writer int, targets []Target, rate floa
 			a.store(ctx, to, id, data)
 			continue
 		}
-		_ = a.nc.Publish("hw.fire."+to.Tenant+"."+to.Channel, data) // at most once
+		_ = a.nc.Publish("hw.fire."+to.Tenant+"."+to.Channel, data) // at-most-once delivery
 	}
 }
 
-// ackWithin is for how long an acknowledgement is awaited before the
-// publication is sent again, and lastWithin for how long that of the last ones
-// when the run is over.
+// ackWithin is the time to wait for an acknowledgement before retrying. lastWithin is how
+// long retries continue after the run has ended.
 const (
 	ackWithin  = 2 * time.Second
 	lastWithin = 10 * time.Second
 )
 
-// store publishes until the stream has acknowledged. A publication under way when
-// ctx ends has a little more time, so that few stay unknown.
+// store retries a publication until JetStream acknowledges it. It continues for lastWithin
+// after ctx is done, so that few publications have an unknown outcome.
 func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 	e := event.Event{Client: a.name, Channel: to.FullName(), ID: id}
 	m := &nats.Msg{Subject: "hw.pub." + to.Tenant + "." + to.Channel, Data: data}
@@ -133,14 +132,14 @@ func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 			a.cfg.Tell(e)
 			return
 		}
-		if !errors.Is(err, context.DeadlineExceeded) { // refused at once: there is no connection, or no leader
+		if !errors.Is(err, context.DeadlineExceeded) { // failed immediately: no connection or no leader
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
 }
 
-// epoch returns that of the stream that acknowledged. It is read again when
-// the numbers went back, as the stream was made anew then.
+// epoch returns the epoch of the JetStream stream that sent ack. It refreshes the cached
+// value if sequence numbers go backwards, which means that the stream was recreated.
 func (a *app) epoch(ack *jetstream.PubAck) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"hawser/edge/frame"
 )
 
-// repeat does step at a pace, until the connection or the client ends.
+// repeat calls step at the given interval until step fails or the client stops.
 func (h *hostile) repeat(every time.Duration, step func() error) error {
 	for h.ctx.Err() == nil {
 		if err := step(); err != nil {
@@ -19,7 +19,7 @@ func (h *hostile) repeat(every time.Duration, step func() error) error {
 	return nil
 }
 
-// ignorePings reads all, pings too, and answers nothing.
+// ignorePings reads all frames but never responds to pings.
 func (h *hostile) ignorePings(c *conn) error {
 	if err := h.greet(c, ""); err != nil {
 		return err
@@ -28,7 +28,7 @@ func (h *hostile) ignorePings(c *conn) error {
 	return nil
 }
 
-// floodPings sends pings by the hundred.
+// floodPings sends pings in bursts of 100.
 func (h *hostile) floodPings(c *conn) error {
 	if err := h.greet(c, ""); err != nil {
 		return err
@@ -44,7 +44,7 @@ func (h *hostile) floodPings(c *conn) error {
 	})
 }
 
-// forgeToken resumes with a token that is old, changed, cut off or made up.
+// forgeToken resumes with a stale, corrupted, truncated or invented token.
 func (h *hostile) forgeToken(c *conn) error {
 	forged := []byte(h.token())
 	switch {
@@ -62,7 +62,7 @@ func (h *hostile) forgeToken(c *conn) error {
 	return nil
 }
 
-// doubleSession resumes the session of a connection that is still there.
+// doubleSession resumes a session whose original connection is still open.
 func (h *hostile) doubleSession(c *conn) error {
 	if err := h.greet(c, ""); err != nil {
 		return err
@@ -79,8 +79,7 @@ func (h *hostile) doubleSession(c *conn) error {
 	return nil
 }
 
-// stretchHandshake sends the upgrade request byte by byte, and starts again before
-// it is complete.
+// stretchHandshake sends the upgrade request one byte at a time and never completes it.
 func (h *hostile) stretchHandshake(c *conn) error {
 	text, n := fmt.Sprintf(request, h.tenant), 0
 	return h.repeat(200*time.Millisecond, func() error {
@@ -90,7 +89,7 @@ func (h *hostile) stretchHandshake(c *conn) error {
 	})
 }
 
-// floodFragments sends one message without an end.
+// floodFragments sends an endless fragmented message.
 func (h *hostile) floodFragments(c *conn) error {
 	if err := h.greet(c, ""); err != nil {
 		return err
@@ -98,7 +97,7 @@ func (h *hostile) floodFragments(c *conn) error {
 	const burst = 1000
 	part := func(op frame.Opcode) []byte {
 		b := frame.AppendMasked(nil, op, []byte("x"), mask)
-		b[0] &^= 0x80 // FIN, RFC 6455 §5.2
+		b[0] &^= 0x80 // clear FIN, RFC 6455 §5.2
 		return b
 	}
 	if _, err := c.Write(part(frame.Text)); err != nil {
@@ -114,7 +113,7 @@ func (h *hostile) floodFragments(c *conn) error {
 	})
 }
 
-// sendBadFrame sends a frame that RFC 6455 forbids, or bytes that are no frame.
+// sendBadFrame sends a frame that violates RFC 6455, or random bytes.
 func (h *hostile) sendBadFrame(c *conn) error {
 	if err := h.greet(c, ""); err != nil {
 		return err
@@ -127,9 +126,9 @@ func (h *hostile) sendBadFrame(c *conn) error {
 		bad = binary.BigEndian.AppendUint64([]byte{0x82, 0xff}, 1<<63|1)
 	case 2: // a reserved opcode, §5.2
 		bad[0] = 0x83
-	case 3: // a continuation of nothing, §5.4
+	case 3: // a continuation frame with no initial frame, §5.4
 		bad[0] = 0x80
-	case 4: // a control frame in two parts, §5.5
+	case 4: // a fragmented control frame, §5.5
 		bad[0] = 0x09
 	case 5:
 		for i := range bad {

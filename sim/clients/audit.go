@@ -11,10 +11,10 @@ import (
 	"hawser/sim/event"
 )
 
-// Audit returns, as events, whether the journal has each connection opened and
-// closed once. It reads the journal, whose own events come once at most, after
-// all clients have gone, and again until it is exact and nothing is open, or
-// within is over.
+// Audit checks that the journal has exactly one open and one close record for each
+// connection, and returns the result as events. It queries the journal because live session
+// events are delivered at most once. Call it after all clients have disconnected. It
+// retries until the audit is exact with no open connections, or until within has elapsed.
 func Audit(ctx context.Context, client *adminclient.Client, within time.Duration) []event.Event {
 	var books *api.Audit
 	var err error

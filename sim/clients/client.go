@@ -18,43 +18,42 @@ import (
 	"hawser/sim/scenario"
 )
 
-// sdkClient is a client that runs the production SDK, and tells what its
-// application sees.
+// sdkClient runs the production SDK and records the events that an application would see.
 type sdkClient struct {
 	// Immutable after connect.
 	cfg   *Config
 	name  string // "c17"
 	crowd *scenario.Crowd
 	sdk   *client.Client
-	stop  context.CancelFunc // ends publish; nil without it
+	stop  context.CancelFunc // stops publish; nil if the client does not publish
 
-	publishing sync.WaitGroup // publish
-	up         atomic.Bool    // connected, as the application sees it
+	publishing sync.WaitGroup // tracks the publish goroutine
+	up         atomic.Bool    // whether the application sees the client as connected
 	random     *rand.Rand     // owned by connect, then by publish
 
-	session atomic.Pointer[client.Session] // as the last event had it; nil before the first
-	latest  atomic.Pointer[socket]         // the one opened last
-	inUse   atomic.Pointer[socket]         // the one that the session is on
+	session atomic.Pointer[client.Session] // as of the last recorded event; initially nil
+	latest  atomic.Pointer[socket]         // most recently opened socket
+	inUse   atomic.Pointer[socket]         // socket that currently carries the session
 
 	mu       sync.Mutex
-	entry    string                   // the node dialed last, which may relay to another
+	entry    string                   // most recently dialed node, which may relay to another
 	channels map[string]*subscription // by name
 }
 
-// subscription is one with the events of publications that came before Subscribe
-// returned.
+// subscription wraps an SDK subscription and buffers the events for publications that
+// arrive before Subscribe returns.
 type subscription struct {
 	sub   *client.Subscription
 	early []event.Event
 }
 
-// connect makes the client of a place, connects it and subscribes it to its
-// channels. The result is never nil.
-func (c *Config) connect(ctx context.Context, p *place) (*sdkClient, error) {
+// connect creates the client for a slot, connects it and subscribes to its channels. It
+// returns a non-nil client even on error.
+func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	crowd := p.crowd
-	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.dice(clientDice, p.number)}
+	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.newRand(clientRandStream, p.number)}
 	cfg := client.Config{URL: "ws://" + Balancer + "/ws/" + Tenant(c.Scenario, crowd), Name: v.name, QueueLen: 64, Dial: v.dial,
-		OnState: v.tellState, OnResubscribed: v.tellResubscribed, OnGap: v.tellGap, OnDegraded: v.tellDegraded, OnMove: v.moved, Rand: c.dice(backoffDice, p.number)}
+		OnState: v.recordState, OnResubscribed: v.recordResubscribed, OnGap: v.recordGap, OnDegraded: v.recordDegraded, OnMove: v.moved, Rand: c.newRand(backoffRandStream, p.number)}
 	switch crowd.Kind {
 	case "json":
 		cfg.Protocol = client.JSON
@@ -65,7 +64,7 @@ func (c *Config) connect(ctx context.Context, p *place) (*sdkClient, error) {
 	}
 	var err error
 	if v.sdk, err = client.New(cfg); err != nil {
-		panic(err) // the configuration is ours
+		panic(err) // an invalid configuration is a bug in this package
 	}
 	if err := v.sdk.Connect(ctx); err != nil {
 		return v, fmt.Errorf("%s: connect: %w", v.name, err)
@@ -84,19 +83,19 @@ func (c *Config) connect(ctx context.Context, p *place) (*sdkClient, error) {
 	return v, nil
 }
 
-// zeros is a source of randomness that makes each backoff the shortest.
+// zeros is a random source that always selects the shortest backoff.
 type zeros struct{}
 
-// Uint64 implements rand.Source. It must not return 0 alone: math/rand would
-// draw again for ever.
+// Uint64 implements rand.Source. It cannot return 0, because math/rand would reject that
+// value and loop forever.
 func (zeros) Uint64() uint64 { return 1<<32 | 1 }
 
-// fullName is a channel with its tenant.
+// fullName returns the channel name qualified by its tenant.
 func (v *sdkClient) fullName(channel string) string {
 	return Tenant(v.cfg.Scenario, v.crowd) + "/" + channel
 }
 
-func (v *sdkClient) tell(e event.Event) {
+func (v *sdkClient) recordEvent(e event.Event) {
 	e.Client = v.name
 	v.cfg.Tell(e)
 }
@@ -106,7 +105,7 @@ func (v *sdkClient) subscribe(ctx context.Context, channel string) error {
 	v.mu.Lock()
 	v.channels[channel] = s
 	v.mu.Unlock()
-	sub, err := v.sdk.Subscribe(ctx, channel, v.takePublication)
+	sub, err := v.sdk.Subscribe(ctx, channel, v.handlePublication)
 	if err != nil {
 		return err
 	}
@@ -114,22 +113,22 @@ func (v *sdkClient) subscribe(ctx context.Context, channel string) error {
 	defer v.mu.Unlock()
 	s.sub = sub
 	at, _ := sub.Position()
-	if len(s.early) > 0 { // Position includes them already
+	if len(s.early) > 0 { // Position already includes these publications
 		at.Seq = s.early[0].Seq - min(s.early[0].Seq, 1)
 	}
-	v.tell(event.Event{Kind: event.Subscribed, Channel: v.fullName(channel), OK: true, Epoch: at.Incarnation, Seq: at.Seq})
+	v.recordEvent(event.Event{Kind: event.Subscribed, Channel: v.fullName(channel), OK: true, Epoch: at.Incarnation, Seq: at.Seq})
 	for _, e := range s.early {
 		e.Epoch = at.Incarnation
-		v.tell(e)
+		v.recordEvent(e)
 	}
 	s.early = nil
 	return nil
 }
 
-// takePublication is the application's handler.
-func (v *sdkClient) takePublication(ctx context.Context, p client.Publication) {
+// handlePublication is the SDK's publication handler.
+func (v *sdkClient) handlePublication(ctx context.Context, p client.Publication) {
 	if v.crowd.Kind == "slow-reader" {
-		ticks.Sleep(ctx, time.Second) // or until it is closed
+		ticks.Sleep(ctx, time.Second) // returns early if the client closes
 	}
 	id, _, _ := bytes.Cut(p.Data, []byte(" "))
 	e := event.Event{Kind: event.Delivered, Channel: v.fullName(p.Channel), ID: string(bytes.Trim(id, `"`)), Seq: p.Seq}
@@ -144,18 +143,18 @@ func (v *sdkClient) takePublication(ctx context.Context, p client.Publication) {
 		at, _ := s.sub.Position()
 		e.Epoch = at.Incarnation
 	}
-	v.tell(e)
+	v.recordEvent(e)
 }
 
-// tellState adds the events of a new state of the connection.
-func (v *sdkClient) tellState(_ context.Context, c client.StateChange) {
+// recordState records the events for a connection state change.
+func (v *sdkClient) recordState(_ context.Context, c client.StateChange) {
 	switch {
 	case c.To == client.Connected:
 		s := v.sdk.Session()
 		v.session.Store(&s)
 		v.inUse.Store(v.latest.Load())
 		v.up.Store(true)
-		v.tell(event.Event{Kind: event.Connected, Session: s.ID, Node: s.Node, OK: s.Resumed})
+		v.recordEvent(event.Event{Kind: event.Connected, Session: s.ID, Node: s.Node, OK: s.Resumed})
 	case c.From == client.Connected && c.To != client.Closed:
 		v.up.Store(false)
 		v.mu.Lock()
@@ -164,28 +163,28 @@ func (v *sdkClient) tellState(_ context.Context, c client.StateChange) {
 		if c.Err != nil {
 			e.Code, e.Cause, e.Text = int(c.Err.Code), c.Err.Cause.Name, c.Err.Error()
 		}
-		v.tell(e)
+		v.recordEvent(e)
 	case c.To == client.Failed:
-		v.tell(event.Event{Kind: event.Note, Text: "the client gives up: " + c.Err.Error()})
+		v.recordEvent(event.Event{Kind: event.Note, Text: "the client gives up: " + c.Err.Error()})
 	}
 }
 
-// tellMove adds the event of a move, unless the last event had that node already.
-func (v *sdkClient) tellMove(now client.Session) {
+// recordMove records a move, unless the previous event already named the same node.
+func (v *sdkClient) recordMove(now client.Session) {
 	if before := v.session.Swap(&now); before.Node != now.Node {
-		v.tell(event.Event{Kind: event.Moved, Node: now.Node, Session: now.ID})
+		v.recordEvent(event.Event{Kind: event.Moved, Node: now.Node, Session: now.ID})
 	}
 }
 
-// moved adds the event of a move when the socket before had ended already. Else its
-// Close does.
+// moved records a move if the previous socket has already closed. Otherwise, socket.Close
+// records it.
 func (v *sdkClient) moved(_ context.Context, now client.Session) {
 	if before := v.inUse.Swap(v.latest.Load()); before != nil && before.closed.Load() {
-		v.tellMove(now)
+		v.recordMove(now)
 	}
 }
 
-func (v *sdkClient) tellResubscribed(_ context.Context, r client.Resubscribed) {
+func (v *sdkClient) recordResubscribed(_ context.Context, r client.Resubscribed) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	e := event.Event{Kind: event.Subscribed, Channel: v.fullName(r.Channel), OK: r.Recovered}
@@ -193,10 +192,10 @@ func (v *sdkClient) tellResubscribed(_ context.Context, r client.Resubscribed) {
 		at, _ := s.sub.Position()
 		e.Epoch, e.Seq = at.Incarnation, at.Seq
 	}
-	v.tell(e)
+	v.recordEvent(e)
 }
 
-func (v *sdkClient) tellGap(_ context.Context, g client.Gap) error {
+func (v *sdkClient) recordGap(_ context.Context, g client.Gap) error {
 	e := event.Event{Kind: event.Gap, Channel: v.fullName(g.Channel)}
 	if g.From != nil {
 		e.Epoch, e.Seq = g.From.Incarnation, g.From.Seq
@@ -204,14 +203,14 @@ func (v *sdkClient) tellGap(_ context.Context, g client.Gap) error {
 	if g.Since != nil {
 		e.ID, e.N = g.Since.Incarnation, int64(g.Since.Seq)
 	}
-	v.tell(e)
+	v.recordEvent(e)
 	return nil
 }
 
-// tellDegraded adds the event with the node in use. During a move that is the next
-// node already, before tellMove has run.
-func (v *sdkClient) tellDegraded(_ context.Context, d client.Degraded) {
-	v.tell(event.Event{Kind: event.DegradedTold, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
+// recordDegraded records a degraded notification from the current node. During a move, this
+// may be the new node even though recordMove has not run yet.
+func (v *sdkClient) recordDegraded(_ context.Context, d client.Degraded) {
+	v.recordEvent(event.Event{Kind: event.DegradedTold, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
 }
 
 func (v *sdkClient) dial(ctx context.Context, _, address string) (net.Conn, error) {
@@ -222,29 +221,29 @@ func (v *sdkClient) dial(ctx context.Context, _, address string) (net.Conn, erro
 	v.mu.Lock()
 	v.entry = to
 	v.mu.Unlock()
-	v.tell(event.Event{Kind: event.Dialed, Node: to})
+	v.recordEvent(event.Event{Kind: event.Dialed, Node: to})
 	s := &socket{Conn: conn, v: v, to: to}
 	v.latest.Store(s)
 	return s, nil
 }
 
-// socket adds an event when it is closed.
+// socket is a net.Conn that records an event when it is closed.
 type socket struct {
 	net.Conn
 	v      *sdkClient
 	to     string
 	once   sync.Once
-	closed atomic.Bool // the event was added
+	closed atomic.Bool // set after the event is recorded
 }
 
-// Close implements net.Conn. When the client is connected all the same, another
-// socket has taken over.
+// Close implements net.Conn. If the client is still connected, another socket has taken
+// over, and Close records a move.
 func (s *socket) Close() error {
 	s.once.Do(func() {
-		s.v.tell(event.Event{Kind: event.SocketClosed, Node: s.to})
+		s.v.recordEvent(event.Event{Kind: event.SocketClosed, Node: s.to})
 		s.closed.Store(true)
 		if state, _ := s.v.sdk.State(); state == client.Connected && s.v.up.Load() {
-			s.v.tellMove(s.v.sdk.Session())
+			s.v.recordMove(s.v.sdk.Session())
 		}
 	})
 	return s.Conn.Close()
@@ -261,30 +260,30 @@ func (v *sdkClient) publish(ctx context.Context) {
 		}
 		channel := channels[v.random.IntN(len(channels))]
 		id := fmt.Sprintf("%s-%d", v.name, n)
-		v.tell(event.Event{Kind: event.Published, Channel: v.fullName(channel), ID: id})
+		v.recordEvent(event.Event{Kind: event.Published, Channel: v.fullName(channel), ID: id})
 		bounded, cancel := context.WithTimeout(ctx, 10*time.Second)
 		err := v.sdk.Publish(bounded, channel, []byte(`"`+id+`"`))
 		cancel()
 		switch {
-		case err != nil: // stored or not: the client cannot know
-			v.tell(event.Event{Kind: event.Unknown, Channel: v.fullName(channel), ID: id, Text: err.Error()})
-		case v.crowd.History: // nor the position
-			v.tell(event.Event{Kind: event.Acked, Channel: v.fullName(channel), ID: id})
+		case err != nil: // the publication may or may not have been stored
+			v.recordEvent(event.Event{Kind: event.Unknown, Channel: v.fullName(channel), ID: id, Text: err.Error()})
+		case v.crowd.History: // the SDK does not return the position
+			v.recordEvent(event.Event{Kind: event.Acked, Channel: v.fullName(channel), ID: id})
 		}
 	}
 }
 
-// close ends the client for good.
+// close shuts the client down permanently.
 func (v *sdkClient) close(ctx context.Context) error {
 	if v.stop != nil {
 		v.stop()
 	}
 	v.publishing.Wait()
-	v.tell(event.Event{Kind: event.ClientEnded})
+	v.recordEvent(event.Event{Kind: event.ClientEnded})
 	v.mu.Lock()
 	for channel, s := range v.channels {
 		if s.sub != nil && s.sub.Err() != nil {
-			v.tell(event.Event{Kind: event.Unsubscribed, Channel: v.fullName(channel), Text: s.sub.Err().Error()})
+			v.recordEvent(event.Event{Kind: event.Unsubscribed, Channel: v.fullName(channel), Text: s.sub.Err().Error()})
 		}
 	}
 	v.mu.Unlock()

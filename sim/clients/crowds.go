@@ -8,8 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Tenant is that of a crowd, which is one of s.Clients: two have the same only
-// by every other.
+// Tenant returns the tenant of a crowd, which must point into s.Clients. Crowds alternate
+// between two tenants.
 func Tenant(s *scenario.Scenario, crowd *scenario.Crowd) string {
 	return [...]string{"acme", "bolt"}[index(s, crowd)%2]
 }
@@ -20,11 +20,11 @@ func index(s *scenario.Scenario, crowd *scenario.Crowd) int {
 			return i
 		}
 	}
-	panic("clients: a crowd of another scenario")
+	panic("clients: crowd does not belong to this scenario")
 }
 
-// Channels are those of a crowd, which is one of s.Clients. Two tenants have the
-// same names.
+// Channels returns the channels of a crowd, which must point into s.Clients. Both tenants
+// use the same channel names.
 func Channels(s *scenario.Scenario, crowd *scenario.Crowd) []string {
 	names := make([]string, max(crowd.Channels, 1))
 	for i := range names {
@@ -33,16 +33,16 @@ func Channels(s *scenario.Scenario, crowd *scenario.Crowd) []string {
 	return names
 }
 
-// Target is a channel as an application sees it.
+// Target is a channel that a backend publishes to.
 type Target struct {
 	Tenant, Channel string
 	History         bool
 }
 
-// FullName is the channel with its tenant.
+// FullName returns the channel name qualified by its tenant.
 func (t Target) FullName() string { return t.Tenant + "/" + t.Channel }
 
-// Targets are the channels that an application of s publishes to.
+// Targets returns the channels that app publishes to in scenario s.
 func Targets(s *scenario.Scenario, app scenario.App) (all []Target) {
 	for k := range s.Clients {
 		crowd := &s.Clients[k]
@@ -56,7 +56,7 @@ func Targets(s *scenario.Scenario, app scenario.App) (all []Target) {
 	return all
 }
 
-// class is what the names of a crowd's channels begin with.
+// class returns the prefix of a crowd's channel names.
 func class(crowd *scenario.Crowd) string {
 	switch {
 	case !crowd.History:
@@ -67,8 +67,8 @@ func class(crowd *scenario.Crowd) string {
 	return "sim.history"
 }
 
-// Rules are the channel rules that the crowds of s need. History is kept as in
-// the first rule of own that has some, by so many servers.
+// Rules returns the channel rules that the crowds of s need. History rules use the given
+// number of replicas and copy their other settings from the first history rule in own.
 func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []config.ChannelRule {
 	kept := config.ChannelRule{}
 	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.History }); i >= 0 {
@@ -90,7 +90,8 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 	return rules
 }
 
-// rule is r for the channels of a crowd, with all rights there.
+// rule returns a copy of r that matches a crowd's channels and allows subscribing and
+// publishing.
 func rule(r config.ChannelRule, crowd *scenario.Crowd) config.ChannelRule {
 	r.Pattern = class(crowd) + ".>"
 	r.Subscribe, r.Publish, r.PublishTo = config.Allow, config.Allow, config.ToChannel

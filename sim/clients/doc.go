@@ -1,25 +1,24 @@
-// Package clients has all that uses a simulated cluster: clients with the
-// production SDK, hostile clients, and applications that publish with plain NATS.
-// Tiers S1 and S3 share it, so that the same events mean the same in both; the
-// tenants, channels and channel rules of a scenario's crowds are those of S0 too.
+// Package clients generates the workload for a simulated cluster: clients that use the
+// production SDK, hostile clients, and backends that publish through NATS. Tiers S1 and S3
+// share this package, so their events have the same meaning. Tier S0 uses its tenants,
+// channels and channel rules.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Crowd: a `clients` line of a scenario.
-//   - Place: one number in a crowd. Where clients do not stay, several have it, one
-//     after the other.
-//   - Hostile: a client that answers no ping, forges tokens or breaks RFC 6455,
-//     again and again. A run with some shows that others do not notice them.
-//   - App: an application at NATS. Writer: one of its goroutines, with channels of
-//     its own.
+//   - A crowd is the group of clients defined by one `clients` line in a scenario.
+//   - A slot is one client number in a crowd. If sessions have a limited lifetime,
+//     successive clients occupy the same slot.
+//   - A hostile client repeatedly ignores pings, forges tokens or violates RFC 6455.
+//     Scenarios use hostile clients to verify that other clients are unaffected.
+//   - An app is a backend connected to NATS. Each of its writer goroutines publishes to a
+//     separate set of channels.
 //
 // # Goroutines
 //
-// One for each client that publishes, does not stay or is hostile, one more for
-// each connection of a hostile one, and up to 8 for each application.
-// Users.Close joins all of them. Those of the SDK end with its clients.
+// A client has a goroutine if it publishes, has a limited lifetime or is hostile. Each
+// hostile connection has a reader goroutine, and each app has up to 8 writers. Users.Close
+// waits for all of them. The SDK's goroutines exit when their clients close.
 //
-// # What it refuses to do
-//
-// It judges nothing, and knows of the cluster what its users know.
+// The package records events but does not check them. It sees the cluster only through
+// public interfaces.
 package clients

@@ -8,8 +8,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Histories are the streams behind the channels with history. Faults hit all of
-// them.
+// Histories returns the JetStream streams that store channel history.
 func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
 	js, err := jetstream.New(nc)
 	if err != nil {
@@ -25,8 +24,8 @@ func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
 	return streams, errors.Join(append(errs, names.Err())...)
 }
 
-// DeleteHistory deletes the streams behind the channels with history, which is
-// how applications empty them. The leading node makes them anew.
+// DeleteHistory deletes the JetStream streams that store channel history, which is how
+// backends clear them. The leader recreates them.
 func DeleteHistory(ctx context.Context, nc *nats.Conn) error {
 	streams, err := Histories(ctx, nc)
 	if err != nil {

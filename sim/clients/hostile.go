@@ -17,9 +17,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// attacks are what the hostile kinds of scenario.Kinds do with a connection. Each
-// returns when the connection has ended or there is nothing more to do. They are
-// paced: a run measures how hawser answers, not how fast a machine is.
+// attacks maps each hostile kind in scenario.Kinds to its behavior on one connection. A
+// function returns when it has finished or the connection has closed. All are rate-limited,
+// because a run tests hawser's response and not the machine's speed.
 var attacks = map[string]func(h *hostile, c *conn) error{
 	"never-pong":     (*hostile).ignorePings,
 	"ping-flood":     (*hostile).floodPings,
@@ -30,24 +30,24 @@ var attacks = map[string]func(h *hostile, c *conn) error{
 	"bad-frames":     (*hostile).sendBadFrame,
 }
 
-// hostile is a client that attacks with one connection after the other.
+// hostile is a client that misbehaves on a series of connections.
 type hostile struct {
-	ctx     context.Context // its life
-	kind    string          // of attacks
+	ctx     context.Context // lifetime of the client
+	kind    string          // key in attacks
 	tenant  string
-	channel string // it subscribes to this one, if it gets that far
+	channel string // channel to subscribe to after connecting
 	connect func(ctx context.Context) (net.Conn, error)
 	random  *rand.Rand // owned by run
 
-	tokens []string // resume tokens of the last connections, maxTokens at most, the newest last
+	tokens []string // up to maxTokens recent resume tokens, newest last
 }
 
-const maxTokens = 8 // a connection presents one of them, by chance
+const maxTokens = 8 // forgeToken picks one of them at random
 
-// hostile returns the hostile client of a place.
-func (c *Config) hostile(ctx context.Context, p *place) *hostile {
+// hostile returns the hostile client for a slot.
+func (c *Config) hostile(ctx context.Context, p *slot) *hostile {
 	return &hostile{ctx: ctx, kind: p.crowd.Kind, tenant: Tenant(c.Scenario, p.crowd), channel: Channels(c.Scenario, p.crowd)[0],
-		random: c.dice(clientDice, p.number), connect: func(ctx context.Context) (net.Conn, error) {
+		random: c.newRand(clientRandStream, p.number), connect: func(ctx context.Context) (net.Conn, error) {
 			conn, _, err := c.Dial(ctx, p.name(), Balancer)
 			return conn, err
 		}}
@@ -60,21 +60,21 @@ const betweenAttacks = time.Second
 func (h *hostile) run() {
 	for h.ctx.Err() == nil {
 		if c, err := h.dial(); err == nil {
-			_ = attacks[h.kind](h, c) // hawser is meant to end it; the next one follows in any case
+			_ = attacks[h.kind](h, c) // errors are expected, because hawser closes the connection
 			c.close()
 		}
 		h.pause(time.Duration(h.random.ExpFloat64() * float64(betweenAttacks)))
 	}
 }
 
-func (h *hostile) pause(d time.Duration) { ticks.Sleep(h.ctx, d) } // callers look at ctx
+func (h *hostile) pause(d time.Duration) { ticks.Sleep(h.ctx, d) } // callers check ctx
 
-// conn is a connection that ends with its client. Its reader is one goroutine,
-// started by greet.
+// conn is a connection that closes when its client stops. greet starts its reader
+// goroutine.
 type conn struct {
 	net.Conn
 	stop func() bool
-	read chan struct{} // closed when the reader has ended; nil without one
+	read chan struct{} // closed when the reader exits; nil if there is no reader
 }
 
 func (h *hostile) dial() (*conn, error) {
@@ -82,18 +82,18 @@ func (h *hostile) dial() (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, stop: context.AfterFunc(h.ctx, func() { _ = c.Close() })}, nil // it may be closed already
+	return &conn{Conn: c, stop: context.AfterFunc(h.ctx, func() { _ = c.Close() })}, nil // may already be closed
 }
 
 func (c *conn) close() {
 	c.stop()
-	_ = c.Close() // as above
+	_ = c.Close() // may already be closed
 	if c.read != nil {
 		<-c.read
 	}
 }
 
-// mask is constant, as no proxy between needs protection from it; RFC 6455 §10.3.
+// mask can be constant because there are no intermediaries to protect. See RFC 6455 §10.3.
 var mask = [4]byte{7, 1, 9, 3}
 
 func (c *conn) send(op frame.Opcode, payload []byte) error {
@@ -104,18 +104,18 @@ func (c *conn) send(op frame.Opcode, payload []byte) error {
 const request = "GET /ws/%s HTTP/1.1\r\nHost: sim\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n" +
 	"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n\r\n"
 
-// answerWithin is how long a hostile client waits for an answer that it needs.
+// answerWithin is how long a hostile client waits for a response.
 const answerWithin = 10 * time.Second
 
 var errRefused = errors.New("clients: refused")
 
-// greet does what well-behaved clients do: the handshake, connect with a resume
-// token, and subscribe. What comes after that is read and dropped.
+// greet performs a normal handshake, connects with the given resume token, and subscribes.
+// All later input is discarded.
 func (h *hostile) greet(c *conn, resume string) error {
 	if _, err := fmt.Fprintf(c, request, h.tenant); err != nil {
 		return err
 	}
-	_ = c.SetReadDeadline(time.Now().Add(answerWithin)) // fails on a closed one, as the next read
+	_ = c.SetReadDeadline(time.Now().Add(answerWithin)) // if this fails, so does the next read
 	in := bufio.NewReader(c)
 	answer, err := http.ReadResponse(in, nil)
 	if err != nil {
@@ -131,16 +131,16 @@ func (h *hostile) greet(c *conn, resume string) error {
 	if err := h.keepToken(in); err != nil {
 		return err
 	}
-	_ = c.SetReadDeadline(time.Time{}) // as above
+	_ = c.SetReadDeadline(time.Time{}) // if this fails, so does the next read
 	c.read = make(chan struct{})
-	go func() { // joined by close
+	go func() { // close waits for this goroutine
 		defer close(c.read)
-		_, _ = io.Copy(io.Discard, in) // ends with the connection
+		_, _ = io.Copy(io.Discard, in) // returns when the connection closes
 	}()
 	return c.send(frame.Text, fmt.Appendf(nil, `{"id":2,"subscribe":{"channel":%q}}`, h.channel))
 }
 
-// keepToken reads up to the answer to connect, and keeps its resume token.
+// keepToken reads until the connect response arrives and saves its resume token.
 func (h *hostile) keepToken(in *bufio.Reader) error {
 	var got []byte
 	for {
@@ -170,7 +170,7 @@ func (h *hostile) keepToken(in *bufio.Reader) error {
 	}
 }
 
-// token returns one of an earlier connection; "" before there is one.
+// token returns a random resume token from an earlier connection, or "" if there is none.
 func (h *hostile) token() string {
 	if len(h.tokens) == 0 {
 		return ""

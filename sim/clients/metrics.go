@@ -11,14 +11,14 @@ import (
 	"hawser/sim/event"
 )
 
-// queue is a bounded queue of a node, by its metric.
+// queue describes a bounded queue in a node and the metric that reports its size.
 type queue struct {
 	metric, name string
 	limit        func(c config.Config) int64
 }
 
-// queues are those with a gauge. The others refuse or drop beyond their limit,
-// and count it.
+// queues lists the queues that have a gauge. Other queues reject or drop items at their
+// limit and count them.
 var queues = []queue{
 	{"hawser_actors_stuck_bytes", "bytes behind full sockets", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
 	{"hawser_actors_hot_bytes", "bytes in hot buffers", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
@@ -30,8 +30,9 @@ var queues = []queue{
 	{"hawser_fabric_interests", "channels at NATS", func(config.Config) int64 { return fabric.DefaultMaxInterests }},
 }
 
-// ReadMetrics returns the events for /metrics of a node with configuration c: its
-// accounts, and the queues that have a limit. open is how many connections it has.
+// ReadMetrics converts a node's /metrics output to events for its connection counts and
+// bounded queues. c is the node's configuration, which supplies the limits. open is the
+// number of open connections.
 func ReadMetrics(r io.Reader, id string, c config.Config) (events []event.Event, open int64, err error) {
 	names := []string{"hawser_actors_opened_total", "hawser_actors_closed_total", "hawser_actors_connections"}
 	for _, q := range queues {
@@ -44,14 +45,15 @@ func ReadMetrics(r io.Reader, id string, c config.Config) (events []event.Event,
 	open = int64(sums[2])
 	events = append(events, event.Event{Kind: event.Accounts, Node: id, N: int64(sums[0]), Seq: uint64(sums[1]), Size: open})
 	for i, q := range queues {
-		if limit := q.limit(c); limit > 0 { // 0 of max_connections is no limit
+		if limit := q.limit(c); limit > 0 { // max_connections of 0 means no limit
 			events = append(events, event.Event{Kind: event.Queue, Node: id, Text: q.name, N: int64(sums[3+i]), Size: limit})
 		}
 	}
 	return events, open, nil
 }
 
-// sumSeries sums the series of each name in Prometheus' text form.
+// sumSeries returns the sum of all series for each metric name. The input is in the
+// Prometheus text format.
 func sumSeries(r io.Reader, names []string) ([]float64, error) {
 	sums := make([]float64, len(names))
 	lines := bufio.NewScanner(r)

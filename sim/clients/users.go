@@ -16,85 +16,85 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Balancer is the address that clients connect to. Any other address that a
-// client dials is a node's own, to which a move sent it.
+// Balancer is the address of the simulated load balancer. Clients dial a node's own address
+// only when following a move request.
 const Balancer = "front.sim:80"
 
-// Config connects the users to a cluster. All fields are required.
+// Config connects the workload to a cluster. All fields are required.
 type Config struct {
 	Scenario *scenario.Scenario
 	Seed     uint64
-	// Tell adds an event at the present moment.
+	// Tell records an event at the current time.
 	Tell func(event.Event)
-	// Dial connects the client of that name, and returns the node it reached.
+	// Dial connects the named client and returns the node that it reached.
 	Dial func(ctx context.Context, client, address string) (conn net.Conn, node string, err error)
-	// NATS connects the application of that name. The connection outlives servers.
+	// NATS connects the named app. The connection must survive server restarts.
 	NATS func(name string) (*nats.Conn, error)
 }
 
-// The purposes of random numbers. Each has its own, so that one more client does
-// not change which nodes are hit.
+// Each purpose has a separate random stream, so that adding a client does not change other
+// random choices.
 const (
-	clientDice = iota + 1
-	backoffDice
-	appDice
-	sessionDice
+	clientRandStream = iota + 1
+	backoffRandStream
+	appRandStream
+	sessionRandStream
 )
 
-func (c *Config) dice(purpose, number int) *rand.Rand {
+func (c *Config) newRand(purpose, number int) *rand.Rand {
 	return rand.New(rand.NewPCG(c.Seed, uint64(purpose)<<32+uint64(number)))
 }
 
-// Users are the clients and applications of a run. Its methods are called from
-// one goroutine.
+// Users holds the clients and apps of a run. Its methods must be called from a single
+// goroutine.
 type Users struct {
 	cfg     *Config
-	places  []*place
+	slots   []*slot
 	apps    []*app
-	stop    context.CancelFunc // ends replaceClients and hostile clients; nil before they began
-	running sync.WaitGroup     // replaceClients and hostile clients
+	stop    context.CancelFunc // stops replaceClients and hostile clients; nil until they start
+	running sync.WaitGroup     // tracks replaceClients and hostile clients
 }
 
-// place is one number in a crowd.
-type place struct {
+// slot is one client number in a crowd.
+type slot struct {
 	number int
 	crowd  *scenario.Crowd
-	now    *sdkClient // owned by Connect, replaceClients and Close in turn; nil for a hostile one
+	now    *sdkClient // owned by Connect, then replaceClients, then Close; nil if hostile
 }
 
-func (p *place) name() string { return fmt.Sprintf("c%d", p.number) }
+func (p *slot) name() string { return fmt.Sprintf("c%d", p.number) }
 
-// New numbers the clients of all crowds. None is connected yet.
+// New assigns a number to every client in the scenario. It does not connect them.
 func New(cfg Config) *Users {
 	u := &Users{cfg: &cfg}
 	for k := range cfg.Scenario.Clients {
 		for range cfg.Scenario.Clients[k].Count {
-			u.places = append(u.places, &place{number: len(u.places), crowd: &cfg.Scenario.Clients[k]})
+			u.slots = append(u.slots, &slot{number: len(u.slots), crowd: &cfg.Scenario.Clients[k]})
 		}
 	}
 	return u
 }
 
-// Names are those of all clients, by number.
+// Names returns the names of all clients, indexed by number.
 func (u *Users) Names() []string {
-	names := make([]string, len(u.places))
-	for i, p := range u.places {
+	names := make([]string, len(u.slots))
+	for i, p := range u.slots {
 		names[i] = p.name()
 	}
 	return names
 }
 
-// Connect connects and subscribes all clients, some at a time, and then starts
-// the hostile ones and the replacement of those that do not stay. An error says
-// that a client could not connect; Close is to be called all the same.
+// Connect connects and subscribes all regular clients, a few at a time. It then starts the
+// hostile clients and begins replacing clients whose sessions have a limited lifetime. It
+// returns an error if any client cannot connect. Close must be called in either case.
 func (u *Users) Connect(ctx context.Context) error {
 	const atATime = 32
 	errs := make([]error, atATime)
 	var group sync.WaitGroup
 	for k := range atATime {
 		group.Go(func() {
-			for i := k; i < len(u.places) && errs[k] == nil; i += atATime {
-				if p := u.places[i]; attacks[p.crowd.Kind] == nil {
+			for i := k; i < len(u.slots) && errs[k] == nil; i += atATime {
+				if p := u.slots[i]; attacks[p.crowd.Kind] == nil {
 					p.now, errs[k] = u.cfg.connect(ctx, p)
 				}
 			}
@@ -106,7 +106,7 @@ func (u *Users) Connect(ctx context.Context) error {
 	}
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	u.stop = stop
-	for _, p := range u.places {
+	for _, p := range u.slots {
 		switch {
 		case p.now == nil:
 			u.running.Go(u.cfg.hostile(life, p).run)
@@ -117,16 +117,16 @@ func (u *Users) Connect(ctx context.Context) error {
 	return nil
 }
 
-// leaveWithin bounds the goodbye of a client whose session is over.
+// leaveWithin is the timeout for closing a client at the end of its session.
 const leaveWithin = 15 * time.Second
 
-// replaceClients ends the client of a place after a while and connects another
-// one, again and again.
-func (u *Users) replaceClients(ctx context.Context, p *place) {
-	random := u.cfg.dice(sessionDice, p.number)
+// replaceClients repeatedly closes a slot's client after a random lifetime and connects a
+// new client.
+func (u *Users) replaceClients(ctx context.Context, p *slot) {
+	random := u.cfg.newRand(sessionRandStream, p.number)
 	for ticks.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(p.crowd.Session))) {
 		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveWithin)
-		_ = p.now.close(leaving) // its socket is cut in any case
+		_ = p.now.close(leaving) // the socket is closed even on error
 		cancel()
 		next, err := u.cfg.connect(ctx, p)
 		if p.now = next; err != nil && ctx.Err() == nil {
@@ -135,7 +135,7 @@ func (u *Users) replaceClients(ctx context.Context, p *place) {
 	}
 }
 
-// Publish connects the applications, which publish until Close.
+// Publish starts the apps, which publish until Close.
 func (u *Users) Publish() error {
 	for i, a := range u.cfg.Scenario.Apps {
 		started, err := u.cfg.startApp(i, a)
@@ -149,8 +149,8 @@ func (u *Users) Publish() error {
 	return nil
 }
 
-// Close ends all users, the applications first, so that clients still get the
-// last publications. ctx bounds the clients' goodbyes.
+// Close stops the apps and then the clients, so that clients can receive the final
+// publications. ctx limits the time spent closing clients.
 func (u *Users) Close(ctx context.Context) error {
 	for _, a := range u.apps {
 		a.close()
@@ -159,9 +159,9 @@ func (u *Users) Close(ctx context.Context) error {
 		u.stop()
 	}
 	u.running.Wait()
-	errs := make([]error, len(u.places))
+	errs := make([]error, len(u.slots))
 	var group sync.WaitGroup
-	for i, p := range u.places {
+	for i, p := range u.slots {
 		if p.now != nil {
 			group.Go(func() { errs[i] = p.now.close(ctx) })
 		}

@@ -9,16 +9,17 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Founders is how many nodes found the cluster: an odd number of the voters.
+// Founders returns the number of nodes that bootstrap the cluster: the voter count, rounded
+// down to an odd number.
 func Founders(s *scenario.Scenario) int {
 	n := s.VoterCount()
 	return n - (n+1)%2
 }
 
-// BaseConfig is the user's configuration with what the scenario sets, as far as it
-// can be that of simulated nodes: names, addresses, certificates and keys are taken
-// out, the rest stays. replicas is how many NATS servers hold a stream. adapt makes
-// it one of the tier before the scenario's settings apply.
+// BaseConfig derives the configuration of simulated nodes from the user's configuration. It
+// omits names, addresses, certificates and keys. replicas is the replica count for
+// JetStream streams. adapt applies tier-specific changes before the scenario's own settings
+// are applied.
 func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt func(*config.Config)) (config.Config, error) {
 	c := config.Default()
 	c.Edge = user.Edge
@@ -35,7 +36,7 @@ func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt fu
 	return config.Load(config.Sources{Base: c, Flags: s.Set})
 }
 
-// SetNode gives a node's configuration its number and zone.
+// SetNode sets the node ID and zone for the node with the given number.
 func SetNode(c *config.Config, s *scenario.Scenario, number int) {
 	c.Node.ID = fmt.Sprintf("n%d", number)
 	if zones := s.Zones; len(zones) > 0 {

@@ -1,26 +1,23 @@
-// Package driver runs a cluster of real nodes for tiers S1 and S3: it does to it
-// what faults and operators do, and reads from outside what monitoring reads. A
-// tier brings the machines, the network and NATS.
+// Package driver runs a cluster of real nodes for simulator tiers S1 and S3. It injects
+// faults, performs admin operations and monitors the nodes. Each tier supplies the
+// machines, the network and NATS.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Machine: a host with a disk, real or simulated; each tier has its own.
-//   - Node: a member of the cluster, over all processes that its Machine runs.
-//   - Process: one start of a node.
-//   - Verb: how a verb of the scenario language is done.
-//   - Balancer: leads clients to nodes that are ready.
+//   - A Machine is a real or simulated host with a disk.
+//   - A Node is a cluster member. It persists across restarts.
+//   - A Process is a single run of a node.
+//   - A Verb implements one verb of the scenario language.
+//   - The balancer sends clients to nodes that are ready.
 //
 // # Goroutines
 //
-//   - Play runs in the caller's and drives the faults; see package fault.
-//   - lookLoop: one. It asks the nodes whether they are ready, and what they count.
-//   - ringLoop, leaderLoop and awaitExit: one each for a process.
+//   - Play injects faults on the caller's goroutine. See package fault.
+//   - A single healthLoop polls the readiness and metrics of all nodes.
+//   - Each process has a ringLoop, a leaderLoop and an awaitExit.
 //
-// Close joins the loops. awaitExit ends with its process, and Close waits for it
-// too: the tier ends all processes first.
+// Close stops the loops and the processes, and waits for all of these goroutines.
 //
-// # What it refuses to do
-//
-// It judges nothing, and looks inside no node: what it reports comes from the
-// admin endpoint, metrics, NATS and, for panics and warnings, the log.
+// The driver records events but does not check them. It observes nodes only from outside,
+// through the admin endpoint, metrics, NATS and the warnings and panics in the log.
 package driver

@@ -21,72 +21,73 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Tier is what a Driver needs of a tier besides machines.
+// Tier provides the parts of a simulation that differ between tiers.
 type Tier interface {
-	// NATS opens a connection past all faults that outlives NATS servers.
+	// NATS opens a connection that bypasses injected faults and survives server restarts.
 	NATS(name string) (*nats.Conn, error)
 	// Dial connects a client to a node.
 	Dial(ctx context.Context, client string, n *Node) (net.Conn, error)
-	// Join plans the node of that number, which the others will let in.
+	// Join configures a new node with the given number to join the existing cluster.
 	Join(ctx context.Context, number int) (*Node, error)
-	// Twin runs a second process with the id of a node and a copy of its disk.
+	// Twin starts a second process with the same ID as n and a copy of its disk.
 	Twin(n *Node) (Process, error)
 }
 
-// Config is one run. Fields without a default are required.
+// Config describes one run. Fields are required unless a default is documented.
 type Config struct {
 	Tier     Tier
 	Scenario *scenario.Scenario
 	Seed     uint64
 	Log      *event.Log
-	// Verbs are those that the tier does itself: of the network and of NATS.
+	// Verbs holds the tier's own verbs, for network and NATS faults.
 	Verbs map[string]Verb
-	// Transport reaches the admin endpoints past all faults.
+	// Transport reaches the admin endpoints, bypassing injected faults.
 	Transport http.RoundTripper
-	// Token is the operators' for them; "" where they need none.
+	// Token is the admin token, or "" if none is required.
 	Token string
-	// Attempts is how many tries an operation may take. 0 is adminclient's default.
+	// Attempts limits the attempts per admin operation. 0 uses the adminclient default.
 	Attempts int
-	// LookEvery is how often the balancer asks nodes whether they are ready, and
-	// CountEvery how often their metrics are read.
+	// LookEvery is the interval between readiness checks. MetricsInterval is the interval
+	// between metrics scrapes.
 	LookEvery, CountEvery time.Duration
-	// RestartAfter is the pause before a node that ended by itself is started
-	// again; 0: it stays down.
+	// RestartAfter is the delay before restarting a node that exited unexpectedly. If it is
+	// 0, the node stays down.
 	RestartAfter time.Duration
-	// DeployPause is between the end of a node that is restarted and its start.
+	// DeployPause is the downtime of a node during a planned restart.
 	DeployPause time.Duration
-	// Settled, when it is closed, ends the time to settle. nil: all of it passes.
+	// Settled ends the settle period early when it is closed. If it is nil, the full period
+	// elapses.
 	Settled <-chan struct{}
 }
 
-// Driver runs a cluster for one scenario. It implements fault.World. Any goroutine
-// may call its methods.
+// Driver runs a cluster for one scenario. It implements fault.World. Its methods may be
+// called from any goroutine.
 type Driver struct {
 	// Immutable after Open.
 	cfg   Config
 	began time.Time
-	ctx   context.Context // ends with Close
+	ctx   context.Context // canceled by Close
 	stop  context.CancelFunc
 	verbs map[string]Verb
 	web   *http.Client
 	users *clients.Users
 	nats  *nats.Conn
 
-	loops sync.WaitGroup // lookLoop, ringLoop, leaderLoop
-	exits sync.WaitGroup // awaitExit
+	loops sync.WaitGroup // tracks healthLoop, ringLoop and leaderLoop
+	exits sync.WaitGroup // tracks awaitExit
 
-	start   time.Time            // of the scenario: all are connected; owned by Play
+	start   time.Time            // when all clients were connected; owned by Play
 	twins   map[string][]Process // by fault; owned by Play
-	backups map[string][]byte    // of the ring, by fault; owned by Play
+	backups map[string][]byte    // cluster snapshots by fault ID; owned by Play
 
-	telling sync.Mutex // keeps events in the order of their times
+	eventMu sync.Mutex // keeps events in timestamp order
 
-	mu     sync.Mutex // guards the rest
-	nodes  []*Node    // all there ever were, in order
-	number int        // of the node planned last
-	leader string     // the last that was seen to lead
-	random *rand.Rand // the balancer's
-	ready  []*Node    // as of the last look
+	mu     sync.Mutex // guards the fields below
+	nodes  []*Node    // all nodes ever added, in order
+	number int        // highest node number assigned
+	leader string     // most recently observed leader
+	random *rand.Rand // used by the balancer
+	ready  []*Node    // nodes that passed the last readiness check
 }
 
 var (
@@ -94,21 +95,21 @@ var (
 	_ fault.Settling    = (*Driver)(nil)
 )
 
-// balancerDice is the balancer's stream of random numbers; those of clients are in
-// package clients.
-const balancerDice uint64 = 100 << 32
+// balancerRandStream selects the balancer's random stream. Package clients defines the
+// streams for clients.
+const balancerRandStream uint64 = 100 << 32
 
-// New prepares a run, which begins now. It ends with ctx.
+// New returns a Driver and starts the clock for its events. Canceling ctx ends the run.
 func New(ctx context.Context, cfg Config) *Driver {
 	d := &Driver{cfg: cfg, began: time.Now(), twins: make(map[string][]Process), backups: make(map[string][]byte), web: &http.Client{Transport: cfg.Transport},
-		random: rand.New(rand.NewPCG(cfg.Seed, balancerDice))}
+		random: rand.New(rand.NewPCG(cfg.Seed, balancerRandStream))}
 	d.ctx, d.stop = context.WithCancel(ctx)
 	d.verbs = d.allVerbs(cfg.Verbs)
 	d.users = clients.New(clients.Config{Scenario: cfg.Scenario, Seed: cfg.Seed, Tell: d.Tell, Dial: d.dial, NATS: cfg.Tier.NATS})
 	return d
 }
 
-// Open begins to watch the cluster. NATS must be there.
+// Open starts monitoring the cluster. NATS must already be running.
 func (d *Driver) Open() error {
 	var err error
 	if d.nats, err = d.cfg.Tier.NATS("ops"); err != nil {
@@ -117,15 +118,16 @@ func (d *Driver) Open() error {
 	if _, err := d.nats.Subscribe("hw.event.*.session.*", func(m *nats.Msg) { d.Tell(clients.SessionEvent(m.Data)) }); err != nil {
 		return err
 	}
-	d.loops.Go(d.lookLoop)
+	d.loops.Go(d.healthLoop)
 	return nil
 }
 
-// NATSConn is the operators' connection.
+// NATSConn returns the driver's own NATS connection.
 func (d *Driver) NATSConn() *nats.Conn { return d.nats }
 
-// Close ends the watch, then the nodes one after the other: by end, which waits for
-// the process, or, if that is nil, at once and without events.
+// Close stops monitoring and then stops the nodes one at a time. It calls end for each
+// process, and end must wait for the process to exit. If end is nil, the processes are
+// killed without recording events.
 func (d *Driver) Close(end func(Process) error) error {
 	d.stop()
 	d.loops.Wait()
@@ -149,7 +151,7 @@ func (d *Driver) Close(end func(Process) error) error {
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return err // a process that does not end would be waited for without a limit
+		return err // waiting for a stuck process would block forever
 	}
 	d.exits.Wait()
 	d.web.CloseIdleConnections()
@@ -159,10 +161,10 @@ func (d *Driver) Close(end func(Process) error) error {
 	return nil
 }
 
-// Tell adds an event at the present moment.
+// Tell records an event at the current time.
 func (d *Driver) Tell(e event.Event) {
-	d.telling.Lock()
-	defer d.telling.Unlock()
+	d.eventMu.Lock()
+	defer d.eventMu.Unlock()
 	e.At = max(time.Since(d.began), 1)
 	d.cfg.Log.Add(e)
 }
@@ -170,7 +172,7 @@ func (d *Driver) Tell(e event.Event) {
 // Add implements event.Sink for package fault.
 func (d *Driver) Add(e event.Event) { d.Tell(e) }
 
-// Number is that of the next node to plan: 1, 2, …
+// Number allocates the next node number, starting at 1.
 func (d *Driver) Number() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -178,8 +180,7 @@ func (d *Driver) Number() int {
 	return d.number
 }
 
-// Start adds planned nodes to the cluster, launches them, and waits until all are
-// ready.
+// Start adds nodes to the cluster, launches them, and waits until all of them are ready.
 func (d *Driver) Start(nodes ...*Node) error {
 	for _, n := range nodes {
 		d.add(n)
@@ -201,17 +202,17 @@ func (d *Driver) add(n *Node) {
 	d.nodes = append(d.nodes, n)
 }
 
-// All are the nodes that there ever were, in order.
+// All returns every node that was ever added, in order.
 func (d *Driver) All() []*Node {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.nodes)
 }
 
-// ClientNames are those of all clients, by number.
+// ClientNames returns the names of all clients, indexed by number.
 func (d *Driver) ClientNames() []string { return d.users.Names() }
 
-// HitClients are the names of the clients that a fault hits.
+// HitClients returns the names of the clients that a fault affects.
 func (d *Driver) HitClients(f *fault.Fault) (names []string) {
 	all := d.ClientNames()
 	for _, i := range f.Clients {
@@ -220,12 +221,12 @@ func (d *Driver) HitClients(f *fault.Fault) (names []string) {
 	return names
 }
 
-// Play connects clients and applications, does to the cluster what the scenario
-// says, lets all go again and adds what the nodes have counted.
+// Play connects the clients and apps and runs the scenario's faults. It then disconnects
+// the workload and records the nodes' final connection counts.
 func (d *Driver) Play() error {
 	ctx, cancel := context.WithTimeout(d.ctx, Patience)
 	defer cancel()
-	ticks.Sleep(ctx, d.cfg.LookEvery) // until the balancer has seen the nodes
+	ticks.Sleep(ctx, d.cfg.LookEvery) // wait for a readiness check
 	err := context.Cause(ctx)
 	if err == nil {
 		err = d.users.Connect(ctx)
@@ -241,7 +242,7 @@ func (d *Driver) Play() error {
 	defer cancel()
 	err = errors.Join(err, d.users.Close(leaving))
 	if d.ctx.Err() == nil {
-		d.settleAccounts()
+		d.recordFinalCounts()
 	}
 	return err
 }
@@ -250,7 +251,7 @@ func (d *Driver) Play() error {
 func (d *Driver) Now() time.Duration { return time.Since(d.start) }
 
 // SleepUntil implements fault.World.
-func (d *Driver) SleepUntil(ctx context.Context, at time.Duration) { ticks.Sleep(ctx, at-d.Now()) } // early with ctx
+func (d *Driver) SleepUntil(ctx context.Context, at time.Duration) { ticks.Sleep(ctx, at-d.Now()) } // returns early if ctx is done
 
 // Nodes implements fault.World.
 func (d *Driver) Nodes() (ids []string, up []bool) {
@@ -270,15 +271,15 @@ func (d *Driver) Leader() string {
 // Clients implements fault.World.
 func (d *Driver) Clients() int { return len(d.users.Names()) }
 
-// Overlaps implements fault.Overlapping: what happens to a node while it restarts
-// is worth a look.
+// Overlaps implements fault.Overlapping. It returns true so that faults can affect a node
+// while it restarts.
 func (d *Driver) Overlaps() bool { return true }
 
 // Settled implements fault.Settling.
 func (d *Driver) Settled() <-chan struct{} { return d.cfg.Settled }
 
-// dial connects a client: to the node of that address, or to one that the balancer
-// holds for ready. It tries the others when that one does not answer.
+// dial connects a client to the node at address. For the balancer's address, it tries the
+// ready nodes in random order until one accepts.
 func (d *Driver) dial(ctx context.Context, client, address string) (conn net.Conn, id string, err error) {
 	d.mu.Lock()
 	choice := slices.Clone(d.ready)
@@ -296,17 +297,17 @@ func (d *Driver) dial(ctx context.Context, client, address string) (conn net.Con
 	return nil, "", err
 }
 
-// Admin is an operator's client of the whole cluster: any node that is up answers.
+// Admin returns an admin client that can use any running node.
 func (d *Driver) Admin() *adminclient.Client {
 	var all, up []string
 	for _, n := range d.All() {
 		all = append(all, "http://"+n.Admin)
-		if n.present() != nil {
+		if n.activeProcess() != nil {
 			up = append(up, "http://"+n.Admin)
 		}
 	}
 	if len(up) == 0 {
-		up = all // that none answers is the operator's to see
+		up = all // let the request fail as it would for an operator
 	}
 	return d.adminOf(up, d.cfg.Attempts)
 }
@@ -314,7 +315,7 @@ func (d *Driver) Admin() *adminclient.Client {
 func (d *Driver) adminOf(urls []string, attempts int) *adminclient.Client {
 	c, err := adminclient.New(adminclient.Config{URLs: urls, HTTP: d.web, Token: d.cfg.Token, Attempts: attempts})
 	if err != nil {
-		panic(fmt.Sprintf("driver: %v", err)) // the addresses are the tier's
+		panic(fmt.Sprintf("driver: %v", err)) // invalid addresses are a bug in the tier
 	}
 	return c
 }

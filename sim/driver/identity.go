@@ -12,16 +12,17 @@ import (
 	"hawser/sim/fault"
 )
 
-// The verbs in this file make a node or the ring repeat a name or an incarnation.
+// The verbs in this file cause a node name, an incarnation or a ring version to be reused.
 
-// Replace gives the name and address of a lost node to a machine with an empty disk.
+// Replace crashes a node, removes it from the cluster, and rejoins it with the same name
+// and address but an empty disk.
 func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error {
 		if err := d.crashNode(n, false, "empty"); err != nil {
 			return err
 		}
 		if !d.awaitRemoved(ctx, n) {
-			d.note(n, "the node could not be removed")
+			d.recordNote(n, "the node could not be removed")
 		}
 		token, err := d.Admin().CreateToken(ctx, api.CreateToken{Voter: true})
 		if err != nil {
@@ -37,7 +38,8 @@ func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// awaitRemoved removes a dead node as soon as the cluster has evicted it.
+// awaitRemoved retries the removal of a dead node until the cluster has evicted it. It
+// reports whether the removal succeeded.
 func (d *Driver) awaitRemoved(ctx context.Context, n *Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()

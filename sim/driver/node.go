@@ -11,67 +11,66 @@ import (
 	"hawser/sim/event"
 )
 
-// Machine is a host with a disk that runs one process of a node at a time.
+// Machine is a host with a disk. It runs one node process at a time.
 type Machine interface {
-	// Start runs a node on what the disk holds. It does not wait until that serves.
+	// Start starts a node from the current disk contents. It does not wait for readiness.
 	Start() (Process, error)
-	// Crash ends the process without a goodbye, and leaves of the disk what disk,
-	// an argument of the verb crash, says. With power, peers see silence until the
-	// next Start.
+	// Crash kills the process and leaves the disk in the state named by disk, an argument
+	// of the crash verb. If power is set, the machine sends no packets until the next
+	// Start.
 	Crash(power bool, disk string) error
-	// Pause stops the process until Resume, as SIGSTOP does.
+	// Pause suspends the process until Resume, like SIGSTOP.
 	Pause() error
 	Resume() error
 }
 
-// Process is one start of a node.
+// Process is a single run of a node.
 type Process interface {
-	// Exited is closed when the process has ended.
+	// Exited returns a channel that is closed when the process exits.
 	Exited() <-chan struct{}
-	// Result is how it ended, once Exited is closed.
+	// Result describes how the process exited. It is valid after Exited is closed.
 	Result() (ok bool, text string)
-	// Ready returns why the node is not ready, as /readyz has it; "" when it is.
+	// Ready returns "" if the node is ready, or else the reason that /readyz gives.
 	Ready() string
-	// Terminate has the process drain and end, as SIGTERM does. It does not wait.
+	// Terminate starts a graceful shutdown, like SIGTERM. It does not wait.
 	Terminate()
-	// Kill ends the process at once, and waits for that.
+	// Kill kills the process and waits for it to exit.
 	Kill() error
 }
 
-// Node is a member of the cluster. It keeps its id, disk and addresses over all
-// of its processes.
+// Node is a cluster member. It keeps its ID, disk and addresses across restarts.
 type Node struct {
-	// Immutable after Driver.Start, except that replace changes how Config joins the cluster.
+	// Immutable after Driver.Start, except that Replace changes the join settings in
+	// Config.
 	ID          string
-	Edge, Admin string // the addresses for clients and for operators
+	Edge, Admin string // client and admin addresses
 	Config      config.Config
 	Machine     Machine
 
-	mu     sync.Mutex // guards the rest
-	run    *run       // the present one, or the last; nil before the first and while one starts
+	mu     sync.Mutex // guards the fields below
+	run    *run       // current or most recent run; nil before and during a start
 	up     bool
 	paused bool
 	starts int64
 }
 
-// run is one process with what was done to it.
+// run tracks a process and how the driver stopped it.
 type run struct {
 	process Process
-	ending  bool          // it was told to end; guarded by Node.mu
+	ending  bool          // shutdown was requested; guarded by Node.mu
 	crashed bool          // guarded by Node.mu
-	over    chan struct{} // closed when the process has ended and its event is added
+	over    chan struct{} // closed after the exit has been recorded
 }
 
-// Up reports whether the node's process runs, or is paused.
+// Up reports whether the node's process is running or paused.
 func (n *Node) Up() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.up
 }
 
-// present is the process that could answer; nil when there is none, or it is
-// paused.
-func (n *Node) present() Process {
+// activeProcess returns the node's process, or nil if the node is down or paused.
+func (n *Node) activeProcess() Process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.up || n.paused || n.run == nil {
@@ -80,7 +79,7 @@ func (n *Node) present() Process {
 	return n.run.process
 }
 
-// Launch starts a process for a node that has none.
+// Launch starts a process for the node. It does nothing if the node is already up.
 func (d *Driver) Launch(n *Node) error {
 	n.mu.Lock()
 	if n.up {
@@ -92,7 +91,7 @@ func (d *Driver) Launch(n *Node) error {
 	d.Tell(event.Event{Kind: event.NodeStarted, Node: n.ID, N: n.starts})
 	n.mu.Unlock()
 
-	p, err := n.Machine.Start() // without the lock: virtual time does not pass while a goroutine waits for one
+	p, err := n.Machine.Start() // unlocked, because waiting for a mutex stops virtual time
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil {
@@ -100,13 +99,13 @@ func (d *Driver) Launch(n *Node) error {
 		return fmt.Errorf("start %s: %w", n.ID, err)
 	}
 	n.run = &run{process: p, over: make(chan struct{})}
-	d.follow(n, p)
+	d.watchProcess(n, p)
 	d.exits.Go(func() { d.awaitExit(n, n.run) })
 	return nil
 }
 
-// awaitExit adds the event of a process that ended without a crash. When nothing
-// told it to end, it starts the next one, as the service manager of a machine does.
+// awaitExit waits for a process to exit and records the exit, unless it was an injected
+// crash. If the exit was unexpected, it restarts the node as a service manager would.
 func (d *Driver) awaitExit(n *Node, r *run) {
 	<-r.process.Exited()
 	n.mu.Lock()
@@ -122,17 +121,17 @@ func (d *Driver) awaitExit(n *Node, r *run) {
 		return
 	}
 	if err := d.Launch(n); err != nil {
-		d.note(n, err.Error())
+		d.recordNote(n, err.Error())
 	}
 }
 
-// stopGrace is how long a node may take to end after SIGTERM, beyond its
+// stopGrace is the time allowed for a node to exit after SIGTERM, in addition to its
 // drain_timeout.
 const stopGrace = 15 * time.Second
 
-// stopNode ends a node as SIGTERM does, and waits for it. It reports false when the
-// node was down, or has crashed meanwhile. A node that takes too long is killed,
-// which is for the checkers to judge.
+// stopNode terminates a node gracefully and waits for it to exit. It returns false if the
+// node was already down or crashed in the meantime. A node that takes too long is killed,
+// and the checkers decide whether that is a violation.
 func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	n.mu.Lock()
 	r := n.run
@@ -148,7 +147,7 @@ func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	select {
 	case <-r.over:
 	case <-timer.C:
-		d.note(n, "killed, as it took too long after SIGTERM")
+		d.recordNote(n, "killed because it did not exit in time after SIGTERM")
 		if err := r.process.Kill(); err != nil {
 			return false, err
 		}
@@ -161,21 +160,21 @@ func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	return !r.crashed, nil
 }
 
-// Patience is how long the cluster may take to form, and a node to become ready.
+// Patience is the timeout for the cluster to form or for a node to become ready.
 const Patience = 2 * time.Minute
 
-// AwaitReady waits until a node that was launched is ready.
+// AwaitReady waits until a launched node is ready.
 func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 	for deadline := time.Now().Add(Patience); ; {
 		why := "it is down or paused"
-		if p := n.present(); p != nil {
+		if p := n.activeProcess(); p != nil {
 			why = p.Ready()
 		}
 		if why == "" {
 			return nil
 		}
 		if !n.Up() || time.Now().After(deadline) {
-			return fmt.Errorf("%s does not become ready: %s", n.ID, why)
+			return fmt.Errorf("%s did not become ready: %s", n.ID, why)
 		}
 		if !ticks.Sleep(ctx, 100*time.Millisecond) {
 			return context.Cause(ctx)
@@ -183,18 +182,18 @@ func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 	}
 }
 
-// serve launches a node and waits until it is ready. One that does not become
-// ready is for the checkers to judge.
+// serve launches a node and waits until it is ready. If the node does not become ready,
+// serve records a note and leaves the verdict to the checkers.
 func (d *Driver) serve(ctx context.Context, n *Node) error {
 	if err := d.Launch(n); err != nil {
 		return err
 	}
 	if err := d.AwaitReady(ctx, n); err != nil {
-		d.note(n, err.Error())
+		d.recordNote(n, err.Error())
 	}
 	return nil
 }
 
-func (d *Driver) note(n *Node, text string) {
+func (d *Driver) recordNote(n *Node, text string) {
 	d.Tell(event.Event{Kind: event.Note, Node: n.ID, Text: text})
 }

@@ -16,13 +16,13 @@ import (
 	"hawser/sim/fault"
 )
 
-// Verb is how a verb of the scenario language is done. Begin returns when it is
-// done or lasts; End, which may be nil, undoes it.
+// Verb implements one verb of the scenario language. Begin returns when the action is
+// complete or the fault is in effect. End, which may be nil, undoes it.
 type Verb struct {
 	Begin, End func(ctx context.Context, f *fault.Fault) error
 }
 
-// allVerbs are the tier's and those that are the same in both tiers.
+// allVerbs merges the verbs common to both tiers with the tier's own.
 func (d *Driver) allVerbs(tier map[string]Verb) map[string]Verb {
 	all := map[string]Verb{
 		"crash":        {d.crash, d.revive},
@@ -41,7 +41,7 @@ func (d *Driver) allVerbs(tier map[string]Verb) map[string]Verb {
 	return all
 }
 
-// Can reports whether the driver knows a verb.
+// Can reports whether the driver supports a verb.
 func (d *Driver) Can(verb string) bool { return d.verbs[verb].Begin != nil }
 
 // Begin implements fault.World.
@@ -60,7 +60,7 @@ func (d *Driver) End(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// Each calls do for the nodes that a fault hits, one after the other.
+// Each calls do sequentially for each node that a fault affects.
 func (d *Driver) Each(f *fault.Fault, do func(n *Node) error) error {
 	for _, id := range f.Nodes {
 		if err := d.with(id, do); err != nil {
@@ -79,13 +79,13 @@ func (d *Driver) with(id string, do func(n *Node) error) error {
 	return fmt.Errorf("driver: there is no node %q", id)
 }
 
-// ---- machines
+// Verbs that act on machines.
 
 func (d *Driver) crash(_ context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error { return d.crashNode(n, f.Value("power") > 0, f.Word("disk")) })
 }
 
-// crashNode kills the process of a node, if it has one; see Machine.Crash.
+// crashNode kills the node's process if it is running. See Machine.Crash.
 func (d *Driver) crashNode(n *Node, power bool, disk string) error {
 	n.mu.Lock()
 	if !n.up || n.run == nil {
@@ -126,7 +126,8 @@ func (d *Driver) resumeNodes(_ context.Context, f *fault.Fault) error {
 	})
 }
 
-// beginTwin runs second processes, as after a machine was cloned.
+// beginTwin starts a second process for each affected node, as if its machine had been
+// cloned.
 func (d *Driver) beginTwin(_ context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error {
 		twin, err := d.cfg.Tier.Twin(n)
@@ -134,12 +135,12 @@ func (d *Driver) beginTwin(_ context.Context, f *fault.Fault) error {
 			return err
 		}
 		d.twins[f.ID] = append(d.twins[f.ID], twin)
-		d.note(n, "a second process runs with the id of this node")
+		d.recordNote(n, "a second process runs with the id of this node")
 		return nil
 	})
 }
 
-// endTwins ends the second processes of a fault. Most have ended by themselves.
+// endTwins kills the duplicate processes that a fault started. Most have already exited.
 func (d *Driver) endTwins(id string) error {
 	var errs []error
 	for _, twin := range d.twins[id] {
@@ -157,7 +158,7 @@ func (d *Driver) endTwins(id string) error {
 	return errors.Join(errs...)
 }
 
-// restart stops nodes as SIGTERM does, all at once, and starts them again.
+// restart gracefully stops the affected nodes in parallel and starts them again.
 func (d *Driver) restart(ctx context.Context, f *fault.Fault) error {
 	errs := make([]error, len(f.Nodes))
 	var group sync.WaitGroup
@@ -178,7 +179,7 @@ func (d *Driver) restart(ctx context.Context, f *fault.Fault) error {
 	return errors.Join(errs...)
 }
 
-// join starts nodes that the others let in.
+// join adds new nodes to the cluster.
 func (d *Driver) join(ctx context.Context, f *fault.Fault) error {
 	for range f.Nodes {
 		n, err := d.cfg.Tier.Join(ctx, d.Number())
@@ -193,7 +194,7 @@ func (d *Driver) join(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// leave stops nodes for good.
+// leave stops nodes and removes them from the cluster.
 func (d *Driver) leave(ctx context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error {
 		if ended, err := d.stopNode(ctx, n); err != nil || !ended {
@@ -204,17 +205,17 @@ func (d *Driver) leave(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// purgeWithin is how long the deletion of the streams may take.
+// purgeWithin is the timeout for deleting the history streams.
 const purgeWithin = 20 * time.Second
 
-// purgeStream has the streams with history made anew.
+// purgeStream deletes the history streams, which the leader then recreates.
 func (d *Driver) purgeStream(ctx context.Context, _ *fault.Fault) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeWithin)
 	defer cancel()
 	return clients.DeleteHistory(ctx, d.nats)
 }
 
-// ---- operations
+// Verbs that perform admin operations.
 
 func (d *Driver) drain(ctx context.Context, f *fault.Fault) error {
 	return d.operateEach(f, "drain", func(c *adminclient.Client, id string) (*api.Outcome, error) {
@@ -239,7 +240,7 @@ func (d *Driver) rebalance(ctx context.Context, f *fault.Fault) error {
 		}
 		outcome, err := c.StartRebalance(ctx, api.StartRebalance{})
 		if err == nil {
-			outcome.Version = 0 // it moves sessions, and makes no ring
+			outcome.Version = 0 // a rebalance does not create a new ring version
 		}
 		return outcome, err
 	})
@@ -253,9 +254,8 @@ func (d *Driver) operateEach(f *fault.Fault, what string, ask func(c *adminclien
 	})
 }
 
-// operate asks the cluster for something as operators do, by any node that
-// answers. That the cluster refuses, or cannot do it now, is a fact about the
-// cluster and no error of the run.
+// operate sends an admin request to any available node and records the result. A rejected
+// or failed request is recorded as an event and does not fail the run.
 func (d *Driver) operate(f *fault.Fault, what string, ask func(c *adminclient.Client) (*api.Outcome, error)) {
 	id := f.ID + " " + what
 	d.Tell(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})

@@ -20,10 +20,10 @@ import (
 	"hawser/sim/event"
 )
 
-// lookLoop keeps the balancer up to date, adds an event when a node turned ready
-// or red, and now and then what it has counted.
-func (d *Driver) lookLoop() {
-	before := make(map[Process]bool) // whether it was ready
+// healthLoop polls node readiness, updates the balancer and records readiness changes. It
+// also scrapes metrics periodically.
+func (d *Driver) healthLoop() {
+	before := make(map[Process]bool) // readiness at the previous check
 	for n := 0; ; n++ {
 		nodes := d.All()
 		processes, whys := make([]Process, len(nodes)), make([]string, len(nodes))
@@ -40,10 +40,10 @@ func (d *Driver) lookLoop() {
 			case paused:
 				whys[i] = "no answer"
 			default:
-				group.Go(func() { // each may take its time
+				group.Go(func() { // a slow node must not delay the others
 					whys[i] = processes[i].Ready()
 					if n%int(d.cfg.CountEvery/d.cfg.LookEvery) == 0 {
-						_, _ = d.readAccounts(node) // the next look may do better
+						_, _ = d.recordMetrics(node) // retried at the next interval
 					}
 				})
 			}
@@ -72,9 +72,9 @@ func (d *Driver) lookLoop() {
 	}
 }
 
-// readAccounts adds what a node counts at /metrics, and returns how many
-// connections are open.
-func (d *Driver) readAccounts(n *Node) (open int64, err error) {
+// recordMetrics scrapes a node's /metrics, records the results as events, and returns the
+// number of open connections.
+func (d *Driver) recordMetrics(n *Node) (open int64, err error) {
 	ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+"/metrics", nil)
@@ -93,21 +93,21 @@ func (d *Driver) readAccounts(n *Node) (open int64, err error) {
 	return open, err
 }
 
-// closeGrace is how long a node may take to know that clients have gone, or as
-// long as its heartbeat needs to notice where that is more.
+// closeGrace is the time allowed for a node to detect that its clients have disconnected.
+// It is extended if the node's ping timeout is longer.
 const closeGrace = time.Minute
 
-// settleAccounts adds what each node counts once all clients have gone, how many
-// connections it still has, and what the journal has of them.
-func (d *Driver) settleAccounts() {
+// recordFinalCounts runs after all clients have disconnected. It records each node's
+// counters and remaining connections, and the result of a journal audit.
+func (d *Driver) recordFinalCounts() {
 	for _, n := range d.All() {
-		if n.present() == nil {
+		if n.activeProcess() == nil {
 			continue
 		}
 		noticed := n.Config.Edge.PingInterval + n.Config.Edge.PongTimeout + d.cfg.LookEvery
 		open, err := int64(1), error(nil)
 		for deadline := time.Now().Add(max(closeGrace, noticed)); open > 0 && time.Now().Before(deadline) && ticks.Sleep(d.ctx, d.cfg.LookEvery); {
-			open, err = d.readAccounts(n)
+			open, err = d.recordMetrics(n)
 		}
 		if err == nil {
 			d.Tell(event.Event{Kind: event.Left, Node: n.ID, Text: "connections of " + n.ID, N: open})
@@ -118,9 +118,9 @@ func (d *Driver) settleAccounts() {
 	}
 }
 
-// follow starts the loops that read the ring and the leadership of a process,
-// until that ends.
-func (d *Driver) follow(n *Node, p Process) {
+// watchProcess starts the loops that watch a process's ring and leadership. They run until
+// the process exits.
+func (d *Driver) watchProcess(n *Node, p Process) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	d.loops.Go(func() {
 		defer cancel()
@@ -134,14 +134,13 @@ func (d *Driver) follow(n *Node, p Process) {
 	d.loops.Go(func() { d.leaderLoop(ctx, n, c) })
 }
 
-// The long poll of rings, and the pause after a question without an answer.
+// The long-poll timeout for ring updates, and the retry delay after a failed request.
 const (
-	pollFor    = 30 * time.Second
-	pollBehind = 500 * time.Millisecond
+	pollFor        = 30 * time.Second
+	pollRetryDelay = 500 * time.Millisecond
 )
 
-// ringLoop adds an event for each ring that a node follows, and for each node that
-// it has as down.
+// ringLoop records each ring version that a node adopts, and each eviction in those rings.
 func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	down := make(map[string]uint64) // incarnation, by node
 	for from := uint64(0); ctx.Err() == nil; {
@@ -149,7 +148,7 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 		update, err := c.RingUpdate(once, from, pollFor)
 		done()
 		if err != nil {
-			ticks.Sleep(ctx, pollBehind) // the loop ends with ctx
+			ticks.Sleep(ctx, pollRetryDelay) // the loop condition checks ctx
 			continue
 		}
 		state := update.GetState()
@@ -167,11 +166,11 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	}
 }
 
-// leaderLoop adds an event when a node begins to lead, or knows no leader any
-// more. The events of the admin endpoint say when to look, a reset too; the term is
-// in the figures of Raft.
+// leaderLoop records when a node becomes leader or loses its leader. Leader and reset
+// events from the admin endpoint trigger a check, which reads the term from the Raft
+// statistics.
 func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client) {
-	var led uint64 // the last term that it led in
+	var led uint64 // last term in which this node was leader
 	last := ""     // id of the last event
 	take := func(e api.Event) error {
 		var change api.LeaderEvent
@@ -187,7 +186,7 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 		default:
 			return nil
 		}
-		term, err := leadsIn(ctx, c)
+		term, err := leaderTerm(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -198,27 +197,27 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 			d.mu.Unlock()
 			d.Tell(event.Event{Kind: event.LeaderSeen, Node: n.ID, Seq: term})
 		}
-		last = e.ID // after an error it comes again
+		last = e.ID // set only on success, so a failed event is redelivered
 		return nil
 	}
 	for ctx.Err() == nil {
-		_ = c.Events(ctx, last, take) // it never returns nil
-		ticks.Sleep(ctx, pollBehind)  // the loop ends with ctx
+		_ = c.Events(ctx, last, take)    // always returns an error
+		ticks.Sleep(ctx, pollRetryDelay) // the loop condition checks ctx
 	}
 }
 
-// leadsIn returns the term in which a node leads; 0 when it does not.
-func leadsIn(ctx context.Context, c *adminclient.Client) (term uint64, err error) {
+// leaderTerm returns the node's current term if it is the leader, and 0 otherwise.
+func leaderTerm(ctx context.Context, c *adminclient.Client) (term uint64, err error) {
 	for {
 		stats, err := c.RaftStats(ctx)
 		if refused := (*api.Error)(nil); errors.As(err, &refused) {
-			return 0, nil // it is no member
+			return 0, nil // not a Raft member
 		}
 		if err != nil || stats.Stats["state"] != "Leader" {
 			return 0, err
 		}
-		// Raft reads the state before the term: only a second answer with the same
-		// term shows that they belong together.
+		// Raft reads the state before the term, so the two may be inconsistent. Repeat
+		// until two responses report the same term.
 		before := term
 		if term, err = strconv.ParseUint(stats.Stats["term"], 10, 64); err != nil || term == before {
 			return term, err
@@ -226,9 +225,9 @@ func leadsIn(ctx context.Context, c *adminclient.Client) (term uint64, err error
 	}
 }
 
-// ReadLog adds the events of a line of a node's log, which is JSON: its warnings
-// and panics. A panic that the node survived has a stack; any other was printed by
-// Go's runtime.
+// ReadLog records an event if a line of a node's JSON log is a warning, an error or a
+// panic. Recovered panics are log records with a stack field. Fatal panics are plain text
+// from the Go runtime.
 func (d *Driver) ReadLog(id string, line []byte) {
 	var fields struct{ Level, Stack string }
 	e := event.Event{Kind: event.Note, Node: id, Text: string(line)}

@@ -62,7 +62,7 @@ func TestLeadsIn(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, err := leadsIn(t.Context(), client); err != nil || got != c.want || len(left) > 0 {
+			if got, err := leaderTerm(t.Context(), client); err != nil || got != c.want || len(left) > 0 {
 				t.Errorf("got term %d, %v, with %d answers left; want %d", got, err, len(left), c.want)
 			}
 		})

@@ -12,26 +12,25 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// broker is a NATS server with streams on a machine of its own. Its routes
-// dial by themselves, so there is one; a cluster of them is tier S3's.
+// broker is a standalone NATS server with JetStream on its own host. NATS clusters are
+// tested in tier S3, because their routes cannot use the simulated network.
 type broker struct {
 	host *network.Host
-	dir  string // of its streams: they survive a restart
+	dir  string // JetStream storage, kept across restarts
 
 	server    *server.Server // nil while it is stopped
 	listener  net.Listener
 	accepting sync.WaitGroup
 }
 
-// brokerPort is where it listens.
+// brokerPort is the broker's client port.
 const brokerPort = "4222"
 
 func (b *broker) address() string { return net.JoinHostPort(b.host.IP(), brokerPort) }
 
 func (b *broker) url() string { return "nats://" + b.address() }
 
-// start runs the server. It takes connections of the simulated network, as
-// those that it would accept.
+// start starts the server and passes it the connections accepted on the simulated network.
 func (b *broker) start() error {
 	var err error
 	b.server, err = server.NewServer(&server.Options{ServerName: "nats", DontListen: true, NoSigs: true, NoLog: true,
@@ -40,7 +39,7 @@ func (b *broker) start() error {
 		return err
 	}
 	b.server.Start()
-	b.host.SetPrompt(true) // or the first Publish during a reconnect stops the clock
+	b.host.SetPrompt(true) // otherwise, a Publish during a reconnect stops virtual time
 	if b.listener, err = b.host.Listen("tcp", ":"+brokerPort); err != nil {
 		return err
 	}
@@ -57,14 +56,14 @@ func (b *broker) start() error {
 	deadline := time.Now().Add(10 * time.Second)
 	for !b.server.JetStreamEnabled() {
 		if time.Now().After(deadline) {
-			return errors.New("stack: NATS has no streams after 10 s")
+			return errors.New("stack: JetStream did not start within 10 s")
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 	return nil
 }
 
-// stop ends the server as TERM does; its clients see their connections end.
+// stop shuts the server down gracefully and closes its client connections.
 func (b *broker) stop() {
 	if b.server == nil {
 		return
@@ -78,7 +77,7 @@ func (b *broker) stop() {
 	b.server, b.listener = nil, nil
 }
 
-// createClient is what the server does with a connection that it has accepted.
+// createClient is the private nats-server method that handles an accepted connection.
 //
 //go:linkname createClient github.com/nats-io/nats-server/v2/server.(*Server).createClient
 func createClient(s *server.Server, conn net.Conn) *struct{}

@@ -14,11 +14,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server/ats"
 )
 
-// inBubble calls f in virtual time and returns when every goroutine that came
-// of it has ended. Package synctest wants a test around it, so there is one,
-// also outside of go test: this is the one place that leans on the inside of
-// package testing. Where all goroutines wait for nothing that could come, the
-// process panics with their stacks.
+// inBubble calls f in virtual time and waits for every goroutine that f started. If the
+// goroutines deadlock, the process panics and prints their stacks.
+//
+// Package synctest requires a *testing.T, so inBubble runs a synthetic test even outside go
+// test. This is the only code that depends on the internals of package testing.
 func inBubble(f func()) (err error) {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
@@ -26,7 +26,7 @@ func inBubble(f func()) (err error) {
 	}
 	defer null.Close()
 	stdout := os.Stdout
-	os.Stdout = null // the test says PASS
+	os.Stdout = null // hide the "PASS" line
 	defer func() { os.Stdout = stdout }()
 
 	done := false
@@ -40,11 +40,11 @@ func inBubble(f func()) (err error) {
 		done = true
 	}}}, nil, nil, nil)
 	if !flag.Parsed() {
-		if err := flag.CommandLine.Parse(nil); err != nil { // ours are not its flags
+		if err := flag.CommandLine.Parse(nil); err != nil { // keep package testing from parsing our arguments
 			return err
 		}
 	}
-	for _, name := range []string{"test.testlogfile", "test.bench"} { // of the go test around us, if there is one
+	for _, name := range []string{"test.testlogfile", "test.bench"} { // may be set by an enclosing go test
 		f := flag.Lookup(name)
 		value := f.Value.String()
 		defer func() { err = errors.Join(err, f.Value.Set(value)) }()
@@ -53,22 +53,22 @@ func inBubble(f func()) (err error) {
 		}
 	}
 	if code := m.Run(); code != 0 || !done {
-		return errors.New("stack: the run did not come to its end")
+		return errors.New("stack: the run did not complete")
 	}
 	return nil
 }
 
-// ageClock ends the server's clock for the age of messages. Its package makes it
-// when the program starts, and what waits for a channel from outside of a bubble
-// stops the time in there.
+// ageClock is the channel that stops nats-server's access time service. The original is
+// created at program start, outside the bubble, and waiting on such a channel stops virtual
+// time.
 //
 //go:linkname ageClock github.com/nats-io/nats-server/v2/server/ats.done
 var ageClock chan struct{}
 
-// standIn is what go test would bring for package testing.
+// standIn is a stub for the dependencies that go test normally passes to testing.MainStart.
 type standIn struct{}
 
-// corpusEntry is that of package testing, which has no name for it outside.
+// corpusEntry mirrors the unexported type alias in package testing.
 type corpusEntry = struct {
 	Parent     string
 	Path       string

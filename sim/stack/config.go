@@ -6,34 +6,32 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// Ports of every node, each of which has a host of its own.
+// All nodes use the same ports, because each has its own host.
 const (
 	edgePort  = ":8080"
 	adminPort = ":8090"
 	peerPort  = ":8070"
 )
 
-// adminToken is the operators' token, and adminEntry its entry in the nodes'
-// configuration.
+// adminToken is the admin token, and adminEntry is the matching entry in admin.tokens.
 const (
 	adminToken = "a token of simulated operators"
 	adminEntry = "sim:admin:8869f5c9fb4ad4de5811ea62a03c87206bbd85cbbb707c0fc47c9e71582f4312"
 )
 
-// baseConfig is that of all nodes.
+// baseConfig returns the configuration shared by all nodes.
 func (w *world) baseConfig(user config.Config) (config.Config, error) {
 	return driver.BaseConfig(w.scenario, user, 1, func(c *config.Config) {
 		c.Node.DrainTimeout, c.Node.DrainRate = user.Node.DrainTimeout, user.Node.DrainRate
-		// To the configuration a host is this machine. The simulated network makes
-		// its own address of it.
+		// The simulated network maps 127.0.0.1 to each host's own address.
 		c.Edge.Listen, c.Admin.Listen, c.Cluster.Listen = "127.0.0.1"+edgePort, "127.0.0.1"+adminPort, "127.0.0.1"+peerPort
 		c.Edge.Engine, c.Edge.Shards = "goroutine", 2
 		c.NATS.URL, c.NATS.DataConnections = w.broker.url(), 1
-		c.Admin.Tokens = []string{adminEntry} // 10.0.0.1 is no loopback address
+		c.Admin.Tokens = []string{adminEntry} // required because requests do not come from loopback
 	})
 }
 
-// link is the network between two hosts as the scenario has it.
+// link returns the scenario's baseline conditions between two hosts.
 func (w *world) link(from, to string) network.Link {
 	var l network.Link
 	for _, s := range w.scenario.Links {

@@ -1,34 +1,36 @@
-// Package stack runs tier S1: the wiring of `hawser serve`, with the real raft,
-// NATS, WebSocket and actor code, the real SDK and real NATS applications, over
-// a simulated network and in virtual time.
+// Package stack implements simulator tier S1. It runs the same components as `hawser
+// serve`, including the real Raft, NATS, WebSocket and actor code, on a simulated network
+// in virtual time. Clients use the real SDK.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Bubble: what testing/synctest makes. Time in it is virtual: it jumps to the
-//     next timer whenever all goroutines wait.
-//   - World: one cluster in a bubble. Package driver runs it.
-//   - Machine: a host of the network with a disk.
-//   - Broker: the NATS server, on a host of its own.
-//   - Impairment: what a fault does to the network between two sides.
+//   - A bubble is an isolated group of goroutines created by testing/synctest. Its clock
+//     jumps to the next timer whenever all of them are blocked.
+//   - A world is one cluster in a bubble, run by package driver.
+//   - A machine is a network host with a disk.
+//   - The broker is the NATS server, which has its own host.
+//   - An impairment is an active network fault between two groups of hosts.
 //
-// # What differs from production
+// # Differences from production
 //
-//   - Engine: the goroutine engine. The poll engine needs descriptors.
-//   - NATS: one server. The routes of a cluster dial by themselves, past the network.
-//   - Disks: directories, in memory where the system has such. A crash copies them while no
-//     goroutine writes.
-//   - Crash: goroutines cannot be killed. So the connections of the dead node end first; then
-//     it is told to stop, on a disk that is read no more.
-//   - The detector of jitter is off unless the scenario has "ragged" or "random". Its echoes
-//     and Raft's heartbeats were nine tenths of all messages between idle nodes.
+//   - Nodes use the goroutine engine, because the poll engine needs file descriptors.
+//   - There is only one NATS server, because cluster routes would bypass the simulated
+//     network.
+//   - Disks are directories, on a memory file system if one is available. A crash copies
+//     the directory while no goroutine is writing.
+//   - Goroutines cannot be killed. A crash first closes the node's connections, then stops
+//     the node on a disk that is no longer used.
+//   - The jitter detector is off unless the scenario uses "ragged" or "random". Its echoes
+//     and Raft's heartbeats account for about 90% of the messages between idle nodes.
 //
 // # Goroutines
 //
-// All are inside the bubble, which does not end before the last of them has: a
-// goroutine that a node leaks fails the run. Run's own drives the faults.
+// All goroutines run inside the bubble, which waits for them to exit. A goroutine leak in a
+// node therefore fails the run.
 //
-// # What it refuses to do
+// # Limits
 //
-// It runs once at a time in a process. hawser sim has one process for each run: libraries
-// keep timers in pools of their packages, and a timer of one bubble is fatal in the next.
+// A process can run only one simulation at a time. `hawser sim` starts a new process for
+// each run, because libraries keep timers in package-level pools, and using a timer from
+// another bubble is a fatal error.
 package stack

@@ -10,7 +10,7 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// impairment is a fault of the network that is under way.
+// impairment is an active network fault.
 type impairment struct {
 	fault *fault.Fault
 	from  []string // hosts
@@ -20,12 +20,12 @@ type impairment struct {
 	cut   bool
 }
 
-// hits reports whether the fault is on the way from one host to another.
+// hits reports whether the fault affects traffic from one host to another.
 func (s *impairment) hits(from, to string) bool {
 	return slices.Contains(s.from, from) && slices.Contains(s.to, to) || s.both && slices.Contains(s.from, to) && slices.Contains(s.to, from)
 }
 
-// verbs are those that this tier does itself.
+// verbs returns the scenario verbs that this tier implements.
 func (w *world) verbs() map[string]driver.Verb {
 	impair := driver.Verb{Begin: w.impair, End: w.repair}
 	return map[string]driver.Verb{
@@ -37,7 +37,7 @@ func (w *world) verbs() map[string]driver.Verb {
 	}
 }
 
-// impair makes the network between two sides worse, or cuts it.
+// impair degrades or cuts the links between the two sides of a fault.
 func (w *world) impair(_ context.Context, f *fault.Fault) error {
 	s := &impairment{fault: f, from: w.hosts(f.Nodes), to: w.hosts(f.Others), both: !f.OneWay, cut: f.Verb == "cut"}
 	switch f.Verb {
@@ -59,7 +59,7 @@ func (w *world) impair(_ context.Context, f *fault.Fault) error {
 func (w *world) repair(_ context.Context, f *fault.Fault) error {
 	i := slices.IndexFunc(w.impaired, func(s *impairment) bool { return s.fault.ID == f.ID })
 	if i < 0 {
-		return fmt.Errorf("stack: fault %s is not under way", f.ID)
+		return fmt.Errorf("stack: fault %s is not active", f.ID)
 	}
 	s := w.impaired[i]
 	w.impaired = slices.Delete(w.impaired, i, i+1)
@@ -67,7 +67,7 @@ func (w *world) repair(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// hosts are those behind the names of a fault's side.
+// hosts expands one side of a fault to host names.
 func (w *world) hosts(names []string) (all []string) {
 	for _, name := range names {
 		if name != "clients" {
@@ -79,7 +79,7 @@ func (w *world) hosts(names []string) (all []string) {
 	return all
 }
 
-// relink sets all links between the sides of a fault that has begun or ended.
+// relink updates all links between the two sides of a fault after it begins or ends.
 func (w *world) relink(s *impairment) {
 	for _, a := range s.from {
 		for _, b := range s.to {
@@ -89,7 +89,7 @@ func (w *world) relink(s *impairment) {
 	}
 }
 
-// setLink makes a link what it is with all faults that are under way.
+// setLink configures a link from its baseline and all active faults.
 func (w *world) setLink(from, to string) {
 	l, cut := w.link(from, to), false
 	for _, s := range w.impaired {
@@ -121,12 +121,12 @@ func (w *world) stopBroker(context.Context, *fault.Fault) error {
 
 func (w *world) startBroker(context.Context, *fault.Fault) error {
 	if w.outages--; w.outages > 0 {
-		return nil // another fault keeps it down
+		return nil // another outage is still active
 	}
 	return w.broker.start()
 }
 
-// dropClients ends the connections of clients, or has their paths swallow all.
+// dropClients resets, truncates or silences the connections of the affected clients.
 func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 	hit := w.driver.HitClients(f)
 	match := func(from, _ string) bool { return slices.Contains(hit, from) }

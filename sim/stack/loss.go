@@ -13,19 +13,19 @@ import (
 	"hawser/sim/fault"
 )
 
-// messageLoss drops live messages between NATS and a node, as a server does that
-// finds a client slow: neither side is told.
+// messageLoss silently drops publications from NATS to a node, to simulate the loss that a
+// slow consumer suffers.
 type messageLoss struct {
-	broker string        // host:port; other connections are left alone
-	on     bool          // this run may drop messages
-	share  atomic.Uint64 // dropped of 1e6 messages
+	broker string        // host:port; other connections are unaffected
+	on     bool          // whether the scenario can drop messages
+	share  atomic.Uint64 // loss rate in parts per million
 	mu     sync.Mutex
 	rng    *rand.Rand // guarded by mu
 }
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// over returns a dialer whose connections to NATS may lose messages.
+// over wraps dial so that its NATS connections can lose messages.
 func (k *messageLoss) over(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
@@ -36,7 +36,7 @@ func (k *messageLoss) over(dial dialFunc) dialFunc {
 	}
 }
 
-// drops decides about one message.
+// drops randomly decides whether to drop the next message.
 func (k *messageLoss) drops() bool {
 	share := k.share.Load()
 	if share == 0 {
@@ -47,20 +47,20 @@ func (k *messageLoss) drops() bool {
 	return k.rng.Uint64N(1_000_000) < share
 }
 
-// lossyConn reads the protocol of NATS, of which it needs to know where a message
-// begins and how long it is:
+// lossyConn parses enough of the NATS protocol to find message boundaries:
 //
 //	MSG <subject> <sid> [reply] <bytes>\r\n<payload>\r\n
 //	HMSG <subject> <sid> [reply] <header bytes> <total bytes>\r\n<both>\r\n
 //
-// All else is a line. It belongs to the goroutine that reads.
+// Every other protocol element is a single line. Only the reading goroutine uses the parser
+// state.
 type lossyConn struct {
 	net.Conn
 	loss *messageLoss
-	line []byte // begun, without its end
-	rest int    // bytes of the present message that are still to come
-	drop bool   // it is being lost
-	out  []byte // read, and not yet taken
+	line []byte // incomplete line
+	rest int    // bytes remaining in the current message
+	drop bool   // whether the current message is being dropped
+	out  []byte // bytes waiting to be returned by Read
 	buf  []byte
 }
 
@@ -71,7 +71,7 @@ func (l *lossyConn) Read(p []byte) (int, error) {
 			l.buf = make([]byte, 32<<10)
 		}
 		n, err := l.Conn.Read(l.buf)
-		l.follow(l.buf[:n])
+		l.filter(l.buf[:n])
 		if err != nil && len(l.out) == 0 {
 			return 0, err
 		}
@@ -81,8 +81,8 @@ func (l *lossyConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// follow takes bytes apart. What is not lost goes to out.
-func (l *lossyConn) follow(p []byte) {
+// filter parses p and appends everything except dropped messages to out.
+func (l *lossyConn) filter(p []byte) {
 	for len(p) > 0 {
 		if l.rest > 0 {
 			n := min(l.rest, len(p))
@@ -110,7 +110,7 @@ func (l *lossyConn) follow(p []byte) {
 	}
 }
 
-// payload is how many bytes follow a line.
+// payload returns the number of bytes that follow a protocol line.
 func payload(line []byte) int {
 	if !bytes.HasPrefix(line, []byte("MSG ")) && !bytes.HasPrefix(line, []byte("HMSG ")) {
 		return 0
@@ -123,13 +123,13 @@ func payload(line []byte) int {
 	return n + len("\r\n")
 }
 
-// isLive reports whether a message is a publication on its way to subscribers.
+// isLive reports whether a protocol line starts a publication for subscribers.
 func isLive(line []byte) bool {
 	_, subject, _ := bytes.Cut(line, []byte(" "))
 	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire."))
 }
 
-// beginLoss drops live messages to nodes.
+// beginLoss starts dropping publications to the affected nodes.
 func (w *world) beginLoss(_ context.Context, f *fault.Fault) error {
 	return w.driver.Each(f, func(n *driver.Node) error {
 		n.Machine.(*machine).loss.share.Store(uint64(f.Value("loss") * 1_000_000))

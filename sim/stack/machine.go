@@ -19,46 +19,46 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// machine is a host of the network with a disk. It implements driver.Machine.
+// machine is a simulated host with a disk. It implements driver.Machine.
 type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	host   *network.Host
-	disk   string         // directory of directories: one for each life after a crash
-	config *config.Config // the node's, but for its directory
+	disk   string         // parent of the data directories; each crash creates a new one
+	config *config.Config // node configuration, except for the data directory
 	loss   *messageLoss
 
-	// Guarded by driver.Node: each call comes after the one before.
+	// driver.Node serializes access to these fields.
 	lives   int
-	process *process // the present one, or the last
+	process *process // current or most recent process
 }
 
-// lossDice is the stream of random numbers for lost messages; see package clients
-// for those of clients.
-const lossDice uint64 = 101 << 32
+// lossRandStream selects the random stream for message loss. Package clients defines the
+// streams for clients.
+const lossRandStream uint64 = 101 << 32
 
-// newMachine makes a machine with a host of that name.
+// newMachine creates a machine with the given host name.
 func (w *world) newMachine(host string, number int, cfg *config.Config) *machine {
-	loss := &messageLoss{rng: rand.New(rand.NewPCG(w.seed, lossDice+uint64(number-1))), broker: w.broker.address(), on: w.scenario.Random != nil}
+	loss := &messageLoss{rng: rand.New(rand.NewPCG(w.seed, lossRandStream+uint64(number-1))), broker: w.broker.address(), on: w.scenario.Random != nil}
 	for _, s := range w.scenario.Steps {
 		loss.on = loss.on || s.Verb == "nats-loss"
 	}
 	return &machine{w: w, host: w.net.Host(host), disk: filepath.Join(w.dir, host), config: cfg, loss: loss}
 }
 
-// process is one start of a node. It implements driver.Process.
+// process is a single run of a node. It implements driver.Process.
 type process struct {
 	host *network.Host
 	node *node.Node
-	ctx  context.Context // ends when the process is told to end, or has crashed
+	ctx  context.Context // canceled on shutdown or crash
 	stop context.CancelCauseFunc
 	done chan struct{} // closed when Run has returned
-	err  error         // what it returned; written before done is closed
+	err  error         // result of Run; set before done is closed
 }
 
 var errCrashed = errors.New("stack: the machine has crashed")
 
-// dir is the data directory of the present life.
+// dir returns the current data directory.
 func (m *machine) dir() string { return filepath.Join(m.disk, fmt.Sprint(m.lives)) }
 
 // Start implements driver.Machine.
@@ -68,7 +68,7 @@ func (m *machine) Start() (driver.Process, error) {
 			return nil, err
 		}
 		m.host.Restart()
-		m.host.Resume() // it may have crashed while it was paused
+		m.host.Resume() // it may have been paused when it crashed
 	}
 	cfg := *m.config
 	cfg.Node.DataDir = m.dir()
@@ -78,7 +78,7 @@ func (m *machine) Start() (driver.Process, error) {
 	if err := os.CopyFS(m.dir()+backup, os.DirFS(m.dir())); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	sockets := m.host.Process() // and not the host: the next life is another one
+	sockets := m.host.Process() // bind to this process so that a crash invalidates its sockets
 	n, err := node.NewOn(node.Host{Listen: listenOn(sockets), Dial: m.loss.over(sockets.DialContext)}, cfg, m.w.logOf(cfg.Node.ID))
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (m *machine) Start() (driver.Process, error) {
 	p := &process{host: m.host, node: n, done: make(chan struct{})}
 	p.ctx, p.stop = context.WithCancelCause(context.Background())
 	m.process = p
-	go func() { // joined by done
+	go func() { // closes done on exit
 		defer close(p.done)
 		p.err = n.Run(p.ctx)
 		p.stop(nil)
@@ -94,10 +94,9 @@ func (m *machine) Start() (driver.Process, error) {
 	return p, nil
 }
 
-// Crash implements driver.Machine. Nothing that the node does from now on gets
-// out, or onto the disk that the next life finds. It happens while all goroutines
-// wait, so that no write is cut in two; bbolt and the streams' stores have tests of
-// their own for that.
+// Crash implements driver.Machine. After a crash, the old process cannot affect the network
+// or the next process's disk. The crash happens while all goroutines are blocked, so it
+// never interrupts a write. bbolt and JetStream have their own tests for torn writes.
 func (m *machine) Crash(power bool, disk string) error {
 	synctest.Wait()
 	if power {
@@ -128,7 +127,7 @@ func (m *machine) Resume() error {
 
 // Twin implements driver.Tier.
 func (w *world) Twin(n *driver.Node) (driver.Process, error) {
-	synctest.Wait() // no goroutine writes now
+	synctest.Wait() // wait until no goroutine is writing
 	m := n.Machine.(*machine)
 	twin := w.newMachine(n.ID+"-twin", len(w.driver.All())+1, m.config)
 	if err := os.CopyFS(twin.dir(), os.DirFS(m.dir())); err != nil {
@@ -137,9 +136,9 @@ func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 	return twin.Start()
 }
 
-// inherit makes the disk that the next life finds: the one before, an empty
-// one, one without what was not synced, which is the copy of the ring, or a
-// backup from when the last life began.
+// inherit prepares the disk for the next process. Depending on disk, it is unchanged,
+// empty, missing the unsynced ring cache, or restored from a backup taken when the previous
+// process started.
 func (m *machine) inherit(before, disk string) error {
 	switch disk {
 	case "empty":
@@ -156,11 +155,12 @@ func (m *machine) inherit(before, disk string) error {
 	return nil
 }
 
-// backup is the end of the name of a directory's copy.
+// backup is the suffix of a data directory's backup copy.
 const backup = ".backup"
 
-// listenOn has writes to clients wait where the clients do not read, as those to
-// real sockets do. No goroutine of the edge holds a lock meanwhile.
+// listenOn returns a listen function whose client connections block on write if the client
+// stops reading, like real sockets. This is safe because the transport holds no locks while
+// it writes.
 func listenOn(process *network.Process) func(via, address string) (net.Listener, error) {
 	return func(via, address string) (net.Listener, error) {
 		l, err := process.Listen(via, address)
@@ -200,23 +200,23 @@ func (p *process) Kill() error {
 	return p.wait()
 }
 
-// crash ends the goroutines of a process whose sockets are dead.
+// crash stops the goroutines of a process whose sockets have already been closed.
 func (p *process) crash() {
 	p.stop(errCrashed)
 	p.node.Kill()
 }
 
-// wait waits until the process has ended.
+// wait waits for the process to exit.
 func (p *process) wait() error {
 	select {
 	case <-p.done:
 		return nil
 	case <-time.After(driver.Patience):
-		return errors.New("stack: a node does not end")
+		return errors.New("stack: timed out waiting for a node to exit")
 	}
 }
 
-// endProcess ends a node with all others, at the end of a run.
+// endProcess stops a node at the end of a run, as part of a full cluster shutdown.
 func endProcess(p driver.Process) error {
 	p.(*process).stop(node.ErrAllStop)
 	return p.(*process).wait()

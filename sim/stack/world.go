@@ -23,12 +23,12 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// world is a cluster in a bubble, as package driver needs it.
+// world implements driver.Tier for a cluster in a bubble.
 type world struct {
 	// Immutable after run has begun.
 	scenario *scenario.Scenario
 	seed     uint64
-	base     config.Config // of all nodes
+	base     config.Config // shared by all nodes
 	net      *network.Network
 	dir      string
 	broker   *broker
@@ -36,15 +36,17 @@ type world struct {
 
 	// Owned by fault.Drive.
 	impaired []*impairment
-	outages  int // of NATS
+	outages  int // number of active NATS outages
 }
 
 var _ driver.Tier = (*world)(nil)
 
-// Run plays a scenario with a seed in virtual time. cfg is the nodes'
-// configuration; what concerns the machine, and channels for the clients, are
-// set here. An error says that the run is void, and is no verdict. One run at a
-// time in a process, and none inside a bubble.
+// Run runs a scenario in virtual time. cfg is the node configuration; Run overrides the
+// machine-specific settings and the channel rules. Run must not be called concurrently or
+// from inside a bubble.
+//
+// An error means that the run is invalid. It does not mean that the cluster violated a
+// guarantee.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	dir, err := os.MkdirTemp(memoryDir(), "hawser-sim-")
 	if err != nil {
@@ -57,15 +59,15 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 	err = inBubble(func() {
 		inside, cancel := context.WithCancelCause(context.Background())
 		defer cancel(nil)
-		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // ends with inside, which the bubble waits for
+		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // exits when inside is canceled
 		w := &world{scenario: s, seed: seed, net: network.New(seed), dir: dir}
 		failed = w.run(inside, cfg, log)
 	})
 	return errors.Join(err, failed)
 }
 
-// haltLoop cancels a run that is no longer wanted. Time would stop in a bubble that
-// waits for a context from outside of it.
+// haltLoop polls halt and cancels the run when it is set. Waiting directly on a context
+// from outside the bubble would stop virtual time.
 func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 	ticker := time.NewTicker(10 * time.Second)
 	defer ticker.Stop()
@@ -81,8 +83,8 @@ func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 	}
 }
 
-// memoryDir is a file system in memory, where there is one: the nodes' logs are
-// synced, which a simulation needs no disk for. Else the default.
+// memoryDir returns a memory file system if one is available, which makes the nodes' fsync
+// calls cheap. Otherwise it returns "", for the default temporary directory.
 func memoryDir() string {
 	const shm = "/dev/shm"
 	if info, err := os.Stat(shm); err == nil && info.IsDir() {
@@ -108,14 +110,14 @@ func (w *world) run(ctx context.Context, cfg config.Config, log *event.Log) (err
 	if err := w.driver.Open(); err != nil {
 		return err
 	}
-	if err := w.form(ctx); err != nil {
+	if err := w.startCluster(ctx); err != nil {
 		return fmt.Errorf("stack: the cluster did not form: %w", err)
 	}
 	return w.driver.Play()
 }
 
-// form starts the nodes, and waits until all are ready.
-func (w *world) form(ctx context.Context) error {
+// startCluster starts the nodes and waits until all of them are ready.
+func (w *world) startCluster(ctx context.Context) error {
 	var nodes []*driver.Node
 	var seeds []string
 	for range driver.Founders(w.scenario) {
@@ -144,19 +146,19 @@ func (w *world) form(ctx context.Context) error {
 	return w.driver.Start(others...)
 }
 
-// skipJitter turns off the detector of jitter where the scenario has none: each
-// node sends itself messages for it, more than all else.
+// skipJitter disables the jitter detector unless the scenario can inject jitter. The
+// detector's echo messages would otherwise dominate the traffic.
 func (w *world) skipJitter(ctx context.Context) error {
 	if w.scenario.Random != nil || slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Verb == "ragged" }) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, driver.Patience)
 	defer cancel()
-	_, err := w.driver.Admin().SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false}) // 0 is the default of the others
+	_, err := w.driver.Admin().SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false}) // zero selects the default for the other fields
 	return err
 }
 
-// newNode plans the node of that number, on a machine of its own.
+// newNode configures the node with the given number on a new machine.
 func (w *world) newNode(number int) *driver.Node {
 	n := &driver.Node{Config: w.base}
 	driver.SetNode(&n.Config, w.scenario, number)
@@ -172,7 +174,7 @@ func (w *world) Join(ctx context.Context, number int) (*driver.Node, error) {
 	defer cancel()
 	token, err := w.driver.Admin().CreateToken(ctx, api.CreateToken{Uses: new(uint32), Voter: true, TTLSeconds: 3600})
 	if err != nil {
-		return nil, fmt.Errorf("stack: no join token: %w", err)
+		return nil, fmt.Errorf("stack: cannot create a join token: %w", err)
 	}
 	n := w.newNode(number)
 	n.Config.Cluster.BootstrapExpect, n.Config.Cluster.JoinToken = 0, config.Secret(token.Secret)
@@ -189,14 +191,14 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 	return w.net.Host(client).DialContext(ctx, "tcp", n.Edge)
 }
 
-// NATS implements driver.Tier, from a host of that name.
+// NATS implements driver.Tier. It connects from the host with the given name.
 func (w *world) NATS(name string) (*nats.Conn, error) {
 	return nats.Connect(w.broker.url(), nats.Name(name), nats.SetCustomDialer(hostDialer{w.net.Host(name)}), nats.RetryOnFailedConnect(true),
 		nats.MaxReconnects(-1), nats.ReconnectWait(200*time.Millisecond), nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
 		nats.ReconnectBufSize(-1), nats.PingInterval(5*time.Second), nats.CustomInboxPrefix("_INBOX."+name))
 }
 
-// hostDialer has nats.go connect from a host.
+// hostDialer lets nats.go dial from a simulated host.
 type hostDialer struct{ host *network.Host }
 
 // Dial implements nats.CustomDialer.
@@ -204,22 +206,23 @@ func (d hostDialer) Dial(via, address string) (net.Conn, error) {
 	return d.host.DialContext(context.Background(), via, address)
 }
 
-// logOf is the log of a node, of which the driver reads warnings and panics.
+// logOf returns a logger that passes a node's warnings and errors to the driver.
 func (w *world) logOf(id string) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(lineWriter(func(line []byte) { w.driver.ReadLog(id, line) }), &slog.HandlerOptions{Level: slog.LevelWarn,
 		ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && a.Key == slog.TimeKey {
-				return slog.Attr{} // the event has it
+				return slog.Attr{} // the event has its own timestamp
 			}
 			return a
 		}}))
 }
 
-// lineWriter is given each record of a slog.JSONHandler, which writes it at once.
+// lineWriter passes each log record to a function. It relies on slog.JSONHandler writing
+// one record per call.
 type lineWriter func(line []byte)
 
 // Write implements io.Writer.
 func (f lineWriter) Write(p []byte) (int, error) {
-	f(p[:len(p)-1]) // without the end of the line
+	f(p[:len(p)-1]) // strip the newline
 	return len(p), nil
 }

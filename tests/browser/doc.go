@@ -1,14 +1,14 @@
-// Package browser drives a real Chromium against a real hawser: what the demo
-// page and the JavaScript SDK do in the hands of a person.
+// Package browser tests the demo page and the JavaScript SDK in Chromium against a real
+// hawser server.
 //
-// Vocabulary: a browser is one profile of the Chromium behind js/driver.mjs, with
-// storage and connections of its own; a tab is one page of it, with the problems it
-// had (console, exceptions, policy).
+// The script js/driver.mjs controls Chromium. In these tests, a browser is a profile with
+// its own storage and connections. A tab is one page, and it records console errors,
+// exceptions and policy violations.
 //
-// It needs Debian's chromium, node, and npm ci in tests/browser/js. Where one
-// is missing the tests skip and say so; with HAWSER_REQUIRE_BROWSER=1, as in
-// CI, they fail instead.
+// The tests require Debian's chromium package, Node.js, and npm ci in tests/browser/js.
+// They are skipped if a requirement is missing. With HAWSER_REQUIRE_BROWSER=1, which CI
+// sets, they fail instead.
 //
-// Goroutines: one that reads the driver's answers. The driver is a child process
-// that ends with its standard input, after the last test that has a browser.
+// One goroutine reads the driver's responses. The driver is a child process that exits when
+// its standard input closes after the last browser test.
 package browser

@@ -13,21 +13,22 @@ import (
 	"hawser/tests/testkit"
 )
 
-// builds has the directories of the binaries, for removeBuilds.
+// builds lists the build directories that removeBuilds deletes.
 var builds struct {
 	sync.Mutex
 	dirs []string
 }
 
-// The two builds of the command. Stories run the one that is built like this
-// test, so that -race watches both sides; load tests always run the plain one,
-// as what they measure is what is deployed.
+// There are two builds of hawser. Most tests use the build that matches the test binary, so
+// that -race covers both sides. Load tests always use the plain build, because it matches
+// production.
 var (
 	plainBuild = sync.OnceValues(func() (string, error) { return build() })
 	raceBuild  = sync.OnceValues(func() (string, error) { return build(append(compilerFlags(), "-race")...) })
 )
 
-// compilerFlags are those of this test: with others, go compiles all packages once more.
+// compilerFlags returns the -gcflags of the test binary. Using the same flags avoids
+// recompiling every package.
 func compilerFlags() []string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, setting := range info.Settings {
@@ -39,7 +40,7 @@ func compilerFlags() []string {
 	return nil
 }
 
-// StoryBinary returns the path of the hawser that stories run, built once.
+// StoryBinary returns the path of the hawser binary under test, building it on first use.
 func StoryBinary(t testing.TB) string {
 	t.Helper()
 	if testkit.RaceEnabled {
@@ -70,7 +71,7 @@ func build(flags ...string) (string, error) {
 	return compile(FromRoot("."), "edge/cmd/hawser", flags...)
 }
 
-// buildDir is a directory that is removed after all tests.
+// buildDir creates a directory that is removed after all tests have run.
 func buildDir() (string, error) {
 	dir, err := os.MkdirTemp("", "hawser-tests-")
 	if err != nil {
@@ -82,14 +83,14 @@ func buildDir() (string, error) {
 	return dir, nil
 }
 
-// compile builds the program in a directory of a tree of sources.
-func compile(tree, room string, flags ...string) (string, error) {
+// compile builds the main package at the given path in a source tree.
+func compile(tree, pkg string, flags ...string) (string, error) {
 	dir, err := buildDir()
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, filepath.Base(room))
-	command := exec.Command("go", append(append([]string{"build", "-ldflags=-s -w", "-o", path}, flags...), "./"+room)...)
+	path := filepath.Join(dir, filepath.Base(pkg))
+	command := exec.Command("go", append(append([]string{"build", "-ldflags=-s -w", "-o", path}, flags...), "./"+pkg)...)
 	command.Dir = tree
 	if output, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%v: %w\n%s", command.Args, err, output)
@@ -97,14 +98,13 @@ func compile(tree, room string, flags ...string) (string, error) {
 	return path, nil
 }
 
-// TouchSources looks at each file that the binary may be made of, as go's test
-// cache counts only the files that the test itself has looked at: without it a
-// changed hawser would pass by an old verdict.
+// TouchSources stats every file in the repository. The go test cache tracks only the files
+// that a test accesses, so without this, a cached pass could hide a change to hawser.
 func TouchSources() error {
 	return WalkFiles(func(name string) error {
 		_, err := os.Stat(FromRoot(name))
 		if errors.Is(err, os.ErrNotExist) {
-			return nil // an editor's file, gone since
+			return nil // probably an editor's temporary file
 		}
 		return err
 	})
@@ -114,6 +114,6 @@ func removeBuilds() {
 	builds.Lock()
 	defer builds.Unlock()
 	for _, dir := range builds.dirs {
-		_ = os.RemoveAll(dir) // it is below the system's directory for such things
+		_ = os.RemoveAll(dir) // a leftover temporary directory is harmless
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// ClusterConfig is hawser.yml of every node of a cluster: channels below fire keep
-// nothing, all others have history.
+// ClusterConfig is the default hawser.yml for cluster nodes. All channels have history
+// except those that match fire.>.
 const ClusterConfig = `
 auth: {allow_anonymous: true, resume_secret: "` + Secret + `"}
 edge: {accept_rate: 0}
@@ -28,54 +28,52 @@ channels:
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history}
 `
 
-// EvictionErrors are the ERROR lines of a cluster that evicts a node, and of a
-// node that finds out that it was.
+// EvictionErrors lists the ERROR messages expected during an eviction, from both the
+// cluster and the evicted node.
 var EvictionErrors = []string{"cluster event", "evicted while running; the node keeps its connections and registers again",
 	"other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined"}
 
-// DrainTime bounds the wait for a node that moves its sessions away.
+// DrainTime is the timeout for a node to drain.
 const DrainTime = 3 * time.Minute
 
-// Cluster is nodes n1, n2, … on one NATS server, and the balancer in front of
-// them. All are killed with the test; their logs are judged as those of other
-// stories.
+// Cluster is a group of nodes behind a load balancer. The nodes are killed when the test
+// ends, and their logs are checked like those of any Process.
 type Cluster struct {
 	T      *testing.T
 	NATS   *NATSServer
 	Front  *RoundRobin
 	config ClusterSetup
-	Secret string // of the join token
+	Secret string // join token
 	Nodes  []*Node
-	Guard  func(net.Conn) net.Conn // between the clients of a crowd and the nodes; nil: nothing
+	Guard  func(net.Conn) net.Conn // optional wrapper for the connections of a Crowd
 }
 
-// ClusterSetup says how to run a cluster.
+// ClusterSetup configures a Cluster.
 type ClusterSetup struct {
 	Nodes  int
 	Voters int      // default 3
-	Args   []string // of every node
-	Errors []string // messages of level ERROR that the story provokes
-	plain  bool     // the load build
+	Args   []string // extra arguments for every node
+	Errors []string // ERROR messages that the test expects
+	plain  bool     // use the build without the race detector
 	Config string   // hawser.yml of every node; default ClusterConfig
-	URL    string   // NATS to use; default a server of its own
-	// Own gives the arguments of one node. With it each node runs the NATS
-	// server inside, or whatever the arguments say.
+	URL    string   // NATS URL; by default, a new server is started
+	// Own returns extra arguments for one node. If it is set, no separate NATS server is
+	// started, so nodes embed NATS unless their arguments specify otherwise.
 	Own func(n *Node) []string
 }
 
-// Node is one node. It keeps its id, directory and addresses over
-// restarts, as a machine does.
+// Node is a cluster member. It keeps its ID, data directory and addresses across restarts.
 type Node struct {
-	*Process        // of the present process, or the last one
+	*Process        // current or most recent process
 	ID       string // n1, n2, …
-	Host     string // a loopback address of its own
+	Host     string // dedicated loopback address
 	Dir      string
 	Join     []string
-	Peer     string // host:port for other nodes; set by serve
+	Peer     string // host:port for other nodes; set by Serve
 	Up       bool
 }
 
-// StartCluster runs a cluster and waits until each node knows all others.
+// StartCluster starts a cluster and waits until every node's ring contains all members.
 func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	t.Helper()
 	if s.Voters == 0 {
@@ -96,11 +94,11 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	}
 	c.Secret = token.Secret
 	c.Add(s.Nodes - 1)
-	c.steady()
+	c.disableJitterDetector()
 	return c
 }
 
-// Add starts n more nodes side by side, and waits until all know them.
+// Add starts n more nodes concurrently and waits until every node's ring contains them.
 func (c *Cluster) Add(n int) {
 	c.T.Helper()
 	var fresh []*Node
@@ -121,7 +119,7 @@ func (c *Cluster) Add(n int) {
 	c.promote()
 }
 
-// Launch runs a node's process.
+// Launch starts a node's process without waiting for it.
 func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	c.T.Helper()
 	args := append([]string{"--node.id=" + n.ID, "--edge.listen=" + edge, "--admin.listen=" + admin, "--cluster.listen=" + peer,
@@ -135,18 +133,18 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	n.Process = Launch(c.T, Setup{Config: c.config.Config, DataDir: n.Dir, Plain: c.config.plain, Errors: c.config.Errors,
 		Args: append(args, c.config.Args...)})
 	process := n.Process
-	c.T.Cleanup(func() { // before the process's own, which would drain it
+	c.T.Cleanup(func() { // runs before the process's own cleanup, which would drain it
 		if !process.Gone() {
 			process.Kill()
 		}
 	})
 }
 
-// Serve waits until a launched node does.
+// Serve waits until a launched node is serving and adds it to the load balancer.
 func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
-	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // one of three NATS servers has no streams
+	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // a lone member of a NATS cluster cannot serve JetStream
 		testkit.Eventually(c.T, n.ID+": /readyz is green", n.Ready)
 	}
 	n.Up = true
@@ -160,7 +158,7 @@ func (c *Cluster) Serve(n *Node) {
 	c.Front.Route(n.ID, n.Edge)
 }
 
-// Start runs a node that was stopped or killed, at its old addresses.
+// Start restarts stopped or killed nodes on their previous addresses.
 func (c *Cluster) Start(nodes ...*Node) {
 	c.T.Helper()
 	for _, n := range nodes {
@@ -171,7 +169,7 @@ func (c *Cluster) Start(nodes ...*Node) {
 	}
 }
 
-// Crash ends nodes as kill -9 does, all at once.
+// Crash kills the given nodes simultaneously with SIGKILL.
 func (c *Cluster) Crash(nodes ...*Node) {
 	c.T.Helper()
 	for _, n := range nodes {
@@ -184,7 +182,7 @@ func (c *Cluster) Crash(nodes ...*Node) {
 	}
 }
 
-// Restart stops a node as a deployment does, and starts it again.
+// Restart drains a node with SIGTERM and starts it again.
 func (c *Cluster) Restart(n *Node) {
 	c.T.Helper()
 	n.Signal(syscall.SIGTERM)
@@ -197,7 +195,7 @@ func (c *Cluster) Restart(n *Node) {
 	c.Start(n)
 }
 
-// Live are the nodes that run.
+// Live returns the running nodes.
 func (c *Cluster) Live() (all []*Node) {
 	for _, n := range c.Nodes {
 		if n.Up {
@@ -207,7 +205,7 @@ func (c *Cluster) Live() (all []*Node) {
 	return all
 }
 
-// IDs are the names of nodes, sorted.
+// IDs returns the sorted IDs of nodes.
 func IDs(nodes []*Node) (all []string) {
 	for _, n := range nodes {
 		all = append(all, n.ID)
@@ -216,12 +214,12 @@ func IDs(nodes []*Node) (all []string) {
 	return all
 }
 
-// Without are nodes without some.
+// Without returns a copy of nodes with the given nodes removed.
 func Without(nodes []*Node, without ...*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return slices.Contains(without, n) })
 }
 
-// Node finds one by its id.
+// Node returns the node with the given ID.
 func (c *Cluster) Node(id string) *Node {
 	c.T.Helper()
 	i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.ID == id })
@@ -231,8 +229,7 @@ func (c *Cluster) Node(id string) *Node {
 	return c.Nodes[i]
 }
 
-// Admin calls the cluster as an operator's command does, by whichever node
-// answers.
+// Admin returns an admin client that can use any running node.
 func (c *Cluster) Admin() *adminclient.Client {
 	c.T.Helper()
 	var urls []string
@@ -242,13 +239,13 @@ func (c *Cluster) Admin() *adminclient.Client {
 	return NewAdmin(c.T, adminclient.Config{URLs: urls, HTTP: Web, Attempts: 20})
 }
 
-// Ask calls one node, once.
+// Ask returns an admin client that uses only this node and does not retry.
 func (n *Node) Ask() *adminclient.Client {
 	n.T.Helper()
 	return NewAdmin(n.T, adminclient.Config{URLs: []string{"http://" + n.Process.Admin}, HTTP: Web, Attempts: 1})
 }
 
-// NewAdmin returns an admin client, whose configuration has to be good.
+// NewAdmin returns an admin client. It fails the test if cfg is invalid.
 func NewAdmin(t *testing.T, cfg adminclient.Config) *adminclient.Client {
 	t.Helper()
 	a, err := adminclient.New(cfg)
@@ -258,10 +255,10 @@ func NewAdmin(t *testing.T, cfg adminclient.Config) *adminclient.Client {
 	return a
 }
 
-// Stale reads a node's own copy.
+// Stale is a request option that reads a node's local copy of the cluster state.
 var Stale = adminclient.Consistency("stale")
 
-// View is the ring as one node knows it; nil when it does not answer.
+// View returns the node's view of the ring, or nil if the node does not respond.
 func (n *Node) View(ctx context.Context) *ring.View {
 	update, err := n.Ask().RingUpdate(ctx, 0, 0)
 	if err != nil || update.GetState() == nil {
@@ -270,7 +267,7 @@ func (n *Node) View(ctx context.Context) *ring.View {
 	return ring.NewView(update.GetState())
 }
 
-// MustView is view of a node that has to answer.
+// MustView is like View, but retries until the node responds and fails the test on timeout.
 func (n *Node) MustView() *ring.View {
 	n.T.Helper()
 	var v *ring.View
@@ -278,7 +275,7 @@ func (n *Node) MustView() *ring.View {
 	return v
 }
 
-// AwaitRing waits until every live node goes by a ring of exactly these nodes.
+// AwaitRing waits until the ring on every running node contains exactly the running nodes.
 func (c *Cluster) AwaitRing() {
 	c.T.Helper()
 	want := IDs(c.Live())
@@ -295,12 +292,12 @@ func (c *Cluster) AwaitRing() {
 	}
 }
 
-// promote gives the wanted number of nodes a vote at once, where the autopilot
-// would first watch them for a while.
+// promote makes the configured number of nodes voters immediately, without waiting for the
+// autopilot.
 func (c *Cluster) promote() {
 	c.T.Helper()
 	want := min(c.config.Voters, len(c.Nodes))
-	want -= (want + 1) % 2 // of an even number the autopilot takes one back
+	want -= (want + 1) % 2 // the autopilot keeps the number of voters odd
 	for _, n := range c.Nodes[1:want] {
 		if _, err := c.Admin().PromoteRaftServer(testkit.Context(c.T), api.RaftMember{ID: n.ID}); err != nil {
 			c.T.Fatalf("promote %s: %v", n.ID, err)
@@ -309,7 +306,7 @@ func (c *Cluster) promote() {
 	c.awaitVoters(want)
 }
 
-// awaitVoters waits until so many vote and all of them are healthy.
+// awaitVoters waits until the cluster has exactly want healthy voters.
 func (c *Cluster) awaitVoters(want int) {
 	c.T.Helper()
 	var last string
@@ -327,11 +324,11 @@ func (c *Cluster) awaitVoters(want int) {
 		}
 		return voters == want
 	}) {
-		c.T.Fatalf("not %d healthy voters: %s", want, last)
+		c.T.Fatalf("want %d healthy voters, got %s", want, last)
 	}
 }
 
-// Leader is the node that leads now, agreed by a majority.
+// Leader returns the current leader, as confirmed by a quorum.
 func (c *Cluster) Leader() *Node {
 	c.T.Helper()
 	var id string
@@ -346,10 +343,9 @@ func (c *Cluster) Leader() *Node {
 	return c.Node(id)
 }
 
-// steady turns the jitter detector off: on a machine that runs a cluster and
-// its clients on few cores, heartbeats do jitter, and weights that follow are
-// right but not what these stories are about.
-func (c *Cluster) steady() {
+// disableJitterDetector turns off the jitter detector. A busy test machine does delay
+// heartbeats, and the resulting weight changes would interfere with the tests.
+func (c *Cluster) disableJitterDetector() {
 	c.T.Helper()
 	v := c.Nodes[0].MustView()
 	h := v.State.GetHealth()
@@ -360,16 +356,16 @@ func (c *Cluster) steady() {
 	}
 }
 
-// Scaled returns the size of a crowd for this run. n is that of the promises' figures,
-// which HAWSER_SCALE=1 asks for. Without it a tenth of the clients make the same checks,
-// so that other stories can run beside them on two cores.
+// Scaled returns the number of clients to use. n is the full size, which HAWSER_SCALE=1
+// selects. The default is a tenth of n, and at least 20, so that tests can run in parallel
+// on two cores.
 func Scaled(t *testing.T, n int) int {
 	t.Helper()
 	return max(20, int(float64(n)*scale(t)))
 }
 
-// Repeated is how often a story does the same again: n times with HAWSER_SCALE=1, and a
-// third of that at least.
+// Repeated returns the number of repetitions to run: n with HAWSER_SCALE=1, and never less
+// than n/3.
 func Repeated(t *testing.T, n int) int {
 	t.Helper()
 	return max(n/3, int(float64(n)*scale(t)))
@@ -381,32 +377,32 @@ func scale(t *testing.T) float64 {
 	if text := os.Getenv("HAWSER_SCALE"); text != "" {
 		f, err := strconv.ParseFloat(text, 64)
 		if err != nil || f <= 0 {
-			t.Fatalf("HAWSER_SCALE %q: want a number above 0", text)
+			t.Fatalf("HAWSER_SCALE %q: must be a number greater than 0", text)
 		}
 		factor = f
 	}
 	return factor
 }
 
-// AwaitDown waits until each node that is up knows another one to be down.
+// AwaitDown waits until every running node reports lost as down.
 func (c *Cluster) AwaitDown(lost *Node) {
 	c.T.Helper()
 	for _, n := range c.Live() {
-		testkit.Eventually(c.T, fmt.Sprintf("%s knows that %s is down", n.ID, lost.ID), func() bool {
+		testkit.Eventually(c.T, fmt.Sprintf("%s reports %s as down", n.ID, lost.ID), func() bool {
 			v := n.View(c.T.Context())
 			return v != nil && v.Node(lost.ID).GetState() == clusterv1.NodeState_NODE_STATE_DOWN
 		})
 	}
 }
 
-// Incarnation is the number of a node's start, as the leader has it.
+// Incarnation returns n's incarnation number, as reported by another running node.
 func (c *Cluster) Incarnation(n *Node) uint64 {
 	c.T.Helper()
 	return Without(c.Live(), n)[0].MustView().Node(n.ID).GetIncarnation()
 }
 
-// CheckOneHome waits until the nodes together hold each session of the crowd
-// once: that a session were on two of them would show in the sum.
+// CheckOneHome waits until the total session count across all nodes equals the size of the
+// crowd. A session held by two nodes would make the total too high.
 func (c *Cluster) CheckOneHome(w *Crowd) {
 	c.T.Helper()
 	var sum float64
@@ -417,11 +413,11 @@ func (c *Cluster) CheckOneHome(w *Crowd) {
 		}
 		return sum == float64(len(w.Listeners))
 	}) {
-		c.T.Errorf("the nodes hold %v sessions of %d clients", sum, len(w.Listeners))
+		c.T.Errorf("the nodes hold %v sessions for %d clients", sum, len(w.Listeners))
 	}
 }
 
-// WantWeight reads a weight linearizably.
+// WantWeight checks a node's weight with a linearizable read.
 func (c *Cluster) WantWeight(t *testing.T, id string, want uint32) {
 	t.Helper()
 	n, err := c.Admin().Node(testkit.Context(t), id, adminclient.Consistency("linearizable"))

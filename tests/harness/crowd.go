@@ -13,43 +13,43 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Crowd is many SDK clients of a cluster. Each hears one channel with history
-// and one without, and checks by itself what it is given.
+// Crowd is a group of SDK clients connected to a cluster. Each client subscribes to one
+// channel with history and one without, and tracks the messages that it receives.
 type Crowd struct {
 	T         *testing.T
 	channels  []string
 	Listeners []*Listener
 }
 
-// Listener is one client of a crowd and the model of what it may see: on a
-// channel with history the numbers of a Publisher, each once and in order.
+// Listener is one client in a Crowd. On its history channel, it must receive each number
+// from the Publisher exactly once and in order.
 type Listener struct {
 	Client  *client.Client
-	Number  int    // in the crowd
-	channel string // with history; fire.<channel> is the other one
-	session string // as of the first connect
+	Number  int    // index in the crowd
+	channel string // history channel; the other channel is fire.<channel>
+	session string // session ID from the first connection
 
-	mu      sync.Mutex // guards the rest
-	via     string     // host:port that the last dial went to
-	conn    net.Conn   // that it returned
+	mu      sync.Mutex // guards the fields below
+	via     string     // host:port of the most recent dial
+	conn    net.Conn   // most recently dialed connection
 	history Tally
 	fire    Tally
 	joined  bool                 // the first connect has been reported
-	Changes []client.StateChange // since then
-	gaps    []client.Gap         // of the channel with history
+	Changes []client.StateChange // state changes after the first connection
+	gaps    []client.Gap         // gaps on the history channel
 	resumed []client.Resubscribed
 }
 
-// Tally compares the numbers that came on one channel with 1, 2, 3, …
+// Tally checks the numbers received on one channel against the sequence 1, 2, 3 and so on.
 type Tally struct {
-	last    uint64          // highest number that came
-	missing map[uint64]bool // below last, and never came
-	late    uint64          // came after a higher one
+	last    uint64          // highest number received
+	missing map[uint64]bool // numbers below last that have not arrived
+	late    uint64          // count of numbers received out of order
 	doubled uint64
 }
 
-// take counts one number.
-func (a *Tally) take(n uint64) {
+// record counts one received number.
+func (a *Tally) record(n uint64) {
 	if a.missing == nil {
 		a.missing = make(map[uint64]bool)
 	}
@@ -67,8 +67,8 @@ func (a *Tally) take(n uint64) {
 	}
 }
 
-// Gather connects n clients, half of them with either protocol, and subscribes
-// them. It must come before the first publication.
+// Gather connects and subscribes n clients, split between the two wire formats. Call it
+// before the first publication.
 func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	c.T.Helper()
 	w, front := &Crowd{T: c.T, channels: channels}, c.Front
@@ -98,7 +98,7 @@ func (l *Listener) begin(ctx context.Context) error {
 		return fmt.Errorf("client %d: %w", l.Number, err)
 	}
 	for channel, account := range map[string]*Tally{l.channel: &l.history, "fire." + l.channel: &l.fire} {
-		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) { l.hear(account, p) })
+		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) { l.recordPublication(account, p) })
 		if err != nil {
 			return fmt.Errorf("client %d: subscribe %s: %w", l.Number, channel, err)
 		}
@@ -109,15 +109,15 @@ func (l *Listener) begin(ctx context.Context) error {
 	return nil
 }
 
-func (l *Listener) hear(a *Tally, p client.Publication) {
+func (l *Listener) recordPublication(a *Tally, p client.Publication) {
 	n, err := strconv.ParseUint(string(p.Data), 10, 64)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		a.doubled++ // that was never published
+		a.doubled++ // count an invalid payload as a failure
 		return
 	}
-	a.take(n)
+	a.record(n)
 }
 
 func (l *Listener) dialed(conn net.Conn) {
@@ -126,11 +126,11 @@ func (l *Listener) dialed(conn net.Conn) {
 	l.via, l.conn = conn.RemoteAddr().String(), conn
 }
 
-// Cut ends the client's socket as a change of network does.
+// Cut closes the client's socket to simulate a network change.
 func (l *Listener) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.conn.Close() // it may be closed already
+	_ = l.conn.Close() // may already be closed
 }
 
 func (l *Listener) changed(_ context.Context, change client.StateChange) {
@@ -157,43 +157,43 @@ func (l *Listener) missed(_ context.Context, gap client.Gap) error {
 	return nil
 }
 
-// Route is the node that holds the session, and the address that the socket
-// goes to, which relays when it is another's.
+// Route returns the node that holds the session and the address that the client dialed.
+// They refer to different nodes if the connection is relayed.
 func (l *Listener) Route() (node, via string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.Client.Session().Node, l.via
 }
 
-// Disturbed reports whether the client's state has changed since it was first
-// connected, or since the last forget: what an app sees of a disconnect.
+// Disturbed reports whether the application has seen a state change since the first
+// connection or the last Crowd.ResetEvents.
 func (l *Listener) Disturbed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.Changes) > 0
 }
 
-// forget drops what the client noticed so far.
-func (l *Listener) forget() {
+// resetEvents clears the recorded state changes and resubscriptions.
+func (l *Listener) resetEvents() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.Changes, l.resumed = nil, nil
 }
 
-// heard is the highest number that came on the channel with history.
-func (l *Listener) heard() uint64 {
+// lastReceived returns the highest number received on the history channel.
+func (l *Listener) lastReceived() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.history.last
 }
 
-// Connected reports whether the client is.
+// Connected reports whether the client is connected.
 func (l *Listener) Connected() bool {
 	state, _ := l.Client.State()
 	return state == client.Connected
 }
 
-// each runs do for all listeners, some at a time.
+// each calls do for every listener, with limited concurrency.
 func (w *Crowd) each(do func(l *Listener) error) {
 	w.T.Helper()
 	const workers = 16
@@ -223,14 +223,14 @@ func (w *Crowd) SessionsByNode() map[string]int {
 	return count
 }
 
-// Forget begins a new chapter for all.
+// Forget clears the recorded state changes and resubscriptions of all listeners.
 func (w *Crowd) Forget() {
 	for _, l := range w.Listeners {
-		l.forget()
+		l.resetEvents()
 	}
 }
 
-// Count is the number of listeners of which it is true.
+// Count returns the number of listeners that satisfy the predicate.
 func (w *Crowd) Count(is func(l *Listener) bool) (n int) {
 	for _, l := range w.Listeners {
 		if is(l) {
@@ -240,7 +240,7 @@ func (w *Crowd) Count(is func(l *Listener) bool) (n int) {
 	return n
 }
 
-// AwaitConnected waits until all clients are.
+// AwaitConnected waits until all clients are connected.
 func (w *Crowd) AwaitConnected() {
 	w.T.Helper()
 	testkit.Within(w.T, DrainTime, "all clients are connected", func() bool {
@@ -248,36 +248,36 @@ func (w *Crowd) AwaitConnected() {
 	})
 }
 
-// AwaitNews waits until each client has heard something that was published
-// after the call: its path from the Publisher is whole.
+// AwaitNews waits until every client has received a message published after the call, which
+// proves that delivery works.
 func (w *Crowd) AwaitNews(p *Publisher) {
 	w.T.Helper()
 	w.AwaitNewsOf(p, w.Listeners)
 }
 
-// AwaitNewsOf is AwaitNews for some of them.
+// AwaitNewsOf is like AwaitNews for a subset of the listeners.
 func (w *Crowd) AwaitNewsOf(p *Publisher, some []*Listener) {
 	w.T.Helper()
 	floor := make([]uint64, len(p.channels))
 	for i := range floor {
-		floor[i] = p.numbers[i].Load() + 1 // the next one may be on its way already
+		floor[i] = p.numbers[i].Load() + 1 // the next number may already be in flight
 	}
-	testkit.Within(w.T, DrainTime, "each client hears of what is published now", func() bool {
-		return !slices.ContainsFunc(some, func(l *Listener) bool { return l.heard() <= floor[l.Number%len(floor)] })
+	testkit.Within(w.T, DrainTime, "every client receives a new publication", func() bool {
+		return !slices.ContainsFunc(some, func(l *Listener) bool { return l.lastReceived() <= floor[l.Number%len(floor)] })
 	})
 }
 
-// AwaitLast waits until each client has heard the last publication of a Publisher
-// that is stopped. What came twice would have come before it.
+// AwaitLast waits until every client has received the final publication of a stopped
+// Publisher. Any duplicates will have arrived by then.
 func (w *Crowd) AwaitLast(p *Publisher) {
 	w.T.Helper()
 	if !testkit.PollFor(DrainTime, func() bool {
-		return w.Count(func(l *Listener) bool { return l.heard() >= p.LastFor(l) }) == len(w.Listeners)
+		return w.Count(func(l *Listener) bool { return l.lastReceived() >= p.LastFor(l) }) == len(w.Listeners)
 	}) {
 		few := FirstErrors{T: w.T}
 		for _, l := range w.Listeners {
-			if state, err := l.Client.State(); l.heard() < p.LastFor(l) {
-				few.Errorf("client %d is %v (%v) and has %d of %d publications of %s", l.Number, state, err, l.heard(), p.LastFor(l), l.channel)
+			if state, err := l.Client.State(); l.lastReceived() < p.LastFor(l) {
+				few.Errorf("client %d is %v (%v) and has %d of %d publications of %s", l.Number, state, err, l.lastReceived(), p.LastFor(l), l.channel)
 			}
 		}
 		few.Done()
@@ -285,12 +285,12 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 	}
 }
 
-// LastFor is the number of the last publication on a listener's channel.
+// LastFor returns the number of the last publication on a listener's history channel.
 func (p *Publisher) LastFor(l *Listener) uint64 { return p.numbers[l.Number%len(p.numbers)].Load() }
 
-// CheckHistory judges what all have seen on their channels with history:
-// nothing lost, doubled, or out of order, and no gap that the client
-// reported. What fire channels lost is counted and logged: it is not promised.
+// CheckHistory fails the test if any client saw a lost, duplicated or reordered message or
+// a gap on its history channel. Losses on channels without history are only logged, because
+// delivery there is not guaranteed.
 func (w *Crowd) CheckHistory(p *Publisher) {
 	w.T.Helper()
 	var fire Tally
@@ -300,24 +300,24 @@ func (w *Crowd) CheckHistory(p *Publisher) {
 	for _, l := range w.Listeners {
 		l.mu.Lock()
 		if h := l.history; len(h.missing) > 0 || h.doubled > 0 || h.late > 0 || len(l.gaps) > 0 {
-			few.Errorf("client %d on %s: lost %d, doubled %d, out of order %d, gaps %v; want none", l.Number, l.channel, len(h.missing), h.doubled, h.late, l.gaps)
+			few.Errorf("client %d on %s: %d lost, %d duplicated, %d out of order, gaps %v; want none", l.Number, l.channel, len(h.missing), h.doubled, h.late, l.gaps)
 		}
 		lost += len(l.fire.missing)
 		fire.doubled += l.fire.doubled
 		fire.late += l.fire.late
 		l.mu.Unlock()
 	}
-	w.T.Logf("%d clients heard %d publications with history: 0 lost, 0 doubled, 0 out of order unless told above; on fire channels %d lost, %d doubled, %d out of order; %d publications were sent again",
+	w.T.Logf("checked %d clients and %d publications with history; on channels without history: %d lost, %d duplicated, %d out of order; %d publish retries",
 		len(w.Listeners), p.Published(), lost, fire.doubled, fire.late, p.retries.Load())
 }
 
-// FirstErrors reports the first of many errors that are alike, and how many there are.
+// FirstErrors reports the first few of many similar errors and counts the rest.
 type FirstErrors struct {
 	T testing.TB
 	n int
 }
 
-const fewErrors = 5 // of a crowd that all fail in the same way
+const fewErrors = 5 // number of errors reported in full
 
 // Errorf reports an error, or only counts it after the first few.
 func (f *FirstErrors) Errorf(format string, args ...any) {
@@ -327,16 +327,16 @@ func (f *FirstErrors) Errorf(format string, args ...any) {
 	}
 }
 
-// Done reports how many errors were only counted.
+// Done reports the number of suppressed errors.
 func (f *FirstErrors) Done() {
 	f.T.Helper()
 	if f.n > fewErrors {
-		f.T.Errorf("and %d more like these", f.n-fewErrors)
+		f.T.Errorf("and %d similar errors", f.n-fewErrors)
 	}
 }
 
-// CheckUndisturbed wants that no app has seen a disconnect, and each session
-// to be the one of the beginning.
+// CheckUndisturbed fails the test if any client saw a disconnect or has a different
+// session.
 func (w *Crowd) CheckUndisturbed() {
 	w.T.Helper()
 	few := FirstErrors{T: w.T}
@@ -344,14 +344,14 @@ func (w *Crowd) CheckUndisturbed() {
 	for _, l := range w.Listeners {
 		l.mu.Lock()
 		if len(l.Changes) > 0 {
-			few.Errorf("client %d saw %d changes of state, the first %v (%v); want none", l.Number, len(l.Changes), l.Changes[0].To, l.Changes[0].Err)
+			few.Errorf("client %d saw %d state changes, starting with %v (%v); want none", l.Number, len(l.Changes), l.Changes[0].To, l.Changes[0].Err)
 		}
 		l.mu.Unlock()
 	}
 	w.CheckSessions()
 }
 
-// CheckSessions wants each session to be the one of the beginning.
+// CheckSessions fails the test if any client no longer has its original session.
 func (w *Crowd) CheckSessions() {
 	w.T.Helper()
 	few := FirstErrors{T: w.T}
@@ -363,7 +363,7 @@ func (w *Crowd) CheckSessions() {
 	}
 }
 
-// ChannelNames are n channels.
+// ChannelNames returns n channel names.
 func ChannelNames(n int) (all []string) {
 	for i := range n {
 		all = append(all, fmt.Sprintf("room.%d", i))
@@ -371,7 +371,7 @@ func ChannelNames(n int) (all []string) {
 	return all
 }
 
-// CountMoves is how often clients have changed their node while connected.
+// CountMoves returns the total number of moves that the clients have completed.
 func (w *Crowd) CountMoves() (sum uint64) {
 	for _, l := range w.Listeners {
 		sum += l.Client.Stats().Moves
@@ -379,7 +379,7 @@ func (w *Crowd) CountMoves() (sum uint64) {
 	return sum
 }
 
-// ListenersOn are the listeners whose session or socket is on a node.
+// ListenersOn returns the listeners whose session or socket is on node n.
 func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	for _, l := range w.Listeners {
 		if node, via := l.Route(); node == n.ID || via == n.Edge {
@@ -389,8 +389,8 @@ func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	return all
 }
 
-// CheckBack wants a listener back elsewhere, resumed, with its channel of
-// history recovered.
+// CheckBack checks that the listener resumed its session on a node other than lost and
+// recovered its history channel.
 func (l *Listener) CheckBack(t *testing.T, lost string) {
 	t.Helper()
 	l.mu.Lock()

@@ -1,30 +1,31 @@
-// Package harness holds the tools of the stories in package tests: processes of hawser,
-// clusters of them, NATS servers, clients and what publishes to them.
+// Package harness provides the fixtures for the end-to-end tests in package tests: hawser
+// processes, clusters, NATS servers, clients and publishers.
 //
-// # Vocabulary
+// # Main types
 //
-//   - Process: a hawser, built once for each test run: with the race detector when the
-//     test has it, plain for load. Its log and exit code are judged when the test ends.
-//   - Cluster: nodes n1, n2, … as processes on one NATS, each with a loopback address of
-//     its own, behind a RoundRobin balancer.
-//   - Machines: three nodes in network namespaces of their own, which can be cut off.
-//   - Crowd: SDK clients of a cluster. Each is a Listener, with a Tally of the numbers
-//     that it heard; a Publisher sends these.
-//   - RawClient: the JSON protocol spelled out, beside the SDK, so that an error in our
-//     own codec cannot hide behind itself. Swarm: ten thousand of its kind.
-//   - Release: an earlier version, built from the history of the clone.
-//     SDKApp: a program on the SDK of either version.
-//   - Source: the Go files of the repository, parsed, for tests of our rules.
+//   - Process is a running hawser. The binary is built once per test run, with the race
+//     detector if the test uses it, except for load tests. Its log and exit code are
+//     checked when the test ends.
+//   - Cluster is a group of nodes named n1, n2 and so on, behind a RoundRobin load
+//     balancer. Each node has its own loopback address.
+//   - Machines is a three-node cluster in separate network namespaces, which can be
+//     partitioned.
+//   - Crowd is a group of SDK clients. Each is a Listener that keeps a Tally of the
+//     numbered messages from a Publisher.
+//   - RawClient implements the JSON protocol without the SDK, so that it can detect bugs in
+//     hawser's codec. Swarm opens thousands of such connections.
+//   - Release is an earlier version built from the Git history. SDKApp is a program that
+//     uses a released or the current SDK.
 //
 // # Goroutines
 //
-// A Process has one that waits for its exit, and an SDKApp those of exec.Cmd, both
-// joined when the test ends; a Swarm one that reads, joined by its cleanup; a Publisher
-// one, joined by Stop. Those of a Crowd are those of its SDK clients. Processes end with
-// the test, on Linux also when the test is killed.
+// A Process has a goroutine that waits for it to exit, and an SDKApp has the goroutines of
+// exec.Cmd. A Swarm has a reader per connection. Test cleanup waits for all of these. A
+// Publisher has one goroutine, which Stop waits for. Child processes are stopped when the
+// test ends and, on Linux, when the test process is killed.
 //
-// # What it refuses
+// # Restrictions
 //
-// Other addresses than loopback and the subnets of its own namespaces, and fixed ports.
-// Production code must not import it.
+// The harness uses only loopback addresses and the subnets of its own namespaces, and
+// avoids fixed ports. Production code must not import it.
 package harness

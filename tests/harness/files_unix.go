@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NeedFiles raises the limit of open files, and skips where that is not
-// enough.
+// NeedFiles raises the open file limit to the hard limit. It skips the test if that is less
+// than n.
 func NeedFiles(t *testing.T, n int) {
 	t.Helper()
 	var limit unix.Rlimit
@@ -17,7 +17,7 @@ func NeedFiles(t *testing.T, n int) {
 		t.Fatal(err)
 	}
 	if limit.Max < uint64(n) {
-		t.Skipf("this needs %d open files in each of two processes, and the hard limit is %d: raise it (ulimit -Hn)", n, limit.Max)
+		t.Skipf("this test needs %d open files in each of two processes, but the hard limit is %d; raise it with ulimit -Hn", n, limit.Max)
 	}
 	limit.Cur = limit.Max
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

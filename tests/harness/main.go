@@ -7,8 +7,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// RunTests runs the tests of a package for its TestMain, or one of the NATS servers
-// that they need, and returns the exit code.
+// RunTests implements TestMain and returns the exit code. It runs the tests or, in a child
+// process, a NATS server.
 func RunTests(m *testing.M) int {
 	if os.Getenv(childEnv) != "" {
 		return natsServerMain()

@@ -18,14 +18,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// childEnv makes this test binary a nats-server on the host:port that it holds.
+// childEnv names the variable that makes the test binary run as a NATS server. Its value is
+// the listen address.
 const childEnv = "HAWSER_TEST_NATS_LISTEN"
 
-// storeEnv is where it keeps its streams.
+// storeEnv names the variable that holds the JetStream storage directory.
 const storeEnv = "HAWSER_TEST_NATS_STORE"
 
-// natsServerMain is the nats-server process: it says its address on standard
-// output and serves until standard input ends.
+// natsServerMain runs a NATS server. It prints the listen address and serves until standard
+// input is closed.
 func natsServerMain() int {
 	host, number, err := net.SplitHostPort(os.Getenv(childEnv))
 	if err != nil {
@@ -46,21 +47,21 @@ func natsServerMain() int {
 	}
 	s.Start()
 	if !s.ReadyForConnections(testkit.Patience) {
-		fmt.Fprintln(os.Stderr, "nats-server does not listen")
+		fmt.Fprintln(os.Stderr, "nats-server did not start listening")
 		return 1
 	}
 	fmt.Println(s.Addr())
-	_, _ = io.Copy(io.Discard, os.Stdin) // ends with the test
+	_, _ = io.Copy(io.Discard, os.Stdin) // returns when the test exits
 	s.Shutdown()
 	return 0
 }
 
-// NATSServer is a nats-server in a process of its own.
+// NATSServer is a NATS server in a separate process.
 type NATSServer struct {
 	t       *testing.T
 	command *exec.Cmd
-	store   string // directory of its streams
-	host    string // an address of its own
+	store   string // JetStream storage directory
+	host    string // dedicated loopback address
 	stdin   io.Closer
 	address string
 }
@@ -69,7 +70,7 @@ type NATSServer struct {
 func StartNATS(t *testing.T) *NATSServer {
 	t.Helper()
 	n := &NATSServer{t: t, store: t.TempDir(), host: Loopback()}
-	n.start(-1) // picks a free one
+	n.start(-1) // -1 selects a free port
 	t.Cleanup(n.Kill)
 	return n
 }
@@ -98,7 +99,7 @@ func (n *NATSServer) start(port int) {
 	n.stdin, n.address = stdin, strings.TrimSpace(line)
 }
 
-// Kill ends the server without a goodbye. A second one does nothing.
+// Kill kills the server. It is safe to call more than once.
 func (n *NATSServer) Kill() {
 	if n.command == nil {
 		return
@@ -109,28 +110,29 @@ func (n *NATSServer) Kill() {
 	n.command = nil
 }
 
-// Signal is for STOP and CONT: a frozen server keeps its connections and says
-// nothing on them, as a cut cable does. It has stopped when signal returns.
+// Signal sends a signal, typically SIGSTOP or SIGCONT. A stopped server keeps its
+// connections open but does not respond. For SIGSTOP, Signal waits until the server has
+// stopped.
 func (n *NATSServer) Signal(s os.Signal) {
 	n.t.Helper()
 	signal(n.t, n.command.Process, s)
 }
 
-// Restart comes back where the nodes look for it.
+// Restart starts the server again on the same address.
 func (n *NATSServer) Restart() {
 	n.t.Helper()
 	_, port, err := net.SplitHostPort(n.address)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	number, _ := strconv.Atoi(port) // it is what the server said
+	number, _ := strconv.Atoi(port) // the server printed this port
 	n.start(number)
 }
 
-// URL is where nodes and applications connect. A restart keeps it.
+// URL returns the server's client URL, which does not change on restart.
 func (n *NATSServer) URL() string { return "nats://" + n.address }
 
-// ConnectApp connects to NATS as an application does, until the test ends.
+// ConnectApp opens a backend's connection to NATS and closes it when the test ends.
 func ConnectApp(t *testing.T, url string) *nats.Conn {
 	t.Helper()
 	nc, err := nats.Connect(url, nats.NoReconnect(), nats.Timeout(testkit.Patience))
@@ -141,7 +143,8 @@ func ConnectApp(t *testing.T, url string) *nats.Conn {
 	return nc
 }
 
-// PublishFire publishes to a channel and waits until the server has it.
+// PublishFire publishes to a channel without history and waits until NATS has received the
+// message.
 func PublishFire(t *testing.T, nc *nats.Conn, channel string, data []byte) {
 	t.Helper()
 	if err := nc.Publish("hw.fire.demo."+channel, data); err != nil {
@@ -152,7 +155,7 @@ func PublishFire(t *testing.T, nc *nats.Conn, channel string, data []byte) {
 	}
 }
 
-// Request requests and returns the answer's text.
+// Request sends a NATS request and returns the response body.
 func Request(t *testing.T, nc *nats.Conn, subject, data string) string {
 	t.Helper()
 	answer, err := nc.Request(subject, []byte(data), testkit.Patience)
@@ -162,7 +165,8 @@ func Request(t *testing.T, nc *nats.Conn, subject, data string) string {
 	return string(answer.Data)
 }
 
-// SubscribeApp listens on a subject, which the server knows when it returns.
+// SubscribeApp subscribes to a subject and waits until NATS has registered the
+// subscription.
 func SubscribeApp(t *testing.T, nc *nats.Conn, subject string) *nats.Subscription {
 	t.Helper()
 	sub, err := nc.SubscribeSync(subject)
@@ -175,7 +179,7 @@ func SubscribeApp(t *testing.T, nc *nats.Conn, subject string) *nats.Subscriptio
 	return sub
 }
 
-// NextMessage waits for the next one.
+// NextMessage waits for the next message on sub.
 func NextMessage(t *testing.T, sub *nats.Subscription) *nats.Msg {
 	t.Helper()
 	m, err := sub.NextMsg(testkit.Patience)
@@ -185,8 +189,8 @@ func NextMessage(t *testing.T, sub *nats.Subscription) *nats.Msg {
 	return m
 }
 
-// FreeAddresses are n free addresses on loopback: peers must
-// know each other's before they start.
+// FreeAddresses returns n unused loopback addresses, for servers that need each other's
+// addresses before they start.
 func FreeAddresses(t *testing.T, n int) (all []string) {
 	t.Helper()
 	for range n {
@@ -194,7 +198,7 @@ func FreeAddresses(t *testing.T, n int) (all []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer l.Close() // all are held until all are known
+		defer l.Close() // hold the port until all have been chosen
 		all = append(all, l.Addr().String())
 	}
 	return all

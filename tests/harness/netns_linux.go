@@ -19,17 +19,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Machines are three nodes on machines of their own, which are network namespaces:
-// deploy/cluster-3vm.sh as an operator runs it.
+// Machines is a three-node cluster managed by deploy/cluster-3vm.sh. Each node runs in its
+// own network namespace.
 type Machines struct {
 	T       *testing.T
 	environ []string
-	name    string // prefix of the namespaces
+	name    string // prefix of the namespace names
 	Subnet  string // node N has address subnet.N
 	dir     string
 }
 
-// StartMachines brings the cluster up, and ends it with the test.
+// StartMachines starts the cluster and shuts it down when the test ends.
 func StartMachines(t *testing.T, settings ...string) *Machines {
 	t.Helper()
 	needNamespaces(t)
@@ -49,29 +49,30 @@ func StartMachines(t *testing.T, settings ...string) *Machines {
 	return v
 }
 
-// needNamespaces skips the test where this process may not make them.
+// needNamespaces skips the test if this process cannot create network namespaces and
+// bridges.
 func needNamespaces(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("no ip: network namespaces want iproute2")
+		t.Skip("network namespaces require the ip command from iproute2")
 	}
 	if os.Getuid() != 0 {
-		t.Skip("network namespaces want root")
+		t.Skip("network namespaces require root")
 	}
 	probe := fmt.Sprintf("ht%d-probe", os.Getpid()%1_000_000)
 	if out, err := exec.CommandContext(t.Context(), "ip", "netns", "add", probe).CombinedOutput(); err != nil {
-		t.Skipf("no network namespaces here: %s", out)
+		t.Skipf("cannot create a network namespace: %s", out)
 	}
 	bridge, err := exec.CommandContext(t.Context(), "ip", "-n", probe, "link", "add", "br0", "type", "bridge").CombinedOutput()
 	if out, err := exec.CommandContext(t.Context(), "ip", "netns", "delete", probe).CombinedOutput(); err != nil {
 		t.Errorf("ip netns delete: %s", out)
 	}
 	if err != nil {
-		t.Skipf("no bridges here: %s", bridge)
+		t.Skipf("cannot create a bridge: %s", bridge)
 	}
 }
 
-// freeSubnet is one that this machine has nothing in.
+// freeSubnet returns a subnet in which this machine has no addresses.
 func freeSubnet(t *testing.T) string {
 	t.Helper()
 	taken, err := net.InterfaceAddrs()
@@ -97,7 +98,7 @@ func (v *Machines) command(ctx context.Context, args ...string) *exec.Cmd {
 	return c
 }
 
-// Run wants a command of the script to succeed.
+// Run runs a subcommand of the script and returns its output. It fails the test on error.
 func (v *Machines) Run(args ...string) string {
 	v.T.Helper()
 	out, err := v.command(v.T.Context(), args...).CombinedOutput()
@@ -107,13 +108,12 @@ func (v *Machines) Run(args ...string) string {
 	return string(out)
 }
 
-// Nodes is the cluster as the nodes that can be reached see it; nil while they
-// do not answer.
+// Nodes returns the node list from any reachable node, or nil if no node responds.
 func (v *Machines) Nodes() map[string]api.Node {
 	return v.decode(v.command(v.T.Context(), "hawser", "node", "ls", "-o", "json", "--timeout", "5s"))
 }
 
-// NodesAt is the cluster as one node sees it, asked on its own machine.
+// NodesAt returns the node list from node n, queried from inside its namespace.
 func (v *Machines) NodesAt(n int) map[string]api.Node {
 	return v.decode(v.command(v.T.Context(), "exec", fmt.Sprint(n), StoryBinary(v.T), "node", "ls", "-o", "json", "--timeout", "5s",
 		"--admin", fmt.Sprintf("https://%s.%d:8090", v.Subnet, n), "--ca", filepath.Join(v.dir, "pki", "ca.crt"),
@@ -133,7 +133,7 @@ func (v *Machines) decode(c *exec.Cmd) map[string]api.Node {
 	return all
 }
 
-// Leader is the number of the node that leads.
+// Leader returns the number of the leader node.
 func (v *Machines) Leader() (n int) {
 	v.T.Helper()
 	testkit.Eventually(v.T, "the cluster has a leader", func() bool {
@@ -148,7 +148,7 @@ func (v *Machines) Leader() (n int) {
 	return n
 }
 
-// Secret is one that all nodes share.
+// Secret returns the named cluster-wide secret.
 func (v *Machines) Secret(name string) string {
 	v.T.Helper()
 	text, err := os.ReadFile(filepath.Join(v.dir, "secrets", name+".secret"))
@@ -158,14 +158,14 @@ func (v *Machines) Secret(name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// logs shows what the nodes said.
+// logs writes the nodes' logs to the test log.
 func (v *Machines) logs() {
 	for n := 1; n <= 3; n++ {
 		v.T.Logf("log of node-%d:\n%s", n, v.Log(n))
 	}
 }
 
-// Log is what a node has said so far.
+// Log returns the current contents of a node's log.
 func (v *Machines) Log(n int) *Log {
 	log := new(Log)
 	text, err := os.ReadFile(filepath.Join(v.dir, fmt.Sprintf("node-%d.log", n)))
@@ -176,10 +176,10 @@ func (v *Machines) Log(n int) *Log {
 	return log
 }
 
-// Dial opens a connection from this machine, or from that of a node: a
-// namespace belongs to a thread, and a socket to that in which it was made.
+// Dial opens a connection from the namespace of node from, or from the host if from is 0. A
+// socket stays in the namespace of the thread that created it.
 func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net.Conn, err error) {
-	dialer := net.Dialer{Timeout: time.Second} // a machine that is cut off does not answer
+	dialer := net.Dialer{Timeout: time.Second} // a partitioned machine does not respond
 	if from == 0 {
 		return dialer.DialContext(ctx, "tcp", address)
 	}
@@ -190,9 +190,9 @@ func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net
 	return conn, err
 }
 
-// inNamespace runs do with this thread in another network namespace, and leads the
-// thread back. One that ended instead would take the processes along that it has
-// started, of any story: see Tie.
+// inNamespace runs do with the current thread in another network namespace, then switches
+// back. The thread must not be discarded instead, because its exit would kill any child
+// processes that it started for other tests. See Tie.
 func inNamespace(path string, do func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -211,7 +211,7 @@ func inNamespace(path string, do func() error) error {
 	}
 	err = do()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(fmt.Sprintf("this thread cannot leave %s: %v", path, back)) // other tests would run there
+		panic(fmt.Sprintf("this thread cannot leave %s: %v", path, back)) // other tests would run in the wrong namespace
 	}
 	return err
 }

@@ -22,33 +22,33 @@ import (
 	"hawser/tests/testkit"
 )
 
-// OpenConfig is the configuration of stories that are not about tokens.
+// OpenConfig is a configuration that allows anonymous clients to use all channels.
 const OpenConfig = `
 auth: {allow_anonymous: true}
 channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]
 `
 
-// Setup says how to run a hawser. The zero value is a node without tokens.
+// Setup configures a hawser process. The zero value runs a node that requires no tokens.
 type Setup struct {
 	Command string   // default serve
 	Config  string   // hawser.yml; default OpenConfig
-	Args    []string // beside the addresses
-	Environ []string // NAME=value, beside the test's own
-	DataDir string   // default: a fresh one
-	Plain   bool     // the load build
-	Kernel  bool     // leave edge.ebpf as it is, as load builds do; else off, as the kernel checks its program at each start
-	Binary  string   // another build; default: that of the stories
-	Errors  []string // messages of level ERROR that the story provokes
+	Args    []string // extra arguments
+	Environ []string // extra environment variables, as NAME=value
+	DataDir string   // default: a new temporary directory
+	Plain   bool     // use the build without the race detector
+	Kernel  bool     // keep the edge.ebpf default, as Plain does; otherwise it is off, to speed up startup
+	Binary  string   // path of another binary; default: the binary under test
+	Errors  []string // ERROR messages that the test expects
 }
 
-// Process is one process of the command. Its goroutine is that of exec.Cmd,
-// which copies the log; awaitExit joins it.
+// Process is a running hawser command. awaitExit waits for the exec.Cmd goroutine that
+// copies its log.
 type Process struct {
 	// Immutable after launch.
 	T       *testing.T
 	command *exec.Cmd
 	Log     *Log
-	file    string // its hawser.yml
+	file    string // path of hawser.yml
 	errors  []string
 	exited  chan struct{} // closed by awaitExit
 
@@ -58,11 +58,11 @@ type Process struct {
 
 	// Owned by awaitExit until exited is closed.
 	Code int
-	Told bool // the story has taken the exit code
+	Told bool // the test has checked the exit code
 }
 
-// Start runs a node and waits until it is ready. It is stopped with the
-// test, which fails when it does not exit with 0 or logs what it should not.
+// Start starts a node and waits until it is ready. The node is stopped when the test ends.
+// The test fails if the node exits with a nonzero code or logs an unexpected error.
 func Start(t *testing.T, s Setup) *Process {
 	t.Helper()
 	h := Launch(t, s)
@@ -71,7 +71,7 @@ func Start(t *testing.T, s Setup) *Process {
 	return h
 }
 
-// Launch runs serve and does not wait.
+// Launch starts a node without waiting for it to become ready.
 func Launch(t *testing.T, s Setup) *Process {
 	t.Helper()
 	dir := t.TempDir()
@@ -81,7 +81,7 @@ func Launch(t *testing.T, s Setup) *Process {
 	if s.Config == "" {
 		s.Config = OpenConfig
 	}
-	present := s.Binary == "" // another one may not know all settings
+	present := s.Binary == "" // other versions may not support all settings
 	switch {
 	case !present:
 	case s.Plain:
@@ -91,11 +91,11 @@ func Launch(t *testing.T, s Setup) *Process {
 	}
 	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors, exited: make(chan struct{})}
 	h.Configure(s.Config)
-	at := Loopback() + ":0" // nothing of another test calls a port that this process was given
+	at := Loopback() + ":0" // a dedicated address keeps other tests from reaching these ports
 	args := []string{cmp.Or(s.Command, "serve"), "--config=" + h.file, "--node.data_dir=" + s.DataDir,
 		"--edge.listen=" + at, "--admin.listen=" + at, "--nats.listen=" + at, "--cluster.listen=" + at}
 	if s.Command == "dev" {
-		args = append(args, "--applications.listen="+at) // which serve leaves out by default
+		args = append(args, "--applications.listen="+at) // dev enables this listener by default; serve does not
 	}
 	if present && !s.Plain && !s.Kernel {
 		args = append(args, "--edge.ebpf=off")
@@ -107,22 +107,22 @@ func Launch(t *testing.T, s Setup) *Process {
 	if err := h.command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go h.awaitExit() // joined by finish
+	go h.awaitExit() // finish waits for this goroutine
 	t.Cleanup(h.finish)
 	return h
 }
 
-// Run runs another command of the binary to its end.
+// Run runs a hawser subcommand to completion.
 func Run(t *testing.T, environ []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	return RunBinary(t, StoryBinary(t), environ, args...)
 }
 
-// RunBinary is Run with another build.
+// RunBinary is like Run, but uses the given binary.
 func RunBinary(t *testing.T, binary string, environ []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	ctx, cancel := context.WithTimeout(t.Context(), DrainTime) // hawser node drain --wait takes its time
+	ctx, cancel := context.WithTimeout(t.Context(), DrainTime) // long enough for hawser node drain --wait
 	defer cancel()
 	command := exec.CommandContext(ctx, binary, args...)
 	command.Env = append(cleanEnviron(), environ...)
@@ -134,14 +134,14 @@ func RunBinary(t *testing.T, binary string, environ []string, args ...string) (s
 	return out.String(), errs.String(), command.ProcessState.ExitCode()
 }
 
-// cleanEnviron is the environment without settings of hawser. The race
-// detector would have each process wait a second before it exits.
+// cleanEnviron returns the environment without HAWSER_ variables. It also shortens the race
+// detector's one-second delay at exit.
 func cleanEnviron() []string {
 	own := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "HAWSER_") })
 	return append(own, "GORACE=atexit_sleep_ms=10")
 }
 
-// Configure writes hawser.yml, which HUP reads again.
+// Configure writes hawser.yml. Send SIGHUP to reload it.
 func (h *Process) Configure(text string) {
 	h.T.Helper()
 	if err := os.WriteFile(h.file, []byte(text), 0o600); err != nil {
@@ -150,12 +150,12 @@ func (h *Process) Configure(text string) {
 }
 
 func (h *Process) awaitExit() {
-	_ = h.command.Wait() // the exit code says it
+	_ = h.command.Wait() // the exit code is recorded below
 	h.Code = h.command.ProcessState.ExitCode()
 	close(h.exited)
 }
 
-// Gone reports whether the process has ended.
+// Gone reports whether the process has exited.
 func (h *Process) Gone() bool {
 	select {
 	case <-h.exited:
@@ -174,12 +174,13 @@ func (h *Process) AwaitServing() {
 		return line != nil || h.Gone()
 	})
 	if line == nil {
-		h.T.Fatalf("hawser ended with %d:\n%s", h.Code, h.Log)
+		h.T.Fatalf("hawser exited with code %d:\n%s", h.Code, h.Log)
 	}
 	h.Edge, h.Admin, h.NATS = line["edge"].(string), line["admin"].(string), line["nats"].(string)
 }
 
-// Signal sends one signal to the process. After SIGSTOP it has stopped when Signal returns.
+// Signal sends a signal to the process. For SIGSTOP, it waits until the process has
+// stopped.
 func (h *Process) Signal(s os.Signal) {
 	h.T.Helper()
 	signal(h.T, h.command.Process, s)
@@ -196,8 +197,8 @@ func signal(t testing.TB, p *os.Process, s os.Signal) {
 	}
 }
 
-// Exit waits for the end of the process and returns its exit code, -1 when a
-// signal ended it.
+// Exit waits for the process to exit and returns its exit code, or -1 if a signal
+// terminated it.
 func (h *Process) Exit() int {
 	h.T.Helper()
 	testkit.Eventually(h.T, "hawser exits", h.Gone)
@@ -205,7 +206,7 @@ func (h *Process) Exit() int {
 	return h.Code
 }
 
-// Stop drains the process as an operator does.
+// Stop sends SIGTERM and checks that the process exits with code 0.
 func (h *Process) Stop() {
 	h.T.Helper()
 	h.Signal(syscall.SIGTERM)
@@ -214,19 +215,19 @@ func (h *Process) Stop() {
 	}
 }
 
-// Kill ends the process as a crash does.
+// Kill kills the process and waits for it to exit.
 func (h *Process) Kill() {
 	h.T.Helper()
 	h.Signal(os.Kill)
 	h.Exit()
 }
 
-// finish ends a process that still runs, and checks its exit code and log.
+// finish stops the process if it is still running, then checks its exit code and log.
 func (h *Process) finish() {
 	if !h.Gone() {
 		_ = h.command.Process.Signal(syscall.SIGTERM)
 		if !testkit.Poll(h.Gone) {
-			h.T.Errorf("still there %v after TERM", testkit.Patience)
+			h.T.Errorf("process is still running %v after SIGTERM", testkit.Patience)
 			_ = h.command.Process.Kill()
 		}
 	}
@@ -242,13 +243,13 @@ func (h *Process) finish() {
 	}
 }
 
-// Ready reports whether /readyz is green.
+// Ready reports whether /readyz returns 200.
 func (h *Process) Ready() bool {
 	status, _, err := Get("http://" + h.Admin + "/readyz")
 	return err == nil && status == http.StatusOK
 }
 
-// fds is what the file descriptors of the process are open to, sorted.
+// fds returns the sorted targets of the process's open file descriptors.
 func (h *Process) fds() (all []string) {
 	h.T.Helper()
 	dir := fmt.Sprintf("/proc/%d/fd", h.command.Process.Pid)
@@ -257,7 +258,7 @@ func (h *Process) fds() (all []string) {
 		h.T.Skipf("file descriptors cannot be counted here: %v", err)
 	}
 	for _, e := range entries {
-		if at, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil { // else it was closed just now
+		if at, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil { // skip descriptors that were just closed
 			all = append(all, at)
 		}
 	}
@@ -265,18 +266,18 @@ func (h *Process) fds() (all []string) {
 	return all
 }
 
-// Metric is one value of /metrics by its name with labels; missing ones are 0,
-// as counters with labels appear with their first count.
+// Metric returns the value of a series, given its name and labels. It returns 0 for a
+// missing series, because labeled counters appear only after their first increment.
 func (h *Process) Metric(name string) float64 {
 	h.T.Helper()
 	return h.Metrics()[name]
 }
 
-// Metrics is all of /metrics.
+// Metrics returns all series from /metrics, keyed by name and labels.
 func (h *Process) Metrics() map[string]float64 {
 	h.T.Helper()
 	var text string
-	testkit.Eventually(h.T, "/metrics answers", func() bool { // a busy machine may have cut a request short
+	testkit.Eventually(h.T, "/metrics answers", func() bool { // a request may time out on a busy machine
 		status, body, err := Get("http://" + h.Admin + "/metrics")
 		text = body
 		return err == nil && status == http.StatusOK
@@ -291,11 +292,12 @@ func (h *Process) Metrics() map[string]float64 {
 	return all
 }
 
-// ClosedBy is the name of the counter of one cause.
+// ClosedBy returns the name of the series that counts connections closed with the given
+// cause.
 func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` + name + `"}` }
 
-// CheckAccounts compares what was opened with what was closed, by all causes,
-// and is still there.
+// CheckAccounts checks that the number of opened connections equals the closed connections
+// plus the open ones.
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
 	all := h.Metrics()
@@ -311,8 +313,8 @@ func (h *Process) CheckAccounts() {
 	}
 }
 
-// Web keeps no connection, as an idle one counts as a goroutine and a
-// descriptor of the node.
+// Web is an HTTP client without keep-alives. An idle connection would add to the node's
+// goroutine and descriptor counts.
 var Web = &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Get requests a URL without keeping the connection.
@@ -326,7 +328,7 @@ func Get(url string) (status int, body string, err error) {
 	return response.StatusCode, string(b), err
 }
 
-// Log is the log of a process, line by line.
+// Log collects the log output of a process.
 type Log struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -339,7 +341,7 @@ func (j *Log) Write(p []byte) (int, error) {
 	return j.text.Write(p)
 }
 
-// String is the end of the log.
+// String returns the last 16 KiB of the log.
 func (j *Log) String() string {
 	const most = 16 << 10 // bytes
 	j.mu.Lock()
@@ -357,7 +359,8 @@ func (j *Log) lines() []string {
 	return strings.Split(j.text.String(), "\n")
 }
 
-// Find returns the last line with a message, decoded; nil when there is none.
+// Find returns the fields of the last record with the given message, or nil if there is
+// none.
 func (j *Log) Find(message string) (found map[string]any) {
 	for _, line := range j.lines() {
 		var fields map[string]any
@@ -368,7 +371,7 @@ func (j *Log) Find(message string) (found map[string]any) {
 	return found
 }
 
-// Count is how many lines have a message.
+// Count returns the number of records with the given message.
 func (j *Log) Count(message string) (n int) {
 	for _, line := range j.lines() {
 		var fields map[string]any
@@ -379,8 +382,8 @@ func (j *Log) Count(message string) (n int) {
 	return n
 }
 
-// Complaints are the lines that no story may leave: of the race detector, of
-// the runtime, and of level ERROR unless its message is in allowed.
+// Complaints returns the log lines that should fail a test: race reports, runtime crashes,
+// and ERROR records whose message is not in allowed.
 func (j *Log) Complaints(allowed []string) (all []string) {
 	for _, line := range j.lines() {
 		var fields map[string]any
@@ -396,19 +399,19 @@ func (j *Log) Complaints(allowed []string) (all []string) {
 	return all
 }
 
-// WantCalm fails for each line at level WARN or ERROR, and for each that is no
-// line of the log, which is an error of the command.
+// WantCalm fails the test for each WARN or ERROR record, and for any output that is not a
+// JSON log record.
 func (h *Process) WantCalm(what string) {
 	h.T.Helper()
 	for _, line := range h.Log.lines() {
 		var fields struct{ Level string }
 		if err := json.Unmarshal([]byte(line), &fields); line != "" && (err != nil || fields.Level == "WARN" || fields.Level == "ERROR") {
-			h.T.Errorf("%s: want a calm log, got %s", what, line)
+			h.T.Errorf("%s: want no warnings or errors in the log, got %s", what, line)
 		}
 	}
 }
 
-// MustRun runs another command of the binary, which has to succeed.
+// MustRun runs a hawser subcommand and fails the test if it does not succeed.
 func MustRun(t *testing.T, args ...string) {
 	t.Helper()
 	if _, stderr, code := Run(t, nil, args...); code != 0 {

@@ -4,8 +4,10 @@ package harness
 
 import "os/exec"
 
-// Tie does nothing here: only Linux ends a process with its parent.
+// Tie does nothing on this platform. Only Linux can kill a child automatically when its
+// parent exits.
 func Tie(*exec.Cmd) {}
 
-// Loopback returns the one loopback address that other systems have by default.
+// Loopback returns 127.0.0.1, the only loopback address that other systems configure by
+// default.
 func Loopback() string { return "127.0.0.1" }

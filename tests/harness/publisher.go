@@ -12,25 +12,24 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// AckWait is for how long an acknowledgement of the stream is awaited before
-// the publication is sent again.
+// AckWait is how long a Publisher waits for a JetStream acknowledgement before retrying.
 const AckWait = 2 * time.Second
 
-// Publisher publishes numbered publications on channels at a steady pace until it
-// is stopped: on each channel c with history, and on fire.c, which keeps
-// nothing. What has history is published with the stream's acknowledgement,
-// and again under the same id when that does not come, as applications do.
+// Publisher sends numbered publications at a steady rate until it is stopped. For each
+// channel c, it publishes to c, which has history, and to fire.c, which does not.
+// Publications with history are retried with the same message ID until JetStream
+// acknowledges them.
 type Publisher struct {
 	t        *testing.T
 	channels []string
-	numbers  []atomic.Uint64 // of the last publication on each channel
+	numbers  []atomic.Uint64 // last number published on each channel
 	fires    []atomic.Uint64
 	retries  atomic.Uint64
 	stopOnce context.CancelFunc
-	running  sync.WaitGroup // run
+	running  sync.WaitGroup // tracks the run goroutine
 }
 
-// StartPublisher publishes on all channels once per interval, until stop.
+// StartPublisher publishes to every channel once per interval until Stop is called.
 func StartPublisher(t *testing.T, url string, channels []string, interval time.Duration) *Publisher {
 	t.Helper()
 	nc, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
@@ -51,7 +50,8 @@ func StartPublisher(t *testing.T, url string, channels []string, interval time.D
 	return p
 }
 
-// Stop waits for the last acknowledgement. A second one does nothing.
+// Stop stops publishing and waits for the last acknowledgement. It is safe to call more
+// than once.
 func (p *Publisher) Stop() {
 	p.stopOnce()
 	p.running.Wait()
@@ -73,8 +73,8 @@ func (p *Publisher) run(ctx context.Context, js nats.JetStreamContext, nc *nats.
 	}
 }
 
-// publish publishes the next number of a channel and waits until it is stored.
-// It gives up only with the test: a number that was left out would look lost.
+// publish publishes a channel's next number and waits until it is stored. It retries until
+// the test ends, because clients would count a skipped number as lost.
 func (p *Publisher) publish(js nats.JetStreamContext, i int) {
 	channel, n := p.channels[i], p.numbers[i].Load()+1
 	m := nats.NewMsg("hw.pub.demo." + channel)
@@ -89,7 +89,7 @@ func (p *Publisher) publish(js nats.JetStreamContext, i int) {
 	}
 }
 
-// Published is the number of publications with history so far.
+// Published returns the number of publications with history so far.
 func (p *Publisher) Published() (sum uint64) {
 	for i := range p.numbers {
 		sum += p.numbers[i].Load()

@@ -19,8 +19,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Reply is one message of the server as JSON has it. It is spelled out here,
-// beside our codec, so that the two would have to be wrong alike.
+// Reply is a server message in the JSON protocol. It is defined independently of hawser's
+// codec so that tests can detect bugs in the codec.
 type Reply struct {
 	ID        uint32 `json:"id"`
 	Connected *struct {
@@ -47,8 +47,8 @@ type Reply struct {
 	Refreshed *struct {
 		ExpiresMs int `json:"expires_ms"`
 	} `json:"refreshed"`
-	Pong        *struct{}    `json:"pong"`
-	Error       *refusedWith `json:"error"`
+	Pong        *struct{}     `json:"pong"`
+	Error       *commandError `json:"error"`
 	Publication *struct {
 		Channel     string          `json:"channel"`
 		Seq         uint64          `json:"seq"`
@@ -74,25 +74,25 @@ type Reply struct {
 	Text string // as received
 }
 
-// refusedWith is the error of a command.
-type refusedWith struct {
+// commandError is the error in a response to a command.
+type commandError struct {
 	Code      int    `json:"code"`
 	Message   string `json:"message"`
 	Temporary bool   `json:"temporary"`
 }
 
-// RawClient speaks hawser.v1.json without an SDK. It has no goroutine: a test
-// that does not call it is a client that does not read.
+// RawClient implements hawser.v1.json without an SDK. It has no goroutine, so it reads only
+// when the test calls a method.
 type RawClient struct {
 	t        *testing.T
 	Conn     net.Conn
-	in       []byte   // read and not yet taken apart
-	degraded []string // what the node said of itself
-	waiting  []Reply  // of a frame that held several
+	in       []byte   // unparsed input
+	degraded []string // degraded notifications that Next skipped
+	waiting  []Reply  // remaining messages from a batched frame
 }
 
-// dialWebSocket does the handshake of RFC 6455 with more headers, and returns
-// the server's answer and the connection. The test closes both.
+// dialWebSocket performs the RFC 6455 handshake with extra headers and returns the
+// connection and the server's response. The connection is closed when the test ends.
 func dialWebSocket(t *testing.T, h *Process, path string, headers ...string) (net.Conn, *http.Response, *bufio.Reader) {
 	t.Helper()
 	conn, err := net.Dial("tcp", h.Edge)
@@ -100,7 +100,7 @@ func dialWebSocket(t *testing.T, h *Process, path string, headers ...string) (ne
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // a dead connection ends by itself
+	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this fails, so does the next write
 	lines := append([]string{"GET " + path + " HTTP/1.1", "Host: " + h.Edge, "Connection: Upgrade", "Upgrade: websocket",
 		"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==", "Sec-WebSocket-Protocol: hawser.v1.json"}, headers...)
 	if _, err := io.WriteString(conn, strings.Join(lines, "\r\n")+"\r\n\r\n"); err != nil {
@@ -114,18 +114,19 @@ func dialWebSocket(t *testing.T, h *Process, path string, headers ...string) (ne
 	return conn, response, reader
 }
 
-// DialRaw opens a WebSocket and sends nothing on it.
+// DialRaw opens a WebSocket without sending any commands.
 func DialRaw(t *testing.T, h *Process, headers ...string) *RawClient {
 	t.Helper()
 	conn, response, reader := dialWebSocket(t, h, "/ws/demo", headers...)
 	if response.StatusCode != http.StatusSwitchingProtocols {
 		t.Fatalf("handshake: status %d, want 101", response.StatusCode)
 	}
-	early, _ := reader.Peek(reader.Buffered()) // what is there cannot fail
+	early, _ := reader.Peek(reader.Buffered()) // peeking at buffered data cannot fail
 	return &RawClient{t: t, Conn: conn, in: bytes.Clone(early)}
 }
 
-// DialRefused does a handshake that is to be turned down, and returns the status.
+// DialRefused performs a handshake that is expected to be rejected and returns the
+// response.
 func DialRefused(t *testing.T, h *Process, headers ...string) *http.Response {
 	t.Helper()
 	conn, response, _ := dialWebSocket(t, h, "/ws/demo", headers...)
@@ -133,8 +134,8 @@ func DialRefused(t *testing.T, h *Process, headers ...string) *http.Response {
 	return response
 }
 
-// ConnectRaw is DialRaw with a connect command that is granted. body is the
-// JSON of its members.
+// ConnectRaw calls DialRaw and sends a connect command, which must succeed. body holds the
+// command's JSON fields, without braces.
 func ConnectRaw(t *testing.T, h *Process, body string, headers ...string) (*RawClient, Reply) {
 	t.Helper()
 	c := DialRaw(t, h, headers...)
@@ -152,17 +153,16 @@ func (c *RawClient) Send(format string, args ...any) {
 	c.Write(frame.Text, fmt.Appendf(nil, format, args...))
 }
 
-// Write writes one whole frame.
+// Write writes one unfragmented frame.
 func (c *RawClient) Write(op frame.Opcode, payload []byte) {
 	c.t.Helper()
-	// Any key will do: no proxy is fooled by a test.
+	// A fixed masking key is sufficient in tests.
 	if _, err := c.Conn.Write(frame.AppendMasked(nil, op, payload, [4]byte{7, 1, 9, 3})); err != nil {
 		c.t.Fatalf("write: %v", err)
 	}
 }
 
-// Next waits for the next message and answers pings on the way. What a node
-// says of itself is kept aside.
+// Next returns the next message. It responds to pings and skips degraded notifications.
 func (c *RawClient) Next() Reply {
 	c.t.Helper()
 	for {
@@ -180,8 +180,8 @@ func (c *RawClient) Next() Reply {
 	}
 }
 
-// Closed reads up to the close frame, answers it and returns its code and the
-// disconnect message before it, if any.
+// Closed reads until a close frame arrives and responds to it. It returns the close code
+// and the preceding disconnect message, if any.
 func (c *RawClient) Closed() (code cause.Code, goodbye Reply) {
 	c.t.Helper()
 	for {
@@ -198,7 +198,7 @@ func (c *RawClient) Closed() (code cause.Code, goodbye Reply) {
 	}
 }
 
-// Ended reads until the connection is over, whatever comes before.
+// Ended discards input until the connection closes.
 func (c *RawClient) Ended() {
 	c.t.Helper()
 	for {
@@ -212,7 +212,8 @@ func (c *RawClient) Ended() {
 	}
 }
 
-// Goodbye closes as RFC 6455 §7.1.2 wants it and waits for the server's end.
+// Goodbye performs the closing handshake of RFC 6455 §7.1.2 and waits for the server to
+// close the connection.
 func (c *RawClient) Goodbye() {
 	c.t.Helper()
 	c.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
@@ -220,14 +221,13 @@ func (c *RawClient) Goodbye() {
 	c.Conn.Close()
 }
 
-// Read returns one message, or the code of a close frame. It answers pings on
-// the way.
+// Read returns the next message or the code of a close frame. It responds to pings.
 func (c *RawClient) Read() (Reply, cause.Code, error) {
 	c.t.Helper()
 	return c.readWith(func(payload []byte) { c.Write(frame.Pong, payload) })
 }
 
-// ReadSilently is read without the pongs.
+// ReadSilently is like Read, but does not respond to pings.
 func (c *RawClient) ReadSilently() (Reply, cause.Code, error) {
 	return c.readWith(func([]byte) {})
 }
@@ -251,7 +251,7 @@ func (c *RawClient) readWith(ping func(payload []byte)) (Reply, cause.Code, erro
 				return Reply{}, 0, err
 			}
 		default:
-			return Reply{}, 0, fmt.Errorf("frame of opcode %d", op)
+			return Reply{}, 0, fmt.Errorf("unexpected frame with opcode %d", op)
 		}
 	}
 	r := c.waiting[0]
@@ -259,7 +259,7 @@ func (c *RawClient) readWith(ping func(payload []byte)) (Reply, cause.Code, erro
 	return r, 0, nil
 }
 
-// parseReplies takes one object, or an array of them.
+// parseReplies decodes a JSON object or an array of objects.
 func parseReplies(payload []byte) ([]Reply, error) {
 	texts := []json.RawMessage{payload}
 	if payload[0] == '[' {
@@ -283,11 +283,11 @@ func (c *RawClient) readFrame() (frame.Opcode, []byte, error) {
 			payload := c.in[h.Offset:size]
 			c.in = c.in[size:]
 			if h.Masked || !h.FIN {
-				return 0, nil, errors.New("masked or fragmented frame of the server")
+				return 0, nil, errors.New("the server sent a masked or fragmented frame")
 			}
 			return h.Op, payload, nil
 		}
-		_ = c.Conn.SetReadDeadline(time.Now().Add(testkit.Patience)) // a dead connection ends by itself
+		_ = c.Conn.SetReadDeadline(time.Now().Add(testkit.Patience)) // if this fails, so does the next read
 		b := make([]byte, 16<<10)
 		n, err := c.Conn.Read(b)
 		if err != nil {
@@ -297,7 +297,7 @@ func (c *RawClient) readFrame() (frame.Opcode, []byte, error) {
 	}
 }
 
-// Subscribe asks for a channel, which must be granted.
+// Subscribe subscribes to a channel and fails the test if the request is denied.
 func (c *RawClient) Subscribe(channel string) {
 	c.t.Helper()
 	c.Send(`{"id":2,"subscribe":{"channel":%q}}`, channel)
@@ -306,19 +306,19 @@ func (c *RawClient) Subscribe(channel string) {
 	}
 }
 
-// Refused sends a command and wants an error of that code.
-func (c *RawClient) Refused(code int, command string) refusedWith {
+// Refused sends a command and checks that it fails with the given error code.
+func (c *RawClient) Refused(code int, command string) commandError {
 	c.t.Helper()
 	c.Send(`{"id":9,%s}`, command)
 	r := c.Next()
 	if r.Error == nil || r.Error.Code != code || r.ID != 9 {
 		c.t.Errorf("%s: got %s, want error %d", command, r.Text, code)
-		return refusedWith{}
+		return commandError{}
 	}
 	return *r.Error
 }
 
-// Alive asks for a pong.
+// Alive sends a ping command and checks the response.
 func (c *RawClient) Alive() {
 	c.t.Helper()
 	c.Send(`{"id":8,"ping":{}}`)
@@ -327,5 +327,5 @@ func (c *RawClient) Alive() {
 	}
 }
 
-// First drops the reply of ConnectRaw.
+// First returns the client from ConnectRaw and discards the reply.
 func First(c *RawClient, _ Reply) *RawClient { return c }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Release is a released version. Its nodes, commands, configurations, SDKs and data must keep
-// working with the present version.
+// Release is a released version. Its nodes, commands, configurations, SDKs and data must
+// remain compatible with the current version.
 type Release struct {
 	Commit string
 	// HasBackend reports whether the release has the HTTP API and webhooks.
@@ -25,9 +25,10 @@ var Releases = []*Release{
 	newRelease("1f2dc874e7180ba222626580d1283be868282834", true),
 }
 
-// releaseFlags compile the packages of a release without debug information and inlining,
-// which takes a third less time. Those of other modules are as in all builds, and come from
-// go's build cache. -trimpath is left to GOFLAGS: here alone it would compile them all again.
+// releaseFlags disables debug information and inlining for a release's own packages, which
+// cuts the build time by a third. Dependencies keep the default flags and come from the
+// build cache. -trimpath is left to GOFLAGS, because setting it only here would recompile
+// all dependencies.
 var releaseFlags = []string{"-gcflags=" + Module + "/...=-dwarf=false -l"}
 
 func newRelease(commit string, hasBackend bool) *Release {
@@ -55,7 +56,7 @@ func (r *Release) checkOut() (string, error) {
 	for _, words := range [][]string{{"read-tree", r.Commit}, {"checkout-index", "--all", "--prefix=" + tree + "/"}} {
 		command := exec.Command("git", words...)
 		command.Dir = FromRoot(".")
-		command.Env = append(os.Environ(), "GIT_INDEX_FILE="+filepath.Join(tree, ".index")) // that of the work tree stays as it is
+		command.Env = append(os.Environ(), "GIT_INDEX_FILE="+filepath.Join(tree, ".index")) // leave the work tree's index unchanged
 		if output, err := command.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%v: %w\n%s", command.Args, err, output)
 		}
@@ -63,8 +64,8 @@ func (r *Release) checkOut() (string, error) {
 	return tree, nil
 }
 
-// Build returns the directory with the files of the release, and its program. It skips the test if
-// the history of this clone does not have the release.
+// Build returns the release's source directory and the path of its binary. It skips the
+// test if the release is not in the Git history.
 func (r *Release) Build(t *testing.T) (tree, binary string) {
 	t.Helper()
 	if testing.Short() {
@@ -73,7 +74,7 @@ func (r *Release) Build(t *testing.T) (tree, binary string) {
 	git := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}")
 	git.Dir = FromRoot(".")
 	if output, err := git.CombinedOutput(); err != nil {
-		t.Skipf("no release to compare with, as in an archive or a shallow clone (git fetch --unshallow): %v %s", err, output)
+		t.Skipf("the release commit is not available; in a shallow clone, run git fetch --unshallow: %v %s", err, output)
 	}
 	return compiled(t, r.tree), compiled(t, r.binary)
 }

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// generatedDirs hold what others wrote or a build made.
+// generatedDirs lists the directories that hold third-party or generated files.
 var generatedDirs = []string{".git", "node_modules", "hawser-data"}
 
-// WalkFiles calls visit with each file of the repository, by its path from the
-// root with slashes, in lexical order.
+// WalkFiles calls visit for each file in the repository, in lexical order. Names are
+// slash-separated and relative to the root.
 func WalkFiles(visit func(name string) error) error {
 	return filepath.WalkDir(FromRoot("."), func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -32,11 +32,11 @@ func WalkFiles(visit func(name string) error) error {
 	})
 }
 
-// FromRoot is the path of a file from the directory of package tests, in which go
-// test runs its stories.
+// FromRoot converts a path relative to the repository root to a path relative to the tests
+// directory.
 func FromRoot(name string) string { return filepath.Join("..", filepath.FromSlash(name)) }
 
-// MustRead returns the text of a file, which has to be there.
+// MustRead returns the contents of a file. It fails the test on error.
 func MustRead(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)

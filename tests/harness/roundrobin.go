@@ -9,15 +9,14 @@ import (
 	"sync"
 )
 
-// FrontAddress is what clients of a cluster dial. Any other address is a
-// node's own, where a move sent them.
+// FrontAddress is the placeholder address of a cluster's load balancer. Clients dial a
+// node's own address only when following a move request.
 const FrontAddress = "balancer:80"
 
-// RoundRobin is the balancer in front of a cluster: it leads each connection
-// to the next node in service, and past one that does not answer.
+// RoundRobin is an in-process load balancer. It sends each connection to the next node in
+// service and skips nodes that it cannot reach.
 type RoundRobin struct {
-	// Through dials another balancer, which has its own way to know the nodes. Nil: there
-	// is none.
+	// Through, if set, dials an external load balancer instead.
 	Through func(context.Context) (net.Conn, error)
 
 	mu    sync.Mutex
@@ -25,7 +24,7 @@ type RoundRobin struct {
 	next  int
 }
 
-// Route puts a node into service, or takes it out when edge is "".
+// Route puts a node into service, or removes it if edge is "".
 func (r *RoundRobin) Route(id, edge string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,7 +38,7 @@ func (r *RoundRobin) Route(id, edge string) {
 	r.edges[id] = edge
 }
 
-// inService are the nodes' addresses, the one whose turn it is first.
+// inService returns the nodes' addresses, starting with the next node in the rotation.
 func (r *RoundRobin) inService() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,7 +50,7 @@ func (r *RoundRobin) inService() []string {
 	return slices.Concat(all[r.next:], all[:r.next])
 }
 
-// Dial is a client's Config.Dial.
+// Dial can be used as client.Config.Dial.
 func (r *RoundRobin) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	var dialer net.Dialer
 	if address != FrontAddress {

@@ -13,11 +13,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Protocols are the two of the SDK.
+// Protocols lists the SDK's wire formats.
 var Protocols = []client.Protocol{client.Proto, client.JSON}
 
-// DialSDK connects a client to tenant demo and closes it with the test. An
-// empty URL means h.
+// DialSDK connects an SDK client and closes it when the test ends. If cfg.URL is empty, it
+// connects to the tenant demo on h.
 func DialSDK(t *testing.T, h *Process, cfg client.Config) *client.Client {
 	t.Helper()
 	c := NewSDK(t, h, cfg)
@@ -27,7 +27,7 @@ func DialSDK(t *testing.T, h *Process, cfg client.Config) *client.Client {
 	return c
 }
 
-// NewSDK is DialSDK without the connect.
+// NewSDK is like DialSDK, but does not connect.
 func NewSDK(t *testing.T, h *Process, cfg client.Config) *client.Client {
 	t.Helper()
 	if cfg.URL == "" {
@@ -47,13 +47,13 @@ func NewSDK(t *testing.T, h *Process, cfg client.Config) *client.Client {
 	return c
 }
 
-// Sink keeps what a handler was given.
+// Sink collects the payloads of publications.
 type Sink struct {
 	mu  sync.Mutex
 	got [][]byte
 }
 
-// SubscribeSDK subscribes and collects.
+// SubscribeSDK subscribes to a channel and returns a Sink that collects its publications.
 func SubscribeSDK(t *testing.T, c *client.Client, channel string) *Sink {
 	t.Helper()
 	s := new(Sink)
@@ -63,14 +63,14 @@ func SubscribeSDK(t *testing.T, c *client.Client, channel string) *Sink {
 	return s
 }
 
-// Add appends the data of a publication, and keeps it.
+// Add appends a payload without copying it.
 func (s *Sink) Add(data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.got = append(s.got, data)
 }
 
-// All returns what came so far, in order.
+// All returns the payloads received so far, in order.
 func (s *Sink) All() [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *Sink) Want(t *testing.T, want ...[]byte) {
 	t.Helper()
 	testkit.Poll(func() bool { return len(s.All()) >= len(want) })
 	if got := s.All(); !slices.EqualFunc(got, want, bytes.Equal) {
-		t.Errorf("got %d publications, want %d in order; the first that differs is %d", len(got), len(want), firstDifference(got, want))
+		t.Errorf("got %d publications, want %d in order; first difference at index %d", len(got), len(want), firstDifference(got, want))
 	}
 }
 
@@ -95,7 +95,7 @@ func firstDifference(got, want [][]byte) int {
 	return min(len(got), len(want))
 }
 
-// WantSDKError wants an *client.Error of that code.
+// WantSDKError checks that err is a *client.Error with the given code.
 func WantSDKError(t *testing.T, err error, code uint32) {
 	t.Helper()
 	var refused *client.Error
@@ -104,22 +104,21 @@ func WantSDKError(t *testing.T, err error, code uint32) {
 	}
 }
 
-// Balancer is what clients dial when nodes come and go: it knows the node that
-// serves now. Nodes take a free port each time, as real ones take a new
-// address.
+// Balancer directs clients to a single node. Tests update it when a node restarts on a new
+// port.
 type Balancer struct {
 	mu   sync.Mutex
-	edge string // "" while there is none
+	edge string // empty if no node is in service
 }
 
-// Route leads new connections to edge, a host:port; "" refuses them.
+// Route directs new connections to edge, a host:port. If edge is "", dials fail.
 func (b *Balancer) Route(edge string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.edge = edge
 }
 
-// Dial is a client's Config.Dial.
+// Dial can be used as client.Config.Dial.
 func (b *Balancer) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	b.mu.Lock()
 	edge := b.edge

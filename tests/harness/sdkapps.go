@@ -17,36 +17,36 @@ import (
 	"time"
 )
 
-// SDKApp is an application of testdata/release, with two clients. Its goroutines
-// are those of exec.Cmd, joined by finish.
+// SDKApp is a running program from testdata/release that holds two SDK clients. finish
+// waits for its exec.Cmd goroutines.
 type SDKApp struct {
 	t       *testing.T
 	Name    string
-	Channel string // that it publishes on
+	Channel string // channel that the program publishes to
 	command *exec.Cmd
-	Input   io.WriteCloser // it speaks from the first byte to the end
+	Input   io.WriteCloser // publishing starts at the first byte and stops at EOF
 	log     bytes.Buffer
 
 	mu       sync.Mutex
-	rest     []byte               // guarded by mu; of a line that is not whole yet
-	Sessions [2]string            // guarded by mu; as soon as each client hears all channels
-	heard    [2]map[string]*Tally // guarded by mu; by channel
+	rest     []byte               // guarded by mu; incomplete line of output
+	Sessions [2]string            // guarded by mu; set when a client has subscribed to all channels
+	received [2]map[string]*Tally // guarded by mu; by channel
 	troubles []string             // guarded by mu
-	refused  []uint64             // guarded by mu; numbers of its own that hawser may not have taken
-	last     uint64               // guarded by mu; the last number that hawser took; 0 before its input has ended
+	refused  []uint64             // guarded by mu; numbers whose publication failed
+	last     uint64               // guarded by mu; last number published; 0 until Input is closed
 }
 
-// sdkReport is a line of its output.
+// sdkReport is one line of an SDKApp's output.
 type sdkReport struct {
 	Client                    int
 	Session, Channel, Trouble string
 	Number, Said, Refused     uint64
 }
 
-// StartApp runs an application and waits for nothing.
+// StartApp starts a program without waiting for it to connect.
 func StartApp(t *testing.T, name string, command []string, flags ...string) *SDKApp {
 	t.Helper()
-	a := &SDKApp{t: t, Name: name, Channel: "room." + name, heard: [2]map[string]*Tally{{}, {}}}
+	a := &SDKApp{t: t, Name: name, Channel: "room." + name, received: [2]map[string]*Tally{{}, {}}}
 	a.command = exec.Command(command[0], append(slices.Clone(command[1:]), flags...)...)
 	a.command.Env, a.command.Stdout, a.command.Stderr = cleanEnviron(), a, &a.log
 	Tie(a.command)
@@ -64,10 +64,10 @@ func StartApp(t *testing.T, name string, command []string, flags ...string) *SDK
 
 func (a *SDKApp) finish() {
 	_ = a.command.Process.Kill()
-	_ = a.command.Wait() // killed, as it is meant to end
+	_ = a.command.Wait() // the process was killed on purpose
 	if a.t.Failed() {
 		last := make(map[string][2]uint64) // by channel and client
-		for i, heard := range a.heard {
+		for i, heard := range a.received {
 			for channel, tally := range heard {
 				numbers := last[channel]
 				numbers[i] = tally.last
@@ -78,7 +78,7 @@ func (a *SDKApp) finish() {
 	}
 }
 
-// Write implements io.Writer: it reads reports.
+// Write implements io.Writer. It parses the program's output as reports.
 func (a *SDKApp) Write(p []byte) (int, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,12 +93,12 @@ func (a *SDKApp) Write(p []byte) (int, error) {
 		if err := json.Unmarshal(line, &r); err != nil {
 			r.Trouble = fmt.Sprintf("%q: %v", line, err)
 		}
-		a.take(r)
+		a.recordReport(r)
 	}
 }
 
-// take notes a report. The caller holds mu.
-func (a *SDKApp) take(r sdkReport) {
+// recordReport processes one report. The caller must hold mu.
+func (a *SDKApp) recordReport(r sdkReport) {
 	switch {
 	case r.Trouble != "":
 		a.troubles = append(a.troubles, fmt.Sprintf("%s client %d: %s", time.Now().Format("15:04:05.000"), r.Client, r.Trouble))
@@ -109,26 +109,26 @@ func (a *SDKApp) take(r sdkReport) {
 	case r.Said > 0:
 		a.last = r.Said
 	default:
-		if a.heard[r.Client][r.Channel] == nil {
-			a.heard[r.Client][r.Channel] = new(Tally)
+		if a.received[r.Client][r.Channel] == nil {
+			a.received[r.Client][r.Channel] = new(Tally)
 		}
-		a.heard[r.Client][r.Channel].take(r.Number)
+		a.received[r.Client][r.Channel].record(r.Number)
 	}
 }
 
-// Connected reports whether both clients hear all channels.
+// Connected reports whether both clients have subscribed to all channels.
 func (a *SDKApp) Connected() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !slices.Contains(a.Sessions[:], "")
 }
 
-// Least is the lowest of the last numbers that its clients heard on a channel.
+// Least returns the highest number on a channel that both clients have reached.
 func (a *SDKApp) Least(channel string) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	n := ^uint64(0)
-	for _, heard := range a.heard {
+	for _, heard := range a.received {
 		if heard[channel] == nil {
 			return 0
 		}
@@ -137,33 +137,33 @@ func (a *SDKApp) Least(channel string) uint64 {
 	return n
 }
 
-// Said is the last number that hawser took of it; 0 while it goes on.
+// Said returns the last number that the program published, or 0 if it is still publishing.
 func (a *SDKApp) Said() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.last
 }
 
-// Refusals are its numbers that hawser refused to publish.
+// Refusals returns the numbers that the program failed to publish.
 func (a *SDKApp) Refusals() []uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.refused)
 }
 
-// Forgive does not count numbers as lost.
+// Forgive excludes the given numbers from the loss check.
 func (a *SDKApp) Forgive(channel string, numbers []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, heard := range a.heard {
+	for _, heard := range a.received {
 		for _, n := range numbers {
 			delete(heard[channel].missing, n)
 		}
 	}
 }
 
-// Check wants that both clients heard each number once and in order, and saw
-// nothing else.
+// Check verifies that both clients received each number exactly once and in order, and
+// reported no errors.
 func (a *SDKApp) Check() {
 	a.t.Helper()
 	a.mu.Lock()
@@ -173,22 +173,22 @@ func (a *SDKApp) Check() {
 	for _, trouble := range a.troubles {
 		few.Errorf("%s saw: %s", a.Name, trouble)
 	}
-	for i, heard := range a.heard {
+	for i, heard := range a.received {
 		for channel, h := range heard {
 			if len(h.missing) > 0 || h.doubled > 0 || h.late > 0 {
-				few.Errorf("client %d of %s on %s: lost %v, doubled %d, out of order %d; want none", i, a.Name, channel, slices.Sorted(maps.Keys(h.missing)), h.doubled, h.late)
+				few.Errorf("client %d of %s on %s: lost %v, %d duplicated, %d out of order; want none", i, a.Name, channel, slices.Sorted(maps.Keys(h.missing)), h.doubled, h.late)
 			}
 		}
 	}
 }
 
-// AppCommands are the commands of the applications, by name. Those in JavaScript
-// are left out where there is no Node.
+// AppCommands returns the commands that run the test programs, keyed by name. JavaScript
+// programs are omitted if Node.js is not installed.
 func AppCommands(t *testing.T, tree string) map[string][]string {
 	t.Helper()
-	const room = "testdata/release/app"
-	// A release that has the application already runs its own copy.
-	if err := os.CopyFS(filepath.Join(tree, "tests", room), os.DirFS(room)); err != nil && !errors.Is(err, os.ErrExist) {
+	const appDir = "testdata/release/app"
+	// If the release already contains the program, use its copy.
+	if err := os.CopyFS(filepath.Join(tree, "tests", appDir), os.DirFS(appDir)); err != nil && !errors.Is(err, os.ErrExist) {
 		t.Fatal(err)
 	}
 	commands := map[string][]string{}
@@ -197,25 +197,25 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 		if version == "release" {
 			flags = releaseFlags
 		}
-		program, err := compile(root, "tests/"+room, flags...)
+		program, err := compile(root, "tests/"+appDir, flags...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		commands["go-"+version] = []string{program}
 		if node := nodeCommand(t); node != nil {
-			commands["js-"+version] = append(node, room+".mjs", filepath.Join(root, "edge/client/js/dist/hawser.js"))
+			commands["js-"+version] = append(node, appDir+".mjs", filepath.Join(root, "edge/client/js/dist/hawser.js"))
 		}
 	}
 	return commands
 }
 
-// nodeCommand runs Node with a WebSocket, which version 20 has only when asked;
-// nil where there is no Node.
+// nodeCommand returns the command that runs Node.js with WebSocket support, which needs a
+// flag in version 20. It returns nil if Node.js is not installed.
 func nodeCommand(t *testing.T) []string {
 	t.Helper()
 	version, err := exec.Command("node", "--version").Output()
 	if err != nil {
-		t.Logf("without the JavaScript SDK: %v", err)
+		t.Logf("skipping the JavaScript SDK: %v", err)
 		return nil
 	}
 	if strings.HasPrefix(string(version), "v20.") {

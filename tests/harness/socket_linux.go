@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OnSocket sets an option of the node's end of a client's connection, which the node itself
-// never would. Where the test may not reach into another process, it is skipped.
+// OnSocket calls set with the node's end of a client connection, so that a test can change
+// its socket options. It skips the test if it cannot access the node's descriptors.
 func (h *Process) OnSocket(t testing.TB, client net.Conn, set func(fd int) error) {
 	t.Helper()
 	pid := h.command.Process.Pid
 	process, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		t.Skipf("no descriptor of a process here: %v", err)
+		t.Skipf("pidfd_open is not available: %v", err)
 	}
 	defer unix.Close(process)
 	entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
@@ -34,8 +34,8 @@ func (h *Process) OnSocket(t testing.TB, client net.Conn, set func(fd int) error
 		switch err {
 		case nil:
 		case unix.EPERM:
-			t.Skip("a socket of another process needs a capability here")
-		default: // it was closed just now
+			t.Skip("pidfd_getfd is not permitted")
+		default: // the descriptor was just closed
 			continue
 		}
 		peer, _ := unix.Getpeername(fd)

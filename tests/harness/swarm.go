@@ -17,30 +17,30 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Swarm is many connections of the raw JSON protocol, which keep what they are sent.
-// Each has a goroutine that reads, with a small stack.
+// Swarm is a large group of raw JSON connections that record the publications they receive.
+// Each connection has a reader goroutine with a small stack.
 type Swarm struct {
 	// Immutable after NewSwarm.
 	t       *testing.T
 	peers   []*SwarmPeer
-	reading sync.WaitGroup // SwarmPeer connections
+	reading sync.WaitGroup // tracks the reader goroutines
 
 	mu  sync.Mutex
-	err error // guarded by mu; the first end that the test did not ask for
-	got int   // guarded by mu; publications, all peers together
+	err error // guarded by mu; first unexpected disconnect
+	got int   // guarded by mu; total publications received
 }
 
-// SwarmPeer is one connection. Guarded by Swarm.mu once it is connected.
+// SwarmPeer is one connection in a Swarm. Once connected, it is guarded by Swarm.mu.
 type SwarmPeer struct {
 	Conn     *net.TCPConn
 	Channels []string
 	In       []byte              // an incomplete frame
-	up       bool                // Swarm reads it
-	got      map[string][]string // data of publications, by channel
+	up       bool                // the reader goroutine is active
+	got      map[string][]string // payloads received, by channel
 }
 
-// NewSwarm connects n peers, each to the channels that it is given, and ends
-// with the test.
+// NewSwarm connects n peers and subscribes peer i to channels(i). The connections are
+// closed when the test ends.
 func NewSwarm(t *testing.T, h *Process, n int, channels func(i int) []string) *Swarm {
 	t.Helper()
 	NeedFiles(t, n+1000)
@@ -67,7 +67,7 @@ func NewSwarm(t *testing.T, h *Process, n int, channels func(i int) []string) *S
 	return s
 }
 
-// connect has a peer subscribed to its channels, and read from then on.
+// connect subscribes a peer to its channels and starts its reader.
 func (s *Swarm) connect(h *Process, p *SwarmPeer) error {
 	if err := p.Dial(h); err != nil {
 		return err
@@ -84,7 +84,7 @@ func (s *Swarm) connect(h *Process, p *SwarmPeer) error {
 		p.Conn.Close()
 		return err
 	}
-	_ = p.Conn.SetDeadline(time.Time{}) // an open connection takes it
+	_ = p.Conn.SetDeadline(time.Time{}) // cannot fail on an open connection
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.up = true
@@ -92,13 +92,13 @@ func (s *Swarm) connect(h *Process, p *SwarmPeer) error {
 	return nil
 }
 
-// Dial opens the connection and does the handshake.
+// Dial opens the connection and performs the WebSocket handshake.
 func (p *SwarmPeer) Dial(h *Process) error {
 	conn, err := net.Dial("tcp", h.Edge)
 	if err != nil {
 		return err
 	}
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // a dead connection ends by itself
+	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this fails, so does the next write
 	p.Conn, p.In = conn.(*net.TCPConn), nil
 	if _, err := fmt.Fprintf(conn, "GET /ws/demo HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n\r\n", h.Edge); err != nil {
@@ -139,7 +139,7 @@ func (p *SwarmPeer) awaitGranted() error {
 	return nil
 }
 
-// Fill reads once.
+// Fill performs one read and appends the data to p.In.
 func (p *SwarmPeer) Fill() error {
 	var b [8 << 10]byte
 	n, err := p.Conn.Read(b[:])
@@ -147,13 +147,13 @@ func (p *SwarmPeer) Fill() error {
 	return err
 }
 
-// Write writes one whole frame.
+// Write writes one unfragmented frame.
 func (p *SwarmPeer) Write(op frame.Opcode, payload []byte) error {
 	_, err := p.Conn.Write(frame.AppendMasked(nil, op, payload, [4]byte{7, 1, 9, 3}))
 	return err
 }
 
-// Take gives each whole message in p.in to visit.
+// Take consumes each complete message in p.In and passes it to visit.
 func (p *SwarmPeer) Take(visit func(Reply) error) error {
 	for {
 		h, size := frame.Next(p.In)
@@ -186,7 +186,7 @@ func (p *SwarmPeer) Take(visit func(Reply) error) error {
 	}
 }
 
-// read takes what a peer is sent, until its connection ends.
+// read records a peer's publications until its connection closes.
 func (s *Swarm) read(p *SwarmPeer) {
 	b := make([]byte, 2<<10)
 	for {
@@ -214,13 +214,14 @@ func (s *Swarm) read(p *SwarmPeer) {
 	}
 }
 
-// close ends the connection. Needs Swarm.mu.
+// close closes the connection. The caller must hold Swarm.mu.
 func (p *SwarmPeer) close() {
 	p.up = false
 	p.Conn.Close()
 }
 
-// Await waits until all peers together have got n publications, or one ended.
+// Await waits until the peers have received n publications in total. It fails the test if a
+// connection closes or the count exceeds n.
 func (s *Swarm) Await(n int) {
 	s.t.Helper()
 	testkit.Eventually(s.t, fmt.Sprintf("the swarm has %d publications", n), func() bool {
@@ -238,7 +239,7 @@ func (s *Swarm) Await(n int) {
 	}
 }
 
-// Check compares what each peer got of a channel.
+// Check verifies that every subscriber of a channel received exactly the given payloads.
 func (s *Swarm) Check(channel string, want []string) {
 	s.t.Helper()
 	s.mu.Lock()
@@ -252,7 +253,7 @@ func (s *Swarm) Check(channel string, want []string) {
 
 func clipList(list []string) []string { return list[:min(len(list), 20)] }
 
-// CloseAll calls how for each peer that is up, and then closes its socket.
+// CloseAll calls how for each connected peer and then closes its socket.
 func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -266,17 +267,17 @@ func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 
 // SayGoodbye sends a close frame.
 func (p *SwarmPeer) SayGoodbye() {
-	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // a failure shows in the node's accounts
+	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // a failure shows up in the node's close metrics
 }
 
-// Reset makes the coming close an RST.
-func (p *SwarmPeer) Reset() { _ = p.Conn.SetLinger(0) } // it is open
+// Reset causes the next close to send a TCP reset.
+func (p *SwarmPeer) Reset() { _ = p.Conn.SetLinger(0) } // cannot fail on an open connection
 
-// Number is the data of publication n.
+// Number returns the payload of publication n.
 func Number(n int) []byte {
-	b, _ := json.Marshal(map[string]int{"n": n}) // of ints: cannot fail
+	b, _ := json.Marshal(map[string]int{"n": n}) // cannot fail for a map of ints
 	return b
 }
 
-// Since is for logs.
+// Since returns the elapsed time, rounded to milliseconds for logging.
 func Since(begin time.Time) time.Duration { return time.Since(begin).Round(time.Millisecond) }

@@ -8,17 +8,17 @@ import (
 	"hawser/edge/client"
 )
 
-// Secret signs the tokens of the stories.
+// Secret is the key that signs test tokens.
 const Secret = "a-secret-of-32-bytes-for-stories"
 
-// MintToken has `hawser token gen` sign a token for tenant demo, unless options say
-// otherwise.
+// MintToken creates a token with `hawser token gen`. The tenant is demo unless options
+// override it.
 func MintToken(t *testing.T, options ...string) string {
 	t.Helper()
 	return MintTokenWith(t, Secret, options...)
 }
 
-// MintTokenWith is MintToken with another key than Secret.
+// MintTokenWith is like MintToken, but signs with the given key.
 func MintTokenWith(t *testing.T, key string, options ...string) string {
 	t.Helper()
 	args := append([]string{"token", "gen", "--tenant=demo"}, options...)
@@ -29,7 +29,7 @@ func MintTokenWith(t *testing.T, key string, options ...string) string {
 	return strings.TrimSpace(stdout)
 }
 
-// TokenFunc is the callback of a client that has one token.
+// TokenFunc returns an SDK token callback that always returns token.
 func TokenFunc(token string) func(context.Context, client.TokenReason) (string, error) {
 	return func(context.Context, client.TokenReason) (string, error) { return token, nil }
 }

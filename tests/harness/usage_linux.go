@@ -13,19 +13,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Footprint is what a node holds that must go with its clients.
+// Footprint is a snapshot of a node's goroutines and file descriptors, for detecting leaks.
 type Footprint struct {
 	goroutines int
 	fds        []string
 }
 
-// Footprint returns what the node holds now.
+// Footprint returns the node's current footprint.
 func (h *Process) Footprint() Footprint {
 	h.T.Helper()
 	return Footprint{int(h.Metric("go_goroutines")), h.fds()}
 }
 
-// AwaitFootprint waits until a node holds no more than it did.
+// AwaitFootprint waits until the node has no more goroutines and descriptors than want.
 func (h *Process) AwaitFootprint(want Footprint) {
 	h.T.Helper()
 	var got Footprint
@@ -33,14 +33,14 @@ func (h *Process) AwaitFootprint(want Footprint) {
 		got = h.Footprint()
 		return got.goroutines <= want.goroutines && len(got.fds) <= len(want.fds)
 	}) {
-		h.T.Errorf("after all have closed: %d goroutines and %d descriptors, want no more than %d and %d: they were %q, are %q",
-			got.goroutines, len(got.fds), want.goroutines, len(want.fds), h.named(want.fds), h.named(got.fds))
+		h.T.Errorf("after all clients closed: %d goroutines and %d descriptors, want at most %d and %d; descriptors before: %q; after: %q",
+			got.goroutines, len(got.fds), want.goroutines, len(want.fds), h.describeSockets(want.fds), h.describeSockets(got.fds))
 	}
 }
 
-// named has the TCP ports, own and peer's, in place of the numbers of sockets
-// that are still there.
-func (h *Process) named(fds []string) []string {
+// describeSockets replaces the inode number of each open TCP socket with its local and
+// remote ports.
+func (h *Process) describeSockets(fds []string) []string {
 	fds = slices.Clone(fds)
 	for _, table := range []string{"tcp", "tcp6"} {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", h.command.Process.Pid, table)) // see proc(5)
@@ -57,14 +57,14 @@ func (h *Process) named(fds []string) []string {
 	return fds
 }
 
-// hexPort reads 0100007F:1F90.
+// hexPort returns the port from an address such as 0100007F:1F90.
 func hexPort(address string) (port uint64) {
 	_, hex, _ := strings.Cut(address, ":")
 	port, _ = strconv.ParseUint(hex, 16, 16)
 	return port
 }
 
-// RSS is the memory that the process has resident, in bytes.
+// RSS returns the resident set size of the process in bytes.
 func (h *Process) RSS() int {
 	h.T.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.command.Process.Pid))
@@ -79,10 +79,10 @@ func (h *Process) RSS() int {
 	return kilobytes << 10
 }
 
-// CPU is the processor time that the process has used.
+// CPU returns the CPU time that the process has used.
 func (h *Process) CPU() time.Duration {
 	h.T.Helper()
-	const processClock = 2 // with its id, as clock_getcpuclockid(3) does
+	const processClock = 2 // combined with the PID, as in clock_getcpuclockid(3)
 	var used unix.Timespec
 	if err := unix.ClockGettime(^int32(h.command.Process.Pid)<<3|processClock, &used); err != nil {
 		h.T.Fatal(err)
@@ -90,13 +90,13 @@ func (h *Process) CPU() time.Duration {
 	return time.Duration(used.Nano())
 }
 
-// SettledHeap is the live heap of a node once it has not fallen for longer than
-// the node remembers a connection.
+// SettledHeap returns the node's live heap size after it has stopped falling for longer
+// than the node retains any connection state.
 func (h *Process) SettledHeap() float64 {
 	h.T.Helper()
 	const (
 		every = 100 * time.Millisecond
-		quiet = 55       // measurements; the longest is edge.header_timeout, 5 s
+		quiet = 55       // samples; must cover edge.header_timeout, 5 s
 		noise = 16 << 10 // bytes
 	)
 	ticker := time.NewTicker(every)
@@ -114,8 +114,8 @@ func (h *Process) SettledHeap() float64 {
 	return least
 }
 
-// heap is the live heap of a node with admin.pprof, in bytes, after two
-// collections: the first only moves pools to their victim caches.
+// heap returns the node's live heap size in bytes. It requires admin.pprof. It runs two
+// garbage collections, because the first only moves pooled objects to the victim cache.
 func (h *Process) heap() float64 {
 	h.T.Helper()
 	for range 2 {

@@ -1,16 +1,14 @@
-// Package install installs hawser in each way that the README has, outside of
-// its source tree, and then does with it what it is for: a node runs, a message
-// is published, and a client gets it.
+// Package install tests each documented way to install hawser. Each test installs outside
+// the source tree, starts a node, publishes a message and checks that a client receives it.
 //
-// It tests the work tree as it is, which a repository of its own tags with the
-// version that edge/client/js/package.json has. Go finds it at a host that does
-// not exist, by git's insteadOf.
+// The tests copy the work tree to a temporary Git repository and tag it with the version in
+// edge/client/js/package.json. Git's insteadOf setting lets Go fetch that repository from a
+// fictitious host.
 //
-// hawser is compiled twice for it and npm asks its registry, so the tests run only
-// with HAWSER_TEST_INSTALL=1, as in CI. They need git, and npm and node for the
-// JavaScript SDK. The container image runs under podman, or else, for root, in a
-// changed root directory; the log says in which way.
+// The tests compile hawser twice and contact the npm registry, so they run only with
+// HAWSER_TEST_INSTALL=1, which CI sets. They require git, and also npm and Node.js for the
+// JavaScript SDK. The container image runs under podman if it is available, or in a chroot
+// if the user is root. The test log shows which method was used.
 //
-// Goroutines: two for each node that a test starts, which read its log and wait
-// for its end.
+// Each node has two goroutines: one reads its log and one waits for it to exit.
 package install

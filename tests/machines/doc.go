@@ -1,15 +1,16 @@
-// Package machines tests hawser on machines with systemd, as operators run it: from
-// deploy/cluster-3vm.sh to a power cut, while clients of the Go SDK count what they notice.
+// Package machines tests hawser on hosts that run systemd. The tests range from deployment
+// with deploy/cluster-3vm.sh to power failures, while Go SDK clients record any disruption.
 //
-// The machines are systemd-nspawn containers with a copy on write of this machine's own system,
-// or of the one in HAWSER_TEST_MACHINES_ROOT, such as debootstrap makes. They start in a second
-// and need no download. All of them are in the namespaces of one process (main_linux_test.go):
-// their addresses, 10.0.0.0/24, are not this machine's, and the kernel ends everything when that
-// process ends.
+// The hosts are systemd-nspawn containers that use a copy-on-write overlay of the local
+// system. To use another root file system, such as one created by debootstrap, set
+// HAWSER_TEST_MACHINES_ROOT. The containers start in a second and need no downloads. They
+// all run in the namespaces of one process (main_linux_test.go), so their subnet
+// 10.0.0.0/24 is isolated from the host, and the kernel stops them when that process exits.
 //
-//	HAWSER_TEST_MACHINES=1 go test -v ./tests/machines     what CI runs
-//	HAWSER_TEST_MACHINES=all go test -v -timeout 30m ./tests/machines   every story
+//	HAWSER_TEST_MACHINES=1 go test -v ./tests/machines                 # the tests that CI runs
+//	HAWSER_TEST_MACHINES=all go test -v -timeout 30m ./tests/machines  # all tests
 //
-// It needs Linux, root, Debian's packages systemd-container, dbus, iproute2 and haproxy, and for
-// every story curl. Disks are in memory, so that no test waits for fsync.
+// The tests require Linux, root, and the Debian packages systemd-container, dbus, iproute2
+// and haproxy. The full set also requires curl. Disks are kept in memory so that no test
+// waits for fsync.
 package machines

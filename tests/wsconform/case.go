@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Behaviour is the verdict on one case.
+// Behaviour is the verdict for one case.
 type Behaviour string
 
-// The behaviours; the package comment says what they mean.
+// The verdicts are described in the package comment.
 const (
 	OK            Behaviour = "OK"
 	NonStrict     Behaviour = "NON-STRICT"
@@ -19,69 +19,69 @@ const (
 	Skipped       Behaviour = "SKIPPED"
 )
 
-// Case is one row of the case list.
+// Case is one conformance test.
 type Case struct {
-	ID   string // Autobahn's number
-	What string // is sent, or is wrong
-	Skip string // why it is not run; empty when it is
+	ID   string // Autobahn case number
+	What string // description
+	Skip string // reason for skipping the case, if any
 
-	offer  string // extension to ask for; empty: none
+	offer  string // extension to offer, if any
 	script func(Limits) script
 }
 
-// Result is the verdict on a case with its reason.
+// Result holds the verdict for a case and the reason for it.
 type Result struct {
 	Case      Case
 	Behaviour Behaviour
 	Reason    string
-	Reduced   bool // sizes were cut to the server's limits
+	Reduced   bool // sizes were reduced to fit the server's limits
 }
 
-// script is what a case does and wants.
+// script holds the steps of a case and the expected response.
 type script struct {
 	steps   []step
-	want    []event // these and no others, before the close
-	lax     bool    // nothing at all instead of want is NON-STRICT
+	want    []event // exact events expected before the close frame
+	lax     bool    // receiving no events is NON-STRICT instead of FAILED
 	ending  ending
-	codes   []int // that the close frame of the server may have
+	codes   []int // acceptable close codes
 	reduced bool
 }
 
-// ending says which side closes, and how.
+// ending specifies how a connection is expected to close.
 type ending uint8
 
 const (
-	weClose   ending = iota // after want; the server must answer cleanly with 1000
-	closeSent               // by the steps; the server must answer cleanly with one of codes
+	weClose   ending = iota // the client closes after want; the server must reply with 1000
+	closeSent               // the steps send a close frame; the server must reply with one of codes
 	mustFail                // the server must fail the connection with one of codes
-	undefined               // any end will do, if it comes
+	undefined               // the connection may close in any way
 )
 
 // step is one action of a script.
 type step func(*attempt)
 
-// attempt is a case being played.
+// attempt holds the state of a running case.
 type attempt struct {
 	p       *peer
 	waits   waits
-	late    bool   // the server failed the connection, but not at once
-	failure string // why the case failed before its end
+	late    bool   // the server failed the connection later than it should have
+	failure string // reason for an early failure
 }
 
-// waits are the times of a Suite.
+// waits holds the timeouts of a Suite.
 type waits struct {
-	patience time.Duration // for an answer that must come
-	failFast time.Duration // for a failure that should come at once
-	quiet    time.Duration // in which nothing may come
+	patience time.Duration // timeout for a required response
+	failFast time.Duration // timeout for a failure that should be immediate
+	quiet    time.Duration // period in which the server must send nothing
 }
 
-// send writes all in one piece.
+// send writes all parts in a single write.
 func send(parts ...[]byte) step {
 	b := slices.Concat(parts...)
 	return func(a *attempt) { a.p.write(b, a.waits.patience) }
 }
 
-// sendEach writes frame by frame.
+// sendEach writes each frame separately.
 func sendEach(frames ...[]byte) step {
 	return func(a *attempt) {
 		for _, f := range frames {
@@ -90,7 +90,7 @@ func sendEach(frames ...[]byte) step {
 	}
 }
 
-// chop writes in pieces of n bytes.
+// chop writes the parts in chunks of n bytes.
 func chop(n int, parts ...[]byte) step {
 	b := slices.Concat(parts...)
 	return func(a *attempt) {
@@ -100,39 +100,39 @@ func chop(n int, parts ...[]byte) step {
 	}
 }
 
-// await waits until n messages or control frames have come in all.
+// await waits until a total of n messages or control frames have arrived.
 func await(n int) step {
 	return func(a *attempt) {
 		if !a.p.wait(a.waits.patience, func(got []event, ended bool) bool { return len(got) >= n || ended }) {
-			a.failure = fmt.Sprintf("no answer number %d within %v", n, a.waits.patience)
+			a.failure = fmt.Sprintf("response %d did not arrive within %v", n, a.waits.patience)
 		}
 	}
 }
 
-// stillOpen wants the connection to live on without a word.
+// stillOpen checks that the connection stays open and the server sends nothing.
 func stillOpen(a *attempt) {
 	if a.p.wait(a.waits.quiet, func(got []event, ended bool) bool { return len(got) > 0 || ended }) {
-		a.failure = "failed at a prefix that can still become valid"
+		a.failure = "rejected a prefix that could still become valid"
 	}
 }
 
-// failsNow wants the server to fail the connection before more is sent.
+// failsNow checks that the server fails the connection without further input.
 func failsNow(a *attempt) {
 	if !a.p.wait(a.waits.failFast, closedOrEnded) {
 		a.late = true
 	}
 }
 
-// closedOrEnded holds once the server has sent a close frame or is gone.
+// closedOrEnded reports whether the server has sent a close frame or closed the connection.
 func closedOrEnded(got []event, ended bool) bool { return ended || closeIndex(got) >= 0 }
 
-// closeIndex finds the first close frame, or -1.
+// closeIndex returns the index of the first close frame, or -1.
 func closeIndex(got []event) int {
 	return slices.IndexFunc(got, func(e event) bool { return e.op == clos })
 }
 
-// play runs a script on a fresh connection. deflated allows the server to
-// compress.
+// play runs the script on a new connection. If deflated is set, the server may compress its
+// messages.
 func (s script) play(conn net.Conn, deflated bool, w waits) (Behaviour, string) {
 	a := &attempt{p: newPeer(conn, deflated), waits: w}
 	defer a.p.close()
@@ -142,11 +142,11 @@ func (s script) play(conn net.Conn, deflated bool, w waits) (Behaviour, string) 
 		}
 	}
 	ended := s.finish(a)
-	return s.judge(a.p.events(), ended, a.late)
+	return s.evaluate(a.p.events(), ended, a.late)
 }
 
-// finish brings the connection to its end and reports whether the server
-// closed TCP.
+// finish completes the closing handshake and reports whether the server closed the TCP
+// connection.
 func (s script) finish(a *attempt) bool {
 	a.p.closeSent = s.ending == closeSent
 	if s.ending == weClose {
@@ -155,19 +155,19 @@ func (s script) finish(a *attempt) bool {
 		a.p.closeSent = true
 	}
 	a.p.wait(a.waits.patience, closedOrEnded)
-	if !a.p.closeSent { // the server may wait for the answer, RFC 6455 §7.1.1
+	if !a.p.closeSent { // the server may be waiting for a close frame, RFC 6455 §7.1.1
 		a.p.write(closing(1000, ""), a.waits.patience)
 	}
 	return a.p.wait(a.waits.patience, func(_ []event, ended bool) bool { return ended })
 }
 
-// judge compares what came with what was wanted.
-func (s script) judge(got []event, ended, late bool) (Behaviour, string) {
+// evaluate compares the received events with the expected events.
+func (s script) evaluate(got []event, ended, late bool) (Behaviour, string) {
 	end := event{}
 	if i := closeIndex(got); i >= 0 {
 		end = got[i]
 		if i+1 < len(got) {
-			return Failed, fmt.Sprintf("%v after its close frame", got[i+1])
+			return Failed, fmt.Sprintf("received %v after the close frame", got[i+1])
 		}
 		got = got[:i]
 	}
@@ -181,22 +181,22 @@ func (s script) judge(got []event, ended, late bool) (Behaviour, string) {
 	if !slices.Equal(got, s.want) && !nothing {
 		return Failed, fmt.Sprintf("got %v, want %v", got, s.want)
 	}
-	if b, why := s.judgeClose(end); b != OK {
+	if b, why := s.evaluateClose(end); b != OK {
 		return b, why
 	}
 	switch {
 	case !ended:
 		return NonStrict, "the server did not close TCP, RFC 6455 §7.1.1"
 	case nothing:
-		return NonStrict, "good messages before the bad frame were not answered"
+		return NonStrict, "valid messages before the invalid frame were not echoed"
 	case late:
-		return NonStrict, "failed at the end of the message, not at the first impossible byte"
+		return NonStrict, "failed at the end of the message instead of at the first invalid byte"
 	}
 	return OK, ""
 }
 
-// judgeClose looks at the close frame; a zero event stands for none.
-func (s script) judgeClose(end event) (Behaviour, string) {
+// evaluateClose checks the server's close frame. A zero event means that none was received.
+func (s script) evaluateClose(end event) (Behaviour, string) {
 	codes := s.codes
 	if s.ending == weClose {
 		codes = []int{1000}

@@ -6,32 +6,33 @@ import (
 	"strings"
 )
 
-// The cases 7: close handling. 7.2, 7.4, 7.6, 7.8, 7.10 and 7.11 were never
-// written.
+// This file has section 7, close handling. Autobahn does not define 7.2, 7.4, 7.6, 7.8,
+// 7.10 or 7.11.
 
-// closeCases are 7.*.
+// closeCases returns cases 7.*.
 func closeCases() []Case {
 	return slices.Concat(
 		number("7.1", afterCloseCases()),
 		number("7.3", closeLengthCases()),
-		number("7.5", []Case{failed("close with a reason that is no UTF-8", []int{1002, 1007}, closing(1000, kosme+surrogate+edited))}),
+		number("7.5", []Case{failed("close with invalid UTF-8 in the reason", []int{1002, 1007}, closing(1000, kosme+surrogate+edited))}),
 		number("7.7", validCodeCases()),
 		number("7.9", invalidCodeCases()),
 		number("7.13", undefinedCodeCases()))
 }
 
-// closed is a case whose steps close cleanly: the server answers with one of
-// codes and ignores the rest.
+// closed returns a case that closes cleanly. The server must reply with one of codes and
+// ignore any later frames.
 func closed(what string, codes []int, frames ...[]byte) Case {
 	return Case{What: what, script: fixed(script{steps: []step{send(frames...)}, ending: closeSent, codes: codes})}
 }
 
-// failed is one whose close frame is itself bad.
+// failed returns a case that sends an invalid close frame.
 func failed(what string, codes []int, frame []byte) Case {
 	return Case{What: what, script: fixed(script{steps: []step{send(frame)}, ending: mustFail, codes: codes})}
 }
 
-// afterCloseCases are 7.1.*: what comes after a close frame means nothing.
+// afterCloseCases returns cases 7.1.*, which check that frames after a close frame are
+// ignored.
 func afterCloseCases() []Case {
 	normal, bye := []int{1000}, closing(1000, "")
 	return []Case{
@@ -52,20 +53,20 @@ func afterCloseCases() []Case {
 	}
 }
 
-// closeLengthCases are 7.3.*: lengths of the payload.
+// closeLengthCases returns cases 7.3.*, which vary the length of the close payload.
 func closeLengthCases() []Case {
 	normal := []int{1000}
 	return []Case{
 		closed("empty close", normal, whole(clos, "")),
-		failed("close with half a code", protocolError, whole(clos, "a")),
+		failed("close with a truncated code", protocolError, whole(clos, "a")),
 		closed("close with a code", normal, closing(1000, "")),
 		closed("close with a code and a reason", normal, closing(1000, "Hello World!")),
 		closed("close with the longest reason", normal, closing(1000, strings.Repeat("*", 123))),
-		failed("close with a reason too long", protocolError, closing(1000, strings.Repeat("*", 124))),
+		failed("close with an oversized reason", protocolError, closing(1000, strings.Repeat("*", 124))),
 	}
 }
 
-// validCodeCases are 7.7.*: the answer is 1000 or the same code.
+// validCodeCases returns cases 7.7.*. The server must reply with 1000 or the same code.
 func validCodeCases() []Case {
 	var cases []Case
 	for _, code := range []int{1000, 1001, 1002, 1003, 1007, 1008, 1009, 1010, 1011, 3000, 3999, 4000, 4999} {
@@ -74,7 +75,7 @@ func validCodeCases() []Case {
 	return cases
 }
 
-// invalidCodeCases are 7.9.*.
+// invalidCodeCases returns cases 7.9.*.
 func invalidCodeCases() []Case {
 	var cases []Case
 	for _, code := range []int{0, 999, 1004, 1005, 1006, 1016, 1100, 2000, 2999} {
@@ -83,7 +84,8 @@ func invalidCodeCases() []Case {
 	return cases
 }
 
-// undefinedCodeCases are 7.13.*: RFC 6455 §7.4.2 says nothing of these.
+// undefinedCodeCases returns cases 7.13.*, which use codes that RFC 6455 §7.4.2 does not
+// define.
 func undefinedCodeCases() []Case {
 	var cases []Case
 	for _, code := range []int{5000, 65535} {

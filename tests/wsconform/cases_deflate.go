@@ -7,42 +7,43 @@ import (
 	"strings"
 )
 
-// The cases 12 (compression) and 13 (what of it is negotiated). They need
-// Suite.Offer.
+// This file has section 12, compression, and section 13, compression parameters. Both
+// require Suite.Offer.
 
 const (
-	// deflateTrips and deflateBytes bound what a case sends: Autobahn's thousand
-	// messages of up to 128 KiB would take an hour.
+	// deflateTrips and deflateBytes limit the data sent per case. Autobahn's 1,000 messages
+	// of up to 128 KiB would take an hour.
 	deflateTrips = 20
 	deflateBytes = 64 << 10
-	// deflateRoom is what incompressible data may grow by, in bytes: 5 for each
-	// stored block of up to 64 KiB, RFC 1951 §3.2.4, and some for smaller ones.
+	// deflateRoom is the allowance, in bytes, for incompressible data to grow. Each stored
+	// block of up to 64 KiB adds 5 bytes (RFC 1951 §3.2.4), and the encoder may use smaller
+	// blocks.
 	deflateRoom = 64
 )
 
-// The offers of Autobahn's client: it always takes a context that the server
-// does not want kept, and a smaller window.
+// The extension offers of the Autobahn client. It always accepts no context takeover and a
+// smaller window.
 const (
 	plainOffer     = "permessage-deflate; client_no_context_takeover; client_max_window_bits"
 	noContextOffer = plainOffer + "; server_no_context_takeover"
 )
 
-// deflateSizes are the 18 cases of each group: the size of a message, and of
-// the fragments of its compressed form; 0 is one frame.
+// deflateSizes defines the 18 cases in each group by message size and compressed fragment
+// size. A fragment size of 0 means a single frame.
 var deflateSizes = []struct{ message, fragment int }{
 	{16, 0}, {64, 0}, {256, 0}, {1 << 10, 0}, {4 << 10, 0}, {8 << 10, 0}, {16 << 10, 0}, {32 << 10, 0}, {64 << 10, 0}, {128 << 10, 0},
 	{8 << 10, 256}, {16 << 10, 256}, {32 << 10, 256}, {64 << 10, 256}, {128 << 10, 256},
 	{128 << 10, 1 << 10}, {128 << 10, 4 << 10}, {128 << 10, 32 << 10},
 }
 
-// corpus is what the messages of a group are cut from.
+// corpus is the source data for the messages in a group.
 type corpus struct {
 	what string
 	op   byte
 	make func() string
 }
 
-// corpora stand for the files that Autobahn sends.
+// corpora replace the data files that Autobahn sends.
 var corpora = []corpus{
 	{"JSON", text, jsonCorpus},
 	{"a bitmap", bin, bitmapCorpus},
@@ -51,8 +52,8 @@ var corpora = []corpus{
 	{"bytes that do not compress", bin, noiseCorpus},
 }
 
-// deflateCases are 12.*, one group for each corpus, and 13.*, one group for
-// each way to negotiate.
+// deflateCases returns cases 12.*, with one group per corpus, and 13.*, with one group per
+// extension offer.
 func deflateCases() []Case {
 	const declined = "13.3 to 13.6: server_max_window_bits is declined, RFC 7692 §7.1.2.1"
 	var cases []Case
@@ -71,7 +72,7 @@ func deflateCases() []Case {
 	return cases
 }
 
-// cases are a group.
+// cases returns one group of cases for the corpus.
 func (c corpus) cases(offer string) []Case {
 	var list []Case
 	for _, size := range deflateSizes {
@@ -86,8 +87,8 @@ func (c corpus) cases(offer string) []Case {
 	return list
 }
 
-// script sends messages of n bytes, each when the one before has come back.
-// wanted is what Autobahn would send.
+// script sends messages of n bytes and waits for each echo. wanted is the size that
+// Autobahn would use.
 func (c corpus) script(n, fragment, wanted int) script {
 	data := c.make()
 	s := script{reduced: n < wanted}
@@ -100,7 +101,7 @@ func (c corpus) script(n, fragment, wanted int) script {
 	return s
 }
 
-// cut takes data[from:to], of text without the halves of characters.
+// cut returns data[from:to]. For text, it replaces any partial characters at the ends.
 func cut(op byte, data string, from, to int) string {
 	if op == text {
 		return strings.ToValidUTF8(data[from:to], "?")
@@ -108,8 +109,8 @@ func cut(op byte, data string, from, to int) string {
 	return data[from:to]
 }
 
-// compressed builds a message whose compressed form is in fragments of size
-// bytes; only the first has RSV1, RFC 7692 §6.1.
+// compressed builds a compressed message in fragments of size bytes. Only the first
+// fragment has RSV1 set (RFC 7692 §6.1).
 func compressed(op byte, payload string, size int) []byte {
 	payload = deflate(payload)
 	if size == 0 || size >= len(payload) {
@@ -122,11 +123,12 @@ func compressed(op byte, payload string, size int) []byte {
 	return append(b, frame(fin|cont, payload)...)
 }
 
-// corpusBytes is the least length of a corpus.
+// corpusBytes is the minimum size of a corpus.
 const corpusBytes = 160 << 10
 
-// written repeats line, with the number of the line, until a corpus is full.
-func written(line func(r *rand.Rand, n int) string) func() string {
+// generateCorpus returns a function that builds a corpus by calling line with increasing
+// line numbers.
+func generateCorpus(line func(r *rand.Rand, n int) string) func() string {
 	return func() string {
 		r := rand.New(rand.NewPCG(7, 7692))
 		var b strings.Builder
@@ -138,16 +140,16 @@ func written(line func(r *rand.Rand, n int) string) func() string {
 }
 
 var (
-	jsonCorpus = written(func(r *rand.Rand, n int) string {
+	jsonCorpus = generateCorpus(func(r *rand.Rand, n int) string {
 		return fmt.Sprintf(`{"id":%d,"user":"user-%d","score":%d,"tags":["alpha","beta"],"active":%t},`, n, r.IntN(500), r.IntN(1e6), n%3 == 0)
 	})
-	htmlCorpus = written(func(r *rand.Rand, n int) string {
+	htmlCorpus = generateCorpus(func(r *rand.Rand, n int) string {
 		return fmt.Sprintf("<tr class=\"row\"><td id=\"c%d\">%d</td><td><a href=\"/item/%d\">item</a></td></tr>\n", n, r.IntN(1e5), n)
 	})
 	words       = strings.Fields("habe nun ach Philosophie Juristerei und Medizin und leider auch Theologie durchaus studiert mit heißem Bemühn")
-	proseCorpus = written(func(r *rand.Rand, _ int) string {
+	proseCorpus = generateCorpus(func(r *rand.Rand, _ int) string {
 		return words[r.IntN(len(words))] + " "
 	})
-	bitmapCorpus = written(func(r *rand.Rand, n int) string { return string([]byte{byte(n >> 6), byte(n >> 7), byte(r.IntN(4))}) })
-	noiseCorpus  = written(func(r *rand.Rand, _ int) string { return string([]byte{byte(r.Uint32()), byte(r.Uint32())}) })
+	bitmapCorpus = generateCorpus(func(r *rand.Rand, n int) string { return string([]byte{byte(n >> 6), byte(n >> 7), byte(r.IntN(4))}) })
+	noiseCorpus  = generateCorpus(func(r *rand.Rand, _ int) string { return string([]byte{byte(r.Uint32()), byte(r.Uint32())}) })
 )

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// The cases 1 to 5: framing, pings, reserved bits and opcodes, fragments.
+// This file has sections 1 to 5: framing, pings, reserved bits, opcodes and fragmentation.
 
 const hello = "Hello, world!"
 
-// protocolError is the code for every broken rule of framing.
+// protocolError is the close code for all framing violations.
 var protocolError = []int{1002}
 
-// framingCases are 1.1 (text) and 1.2 (binary): the edges of the length
-// encodings, and one message in small chops.
+// framingCases returns cases 1.1.* (text) and 1.2.* (binary). They cover the boundaries of
+// the length encodings and a message sent in small chunks.
 func framingCases() []Case {
 	var cases []Case
 	for i, op := range []byte{text, bin} {
@@ -22,13 +22,13 @@ func framingCases() []Case {
 		for _, n := range []int{0, 125, 126, 127, 128, 65535, 65536} {
 			list = append(list, echo(fmt.Sprintf("message of %d bytes", n), op, n, 0))
 		}
-		list = append(list, echo("message of 65536 bytes in chops of 997", op, 65536, 997))
+		list = append(list, echo("message of 65536 bytes in chunks of 997", op, 65536, 997))
 		cases = append(cases, number(fmt.Sprintf("1.%d", i+1), list)...)
 	}
 	return cases
 }
 
-// filler is what Autobahn fills messages with.
+// filler returns the payload that Autobahn uses for a message of n bytes.
 func filler(op byte, n int) string {
 	if op == text {
 		return strings.Repeat("*", n)
@@ -36,8 +36,8 @@ func filler(op byte, n int) string {
 	return strings.Repeat("\xfe", n)
 }
 
-// echo sends one message of n bytes, within the limits, in chops of size
-// bytes; 0 is one piece.
+// echo returns a case that sends a message of n bytes, capped at the server's limit. It
+// writes chunks of size bytes, or everything at once if size is 0.
 func echo(what string, op byte, n, size int) Case {
 	return Case{What: what, script: func(l Limits) script {
 		payload := filler(op, min(n, l.MaxMessageBytes))
@@ -49,7 +49,7 @@ func echo(what string, op byte, n, size int) Case {
 	}}
 }
 
-// pingCases are 2.*.
+// pingCases returns cases 2.*.
 func pingCases() []Case {
 	const raw = "\x00\xff\xfe\xfd\xfc\xfb\x00\xff"
 	full := strings.Repeat("\xfe", 125)
@@ -65,33 +65,33 @@ func pingCases() []Case {
 	return number("2", []Case{
 		answered("empty ping", ""),
 		answered("ping with text", hello),
-		answered("ping with bytes that are no text", raw),
+		answered("ping with binary data", raw),
 		answered("ping of 125 bytes", full),
 		refused("ping of 126 bytes", 1002, send(whole(ping, full+"\xfe"))),
 		{What: "ping of 125 bytes, byte by byte", script: fixed(script{steps: []step{chop(1, whole(ping, full))}, want: []event{{op: pong, data: full}}})},
-		{What: "unasked empty pong", script: fixed(script{steps: []step{send(whole(pong, ""))}})},
-		{What: "unasked pong with payload", script: fixed(script{steps: []step{send(whole(pong, "unsolicited pong payload"))}})},
-		{What: "unasked pong, then a ping", script: fixed(script{
+		{What: "unsolicited empty pong", script: fixed(script{steps: []step{send(whole(pong, ""))}})},
+		{What: "unsolicited pong with payload", script: fixed(script{steps: []step{send(whole(pong, "unsolicited pong payload"))}})},
+		{What: "unsolicited pong, then a ping", script: fixed(script{
 			steps: []step{send(whole(pong, "unsolicited pong payload"), whole(ping, "ping payload"))}, want: []event{{op: pong, data: "ping payload"}}})},
 		{What: "ten pings at once", script: fixed(script{steps: []step{send(frames...)}, want: pongs})},
 		{What: "ten pings, byte by byte", script: fixed(script{steps: []step{chop(1, frames...)}, want: pongs})},
 	})
 }
 
-// refused is a case in which the server must fail the connection with code
-// and answer nothing before.
+// refused returns a case in which the server must fail the connection with code, without
+// sending anything first.
 func refused(what string, code int, steps ...step) Case {
 	return Case{What: what, script: fixed(script{steps: steps, ending: mustFail, codes: []int{code}})}
 }
 
-// refusedAfterEcho is one in which a good message comes first: it must be
-// echoed, or the server is NON-STRICT.
+// refusedAfterEcho returns a case with a valid message before the invalid frame. The result
+// is NON-STRICT if that message is not echoed.
 func refusedAfterEcho(what, echoed string, steps ...step) Case {
 	return Case{What: what, script: fixed(script{
 		steps: steps, want: []event{{op: text, data: echoed}}, lax: true, ending: mustFail, codes: protocolError})}
 }
 
-// reservedBitCases are 3.*: each combination of RSV bits on some frame.
+// reservedBitCases returns cases 3.*, which cover each combination of RSV bits.
 func reservedBitCases() []Case {
 	rsv := func(bits, op byte) []byte { return frame(fin|bits<<4|op, hello) }
 	good, tail := whole(text, hello), whole(ping, "")
@@ -106,7 +106,7 @@ func reservedBitCases() []Case {
 	})
 }
 
-// opcodeCases are 4.1 (3 to 7) and 4.2 (11 to 15).
+// opcodeCases returns cases 4.1.* (opcodes 3 to 7) and 4.2.* (opcodes 11 to 15).
 func opcodeCases() []Case {
 	list := func(first byte) []Case {
 		good, tail := whole(text, hello), whole(ping, "")
@@ -121,7 +121,7 @@ func opcodeCases() []Case {
 	return slices.Concat(number("4.1", list(3)), number("4.2", list(11)))
 }
 
-// pieces are the three ways in which Autobahn sends frames.
+// pieces lists the three ways in which Autobahn writes frames.
 var pieces = []struct {
 	name string
 	send func(frames ...[]byte) step
@@ -131,7 +131,7 @@ var pieces = []struct {
 	{", byte by byte", func(frames ...[]byte) step { return chop(1, frames...) }},
 }
 
-// fragmentCases are 5.*.
+// fragmentCases returns cases 5.*.
 func fragmentCases() []Case {
 	one, two := part(text, "fragment1"), whole(cont, "fragment2")
 	cases := []Case{
@@ -149,7 +149,7 @@ func fragmentCases() []Case {
 	}
 	for _, first := range []byte{fin | cont, cont} {
 		for _, p := range pieces {
-			cases = append(cases, refused("continuation of nothing, then text"+p.name, 1002,
+			cases = append(cases, refused("stray continuation, then text"+p.name, 1002,
 				p.send(frame(first, "non-continuation payload"), whole(text, hello))))
 		}
 	}
@@ -158,17 +158,18 @@ func fragmentCases() []Case {
 		return send(append(again, again...)...)
 	}
 	cases = append(cases,
-		refusedAfterEcho("two fragments, continuation of nothing, text", "fragment1fragment2",
+		refusedAfterEcho("two fragments, stray continuation, text", "fragment1fragment2",
 			send(one, two, part(cont, "fragment3"), whole(text, "fragment4"))),
-		refused("twice: continuation of nothing without FIN, two fragments", 1002, stray(cont)),
-		refused("twice: continuation of nothing with FIN, two fragments", 1002, stray(fin|cont)),
+		refused("twice: stray continuation without FIN, two fragments", 1002, stray(cont)),
+		refused("twice: stray continuation with FIN, two fragments", 1002, stray(fin|cont)),
 		refused("two fragments that are both text", 1002, send(one, whole(text, "fragment2"))),
 		pingsBetweenFragments("five fragments with two pings between them", pieces[0].send),
-		pingsBetweenFragments("the same, frame by frame", pieces[1].send))
+		pingsBetweenFragments("five fragments with two pings between them, frame by frame", pieces[1].send))
 	return number("5", cases)
 }
 
-// pingsBetweenFragments wants the first pong before more fragments are sent.
+// pingsBetweenFragments returns a case that waits for the first pong before it sends the
+// remaining fragments.
 func pingsBetweenFragments(what string, send func(...[]byte) step) Case {
 	return Case{What: what, script: fixed(script{
 		steps: []step{

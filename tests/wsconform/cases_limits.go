@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// The cases 9 (limits and performance) and 10 (automatic fragmentation).
+// This file has section 9, limits and performance, and section 10, automatic fragmentation.
 
-// roundTrips is how many messages 9.7 and 9.8 send one after the other.
+// roundTrips is the number of sequential messages in cases 9.7.* and 9.8.*.
 const roundTrips = 1000
 
-// limitCases are 9.*, text and binary in turn: big messages, big messages in
-// fragments, in chops, and many round trips.
+// limitCases returns cases 9.* for text and binary: large messages sent whole, in fragments
+// and in chunks, and long series of round trips.
 func limitCases() []Case {
 	var cases []Case
 	for i, op := range []byte{text, bin} {
@@ -25,7 +25,7 @@ func limitCases() []Case {
 	return cases
 }
 
-// bigCases are 9.1.* and 9.2.*.
+// bigCases returns cases 9.1.* or 9.2.*.
 func bigCases(op byte) []Case {
 	var cases []Case
 	for _, kib := range []int{64, 256, 1 << 10, 4 << 10, 8 << 10, 16 << 10} {
@@ -34,7 +34,7 @@ func bigCases(op byte) []Case {
 	return cases
 }
 
-// bigFragmentCases are 9.3.* and 9.4.*: 4 MiB in fragments.
+// bigFragmentCases returns cases 9.3.* or 9.4.*, which send 4 MiB in fragments.
 func bigFragmentCases(op byte) []Case {
 	var cases []Case
 	for size := 64; size <= 4<<20; size *= 4 {
@@ -43,7 +43,8 @@ func bigFragmentCases(op byte) []Case {
 	return cases
 }
 
-// echoFragments sends n bytes, within the limits, in fragments of size bytes.
+// echoFragments returns a case that sends n bytes, capped at the server's limits, in
+// fragments of size bytes.
 func echoFragments(what string, op byte, n, size int) Case {
 	return Case{What: what, script: func(l Limits) script {
 		payload := filler(op, min(n, l.MaxMessageBytes, size*l.MaxFragments))
@@ -55,16 +56,16 @@ func echoFragments(what string, op byte, n, size int) Case {
 	}}
 }
 
-// bigChopCases are 9.5.* and 9.6.*: 1 MiB in chops.
+// bigChopCases returns cases 9.5.* or 9.6.*, which send 1 MiB in chunks.
 func bigChopCases(op byte) []Case {
 	var cases []Case
 	for size := 64; size <= 2048; size *= 2 {
-		cases = append(cases, echo(fmt.Sprintf("message of 1 MiB in chops of %d bytes", size), op, 1<<20, size))
+		cases = append(cases, echo(fmt.Sprintf("message of 1 MiB in chunks of %d bytes", size), op, 1<<20, size))
 	}
 	return cases
 }
 
-// roundTripCases are 9.7.* and 9.8.*.
+// roundTripCases returns cases 9.7.* or 9.8.*.
 func roundTripCases(op byte) []Case {
 	var cases []Case
 	for _, n := range []int{0, 16, 64, 256, 1024, 4096} {
@@ -82,7 +83,7 @@ func roundTripCases(op byte) []Case {
 	return cases
 }
 
-// autoFragmentCases are 10.*.
+// autoFragmentCases returns cases 10.*.
 func autoFragmentCases() []Case {
 	return number("10.1", []Case{echoFragments("message of 64 KiB in fragments of 1300 bytes", text, 64<<10, 1300)})
 }

@@ -7,24 +7,25 @@ import (
 	"unicode/utf8"
 )
 
-// The cases 6: UTF-8. The sequences of 6.5 to 6.23 are those of Markus Kuhn's
-// UTF-8 decoder stress test, https://www.cl.cam.ac.uk/~mgk25/ucs/examples/UTF-8-test.txt,
-// in Autobahn's numbering. utf8.ValidString says which ones are valid.
+// This file has section 6, UTF-8 handling. Groups 6.5 to 6.23 use Autobahn's numbering for
+// the sequences in Markus Kuhn's UTF-8 decoder stress test,
+// https://www.cl.cam.ac.uk/~mgk25/ucs/examples/UTF-8-test.txt. utf8.ValidString determines
+// which sequences are valid.
 
 const (
 	kosme     = "κ\u1f79σμε" // 2, 3, 2, 2 and 2 bytes
 	umlauts   = "Hello-µ@ßöäüàá-UTF-8!!"
 	edited    = "edited"
 	surrogate = "\xed\xa0\x80"     // U+D800
-	above     = "\xf4\x90\x80\x80" // U+110000: impossible at its second byte
+	above     = "\xf4\x90\x80\x80" // U+110000, invalid from its second byte
 )
 
-// utf8Cases are 6.*.
+// utf8Cases returns cases 6.*.
 func utf8Cases() []Case {
 	return slices.Concat(emptyFragmentCases(), splitTextCases(), badTextCases(), failFastCases(), stressCases())
 }
 
-// emptyFragmentCases are 6.1.*.
+// emptyFragmentCases returns cases 6.1.*.
 func emptyFragmentCases() []Case {
 	fragments := func(what, middle string) Case {
 		return Case{What: what, script: fixed(script{
@@ -37,8 +38,8 @@ func emptyFragmentCases() []Case {
 	})
 }
 
-// textCase sends a text in the given fragments: echoed when valid, else
-// refused with 1007.
+// textCase returns a case that sends text in the given fragments. The server must echo
+// valid text and reject invalid text with 1007.
 func textCase(what string, fragments ...string) Case {
 	s := script{steps: []step{send(fragmented(text, fragments))}}
 	if payload := strings.Join(fragments, ""); utf8.ValidString(payload) {
@@ -49,7 +50,7 @@ func textCase(what string, fragments ...string) Case {
 	return Case{What: what, script: fixed(s)}
 }
 
-// fragmented builds one message of fragments.
+// fragmented builds a message from the given fragments.
 func fragmented(op byte, fragments []string) []byte {
 	var b []byte
 	for i, f := range fragments {
@@ -74,7 +75,7 @@ func octets(s string) []string {
 	return list
 }
 
-// splitTextCases are 6.2.*: valid text, cut between and within characters.
+// splitTextCases returns cases 6.2.*, which split valid text between and within characters.
 func splitTextCases() []Case {
 	cut := strings.Index(umlauts, "ö")
 	return number("6.2", []Case{
@@ -85,7 +86,7 @@ func splitTextCases() []Case {
 	})
 }
 
-// badTextCases are 6.3.*.
+// badTextCases returns cases 6.3.*.
 func badTextCases() []Case {
 	bad := kosme + surrogate + edited
 	return number("6.3", []Case{
@@ -94,17 +95,17 @@ func badTextCases() []Case {
 	})
 }
 
-// failFastCases are 6.4.*: the first part is fine, the second makes the text
-// impossible, the third is sent only to a server that has not noticed. 1 and 2
-// are three fragments, 3 and 4 three chops of one frame; in 2 and 4 the second
-// part ends with the impossible byte.
+// failFastCases returns cases 6.4.*, which send text in three parts. The first part is
+// valid, and the server should fail the connection on the second. Cases 1 and 2 use three
+// fragments, and cases 3 and 4 use three chunks of one frame. In cases 2 and 4, the second
+// part ends with the first invalid byte.
 func failFastCases() []Case {
 	var cases []Case
 	for _, chops := range []bool{false, true} {
 		for _, parts := range [][3]string{{kosme, above, edited}, {kosme + above[:1], above[1:2], above[2:] + edited}} {
-			what, bytes := "impossible text in fragments", [3][]byte{part(text, parts[0]), part(cont, parts[1]), whole(cont, parts[2])}
+			what, bytes := "invalid text in fragments", [3][]byte{part(text, parts[0]), part(cont, parts[1]), whole(cont, parts[2])}
 			if chops {
-				what, bytes = "impossible text in chops of a frame", choppedFrame(parts)
+				what, bytes = "invalid text in chunks of one frame", choppedFrame(parts)
 			}
 			cases = append(cases, refused(what, 1007, send(bytes[0]), stillOpen, send(bytes[1]), failsNow, send(bytes[2])))
 		}
@@ -112,7 +113,7 @@ func failFastCases() []Case {
 	return number("6.4", cases)
 }
 
-// choppedFrame is one frame in three pieces, the header with the first.
+// choppedFrame splits one frame into three chunks. The first chunk includes the header.
 func choppedFrame(parts [3]string) [3][]byte {
 	all := whole(text, strings.Join(parts[:], ""))
 	third := len(all) - len(parts[2])
@@ -120,7 +121,7 @@ func choppedFrame(parts [3]string) [3][]byte {
 	return [3][]byte{all[:second], all[second:third], all[third:]}
 }
 
-// stressCases are 6.5 to 6.23.
+// stressCases returns groups 6.5 to 6.23.
 func stressCases() []Case {
 	var cases []Case
 	for i, group := range stressTexts() {
@@ -133,7 +134,7 @@ func stressCases() []Case {
 	return cases
 }
 
-// stressTexts are the texts of 6.5, 6.6, …
+// stressTexts returns the payloads for each group, starting with 6.5.
 func stressTexts() [][]string {
 	missing := []string{"\xc0", "\xe0\x80", "\xf0\x80\x80", "\xf8\x80\x80\x80", "\xfc\x80\x80\x80\x80",
 		"\xdf", "\xef\xbf", "\xf7\xbf\xbf", "\xfb\xbf\xbf\xbf", "\xfd\xbf\xbf\xbf\xbf"}
@@ -146,7 +147,7 @@ func stressTexts() [][]string {
 		{"\xf7\xbf\xbf\xbf", "\xfb\xbf\xbf\xbf\xbf", "\xfd\xbf\xbf\xbf\xbf\xbf"},
 		{"\ud7ff", "\ue000", "\ufffd", "\U0010ffff", above},
 		{"\x80", "\xbf", "\x80\xbf", "\x80\xbf\x80", "\x80\xbf\x80\xbf", "\x80\xbf\x80\xbf\x80", "\x80\xbf\x80\xbf\x80\xbf", span(0x80, 0xbf, "")},
-		{span(0xc0, 0xdf, " "), span(0xe0, 0xef, " "), span(0xf0, 0xf7, " "), span(0xf8, 0xfb, " "), span(0xfc, 0xfd, " ")}, // lonely leads
+		{span(0xc0, 0xdf, " "), span(0xe0, 0xef, " "), span(0xf0, 0xf7, " "), span(0xf8, 0xfb, " "), span(0xfc, 0xfd, " ")}, // lead bytes without continuation bytes
 		missing, // the last continuation byte is missing
 		{strings.Join(missing, "")},
 		{"\xfe", "\xff", "\xfe\xfe\xff\xff"},
@@ -154,13 +155,13 @@ func stressTexts() [][]string {
 		{"\xc1\xbf", "\xe0\x9f\xbf", "\xf0\x8f\xbf\xbf", "\xf8\x87\xbf\xbf\xbf", "\xfc\x83\xbf\xbf\xbf\xbf"},                    // longest overlong
 		{"\xc0\x80", "\xe0\x80\x80", "\xf0\x80\x80\x80", "\xf8\x80\x80\x80\x80", "\xfc\x80\x80\x80\x80\x80"},                    // overlong NUL
 		{surrogate, "\xed\xad\xbf", "\xed\xae\x80", "\xed\xaf\xbf", "\xed\xb0\x80", "\xed\xbe\x80", "\xed\xbf\xbf"},             // single surrogates
-		products([]string{surrogate, "\xed\xad\xbf", "\xed\xae\x80", "\xed\xaf\xbf"}, []string{"\xed\xb0\x80", "\xed\xbf\xbf"}), // paired ones
+		products([]string{surrogate, "\xed\xad\xbf", "\xed\xae\x80", "\xed\xaf\xbf"}, []string{"\xed\xb0\x80", "\xed\xbf\xbf"}), // surrogate pairs
 		nonCharacters(),
 		{"\ufff9", "\ufffa", "\ufffb", "\ufffc", "\ufffd", "\ufffe", "\uffff"},
 	}
 }
 
-// prefixes are all prefixes of s, in bytes.
+// prefixes returns every non-empty byte prefix of s.
 func prefixes(s string) []string {
 	list := make([]string, len(s))
 	for i := range len(s) {
@@ -169,7 +170,7 @@ func prefixes(s string) []string {
 	return list
 }
 
-// span is the bytes from first up to, not including, end, each followed by sep.
+// span returns the bytes in the range [first, end), each followed by sep.
 func span(first, end byte, sep string) string {
 	var b strings.Builder
 	for c := first; c < end; c++ {
@@ -179,7 +180,7 @@ func span(first, end byte, sep string) string {
 	return b.String()
 }
 
-// products joins each of a with each of b.
+// products returns the concatenation of each string in a with each string in b.
 func products(a, b []string) []string {
 	var list []string
 	for _, x := range a {
@@ -190,8 +191,8 @@ func products(a, b []string) []string {
 	return list
 }
 
-// nonCharacters are U+xxFFFE and U+xxFFFF of the planes that Autobahn asks
-// for: valid UTF-8 all the same, RFC 3629.
+// nonCharacters returns U+xxFFFE and U+xxFFFF for the planes that Autobahn tests. These
+// noncharacters are valid UTF-8 (RFC 3629).
 func nonCharacters() []string {
 	list := []string{"\ufffe", "\uffff"}
 	for _, lead := range []string{"\xf0", "\xf1", "\xf2", "\xf3", "\xf4"} {

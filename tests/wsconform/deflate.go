@@ -13,13 +13,13 @@ import (
 // rsv1 marks a compressed message, RFC 7692 §6.
 const rsv1 = 0x40
 
-// emptyBlock is left off the end of a compressed message, RFC 7692 §7.2.1.
+// emptyBlock is the trailer that is removed from a compressed message (RFC 7692 §7.2.1).
 const emptyBlock = "\x00\x00\xff\xff"
 
 // lastBlock ends a deflate stream.
 const lastBlock = "\x01\x00\x00\xff\xff"
 
-// writers are *flate.Writer: each has a megabyte of tables.
+// writers pools *flate.Writer values, each of which holds about a megabyte of tables.
 var writers = sync.Pool{New: func() any {
 	w, err := flate.NewWriter(nil, flate.BestSpeed)
 	if err != nil {
@@ -28,26 +28,26 @@ var writers = sync.Pool{New: func() any {
 	return w
 }}
 
-// deflate compresses a message without what went before.
+// deflate compresses a message without context takeover.
 func deflate(message string) string {
 	w := writers.Get().(*flate.Writer)
 	defer writers.Put(w)
 	var b bytes.Buffer
 	w.Reset(&b)
-	io.WriteString(w, message) // a bytes.Buffer takes everything
+	io.WriteString(w, message) // writes to a bytes.Buffer cannot fail
 	w.Flush()
 	return strings.TrimSuffix(b.String(), emptyBlock)
 }
 
-// inflate is its reverse.
+// inflate decompresses a message.
 func inflate(message string) (string, error) {
 	b, err := io.ReadAll(io.LimitReader(flate.NewReader(strings.NewReader(message+emptyBlock+lastBlock)), maxFrame))
 	return string(b), err
 }
 
-// checkAgreed checks the server's answer to an offer, RFC 7692 §7.1: it must
-// be the extension, without a context on either side and without parameters
-// that were not offered.
+// checkAgreed validates the server's response to an extension offer (RFC 7692 §7.1). The
+// server must accept permessage-deflate with no context takeover on either side and no
+// other parameters.
 func checkAgreed(agreed string) error {
 	parts := strings.Split(agreed, ";")
 	for i := range parts {

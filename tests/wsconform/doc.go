@@ -1,42 +1,41 @@
-// Package wsconform checks a WebSocket server against RFC 6455, byte by byte.
+// Package wsconform tests a WebSocket server for conformance with RFC 6455.
 //
-// Suite plays the case list of the Autobahn fuzzing client, with Autobahn's
-// numbers, against any server that echoes text and binary messages. Autobahn
-// itself is Python 2 and cannot be a prerequisite of `go test`, so this is our
-// own port: its code is ours, its case numbers, payloads and verdicts are
-// Autobahn's. Hostile is a list of streams that a server must refuse with a
-// documented close code, for the tests of each I/O engine.
+// Suite runs the test cases of the Autobahn fuzzing client against any server that echoes
+// text and binary messages. Autobahn requires Python 2, so this package reimplements it in
+// Go with the same case numbers, payloads and verdicts. Hostile lists malformed inputs that
+// a server must reject with a documented close code.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Case: one connection, what is sent on it and what must come back.
-//   - OK: what RFC 6455 asks for. NON-STRICT: tolerated, but later or less than
-//     it asks for. FAILED: wrong. INFORMATIONAL: RFC 6455 leaves it open.
-//   - Clean: close frames went both ways before TCP ended.
+//   - A Case uses one connection, and defines the input and the expected response.
+//   - OK means that the server follows RFC 6455. NON-STRICT means that its response is
+//     tolerable but late or incomplete. FAILED means that it is wrong. INFORMATIONAL means
+//     that RFC 6455 does not specify the behavior.
+//   - A close is clean if both sides sent a close frame before the TCP connection ended.
 //
-// # Where it is stricter than Autobahn
+// # Differences from Autobahn
 //
-//   - A server that must fail a connection and drops TCP without a close frame
-//     is NON-STRICT here; Autobahn calls it OK (RFC 6455 §7.1.7: SHOULD send).
-//   - Big echoes are compared byte by byte, not by their length.
+// This package is stricter in two ways:
 //
-// # Where it is weaker
+//   - A server that fails a connection without sending a close frame is NON-STRICT, because
+//     RFC 6455 §7.1.7 says that it SHOULD send one. Autobahn rates this OK.
+//   - Large echoes are compared byte by byte, not only by length.
 //
-//   - Sizes in 9.* are cut to the server's limit (Suite.Limits), and the report
-//     says for how many cases.
-//   - 12.* and 13.* (permessage-deflate) send fewer messages, cut from texts of
-//     our own, and want a server that keeps no context; 13.3 to 13.6, which
-//     need windows of many sizes, are listed and counted as skipped.
+// It is also weaker in two ways:
 //
-// # Goroutines
+//   - Message sizes in 9.* are reduced to fit Suite.Limits. The report counts the affected
+//     cases.
+//   - 12.* and 13.* (permessage-deflate) send fewer messages, use generated content, and
+//     require a server without context takeover. Groups 13.3 to 13.6 need other window
+//     sizes and are reported as skipped.
 //
-// Each case has one: readLoop of its peer, joined by peer.close. It fills
-// peer.got; the caller's goroutine writes.
+// # Design
 //
-// # What it refuses to do
+// The package has its own frame reader and writer, so that it does not share a misreading
+// of the RFC with the server. The caller's Dial function performs the opening handshake,
+// because the path, subprotocol and token depend on the server. It can use Handshake to do
+// so.
 //
-// It shares no code with the server it checks: it has its own frame writer and
-// reader, so that one misreading of the RFC cannot hide another. It does no
-// opening handshake unasked: a Dial returns a connection after it, since path,
-// subprotocol and token are the server's business. Handshake helps.
+// Each case writes on the caller's goroutine and reads on a readLoop goroutine, which
+// peer.close waits for.
 package wsconform

@@ -8,30 +8,30 @@ import (
 	"strings"
 )
 
-// Dial opens a connection on which the opening handshake is done.
+// Dial opens a connection and completes the opening handshake.
 type Dial func() (net.Conn, error)
 
-// Offer is a Dial that asks for extensions, the value of
-// Sec-WebSocket-Extensions; agreed is that of the answer.
+// Offer is like Dial, but sends extensions as the Sec-WebSocket-Extensions header. agreed
+// is the value of that header in the response.
 type Offer func(extensions string) (conn net.Conn, agreed string, err error)
 
-// The key and its answer of RFC 6455 §1.3.
+// The example key and accept value from RFC 6455 §1.3.
 const (
 	sampleKey    = "dGhlIHNhbXBsZSBub25jZQ=="
 	sampleAccept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
-// Handshake does the opening handshake on conn and returns the connection to
-// go on with: it holds bytes that came with the answer. target is the path and
-// query; extra are whole header lines such as "Sec-WebSocket-Protocol: x". On
-// an error it closes conn.
+// Handshake performs the opening handshake on conn. Use the returned connection afterwards,
+// because it holds any bytes buffered after the response. target is the path and query, and
+// extra holds complete header lines such as "Sec-WebSocket-Protocol: x". Handshake closes
+// conn on error.
 func Handshake(conn net.Conn, target string, extra ...string) (net.Conn, error) {
 	conn, _, err := HandshakeOffer(conn, target, "", extra...)
 	return conn, err
 }
 
-// HandshakeOffer is Handshake with an offer of extensions, if it is not empty.
-// agreed is what the server made of it.
+// HandshakeOffer is like Handshake, but also offers extensions if the string is not empty.
+// agreed lists the extensions that the server accepted.
 func HandshakeOffer(conn net.Conn, target, extensions string, extra ...string) (_ net.Conn, agreed string, err error) {
 	if extensions != "" {
 		extra = append(extra, "Sec-WebSocket-Extensions: "+extensions)
@@ -45,16 +45,16 @@ func HandshakeOffer(conn net.Conn, target, extensions string, extra ...string) (
 		"Sec-WebSocket-Key: " + sampleKey,
 	}, extra...)
 	br := bufio.NewReader(conn)
-	header, err := shake(conn, br, strings.Join(lines, "\r\n")+"\r\n\r\n")
+	header, err := exchangeHandshake(conn, br, strings.Join(lines, "\r\n")+"\r\n\r\n")
 	if err != nil {
 		conn.Close()
 		return nil, "", err
 	}
-	return &shaken{Conn: conn, br: br}, strings.Join(header.Values("Sec-WebSocket-Extensions"), ", "), nil
+	return &bufferedConn{Conn: conn, br: br}, strings.Join(header.Values("Sec-WebSocket-Extensions"), ", "), nil
 }
 
-// shake sends the request, checks the answer and returns its header.
-func shake(conn net.Conn, br *bufio.Reader, request string) (http.Header, error) {
+// exchangeHandshake sends the request, validates the response and returns its header.
+func exchangeHandshake(conn net.Conn, br *bufio.Reader, request string) (http.Header, error) {
 	if _, err := conn.Write([]byte(request)); err != nil {
 		return nil, fmt.Errorf("wsconform: handshake: %w", err)
 	}
@@ -68,11 +68,11 @@ func shake(conn net.Conn, br *bufio.Reader, request string) (http.Header, error)
 	return answer.Header, nil
 }
 
-// shaken reads through the buffer that read the answer.
-type shaken struct {
+// bufferedConn continues to read from the buffer that was used for the handshake response.
+type bufferedConn struct {
 	net.Conn
 	br *bufio.Reader
 }
 
 // Read implements net.Conn.
-func (c *shaken) Read(p []byte) (int, error) { return c.br.Read(p) }
+func (c *bufferedConn) Read(p []byte) (int, error) { return c.br.Read(p) }

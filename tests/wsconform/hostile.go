@@ -10,28 +10,28 @@ import (
 	"hawser/proto/cause"
 )
 
-// Stream is what a broken or hostile client sends after the handshake.
+// Stream is the input that a broken or hostile client sends after the handshake.
 type Stream struct {
 	Name  string
 	Bytes []byte
 
-	// Codes are the close codes with which a server may end the connection;
-	// it must send one of them. Empty when it must not end it.
+	// Codes lists the acceptable close codes. It is empty if the server must not close the
+	// connection.
 	Codes []cause.Code
-	// Survives: the server may also go on, and then answers a ping.
+	// Survives allows the server to keep the connection open instead, in which case it must
+	// respond to a ping.
 	Survives bool
-	// Split: each byte is sent on its own.
+	// Split sends each byte in a separate write.
 	Split bool
-	// Vanish: the client closes TCP after the bytes. There is no client left to
-	// send a code to: the test looks for what the server still holds.
+	// Vanish closes the TCP connection after sending. No close code can be received, so the
+	// test should check the server for leaked resources.
 	Vanish bool
 }
 
-// Hostile lists streams for a server with these limits, the short ones a
-// second time to be sent byte by byte. None holds a complete message before
-// what is wrong with it, so the subprotocol does not matter. Slow handshakes
-// and clients that never read are not here: they need the edge's own clocks
-// and counters.
+// Hostile returns malformed inputs for a server with the given limits. Short inputs are
+// listed a second time with Split set. No input has a complete message before its defect,
+// so the subprotocol does not matter. Slow handshakes and clients that never read are not
+// covered, because testing them requires access to the server's clocks and counters.
 func Hostile(l Limits) []Stream {
 	l = l.withDefaults()
 	list := slices.Concat(badHeaders(), badLengths(l), badControls(), badMessages(l), badTexts(), noise())
@@ -45,11 +45,11 @@ func Hostile(l Limits) []Stream {
 	return slices.Concat(list, floods(), vanishing())
 }
 
-// maxSplit is the longest stream, in bytes, that is also sent byte by byte.
+// maxSplit is the size in bytes of the longest input that is also sent byte by byte.
 const maxSplit = 32
 
-// Check opens a connection, sends the stream and returns an error when the
-// server does not behave. patience is how long each answer may take.
+// Check sends the input on a new connection and returns an error if the server responds
+// incorrectly. patience is the timeout for each response.
 func (s Stream) Check(dial Dial, patience time.Duration) error {
 	conn, err := dial()
 	if err != nil {
@@ -74,16 +74,16 @@ func (s Stream) Check(dial Dial, patience time.Duration) error {
 		return closedOrEnded(got, ended) || s.Survives && slices.Contains(got, event{op: pong, data: stillThere})
 	})
 	if !settled {
-		return fmt.Errorf("%s: no answer within %v", s.Name, patience)
+		return fmt.Errorf("%s: no response within %v", s.Name, patience)
 	}
-	return s.judge(p, patience)
+	return s.evaluate(p, patience)
 }
 
-// stillThere is the payload of the ping that a surviving server answers.
+// stillThere is the payload of the ping that checks whether the connection survived.
 const stillThere = "still there?"
 
-// judge looks at how the server took it.
-func (s Stream) judge(p *peer, patience time.Duration) error {
+// evaluate checks the server's response to the input.
+func (s Stream) evaluate(p *peer, patience time.Duration) error {
 	got := p.events()
 	i := closeIndex(got)
 	if i < 0 {
@@ -102,18 +102,18 @@ func (s Stream) judge(p *peer, patience time.Duration) error {
 	return nil
 }
 
-// refuse is a stream that must end with one code.
+// refuse returns an input that the server must reject with the given code.
 func refuse(name string, code cause.Code, parts ...[]byte) Stream {
 	return Stream{Name: name, Bytes: slices.Concat(parts...), Codes: []cause.Code{code}}
 }
 
-// header is the start of a masked frame with a 64-bit length, and no payload.
+// header returns the header of a masked frame with a 64-bit length.
 func header(first byte, length uint64) []byte {
 	b := binary.BigEndian.AppendUint64([]byte{first, mask | 127}, length)
 	return append(b, 1, 2, 3, 4)
 }
 
-// badHeaders are wrong in their first two bytes.
+// badHeaders returns frames with an error in the first two bytes.
 func badHeaders() []Stream {
 	list := []Stream{
 		refuse("unmasked text", cause.ProtocolError, []byte{fin | text, 2, 'h', 'i'}),
@@ -129,8 +129,8 @@ func badHeaders() []Stream {
 	return list
 }
 
-// badLengths lie about their length or announce too much. No payload follows:
-// the header alone must be enough.
+// badLengths returns frame headers with invalid or excessive lengths. The server must
+// reject them without waiting for the payload.
 func badLengths(l Limits) []Stream {
 	limit := uint64(l.MaxMessageBytes)
 	list := []Stream{
@@ -139,9 +139,9 @@ func badLengths(l Limits) []Stream {
 		refuse("length of 2^31", cause.TooBig, header(fin|bin, 1<<31)),
 		refuse("one byte above the limit", cause.TooBig, whole(bin, strings.Repeat("x", int(limit)+1))[:14]),
 		refuse("16-bit length for 125 bytes", cause.ProtocolError, []byte{fin | bin, mask | 126, 0, 125, 1, 2, 3, 4}),
-		refuse("16-bit length for nothing", cause.ProtocolError, []byte{fin | bin, mask | 126, 0, 0, 1, 2, 3, 4}),
+		refuse("16-bit length for 0 bytes", cause.ProtocolError, []byte{fin | bin, mask | 126, 0, 0, 1, 2, 3, 4}),
 		refuse("64-bit length for 65535 bytes", cause.ProtocolError, header(fin|bin, 65535)),
-		refuse("64-bit length for nothing", cause.ProtocolError, header(fin|bin, 0)),
+		refuse("64-bit length for 0 bytes", cause.ProtocolError, header(fin|bin, 0)),
 		refuse("ping with a 64-bit length", cause.ProtocolError, header(fin|ping, 1<<63)),
 		refuse("top bit in a continuation", cause.ProtocolError, part(bin, "x"), header(fin|cont, 1<<63)),
 		refuse("top bit, unmasked", cause.ProtocolError, []byte{fin | bin, 127, 0x80, 0, 0, 0, 0, 0, 0, 0}),
@@ -152,7 +152,7 @@ func badLengths(l Limits) []Stream {
 	return list
 }
 
-// badControls are control frames that no peer may send.
+// badControls returns invalid control frames.
 func badControls() []Stream {
 	list := []Stream{
 		refuse("ping without FIN", cause.ProtocolError, part(ping, "x")),
@@ -160,8 +160,8 @@ func badControls() []Stream {
 		refuse("close without FIN", cause.ProtocolError, frame(clos, "\x03\xe8")),
 		refuse("ping of 126 bytes", cause.ProtocolError, whole(ping, strings.Repeat("x", 126))),
 		refuse("close of 126 bytes", cause.ProtocolError, closing(1000, strings.Repeat("x", 124))),
-		refuse("close with half a code", cause.ProtocolError, whole(clos, "\x03")),
-		refuse("close with a reason that is no UTF-8", cause.BadUTF8, closing(1000, "\xff")),
+		refuse("close with a truncated code", cause.ProtocolError, whole(clos, "\x03")),
+		refuse("close with invalid UTF-8 in the reason", cause.BadUTF8, closing(1000, "\xff")),
 		refuse("close with a reason cut in a character", cause.BadUTF8, closing(1000, "\xe2\x82")),
 	}
 	for _, code := range []int{0, 999, 1004, 1005, 1006, 1015, 1016, 2999, 5000, 65535} {
@@ -170,29 +170,29 @@ func badControls() []Stream {
 	return list
 }
 
-// badMessages are wrong as a sequence of frames.
+// badMessages returns invalid sequences of frames.
 func badMessages(l Limits) []Stream {
 	half := part(bin, strings.Repeat("x", l.MaxMessageBytes/2+1))
 	empty := slices.Repeat(part(cont, ""), l.MaxFragments)
 	single := slices.Repeat(part(cont, "x"), l.MaxFragments)
 	return []Stream{
-		refuse("continuation of nothing", cause.ProtocolError, whole(cont, "x")),
-		refuse("continuation of nothing without FIN", cause.ProtocolError, part(cont, "x")),
+		refuse("stray continuation", cause.ProtocolError, whole(cont, "x")),
+		refuse("stray continuation without FIN", cause.ProtocolError, part(cont, "x")),
 		refuse("text inside a text", cause.ProtocolError, part(text, "x"), whole(text, "y")),
 		refuse("binary inside a text", cause.ProtocolError, part(text, "x"), part(bin, "y")),
-		refuse("fragments above the limit together", cause.TooBig, half, frame(cont, strings.Repeat("x", l.MaxMessageBytes/2+1))),
-		refuse("empty fragments without end", cause.TooBig, part(bin, ""), empty),
-		refuse("fragments of one byte without end", cause.TooBig, part(bin, "x"), single),
+		refuse("fragments whose total exceeds the limit", cause.TooBig, half, frame(cont, strings.Repeat("x", l.MaxMessageBytes/2+1))),
+		refuse("endless empty fragments", cause.TooBig, part(bin, ""), empty),
+		refuse("endless one-byte fragments", cause.TooBig, part(bin, "x"), single),
 	}
 }
 
-// badTexts are no UTF-8.
+// badTexts returns text messages with invalid UTF-8.
 func badTexts() []Stream {
 	list := []Stream{
 		refuse("text cut in a character", cause.BadUTF8, whole(text, "abc\xe2\x82")),
 		refuse("fragments cut in a character", cause.BadUTF8, part(text, "\xe2\x82"), whole(cont, "")),
 		refuse("surrogate over three fragments", cause.BadUTF8, part(text, "\xed"), part(cont, "\xa0"), whole(cont, "\x80")),
-		refuse("impossible byte in an open frame", cause.BadUTF8, whole(text, "ok\xff"+strings.Repeat("x", 100))[:9]),
+		refuse("invalid byte in an incomplete frame", cause.BadUTF8, whole(text, "ok\xff"+strings.Repeat("x", 100))[:9]),
 	}
 	for _, s := range []string{"\x80", "\xc0\xaf", surrogate, above, "\xfe"} {
 		list = append(list, refuse(fmt.Sprintf("text % x", s), cause.BadUTF8, whole(text, s)))
@@ -200,10 +200,10 @@ func badTexts() []Stream {
 	return list
 }
 
-// floodFrames is how many legal frames a flood has.
+// floodFrames is the number of frames in a flood.
 const floodFrames = 10_000
 
-// floods are legal frames, too many of them.
+// floods returns excessive numbers of valid frames.
 func floods() []Stream {
 	flood := func(name string, frame []byte) Stream {
 		return Stream{Name: name, Bytes: slices.Repeat(frame, floodFrames), Survives: true, Codes: []cause.Code{cause.RateLimited, cause.SlowConsumer}}
@@ -215,7 +215,7 @@ func floods() []Stream {
 	}
 }
 
-// noise is what other protocols and lost clients send.
+// noise returns data from other protocols and other unexpected input.
 func noise() []Stream {
 	return []Stream{
 		refuse("an HTTP request", cause.ProtocolError, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")),
@@ -227,7 +227,8 @@ func noise() []Stream {
 	}
 }
 
-// vanishing clients leave the server in the middle of something.
+// vanishing returns inputs that disconnect partway through a frame, a message or the
+// closing handshake.
 func vanishing() []Stream {
 	message := whole(bin, strings.Repeat("x", 1000))
 	var list []Stream

@@ -8,8 +8,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// HostileDeflate lists streams for a connection on which compression is agreed
-// on, the short ones a second time to be sent byte by byte, as in Hostile.
+// HostileDeflate is like Hostile, for connections that have negotiated compression.
 func HostileDeflate(l Limits) []Stream {
 	l = l.withDefaults()
 	bomb := deflate(strings.Repeat("\x00", l.MaxMessageBytes*100))
@@ -32,7 +31,7 @@ func HostileDeflate(l Limits) []Stream {
 		refuse("a compressed close", cause.ProtocolError, frame(fin|rsv1|clos, "\x03\xe8")),
 		refuse("a continuation with RSV1", cause.ProtocolError, part(bin, "x"), frame(fin|rsv1|cont, "y")),
 		refuse("a second fragment with RSV1", cause.ProtocolError, frame(rsv1|bin, "x"), frame(fin|rsv1|cont, "y")),
-		refuse("plain text that is no UTF-8", cause.BadUTF8, whole(text, "\xff")),
+		refuse("uncompressed text with invalid UTF-8", cause.BadUTF8, whole(text, "\xff")),
 	}
 	for bits := byte(1); bits < 8; bits++ {
 		if bits != rsv1>>4 {
@@ -51,5 +50,5 @@ func HostileDeflate(l Limits) []Stream {
 		Stream{Name: "gone between compressed fragments", Bytes: frame(rsv1|bin, "x"), Vanish: true})
 }
 
-// packed builds an unfragmented frame with RSV1 around payload as it is.
+// packed builds an unfragmented frame with RSV1 set. It does not compress payload.
 func packed(op byte, payload string) []byte { return frame(fin|rsv1|op, payload) }

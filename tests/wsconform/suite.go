@@ -10,20 +10,20 @@ import (
 	"time"
 )
 
-// The defaults of Limits, which are the server's own defaults.
+// The default Limits, which match hawser's defaults.
 const (
 	DefaultMaxMessageBytes = 64 << 10
 	DefaultMaxFragments    = 1024
 )
 
-// Limits are those of the server, so that no case asks for what it must
-// refuse, and each hostile stream asks for just too much.
+// Limits describes the server's limits. Conformance cases stay within them, and hostile
+// inputs just exceed them.
 type Limits struct {
 	MaxMessageBytes int // default DefaultMaxMessageBytes; Autobahn's list goes up to 16 MiB
-	MaxFragments    int // frames of one message; default DefaultMaxFragments
+	MaxFragments    int // frames per message; default DefaultMaxFragments
 }
 
-// withDefaults fills the fields left zero.
+// withDefaults replaces zero fields with their defaults.
 func (l Limits) withDefaults() Limits {
 	if l.MaxMessageBytes == 0 {
 		l.MaxMessageBytes = DefaultMaxMessageBytes
@@ -34,32 +34,31 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Suite plays the case list against one server.
+// Suite runs the conformance cases against one server.
 type Suite struct {
 	Dial   Dial
-	Offer  Offer // for the cases that compress; nil skips them
+	Offer  Offer // if nil, the compression cases are skipped
 	Limits Limits
 
-	// Patience is how long an answer that must come may take before the case
-	// fails. Default 10s. Longer forgives a loaded machine.
+	// Patience is the timeout for a required response. The default is 10s. Increase it on a
+	// busy machine.
 	Patience time.Duration
-	// FailFast is how long a server may take over a failure that is due at
-	// once, before the case goes on and is NON-STRICT. Default 5s.
+	// FailFast is the timeout for a failure that should be immediate. If it expires, the
+	// case continues and is rated NON-STRICT. The default is 5s.
 	FailFast time.Duration
-	// Quiet is how long the connection is watched where nothing may come.
-	// Default 50ms. Longer catches slower false alarms.
+	// Quiet is how long to wait when checking that the server sends nothing. The default is
+	// 50ms. A longer period catches slower false rejections.
 	Quiet time.Duration
 }
 
-// Run plays all cases against the server behind dial, with default Limits, and
-// fails t for each one that is not OK.
+// Run calls Suite.Run with the default settings.
 func Run(t *testing.T, dial Dial) Report {
 	t.Helper()
 	return Suite{Dial: dial}.Run(t)
 }
 
-// Run plays all cases, fails t for each one that is NON-STRICT or FAILED, and logs
-// the summary. With -short it plays each fifth.
+// Run runs all cases, reports an error for each NON-STRICT or FAILED result, and logs a
+// summary. With -short, it runs every fifth case.
 func (s Suite) Run(t *testing.T) Report {
 	t.Helper()
 	var cases []Case
@@ -78,11 +77,12 @@ func (s Suite) Run(t *testing.T) Report {
 	return report
 }
 
-// atOnce is how many cases are played side by side: most of them only wait.
+// atOnce is the number of cases that run concurrently. Most cases spend their time waiting.
 const atOnce = 16
 
-// PlayAll plays cases, each on a connection of its own. Those of 9.* send as much as the
-// server takes, and are played one after the other. Dial and Offer are called concurrently.
+// PlayAll runs each case on its own connection. Cases 9.* generate heavy load and run
+// sequentially. The others run in parallel, so Dial and Offer must be safe for concurrent
+// use.
 func (s Suite) PlayAll(cases []Case) Report {
 	report := make(Report, len(cases))
 	var playing sync.WaitGroup
@@ -106,7 +106,7 @@ func (s Suite) PlayAll(cases []Case) Report {
 	return report
 }
 
-// Play plays one case on a connection of its own.
+// Play runs one case on a new connection.
 func (s Suite) Play(c Case) Result {
 	if c.offer != "" && s.Offer == nil {
 		c.Skip = "12.* and 13.*: no compression in this run"
@@ -125,7 +125,7 @@ func (s Suite) Play(c Case) Result {
 	return r
 }
 
-// dial connects, with compression when offer is not empty.
+// dial opens a connection, and negotiates compression if offer is not empty.
 func (s Suite) dial(offer string) (net.Conn, error) {
 	if offer == "" {
 		return s.Dial()
@@ -141,7 +141,7 @@ func (s Suite) dial(offer string) (net.Conn, error) {
 	return conn, nil
 }
 
-// waits are the times of s with defaults.
+// waits returns the suite's timeouts with defaults applied.
 func (s Suite) waits() waits {
 	w := waits{patience: s.Patience, failFast: s.FailFast, quiet: s.Quiet}
 	if w.patience == 0 {
@@ -156,10 +156,10 @@ func (s Suite) waits() waits {
 	return w
 }
 
-// Report has one result for each case, in their order.
+// Report holds one result per case, in order.
 type Report []Result
 
-// Count is how many cases had a behaviour.
+// Count returns the number of cases with the given verdict.
 func (r Report) Count(b Behaviour) int {
 	n := 0
 	for _, result := range r {
@@ -170,7 +170,8 @@ func (r Report) Count(b Behaviour) int {
 	return n
 }
 
-// Summary is one line for each behaviour, and one for each reason to skip.
+// Summary returns a line with the count of each verdict, followed by a line for each reason
+// that cases were skipped.
 func (r Report) Summary() string {
 	reduced := 0
 	var skips []string
@@ -194,17 +195,17 @@ func (r Report) Summary() string {
 	return b.String()
 }
 
-// Cases is the whole list, in Autobahn's order.
+// Cases returns all cases in Autobahn's order.
 func Cases() []Case {
 	return slices.Concat(
 		framingCases(), pingCases(), reservedBitCases(), opcodeCases(), fragmentCases(),
 		utf8Cases(), closeCases(), limitCases(), autoFragmentCases(), deflateCases())
 }
 
-// fixed is a script that no limit changes.
+// fixed wraps a script that does not depend on the server's limits.
 func fixed(s script) func(Limits) script { return func(Limits) script { return s } }
 
-// number gives cases their numbers: prefix.1, prefix.2, …
+// number assigns the IDs prefix.1, prefix.2 and so on.
 func number(prefix string, cases []Case) []Case {
 	for i := range cases {
 		cases[i].ID = fmt.Sprintf("%s.%d", prefix, i+1)

@@ -25,8 +25,8 @@ const (
 	mask = 0x80
 )
 
-// maxFrame is how long a frame of the server may be, in bytes: four times the
-// biggest message of the case list.
+// maxFrame is the size limit for a frame from the server, in bytes. It is four times the
+// largest test message.
 const maxFrame = 64 << 20
 
 // frame builds one masked frame with any first byte.
@@ -50,14 +50,13 @@ func frame(first byte, payload string) []byte {
 	return b
 }
 
-// keys are the masking key of all frames, again and again. Any will do: no proxy is fooled
-// by a test.
+// keys is the masking key repeated many times. A fixed key is sufficient in tests.
 var keys = bytes.Repeat([]byte{0x9d, 0x02, 0xe7, 0x51}, 1024)
 
 // whole builds an unfragmented frame.
 func whole(op byte, payload string) []byte { return frame(fin|op, payload) }
 
-// part builds a fragment that is not the last.
+// part builds a non-final fragment.
 func part(op byte, payload string) []byte { return frame(op, payload) }
 
 // closing builds a close frame with a code.
@@ -65,17 +64,17 @@ func closing(code int, reason string) []byte {
 	return whole(clos, string([]byte{byte(code >> 8), byte(code)})+reason)
 }
 
-// event is a message or control frame of the server.
+// event is a message or control frame received from the server.
 type event struct {
-	op   byte // text, bin, ping, pong, clos; 0: the server broke the RFC
+	op   byte // text, bin, ping, pong or clos; 0 for a protocol violation
 	data string
-	code int // of a close; noCode when it has none
+	code int // close code, or noCode if the frame has none
 }
 
 // noCode stands for a close frame without a code, RFC 6455 §7.1.5.
 const noCode = 1005
 
-// String is for reports: big payloads are clipped.
+// String formats the event for reports, truncating long payloads.
 func (e event) String() string {
 	name := map[byte]string{text: "text", bin: "binary", ping: "ping", pong: "pong", clos: "close", 0: "bad frame"}[e.op]
 	switch {
@@ -93,16 +92,16 @@ func (e event) String() string {
 type peer struct {
 	conn     net.Conn
 	deflated bool          // the server may compress
-	news     chan struct{} // a token when got or ended changed; never closed
-	done     chan struct{} // closed by readLoop, last of all
+	news     chan struct{} // signaled when got or ended changes; never closed
+	done     chan struct{} // closed when readLoop exits
 
-	// Owned by the goroutine of the case.
+	// Owned by the goroutine that runs the case.
 	closeSent bool
 
 	// Guarded by mu.
 	mu    sync.Mutex
 	got   []event
-	ended bool // nothing more will come
+	ended bool // the connection has closed
 }
 
 func newPeer(conn net.Conn, deflated bool) *peer {
@@ -117,15 +116,15 @@ func (p *peer) close() {
 	<-p.done
 }
 
-// write sends bytes. Errors are of no interest: what counts is what the server
-// has said before it stopped listening.
+// write sends b and ignores errors, because the verdict depends only on what the server
+// sent.
 func (p *peer) write(b []byte, patience time.Duration) {
 	p.conn.SetWriteDeadline(time.Now().Add(patience))
 	p.conn.Write(b)
 }
 
-// wait blocks until cond holds or patience is over, and reports cond. cond
-// sees what has come so far; it is called under mu.
+// wait blocks until cond returns true, or returns false on timeout. It calls cond with mu
+// held, passing the events received so far.
 func (p *peer) wait(patience time.Duration, cond func(got []event, ended bool) bool) bool {
 	timeout := time.NewTimer(patience)
 	defer timeout.Stop()
@@ -144,7 +143,7 @@ func (p *peer) wait(patience time.Duration, cond func(got []event, ended bool) b
 	}
 }
 
-// events is what has come so far.
+// events returns a copy of the events received so far.
 func (p *peer) events() []event {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,7 +163,7 @@ func (p *peer) readLoop() {
 	}
 }
 
-// add records one event, or the end.
+// add records an event or, if err is not nil, the end of the connection.
 func (p *peer) add(e event, err error) {
 	p.mu.Lock()
 	if err == nil {
@@ -179,17 +178,17 @@ func (p *peer) add(e event, err error) {
 	}
 }
 
-// messageReader reads the frames of a server and puts messages together.
+// messageReader reads frames from the server and reassembles messages.
 type messageReader struct {
 	br       *bufio.Reader
 	deflated bool // RSV1 may be set
-	open     byte // opcode of the open message; 0: none
-	packed   bool // it is compressed
+	open     byte // opcode of the incomplete message, or 0
+	packed   bool // the incomplete message is compressed
 	data     []byte
 }
 
-// next returns the next message or control frame. A frame that no server may
-// send is an event of opcode 0, and the last but the error.
+// next returns the next message or control frame. It returns an invalid frame as an event
+// with opcode 0.
 func (r *messageReader) next() (event, error) {
 	for {
 		first, payload, err := r.readFrame()
@@ -216,7 +215,7 @@ func (r *messageReader) next() (event, error) {
 	}
 }
 
-// message takes the message that is complete.
+// message returns the completed message and resets the reader.
 func (r *messageReader) message() event {
 	e := event{op: r.open, data: string(r.data)}
 	if r.packed {
@@ -230,7 +229,7 @@ func (r *messageReader) message() event {
 	return e
 }
 
-// readFrame reads one frame of a server: unmasked.
+// readFrame reads one frame from the server, which must be unmasked.
 func (r *messageReader) readFrame() (first byte, payload []byte, err error) {
 	var h [8]byte
 	if _, err = io.ReadFull(r.br, h[:2]); err != nil {
@@ -259,13 +258,13 @@ func (r *messageReader) readFrame() (first byte, payload []byte, err error) {
 	return first, payload, err
 }
 
-// closeEvent reads a close frame.
+// closeEvent parses the payload of a close frame.
 func closeEvent(payload []byte) event {
 	switch len(payload) {
 	case 0:
 		return event{op: clos, code: noCode}
 	case 1:
-		return event{data: "close frame with half a code"}
+		return event{data: "close frame with a truncated code"}
 	}
 	return event{op: clos, code: int(payload[0])<<8 | int(payload[1]), data: string(payload[2:])}
 }

@@ -1,5 +1,8 @@
-// Package bare has the servers that bench puts beside hawser: the protocol's connect,
-// subscribe and publish, one write a message and subscriber, and nothing else. ServeGWS
-// is what an application writes itself on a WebSocket library, ServeEpoll the floor.
-// They listen on loopback only, as they trust their clients.
+// Package bare provides the minimal servers that bench compares with hawser. They implement
+// only the connect, subscribe and publish commands, with one write per message and
+// subscriber.
+//
+// ServeGWS represents a typical server built on a WebSocket library. ServeEpoll uses no
+// library and provides a lower bound on cost. Both trust their clients, so they listen only
+// on loopback.
 package bare

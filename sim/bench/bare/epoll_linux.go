@@ -21,19 +21,18 @@ import (
 	"hawser/proto/codec"
 )
 
-// epollServer is the floor that hawser is compared with: the protocol's connect,
-// subscribe and publish on one epoll loop, one write for each message and
-// subscriber, and nothing else. It keeps no output: a subscriber whose socket
-// buffer is full is closed.
+// epollServer implements connect, subscribe and publish on a single epoll loop, with one
+// write per message and subscriber. It does not buffer output, and closes a subscriber
+// whose socket buffer is full.
 //
-// It trusts its clients, which are this command's: it takes their one
-// handshake key and does not judge frames. So it listens on loopback only.
+// It accepts only the benchmark's fixed handshake key and does not validate frames, so it
+// listens only on loopback.
 type epollServer struct {
 	// Immutable after newEpollServer.
 	listener int
-	addr     string // of the listener
+	addr     string // listen address
 	epoll    int
-	wake     int // eventfd that ends run
+	wake     int // eventfd that stops run
 
 	// Owned by run.
 	conns    map[int]*epollConn // by descriptor
@@ -41,7 +40,7 @@ type epollServer struct {
 	buf      []byte
 }
 
-// epollConn is one client. Owned by run.
+// epollConn is a client connection. It is owned by run.
 type epollConn struct {
 	fd       int
 	codec    codec.Protocol
@@ -60,8 +59,8 @@ func newEpollServer() (s *epollServer, err error) {
 	return s, nil
 }
 
-// open makes the three descriptors. The caller closes those that it made, also
-// after an error.
+// open creates the epoll, eventfd and listener descriptors. The caller must call close even
+// if open fails.
 func (s *epollServer) open() (err error) {
 	if s.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return os.NewSyscallError("epoll_create1", err)
@@ -91,7 +90,7 @@ func (s *epollServer) watch(fd int) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.epoll, unix.EPOLL_CTL_ADD, fd, &event))
 }
 
-// close closes all descriptors. Call it when run has ended.
+// close closes all descriptors. Call it after run has returned.
 func (s *epollServer) close() {
 	for fd := range s.conns {
 		_ = unix.Close(fd)
@@ -103,10 +102,10 @@ func (s *epollServer) close() {
 	}
 }
 
-// stop ends run. Any goroutine may call it before close.
+// stop causes run to return. It may be called from any goroutine before close.
 func (s *epollServer) stop() { _, _ = unix.Write(s.wake, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
-// run serves until stop.
+// run serves clients until stop is called.
 func (s *epollServer) run() error {
 	events := make([]unix.EpollEvent, 512)
 	for {
@@ -121,7 +120,7 @@ func (s *epollServer) run() error {
 			case s.listener:
 				s.accept()
 			default:
-				if c := s.conns[fd]; c != nil { // else closed by an event before
+				if c := s.conns[fd]; c != nil { // nil if an earlier event closed it
 					s.readable(c)
 				}
 			}
@@ -129,12 +128,12 @@ func (s *epollServer) run() error {
 	}
 }
 
-// accept takes all connections that wait.
+// accept accepts all pending connections.
 func (s *epollServer) accept() {
 	for {
 		fd, _, err := unix.Accept4(s.listener, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		if err != nil {
-			return // EAGAIN; anything else comes again with the next event
+			return // usually EAGAIN; other errors are retried on the next event
 		}
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 		if s.watch(fd) != nil {
@@ -145,7 +144,7 @@ func (s *epollServer) accept() {
 	}
 }
 
-// readable reads once; epoll reports again while there is more.
+// readable performs one read. Epoll reports the socket again if more data remains.
 func (s *epollServer) readable(c *epollConn) {
 	n, err := unix.Read(c.fd, s.buf)
 	switch {
@@ -171,8 +170,8 @@ func (s *epollServer) readable(c *epollConn) {
 	}
 }
 
-// consume takes whole pieces from b and returns the rest. Without ok the
-// connection is to end.
+// consume processes the upgrade request and all complete frames in b, and returns the
+// remaining bytes. If ok is false, the caller must close the connection.
 func (s *epollServer) consume(c *epollConn, b []byte) (rest []byte, ok bool) {
 	if !c.upgraded {
 		end := bytes.Index(b, []byte("\r\n\r\n"))
@@ -198,7 +197,7 @@ func (s *epollServer) consume(c *epollConn, b []byte) (rest []byte, ok bool) {
 	return nil, true
 }
 
-// upgrade answers the one request that peers send.
+// upgrade responds to the benchmark's fixed upgrade request.
 func (s *epollServer) upgrade(c *epollConn, head []byte) bool {
 	c.codec = codec.Proto
 	if bytes.Contains(head, []byte(codec.JSON.Subprotocol())) {
@@ -239,8 +238,8 @@ func (s *epollServer) command(c *epollConn, m *clientv1.ClientMessage) bool {
 	return true
 }
 
-// publish sends to all subscribers of a channel, which all speak the
-// publisher's protocol. It is false when the publisher itself is to end.
+// publish sends a message to all subscribers of a channel, assuming that they use the
+// publisher's wire format. It returns false if the publisher's connection must be closed.
 func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 	push := encode(from.codec, publication(m))
 	var full []*epollConn
@@ -250,16 +249,16 @@ func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 		}
 	}
 	for _, c := range full {
-		// A FIN would wait behind what it does not read: reset it.
+		// Reset the connection, because a FIN would be queued behind the unread data.
 		_ = unix.SetsockoptLinger(c.fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
-		if c != from { // its caller ends that one
+		if c != from { // the caller closes the publisher
 			s.end(c)
 		}
 	}
 	return !slices.Contains(full, from)
 }
 
-// write sends all of b at once, or reports that it cannot.
+// write reports whether all of b was sent in a single write.
 func (s *epollServer) write(c *epollConn, b []byte) bool {
 	n, err := unix.Write(c.fd, b)
 	return err == nil && n == len(b)
@@ -273,7 +272,7 @@ func (s *epollServer) end(c *epollConn) {
 	_ = unix.Close(c.fd)
 }
 
-// encode makes one frame of a message.
+// encode returns a frame that contains m.
 func encode(p codec.Protocol, m *clientv1.ServerMessage) []byte {
 	op := frame.Binary
 	if p.Text() {
@@ -282,8 +281,7 @@ func encode(p codec.Protocol, m *clientv1.ServerMessage) []byte {
 	return frame.Append(nil, op, codec.AppendServer(nil, p, m))
 }
 
-// ServeEpoll runs the server until ctx ends. It prints its addresses to
-// out.
+// ServeEpoll prints the server's addresses to out and serves until ctx is done.
 func ServeEpoll(ctx context.Context, out io.Writer) error {
 	s, err := newEpollServer()
 	if err != nil {
@@ -295,7 +293,7 @@ func ServeEpoll(ctx context.Context, out io.Writer) error {
 		return fmt.Errorf("bench: %w", err)
 	}
 	admin := &http.Server{Handler: adminHandler(), ReadHeaderTimeout: 5 * time.Second}
-	failed := make(chan error, 2) // one of each goroutine
+	failed := make(chan error, 2) // one slot per goroutine
 	var serving sync.WaitGroup
 	serving.Go(func() { failed <- admin.Serve(listener) })
 	serving.Go(func() { failed <- s.run() })

@@ -9,5 +9,5 @@ import (
 )
 
 func ServeEpoll(context.Context, io.Writer) error {
-	return errors.New("bench: --compare bare-epoll needs Linux: use bare-gws")
+	return errors.New("bench: --compare bare-epoll requires Linux; use bare-gws")
 }

@@ -23,25 +23,25 @@ import (
 	"hawser/proto/codec"
 )
 
-// Key is the one Sec-WebSocket-Key that ServeEpoll takes, and Accept its answer: the
-// example of RFC 6455 §1.3. It is enough, as nothing caches the answers to a load tool.
+// Key is the only Sec-WebSocket-Key that ServeEpoll accepts, and Accept is the matching
+// response value. Both come from the example in RFC 6455 §1.3. A fixed key is sufficient
+// because no cache sits between the benchmark and the server.
 const (
 	Key    = "dGhlIHNhbXBsZSBub25jZQ=="
 	Accept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
 const (
-	maxRequest = 16 << 10 // bytes of the handshake
+	maxRequest = 16 << 10 // size limit of the upgrade request, in bytes
 	maxFrame   = 8 << 20  // bytes
 )
 
-// gwsServer is what hawser is compared with: the protocol's connect,
-// subscribe and publish on gws alone, as its own documentation has one write a
-// server: a goroutine and a read buffer for each connection, a Broadcaster for
-// fan-out. It does less than hawser: no NATS, no actors, no tokens, no limits.
+// gwsServer implements connect, subscribe and publish as the gws documentation recommends,
+// with a goroutine and a read buffer per connection and a Broadcaster for fan-out. Unlike
+// hawser, it has no NATS, actors, tokens or limits.
 //
-// It trusts its clients: a frame with a 64-bit length and the top bit set ends
-// it. So it listens on loopback only.
+// A frame whose 64-bit length has the top bit set crashes it, so it listens only on
+// loopback.
 type gwsServer struct {
 	gws.BuiltinEventHandler
 	upgrader *gws.Upgrader
@@ -50,13 +50,13 @@ type gwsServer struct {
 	channels map[string][]*gws.Conn // guarded by mu
 }
 
-// addresses is what the command prints when the server listens.
+// addresses is printed as JSON once the server is listening.
 type addresses struct {
 	Edge  string `json:"edge"`
 	Admin string `json:"admin"`
 }
 
-// ServeGWS runs the server until ctx ends. It prints its addresses to out.
+// ServeGWS prints the server's addresses to out and serves until ctx is done.
 func ServeGWS(ctx context.Context, out io.Writer) error {
 	s := &gwsServer{channels: make(map[string][]*gws.Conn)}
 	s.upgrader = gws.NewUpgrader(s, &gws.ServerOption{
@@ -95,9 +95,9 @@ func ServeGWS(ctx context.Context, out io.Writer) error {
 func (s *gwsServer) upgrade(w http.ResponseWriter, r *http.Request) {
 	conn, err := s.upgrader.Upgrade(w, r)
 	if err != nil {
-		return // gws has answered
+		return // gws has already sent an error response
 	}
-	go conn.ReadLoop() // so that the HTTP server's memory is freed, as gws advises
+	go conn.ReadLoop() // return early to free the HTTP server's buffers, as gws recommends
 }
 
 // OnClose implements gws.Event. It runs on the connection's goroutine.
@@ -145,7 +145,8 @@ func (s *gwsServer) command(conn *gws.Conn, p codec.Protocol, m *clientv1.Client
 	}
 }
 
-// publish sends to all subscribers of a channel, which all speak p.
+// publish sends a message to all subscribers of a channel, assuming that they use wire
+// format p.
 func (s *gwsServer) publish(p codec.Protocol, m *clientv1.Publish) {
 	push := publication(m)
 	s.mu.Lock()
@@ -158,11 +159,11 @@ func (s *gwsServer) publish(p codec.Protocol, m *clientv1.Publish) {
 	broadcaster := gws.NewBroadcaster(opcode(p), codec.AppendServer(nil, p, push))
 	defer broadcaster.Close()
 	for _, c := range conns {
-		_ = broadcaster.Broadcast(c) // its OnClose follows
+		_ = broadcaster.Broadcast(c) // OnClose handles failures
 	}
 }
 
-// connected, subscribed and publication are all that the servers have to say.
+// connected, subscribed and publication build the only messages that the servers send.
 func connected(id uint32) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Connected{
 		Connected: &clientv1.Connected{Session: "bare"}}}
@@ -179,7 +180,7 @@ func publication(m *clientv1.Publish) *clientv1.ServerMessage {
 }
 
 func write(conn *gws.Conn, p codec.Protocol, m *clientv1.ServerMessage) {
-	_ = conn.WriteMessage(opcode(p), codec.AppendServer(nil, p, m)) // its OnClose follows
+	_ = conn.WriteMessage(opcode(p), codec.AppendServer(nil, p, m)) // OnClose handles failures
 }
 
 func opcode(p codec.Protocol) gws.Opcode {
@@ -189,7 +190,7 @@ func opcode(p codec.Protocol) gws.Opcode {
 	return gws.OpcodeBinary
 }
 
-// adminHandler serves what metricsMeter reads.
+// adminHandler serves the endpoints that a server.Meter reads.
 func adminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /readyz", func(http.ResponseWriter, *http.Request) {})
@@ -205,7 +206,7 @@ func adminHandler() http.Handler {
 		}
 		own, err := server.NewMeter("", syscall.Getpid()).Read(context.Background())
 		if err != nil {
-			return // not Linux: the reader says what is missing
+			return // not Linux; the meter reports the missing metric
 		}
 		fmt.Fprintf(w, "process_cpu_seconds_total %g\nprocess_resident_memory_bytes %d\n", own.CPU.Seconds(), own.RSS)
 	})

@@ -1,6 +1,6 @@
-// Package server starts the servers that bench measures, ends them, and reads what
-// they use: CPU and memory, from /metrics or /proc.
+// Package server starts and stops the servers that bench measures. It reads their CPU and
+// memory usage from /metrics or /proc.
 //
-// A Process has three goroutines, two of them reading its output; Stop joins them. A
-// Server can be started again, and keeps its addresses and its data.
+// A Process runs three goroutines: two read its output and one waits for it to exit. Stop
+// waits for all three. A Server can be restarted with the same addresses and data.
 package server

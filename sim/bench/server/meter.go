@@ -14,20 +14,21 @@ import (
 	"time"
 )
 
-// Usage is what the server's process has used up to now, or holds.
+// Usage is a snapshot of a server process's CPU and memory usage.
 type Usage struct {
-	CPU     time.Duration // user and system, since its start
-	RSS     int64         // resident bytes, of both Go and C
-	Heap    int64         // bytes of live and not yet swept objects
+	CPU     time.Duration // user and system time since the process started
+	RSS     int64         // resident set size in bytes
+	Heap    int64         // bytes in live and unswept heap objects
 	Stack   int64         // bytes of goroutine stacks
-	Runtime int64         // bytes the Go runtime keeps beside them
-	Go      bool          // Heap, Stack and Runtime are known
+	Runtime int64         // bytes of other Go runtime overhead
+	Go      bool          // whether Heap, Stack and Runtime are valid
 }
 
-// User is what the Go runtime holds, beside code and caches of the kernel.
+// User returns the memory held by the Go runtime. It excludes program code and kernel
+// caches.
 func (u Usage) User() int64 { return u.Heap + u.Stack + u.Runtime }
 
-// add adds all of other; the sum has Go figures when other has.
+// add adds other to u and copies its Go flag.
 func (u *Usage) add(other Usage) {
 	u.CPU += other.CPU
 	u.RSS += other.RSS
@@ -37,15 +38,16 @@ func (u *Usage) add(other Usage) {
 	u.Go = other.Go
 }
 
-// Meter reads the usage of a server.
+// Meter reads the resource usage of a server.
 type Meter interface {
 	Read(ctx context.Context) (Usage, error)
-	// Collect has the server collect its garbage, where it offers that.
+	// Collect forces a garbage collection if the server supports it.
 	Collect(ctx context.Context)
 }
 
-// NewMeter chooses how to read: a process id needs this host; the admin
-// endpoint works across hosts, and knows the Go heap.
+// NewMeter returns a meter that reads /proc if pid is set, and the admin endpoint
+// otherwise. Only the admin endpoint works across hosts and reports the Go heap. If neither
+// is set, NewMeter returns NoMeter.
 func NewMeter(admin string, pid int) Meter {
 	switch {
 	case pid > 0:
@@ -56,10 +58,10 @@ func NewMeter(admin string, pid int) Meter {
 	return NoMeter{}
 }
 
-// ErrNoMeter is what NoMeter has to say.
-var ErrNoMeter = errors.New("bench: no server figures: give --admin or --pid")
+// ErrNoMeter is returned by NoMeter.Read.
+var ErrNoMeter = errors.New("bench: cannot measure the server; pass --admin or --pid")
 
-// NoMeter knows nothing.
+// NoMeter is the Meter for a server whose usage is unavailable.
 type NoMeter struct{}
 
 // Read implements Meter.
@@ -68,7 +70,7 @@ func (NoMeter) Read(context.Context) (Usage, error) { return Usage{}, ErrNoMeter
 // Collect implements Meter.
 func (NoMeter) Collect(context.Context) {}
 
-// Meters reads many servers as one.
+// Meters reports the combined usage of several servers.
 type Meters []Meter
 
 // Read implements Meter.
@@ -103,10 +105,10 @@ func (m metricsMeter) Read(ctx context.Context) (Usage, error) {
 	return parseMetrics(response.Body)
 }
 
-// Collect implements Meter. It uses the heap profile, which hawser offers with admin.pprof. A
-// server without it is measured with its garbage.
+// Collect implements Meter by requesting a heap profile, which requires admin.pprof.
+// Without that setting, measurements include garbage.
 func (m metricsMeter) Collect(ctx context.Context) {
-	for range 2 { // the second frees what finalizers and pools held
+	for range 2 { // the second cycle frees objects held by finalizers and pools
 		response, err := get(ctx, m.admin+"/debug/pprof/heap?gc=1")
 		if err != nil {
 			return
@@ -116,25 +118,25 @@ func (m metricsMeter) Collect(ctx context.Context) {
 	}
 }
 
-// get fails for every status but 200.
+// get sends a GET request and returns an error for any status other than 200.
 func get(ctx context.Context, url string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
-	request.Close = true // a kept connection would be one of the server's
+	request.Close = true // an idle connection would add to the server's usage
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
 	if response.StatusCode != http.StatusOK {
 		_ = response.Body.Close()
-		return nil, fmt.Errorf("bench: %s answered %s", url, response.Status)
+		return nil, fmt.Errorf("bench: %s responded with %s", url, response.Status)
 	}
 	return response, nil
 }
 
-// parseMetrics finds what Usage needs in the Prometheus text format.
+// parseMetrics extracts a Usage from metrics in the Prometheus text format.
 func parseMetrics(r io.Reader) (Usage, error) {
 	var u Usage
 	seconds := -1.0
@@ -164,13 +166,13 @@ func parseMetrics(r io.Reader) (Usage, error) {
 		return Usage{}, fmt.Errorf("bench: metrics: %w", err)
 	}
 	if seconds < 0 {
-		return Usage{}, errors.New("bench: the metrics have no process_cpu_seconds_total: on this system give --pid")
+		return Usage{}, errors.New("bench: the server does not export process_cpu_seconds_total; pass --pid instead")
 	}
 	u.CPU = time.Duration(seconds * float64(time.Second))
 	return u, nil
 }
 
-// procMeter reads /proc of a process on this host, proc(5).
+// procMeter reads the usage of a local process from /proc. See proc(5).
 type procMeter struct{ pid int }
 
 // Read implements Meter.
@@ -186,11 +188,11 @@ func (m procMeter) Read(context.Context) (Usage, error) {
 // Collect implements Meter.
 func (procMeter) Collect(context.Context) {}
 
-// parseStat reads utime, stime and rss. The name, in parentheses, may hold
-// anything.
+// parseStat extracts utime, stime and rss. It skips the parenthesized process name, which
+// may contain any character.
 func parseStat(stat string) (Usage, error) {
 	const (
-		hertz  = 100 // USER_HZ of every Linux that Go runs on
+		hertz  = 100 // USER_HZ on every Linux platform that Go supports
 		utime  = 14 - 3
 		stime  = 15 - 3
 		rss    = 24 - 3
@@ -213,13 +215,13 @@ func parseStat(stat string) (Usage, error) {
 	}, nil
 }
 
-// Memory is what /proc/meminfo says of this machine, in bytes, proc_meminfo(5).
+// Memory holds values from /proc/meminfo, in bytes. See proc_meminfo(5).
 type Memory struct {
-	Available int64 // for new processes, without swapping
-	Slab      int64 // the kernel's own structures: sockets, epoll items
+	Available int64 // available to new processes without swapping
+	Slab      int64 // kernel data structures, such as sockets and epoll items
 }
 
-// ReadMemory reads /proc/meminfo; ok is false on systems without.
+// ReadMemory reads /proc/meminfo. ok is false if the file is unavailable.
 func ReadMemory() (m Memory, ok bool) {
 	text, err := os.ReadFile("/proc/meminfo")
 	if err != nil {

@@ -18,62 +18,61 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// StartTimeout is how long a process may take until it is ready.
+// StartTimeout is the time allowed for a process to become ready.
 const StartTimeout = 30 * time.Second
 
 const (
-	stopTimeout = 15 * time.Second      // of a process, from the signal to its end
-	lookAgain   = 50 * time.Millisecond // between two looks at a server that is not ready
-	keptLines   = 20                    // of the output, for the error message
+	stopTimeout  = 15 * time.Second      // time allowed to exit after a signal
+	pollInterval = 50 * time.Millisecond // interval between readiness checks
+	keptLines    = 20                    // lines of output kept for error messages
 )
 
-// Process is a server that this command started. Its addresses come from the one
-// line of its output that has them.
+// Process is a child process. A server's listen addresses are parsed from its output.
 type Process struct {
 	// Immutable after Start.
 	Name    string
-	Exited  chan struct{} // closed by wait, when err is set
+	Exited  chan struct{} // closed by wait after it sets err
 	command *exec.Cmd
-	cleanup func()        // after its end
-	found   chan struct{} // closed by read, when Addrs is set
+	cleanup func()        // called after the process exits
+	found   chan struct{} // closed when Addrs has been set
 	reading sync.WaitGroup
 
 	err error // set by wait
 
 	mu    sync.Mutex
-	tail  []string  // guarded by mu; its last lines
+	tail  []string  // guarded by mu; the last lines of output
 	Addrs Addresses // guarded by mu until found is closed, then immutable
 }
 
-// Addresses is what hawser's "serving" log line and that of a bare server have in common.
+// Addresses holds the listen addresses from hawser's "serving" log line or a bare server's
+// startup line.
 type Addresses struct {
 	Edge  string `json:"edge"`
 	Admin string `json:"admin"`
 	NATS  string `json:"nats"`
 }
 
-// Launcher makes the command for a process with these arguments: this program
-// itself, or a test's stand-in.
+// Launcher builds the command for a child process with the given arguments. Tests use it to
+// substitute another binary.
 type Launcher func(args ...string) (*exec.Cmd, error)
 
-// ThisProgram launches this program.
+// ThisProgram is a Launcher that runs the current executable.
 func ThisProgram(args ...string) (*exec.Cmd, error) {
 	path, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("bench: find this program: %w", err)
+		return nil, fmt.Errorf("bench: cannot locate the current executable: %w", err)
 	}
 	return exec.Command(path, args...), nil
 }
 
-// OpenToAll has a node take any client, without the limits that protect it from
-// a load like ours.
+// OpenToAll holds the flags that allow anonymous clients and disable the limits that a
+// benchmark would hit.
 var OpenToAll = []string{"--edge.accept_rate=0", "--edge.max_connections=0", "--edge.rate_messages=0", "--edge.rate_bytes=0",
 	"--auth.allow_anonymous=true", "--admin.pprof=true",
 	"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]"}
 
-// StartHawser starts a node on free ports of loopback with an embedded NATS,
-// open to all and without the limits that protect it from a load like ours. more
-// are further arguments.
+// StartHawser starts a node with embedded NATS on free loopback ports. It passes the
+// OpenToAll flags, followed by more.
 func StartHawser(ctx context.Context, launch Launcher, more ...string) (*Process, error) {
 	dir, err := os.MkdirTemp("", "hawser-bench-")
 	if err != nil {
@@ -90,13 +89,12 @@ func StartHawser(ctx context.Context, launch Launcher, more ...string) (*Process
 	return p, err
 }
 
-// StartBare starts the compared server of that name: bare-gws or
-// bare-epoll.
+// StartBare starts the named comparison server, either bare-gws or bare-epoll.
 func StartBare(ctx context.Context, launch Launcher, name string) (*Process, error) {
 	return start(ctx, strings.ReplaceAll(name, "-", " "), launch, func() {}, "bench", name)
 }
 
-// start runs a process and returns when it is ready.
+// start launches a process and waits until it is ready.
 func start(ctx context.Context, name string, launch Launcher, cleanup func(), args ...string) (*Process, error) {
 	command, err := launch(args...)
 	if err != nil {
@@ -115,15 +113,15 @@ func start(ctx context.Context, name string, launch Launcher, cleanup func(), ar
 	return p, nil
 }
 
-// NewProcess returns a process that Start starts. cleanup is called after its end.
+// NewProcess returns a process that has not been started. Stop calls cleanup after the
+// process exits.
 func NewProcess(name string, command *exec.Cmd, cleanup func()) *Process {
 	return &Process{Name: name, command: command, cleanup: cleanup,
 		Exited: make(chan struct{}), found: make(chan struct{})}
 }
 
-// Start starts the process. heard gets each line that it writes, one at a
-// time.
-func (p *Process) Start(heard func(line string)) error {
+// Start starts the process. It calls onLine for each line of output, never concurrently.
+func (p *Process) Start(onLine func(line string)) error {
 	stdout, err := p.command.StdoutPipe()
 	if err != nil {
 		return fmt.Errorf("bench: %w", err)
@@ -136,39 +134,39 @@ func (p *Process) Start(heard func(line string)) error {
 		return fmt.Errorf("bench: start %s: %w", p.Name, err)
 	}
 	for _, r := range []io.Reader{stdout, stderr} {
-		p.reading.Go(func() { p.read(r, heard) })
+		p.reading.Go(func() { p.read(r, onLine) })
 	}
-	go p.wait() // joined by Stop through Exited
+	go p.wait() // Stop waits for this goroutine through Exited
 	return nil
 }
 
-// wait ends the process' record once its output is read.
+// wait reaps the process after all its output has been read.
 func (p *Process) wait() {
 	p.reading.Wait()
 	p.err = p.command.Wait()
 	close(p.Exited)
 }
 
-// read keeps the last lines, and passes all on.
-func (p *Process) read(r io.Reader, heard func(string)) {
+// read passes each line of output to onLine and keeps the most recent lines.
+func (p *Process) read(r io.Reader, onLine func(string)) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		p.line(lines.Text(), heard)
+		p.line(lines.Text(), onLine)
 	}
-	_, _ = io.Copy(io.Discard, r) // a line too long must not stop the process
+	_, _ = io.Copy(io.Discard, r) // keep draining so that an overlong line cannot block the process
 }
 
-func (p *Process) line(text string, heard func(string)) {
+func (p *Process) line(text string, onLine func(string)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tail = append(p.tail, text); len(p.tail) > keptLines {
 		p.tail = p.tail[1:]
 	}
-	heard(text)
+	onLine(text)
 }
 
-// findAddrs looks for the addresses in a line. Needs mu.
+// findAddrs parses the listen addresses if the line contains them. The caller must hold mu.
 func (p *Process) findAddrs(text string) {
 	var addrs Addresses
 	if p.Addrs.Edge == "" && json.Unmarshal([]byte(text), &addrs) == nil && addrs.Edge != "" {
@@ -182,7 +180,7 @@ func (p *Process) ready(ctx context.Context) error {
 	select {
 	case <-p.found:
 	case <-p.Exited:
-		return fmt.Errorf("it ended: %w", errors.Join(p.err, errors.New("before it listened")))
+		return fmt.Errorf("process exited: %w", errors.Join(p.err, errors.New("it never started listening")))
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -192,33 +190,34 @@ func (p *Process) ready(ctx context.Context) error {
 			_ = response.Body.Close()
 			return nil
 		}
-		if !ticks.Sleep(ctx, lookAgain) {
+		if !ticks.Sleep(ctx, pollInterval) {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}
 }
 
-// Stop ends the process: politely, then by force. It returns when it has ended.
+// Stop interrupts the process and waits for it to exit. It kills the process if stopTimeout
+// elapses first.
 func (p *Process) Stop() {
 	defer p.cleanup()
-	if p.command.Process.Signal(os.Interrupt) == nil { // else it has ended, or the system has no signals
+	if p.command.Process.Signal(os.Interrupt) == nil { // fails if the process has exited or signals are unsupported
 		select {
 		case <-p.Exited:
 			return
 		case <-time.After(stopTimeout):
 		}
 	}
-	_ = p.command.Process.Kill() // fails when it has ended
+	_ = p.command.Process.Kill() // fails if the process has already exited
 	<-p.Exited
 }
 
-// EndError is the error of a process that ended when it was not to. Call it when
-// Exited is closed.
+// EndError returns an error that describes an unexpected exit. Call it only after Exited is
+// closed.
 func (p *Process) EndError() error {
-	return fmt.Errorf("bench: %s ended: %w\n%s", p.Name, p.err, p.Output())
+	return fmt.Errorf("bench: %s exited: %w\n%s", p.Name, p.err, p.Output())
 }
 
-// Output is the last of what the process wrote.
+// Output returns the last lines that the process wrote.
 func (p *Process) Output() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

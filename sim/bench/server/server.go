@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// serverStart is how long a node may take until it is ready: a cluster that
-	// forms takes some 5 s, on a busy machine 30.
+	// serverStart is the time allowed for a node to become ready. Forming a cluster takes
+	// about 5 s, or 30 s on a busy machine.
 	serverStart = 2 * time.Minute
-	// serverDrain is how long it may take from TERM to its end.
+	// serverDrain is the time allowed for a node to exit after SIGTERM.
 	serverDrain = 3 * time.Minute
 )
 
-// Server is one server of a measured cluster. It keeps its addresses and its
-// data over restarts, as a machine does.
+// Server is one node of a cluster under test. It keeps its addresses and data across
+// restarts.
 type Server struct {
 	// Immutable.
 	Name    string
 	Launch  Launcher
 	Args    []string
-	Edge    netip.AddrPort // for clients
-	Admin   string         // URL of metrics and health
-	Healthy string         // path below admin that answers 200 when the node is ready
+	Edge    netip.AddrPort // client address
+	Admin   string         // base URL for metrics and health checks
+	Healthy string         // path under Admin that returns 200 when the node is ready
 	Meter   Meter
 
 	process *Process // owned by run; nil before the first start
 }
 
-// Start starts the process; Ready waits for it.
+// Start starts the process. Call Ready to wait until it is serving.
 func (s *Server) Start() error {
 	command, err := s.Launch(s.Args...)
 	if err != nil {
@@ -51,9 +51,10 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Ready returns when the node is ready and accepts.
+// Ready waits until the health check passes and accepts returns true for the node's
+// metrics.
 func (s *Server) Ready(ctx context.Context, accepts func(map[string]float64) bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, serverStart, fmt.Errorf("%s is not ready within %v", s.Name, serverStart))
+	ctx, cancel := context.WithTimeoutCause(ctx, serverStart, fmt.Errorf("%s did not become ready within %v", s.Name, serverStart))
 	defer cancel()
 	for {
 		response, err := get(ctx, s.Admin+s.Healthy)
@@ -69,22 +70,21 @@ func (s *Server) Ready(ctx context.Context, accepts func(map[string]float64) boo
 			return s.process.EndError()
 		default:
 		}
-		if !ticks.Sleep(ctx, lookAgain) {
+		if !ticks.Sleep(ctx, pollInterval) {
 			return fmt.Errorf("bench: %w\n%s", errors.Join(context.Cause(ctx), err), s.process.Output())
 		}
 	}
 }
 
-// Kill ends the process as a crash does, and returns when it is gone.
+// Kill kills the process and waits for it to exit.
 func (s *Server) Kill() {
 	if s.process != nil {
-		_ = s.process.command.Process.Kill() // fails when it has ended
+		_ = s.process.command.Process.Kill() // fails if the process has already exited
 		<-s.process.Exited
 	}
 }
 
-// Terminate stops the process as a deployment does, and returns when it has
-// ended.
+// Terminate sends SIGTERM to the process and waits for it to exit.
 func (s *Server) Terminate(ctx context.Context) error {
 	if err := s.process.command.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("bench: stop %s: %w\n%s", s.Name, err, s.process.Output())
@@ -93,13 +93,13 @@ func (s *Server) Terminate(ctx context.Context) error {
 	case <-s.process.Exited:
 		return nil
 	case <-time.After(serverDrain):
-		return fmt.Errorf("bench: %s has not stopped within %v\n%s", s.Name, serverDrain, s.process.Output())
+		return fmt.Errorf("bench: %s did not stop within %v\n%s", s.Name, serverDrain, s.process.Output())
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// Metrics are all values of the process by their names with labels.
+// Metrics returns the server's metrics, keyed by name and labels.
 func (s *Server) Metrics(ctx context.Context) (map[string]float64, error) {
 	response, err := get(ctx, s.Admin+"/metrics")
 	if err != nil {
@@ -110,7 +110,7 @@ func (s *Server) Metrics(ctx context.Context) (map[string]float64, error) {
 	lines := bufio.NewScanner(response.Body)
 	for lines.Scan() {
 		name, text, _ := strings.Cut(lines.Text(), " ")
-		if value, err := strconv.ParseFloat(text, 64); err == nil { // else a comment
+		if value, err := strconv.ParseFloat(text, 64); err == nil { // skip comment lines
 			values[name] = value
 		}
 	}

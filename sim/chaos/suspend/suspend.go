@@ -1,5 +1,5 @@
-// Package suspend stops a process as a debugger or a hypervisor does, for faults that need
-// it to stand still from one moment on.
+// Package suspend stops a process with SIGSTOP and waits for the signal to take effect, so
+// that a fault has a definite start time.
 package suspend
 
 import (
@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	patience = 30 * time.Second
-	look     = time.Millisecond
+	stopTimeout  = 30 * time.Second
+	pollInterval = time.Millisecond
 )
 
-// Process sends SIGSTOP and returns when no thread runs any more: on a busy machine they go
-// on for some milliseconds. SIGCONT ends it.
+// Process sends SIGSTOP to p and waits until all its threads have stopped, which can take
+// several milliseconds on a busy machine. Send SIGCONT to resume the process.
 func Process(p *os.Process) error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	if err := ticks.Await(ctx, look, func() bool { return still(p.Pid) }); err != nil {
-		return fmt.Errorf("process %d goes on after SIGSTOP: %w", p.Pid, err)
+	if err := ticks.Await(ctx, pollInterval, func() bool { return allThreadsStopped(p.Pid) }); err != nil {
+		return fmt.Errorf("process %d is still running after SIGSTOP: %w", p.Pid, err)
 	}
 	return nil
 }

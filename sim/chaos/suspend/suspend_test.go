@@ -28,7 +28,7 @@ func TestProcess(t *testing.T) {
 	if err := Process(c.Process); err != nil {
 		t.Fatal(err)
 	}
-	if !still(c.Process.Pid) {
+	if !allThreadsStopped(c.Process.Pid) {
 		t.Error("it runs after Process")
 	}
 	if err := c.Process.Signal(syscall.SIGCONT); err != nil {

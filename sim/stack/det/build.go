@@ -12,22 +12,23 @@ import (
 	"strings"
 )
 
-// ErrUnavailable is why Build cannot work on this machine at all: something must
-// be installed first, which the text of the error names.
+// ErrUnavailable indicates that a prerequisite of Build is missing. The wrapping error
+// names it.
 var ErrUnavailable = errors.New("exact replay is not available here")
 
-// Build compiles the main package pkg, as "hawser/edge/cmd/hawser", of the module
-// whose checkout has dir ("": the working directory), so that Seed works in it,
-// and puts it at out. It blocks for the first build, which compiles the standard
-// library as well: 2 min of CPU. After that Go's build cache has all of it, and
-// only what changed is compiled. The overlay is left beside out. The program is
-// for simulations only: what it takes for random is not.
+// Build compiles the main package pkg, such as "hawser/edge/cmd/hawser", with the patched
+// runtime. It writes the binary to out and leaves the overlay next to it. dir is a
+// directory in the module, or "" for the working directory.
+//
+// The first build also compiles the standard library, which takes about 2 minutes of CPU.
+// Later builds use the build cache. Use the binary only for simulations, because its random
+// numbers are predictable.
 func Build(ctx context.Context, dir, pkg, out string) error {
 	tool, err := exec.LookPath("go")
 	if err != nil {
-		return fmt.Errorf("%w: it compiles hawser anew, and there is no go command: install Go from https://go.dev/dl", ErrUnavailable)
+		return fmt.Errorf("%w: rebuilding hawser requires the go command; install Go from https://go.dev/dl", ErrUnavailable)
 	}
-	environ := append(os.Environ(), "CGO_ENABLED=0") // threads of C take no turns
+	environ := append(os.Environ(), "CGO_ENABLED=0") // C threads would bypass the scheduler
 	run := func(args ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, tool, args...)
 		var stderr bytes.Buffer
@@ -47,19 +48,19 @@ func Build(ctx context.Context, dir, pkg, out string) error {
 		return fmt.Errorf("det: go env: %w", err)
 	}
 	if _, err := run("list", "-find", pkg); err != nil {
-		return fmt.Errorf("%w: it compiles hawser anew: run it in a checkout of hawser's sources: %w", ErrUnavailable, err)
+		return fmt.Errorf("%w: rebuilding hawser requires its source code; run the command in a checkout: %w", ErrUnavailable, err)
 	}
 	if _, err := os.Stat(filepath.Join(env.GOROOT, "src", "runtime")); err != nil {
-		return fmt.Errorf("%w: %s has no sources of its library: install Go from https://go.dev/dl", ErrUnavailable, env.GOVERSION)
+		return fmt.Errorf("%w: the standard library sources of %s are missing; install Go from https://go.dev/dl", ErrUnavailable, env.GOVERSION)
 	}
 	if out, err = filepath.Abs(out); err != nil {
 		return err
 	}
 	if strings.HasPrefix(env.GOROOT, env.GOMODCACHE+string(filepath.Separator)) {
-		// The go command has downloaded this toolchain, and takes no overlay for paths in
-		// the module cache. A link gives it another path; the cache stays as it is.
+		// This toolchain is in the module cache, where the go command does not allow
+		// overlays. A symbolic link gives it another path without modifying the cache.
 		link := out + ".goroot"
-		_ = os.Remove(link) // of an earlier build; Symlink reports one that stays
+		_ = os.Remove(link) // left by an earlier build; Symlink fails if it remains
 		if err := os.Symlink(env.GOROOT, link); err != nil {
 			return fmt.Errorf("det: %w", err)
 		}

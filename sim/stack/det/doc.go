@@ -1,42 +1,39 @@
-// Package det makes tier S1 repeat itself exactly: the same seed gives the same
-// order of goroutines, with raft, NATS, the WebSocket library and the actors as
-// they are. It compiles hawser anew with a few changed files of Go's runtime.
-// sim/DESIGN.md, "Exact replay", says what was measured.
+// Package det makes simulator tier S1 fully deterministic. The same seed produces the same
+// goroutine schedule, without changes to Raft, NATS, the WebSocket library or the actors.
+// It works by rebuilding hawser with a patched Go runtime. See "Exact replay" in
+// sim/DESIGN.md.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Turn: what a goroutine of a synctest bubble does from when it is scheduled
-//     until it waits, yields or ends. Only one has the turn at a time.
-//   - Edit: a text that is in a file of the standard library exactly once, and
-//     what is put there.
-//   - Overlay: the changed files, and the list of them for go build -overlay.
+//   - A turn lasts from when a goroutine in a synctest bubble is scheduled until it blocks,
+//     yields or exits. Only one goroutine runs at a time.
+//   - An edit replaces a piece of text that occurs exactly once in a standard library file.
+//   - The overlay consists of the patched files and their list for go build -overlay.
 //
-// The runtime's part is turns.go.txt, which is added to package runtime as it is;
-// the edits only call it. When a new version of Go moves a text, TestToolchain
-// names it. go test ./sim/stack/det -replay also builds and runs a program, with 20 s of CPU.
+// The scheduler is in turns.go.txt, which is added to package runtime. The edits call into
+// it. If a new Go version breaks an edit, TestToolchain reports which one. go test
+// ./sim/stack/det -replay also builds and runs a program, which takes about 20 s of CPU.
 //
-// # What repeats
+// # What is deterministic
 //
-// The goroutines of a bubble take turns, which end only when a goroutine waits, yields or
-// ends. What Go draws by chance (selects, timers of one moment, maps, math/rand and
-// crypto/rand) comes from the seed and the number of the turn. Where addresses decided,
-// objects have numbers.
+// Goroutines in a bubble are never preempted by each other. All randomness comes from the
+// seed and the turn number, including select order, simultaneous timers, map order,
+// math/rand and crypto/rand. Sequence numbers replace memory addresses wherever addresses
+// would affect behavior.
 //
-// These can still differ: real sockets and processes, another machine's memory, host name
-// or Go version, runtime.GC, two bubbles at once, and goroutines that wait for each other
-// in system calls, as with a pipe.
+// Runs can still differ because of real sockets and processes, the machine's memory size,
+// the host name, the Go version or runtime.GC. Concurrent bubbles and goroutines that wait
+// for each other in system calls, such as on a pipe, also break determinism.
 //
-// To find out why a seed differs (exit code 4), call Record before the run and WriteTurns
-// after it, twice. The first line that differs is near the cause.
+// To debug a seed that does not repeat (exit code 4), run it twice, calling Record before
+// each run and WriteTurns after it. The first line that differs is close to the cause.
 //
-// # Goroutines
+// # Usage rules
 //
-// None of its own. Seed, Record, Schedule and WriteTurns are for the goroutine
-// that starts the bubble, before and after it.
+// The package starts no goroutines. Call Seed, Record, Schedule and WriteTurns from the
+// goroutine that starts the bubble, before or after the bubble runs.
 //
-// # What it refuses to do
-//
-// It guesses nothing: where a text is missing, or there twice, there is no build.
-// It commits nothing of Go's own sources. A program of Build's is for simulations
-// only: its random numbers can be foretold.
+// Build fails if the text for an edit is missing or ambiguous. The repository contains no
+// copy of Go's sources. Use the resulting binary only for simulations, because its random
+// numbers are predictable.
 package det

@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// added is the new file of package runtime. The edits call it.
+// added is the file that is added to package runtime. The edits call its functions.
 //
 //go:embed turns.go.txt
 var added []byte
 
 const addedName = "src/runtime/hawser_det.go"
 
-// edit has put take the place of find, which must be in file exactly once. "$"
-// in put stands for find.
+// edit replaces find with put. find must occur exactly once in file. A "$" in put expands
+// to find.
 type edit struct{ file, find, put string }
 
 var edits = []edit{
-	// Turns: which goroutines are queued, which is next, and which go first for others.
+	// Control the run queue, the choice of the next goroutine, and yields.
 	{"src/runtime/synctest.go", "lockInit(&bubble.mu, lockRankSynctest)\n", "$\tdetBegin(gp)\n"},
 	{"src/runtime/synctest.go", "totalDelta := 0\n", "detStatus(gp, oldval, newval)\n\t$"},
 	{"src/runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {\n", "$\tif detReady(gp, next) {\n\t\treturn\n\t}\n"},
@@ -28,33 +28,33 @@ var edits = []edit{
 	{"src/runtime/proc.go", "func gosched_m(gp *g) {\n", "$\tdetYield(gp, 0)\n"},
 	{"src/runtime/proc.go", "func goyield_m(gp *g) {\n", "$\tdetYield(gp, 0)\n"},
 	{"src/runtime/proc.go", "newg.goid = pp.goidcache\n", "$\tif newg.bubble != nil {\n\t\tnewg.goid = detGoid()\n\t}\n"},
-	// A goroutine that helps the collector and is interrupted does not yield.
+	// Preempting a goroutine during a GC assist must not count as a yield.
 	{"src/runtime/mgcmark.go", "Gosched()\n\t\t\tgoto retry", "mcall(gopreempt_m)\n\t\t\tgoto retry"},
 
-	// Random numbers: of math/rand, selects and crypto/rand.
+	// Seed math/rand, select and crypto/rand.
 	{"src/runtime/rand.go", "globalRand.state.Init(*seed)", "clear(seed[:])\n\t$"},
 	{"src/runtime/rand.go", "func rand() uint64 {\n", "$\tif detOurs(getg()) {\n\t\treturn detRand()\n\t}\n"},
 	{"src/runtime/select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"},
 	{"src/crypto/internal/sysrand/rand.go", "var firstUse atomic.Bool\n", "$\n//go:linkname detRead\nfunc detRead([]byte) bool\n"},
 	{"src/crypto/internal/sysrand/rand.go", "func Read(b []byte) {\n", "$\tif detRead(b) {\n\t\treturn\n\t}\n"},
 
-	// Timers of one moment fire in an order that is drawn when they are made: a
-	// select starts its timers in the order of their addresses.
+	// Order simultaneous timers by a random value chosen at creation, because select starts
+	// its timers in address order.
 	{"src/runtime/time.go", "lockInit(&t.mu, lockRankTimer)\n", "$\tt.rand = rand32()\n"},
 	{"src/runtime/time.go", "t.rand = cheaprand()", ""},
 	{"src/runtime/time.go", "return tw.timer.rand < other.timer.rand",
 		"x := uint32(tw.when) * 0x9e3779b1\n\t\treturn tw.timer.rand^x < other.timer.rand^x"},
 
-	// Maps have an order that depends neither on addresses nor on the processor,
-	// and draw nothing: how many are made may depend on what was collected.
+	// Make map order independent of addresses and the CPU. Creating a map must not consume
+	// random numbers, because the number of maps created can depend on garbage collection.
 	{"src/runtime/rand.go", "func maps_rand() uint64 {\n", "$\tif detOurs(getg()) {\n\t\treturn det.maps\n\t}\n"},
 
-	// Real time decides neither when a mutex starves nor what a pool still has.
+	// Keep real time from affecting mutex starvation and the contents of pools.
 	{"src/runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "$\tif b := getg().bubble; b != nil {\n\t\treturn b.now\n\t}\n"},
 	{"src/sync/pool.go", "runtime_registerPoolCleanup(poolCleanup)\n", "_ = poolCleanup\n"},
 }
 
-// The hash functions of maps, which Go 1.27 moved to a package of their own.
+// Edits to the map hash functions, which Go 1.27 moved to a separate package.
 var (
 	hashEdits126 = []edit{
 		{"src/runtime/alg.go", "useAeshash = true\n", "for i := range hashkey {\n\t\thashkey[i] = uintptr(bootstrapRand())\n\t}\n\treturn\n"},
@@ -68,9 +68,9 @@ var (
 	}
 )
 
-// editsFor returns all edits for a release of Go, as go env GOVERSION names it.
+// editsFor returns the edits for a Go release, given the output of go env GOVERSION.
 func editsFor(release string) []edit {
-	release, _, _ = strings.Cut(release, " ") // vendors append their name
+	release, _, _ = strings.Cut(release, " ") // strip any vendor suffix
 	if version.Lang(release) == "go1.26" {
 		return slices.Concat(edits, hashEdits126)
 	}

@@ -8,11 +8,10 @@ import (
 	"strings"
 )
 
-// Overlay writes to dir, which it makes, changed copies of a few files of the
-// standard library at goroot, and the overlay.json for go build -overlay that
-// has them take the place of the originals. It returns the name of the latter.
-// Where the sources are not as expected it writes nothing and says which file,
-// text and version that is about: exact replay needs another edit there.
+// Overlay creates dir and writes patched copies of standard library files from goroot into
+// it. It also writes overlay.json for go build -overlay, and returns that file's path. If
+// an edit does not match, Overlay writes nothing and returns an error that names the file,
+// the text and the Go version.
 func Overlay(goroot, version, dir string) (string, error) {
 	changed, err := apply(editsFor(version), version, func(name string) ([]byte, error) {
 		return os.ReadFile(filepath.Join(goroot, filepath.FromSlash(name)))
@@ -40,7 +39,7 @@ func Overlay(goroot, version, dir string) (string, error) {
 	return file, os.WriteFile(file, list, 0o644)
 }
 
-// apply returns the files that edits change, as they are after that.
+// apply returns the patched contents of each file that the edits change.
 func apply(edits []edit, version string, read func(name string) ([]byte, error)) (map[string]string, error) {
 	files := map[string]string{}
 	for _, e := range edits {
@@ -48,12 +47,12 @@ func apply(edits []edit, version string, read func(name string) ([]byte, error))
 		if !known {
 			b, err := read(e.file)
 			if err != nil {
-				return nil, fmt.Errorf("det: the standard library of %s: %w", version, err)
+				return nil, fmt.Errorf("det: cannot read the standard library of %s: %w", version, err)
 			}
 			text = string(b)
 		}
 		if n := strings.Count(text, e.find); n != 1 {
-			return nil, fmt.Errorf("det: %s of %s has %q %d times: want it once", e.file, version, e.find, n)
+			return nil, fmt.Errorf("det: %s of %s contains %q %d times; expected exactly one match", e.file, version, e.find, n)
 		}
 		files[e.file] = strings.Replace(text, e.find, strings.Replace(e.put, "$", e.find, 1), 1)
 	}

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// circuit is one TCP connection: its two ends, and what is on its way between
-// them.
+// circuit is one TCP connection, including both ends and the data in flight.
 type circuit struct {
 	network *Network
 
@@ -19,11 +18,11 @@ type circuit struct {
 	up         bool
 
 	mu   sync.Mutex // never held across a wait
-	ends [2]Conn    // of the dialing side, and of the accepting one
+	ends [2]Conn    // the dialing end, then the accepting end
 }
 
-// Conn is one end of a connection. It implements net.Conn and what code asks a
-// *net.TCPConn for.
+// Conn is one end of a connection. It implements net.Conn and the commonly used methods of
+// *net.TCPConn.
 type Conn struct {
 	// Immutable once both ends are known.
 	circuit       *circuit
@@ -32,23 +31,23 @@ type Conn struct {
 	local, remote *net.TCPAddr
 
 	// Guarded by circuit.mu.
-	in       stream // towards this end
-	reader   waiter
-	writer   waiter
-	expiry   int64 // when the kernel gives a silent peer up; 0: the peer is not silent
-	owed     bool  // expiry is for unanswered data, and not for an idle connection
-	told     bool  // of the reset or expiry: the kernel says so once
-	closed   bool
-	finished bool // CloseWrite
-	deaf     bool // CloseRead
-	abrupt   bool // SetLinger(0)
-	blocking bool
+	in            stream // inbound direction
+	reader        waiter
+	writer        waiter
+	expiry        int64 // time at which the connection times out; 0 unless the peer is silent
+	unacked       bool  // expiry is a retransmission timeout, not a keepalive timeout
+	errorReported bool  // the reset or timeout has been reported, which happens only once
+	closed        bool
+	finished      bool // CloseWrite
+	readClosed    bool // CloseRead
+	abrupt        bool // SetLinger(0)
+	blocking      bool
 }
 
 var _ net.Conn = (*Conn)(nil)
 
-// Bytes that were written and not read by the peer. Beyond them a Write waits
-// if the Conn is blocking, and fails otherwise.
+// Limits on the bytes that the peer has not read. At the limit, Write blocks on a blocking
+// Conn and fails on any other.
 const (
 	maxBlockingBytes = 256 << 10
 	maxUnreadBytes   = 16 << 20
@@ -81,28 +80,28 @@ func (c *Conn) tryRead(p []byte, now int64) (n int, done bool, err error) {
 	case c.reader.expired(now):
 		return 0, true, c.fail("read", os.ErrDeadlineExceeded)
 	}
-	if n := c.in.take(p, now); n > 0 {
+	if n := c.in.readArrived(p, now); n > 0 {
 		c.peer.wakeWriter(now)
 		return n, true, nil
 	}
 	broken := c.broken(now)
 	switch {
-	case broken != 0 && !c.told:
-		c.told = true
+	case broken != 0 && !c.errorReported:
+		c.errorReported = true
 		return 0, true, c.fail("read", broken)
-	case broken != 0, c.deaf, c.in.fin > 0 && c.in.fin <= now:
+	case broken != 0, c.readClosed, c.in.fin > 0 && c.in.fin <= now:
 		return 0, true, io.EOF
 	}
 	return 0, false, nil
 }
 
-// broken is why the kernel has given this end up by now, or 0. Behind the peer's
-// FIN it speaks of a broken pipe only.
+// broken returns the error that has terminated this end, or 0. A reset that follows the
+// peer's FIN is reported only as EPIPE, as on Linux.
 func (c *Conn) broken(now int64) syscall.Errno {
 	switch {
 	case c.in.rst > 0 && c.in.rst <= now:
 		if c.in.fin > 0 && c.in.fin < c.in.rst {
-			c.told = true
+			c.errorReported = true
 		}
 		return syscall.ECONNRESET
 	case c.expiry > 0 && c.expiry <= now:
@@ -111,20 +110,20 @@ func (c *Conn) broken(now int64) syscall.Errno {
 	return 0
 }
 
-// readable is when a waiting Read has to look again.
+// readable returns the time at which a blocked Read must retry.
 func (c *Conn) readable() int64 {
 	switch {
 	case c.closed:
 		return 0
 	case c.process.host.paused.Load():
 		return never
-	case c.deaf:
+	case c.readClosed:
 		return 0
 	}
 	return soonest(c.in.next(), c.reader.deadline, c.expiry)
 }
 
-// soonest is the first moment. 0 is none.
+// soonest returns the earliest of the given times, ignoring zeros in others.
 func soonest(at int64, others ...int64) int64 {
 	for _, other := range others {
 		if other > 0 {
@@ -134,7 +133,7 @@ func soonest(at int64, others ...int64) int64 {
 	return at
 }
 
-// Write implements net.Conn. It does not wait unless the Conn is blocking.
+// Write implements net.Conn. It blocks only if SetBlocking is enabled.
 func (c *Conn) Write(p []byte) (int, error) {
 	mu := &c.circuit.mu
 	mu.Lock()
@@ -174,8 +173,8 @@ func (c *Conn) unwritable(now int64) error {
 	}
 	broken := c.broken(now)
 	switch {
-	case broken != 0 && !c.told:
-		c.told = true
+	case broken != 0 && !c.errorReported:
+		c.errorReported = true
 		return c.fail("write", broken)
 	case broken != 0, c.finished:
 		return c.fail("write", syscall.EPIPE)
@@ -183,9 +182,9 @@ func (c *Conn) unwritable(now int64) error {
 	return nil
 }
 
-// writable is when a waiting Write has to look again.
+// writable returns the time at which a blocked Write must retry.
 func (c *Conn) writable() int64 {
-	if c.closed || c.peer.in.unread() <= maxBlockingBytes/2 { // not for every few bytes
+	if c.closed || c.peer.in.unread() <= maxBlockingBytes/2 { // wait for half the buffer, to limit wakeups
 		return 0
 	}
 	return soonest(never, c.in.rst, c.writer.deadline, c.expiry)
@@ -203,8 +202,8 @@ func (c *Conn) wakeWriter(now int64) {
 	}
 }
 
-// Close implements net.Conn. As the kernel does, it sends a reset instead of an
-// end when there was something left to read.
+// Close implements net.Conn. Like Linux, it sends a reset instead of a FIN if there is
+// unread data.
 func (c *Conn) Close() error {
 	c.circuit.mu.Lock()
 	if c.closed {
@@ -220,13 +219,12 @@ func (c *Conn) Close() error {
 	over := c.peer.closed
 	c.circuit.mu.Unlock()
 	if over {
-		c.circuit.network.forget(c.circuit)
+		c.circuit.network.removeCircuit(c.circuit)
 	}
 	return nil
 }
 
-// CloseWrite sends the end of the stream: the peer reads io.EOF, and can still
-// write.
+// CloseWrite sends a FIN. The peer reads io.EOF but can still write.
 func (c *Conn) CloseWrite() error {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
@@ -237,14 +235,14 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// CloseRead has further reads return io.EOF once they have read what there is.
+// CloseRead causes reads to return io.EOF after the buffered data has been consumed.
 func (c *Conn) CloseRead() error {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
 	if c.closed {
 		return c.fail("close", net.ErrClosed)
 	}
-	c.deaf = true
+	c.readClosed = true
 	c.wakeReader(c.circuit.network.now())
 	return nil
 }
@@ -286,7 +284,7 @@ func (c *Conn) setDeadline(t time.Time, read, write bool) error {
 	return nil
 }
 
-// fail is an error of this end, as package net makes it.
+// fail wraps err in the same way as package net.
 func (c *Conn) fail(op string, err error) error {
 	if errno, ok := err.(syscall.Errno); ok {
 		err = os.NewSyscallError(op, errno)
@@ -294,17 +292,17 @@ func (c *Conn) fail(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 }
 
-// SetBlocking decides what a Write does that finds 256 KiB unread by the peer: wait for
-// room, as a socket does, or go on and fail at 16 MiB as if its deadline had passed,
-// which is the default. The package comment says which programs may wait. Call it
-// before the first Write.
+// SetBlocking controls whether Write blocks when the peer has 256 KiB of unread data. By
+// default, Write does not block, and fails with a deadline error at 16 MiB. See the package
+// comment for when blocking is safe. Call SetBlocking before the first Write.
 func (c *Conn) SetBlocking(on bool) {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
 	c.blocking = on
 }
 
-// SetLinger with 0 has Close send a reset. Other values mean nothing here.
+// SetLinger with a value of 0 causes Close to send a reset. Any other value selects a
+// normal close.
 func (c *Conn) SetLinger(seconds int) error {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
@@ -312,10 +310,10 @@ func (c *Conn) SetLinger(seconds int) error {
 	return nil
 }
 
-// SetNoDelay does nothing: no segment waits for another.
+// SetNoDelay does nothing, because segments are never coalesced.
 func (c *Conn) SetNoDelay(bool) error { return nil }
 
-// SetKeepAlive does nothing: probes are always on, as package net has them.
+// SetKeepAlive does nothing. Keepalive is always on, with the defaults of package net.
 func (c *Conn) SetKeepAlive(bool) error { return nil }
 
 // SetKeepAlivePeriod does nothing.

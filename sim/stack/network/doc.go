@@ -1,67 +1,67 @@
-// Package network is a TCP network in memory, for testing/synctest bubbles: on
-// it the real Raft, NATS, HTTP, WebSocket and our own client run unmodified, in
-// virtual time, and their links can be made slow, lossy, deaf or dead. Outside of
-// a bubble it works as well, in real time.
+// Package network simulates a TCP network in memory, for use in testing/synctest bubbles.
+// Raft, NATS, HTTP, WebSocket and the hawser client run on it unmodified in virtual time,
+// over links that can be slow, lossy or cut. It also works in real time outside a bubble.
 //
-// # Vocabulary
+// # Terms
 //
-//   - Host: a machine, with a name and an IP. Process: one start of it.
-//   - Link: what one direction between two hosts is like.
-//   - Circuit: a TCP connection. Conn: one end of it. Stream: one direction.
-//   - Segment: what one Write sends, or a part of it; it has a moment of arrival.
-//   - Silent: a link or host through which nothing gets.
+//   - A Host is a machine with a name and an IP address. A Process is one run of a program
+//     on a host.
+//   - A Link describes one direction between two hosts.
+//   - A circuit is a TCP connection. A Conn is one end of it, and a stream is one
+//     direction.
+//   - A segment is all or part of one Write. It has a scheduled arrival time.
+//   - A link or host is silent if no traffic gets through it.
 //
-// # What may wait
+// # Blocking and virtual time
 //
-// Virtual time passes while all goroutines of a bubble wait for something inside
-// of it. One that waits for a sync.Mutex does not count. So when the holder of a
-// mutex waits for time, and another goroutine wants the mutex, the bubble stands
-// still for ever. Three rules keep the usual libraries from that:
+// Virtual time advances only when every goroutine in the bubble is durably blocked, and
+// waiting for a sync.Mutex does not count. If one goroutine holds a mutex while it waits
+// for time to pass, and another tries to lock that mutex, the bubble hangs. The package
+// avoids this in three ways:
 //
-//   - Write does not wait. A peer that never reads makes it fail at 16 MiB as if
-//     its deadline had passed. gws, nats.go, crypto/tls, HTTP/2 and our client all
-//     write with a lock held.
-//   - Listener.SetBlocking and Conn.SetBlocking make Write wait for room behind
-//     256 KiB, as a socket does. That is for programs whose only writer holds no
-//     lock that others want: the edge is one, and finds its slow clients so.
-//   - Host.SetPrompt makes connecting take no time, for servers whose clients
-//     connect with a lock held: nats.go does.
+//   - By default, Write never blocks. If the peer leaves 16 MiB unread, Write fails with a
+//     deadline error. gws, nats.go, crypto/tls, HTTP/2 and the hawser client all hold a
+//     lock while they write.
+//   - Listener.SetBlocking and Conn.SetBlocking make Write block at 256 KiB, like a real
+//     socket. Use them only if the writer holds no contended lock. The hawser transport
+//     meets this condition, and relies on blocking writes to detect slow clients.
+//   - Host.SetPrompt makes connecting instantaneous, for clients such as nats.go that hold
+//     a lock while they connect.
 //
-// A dump of a bubble that stands still has a goroutine in state sync.Mutex.Lock. The
-// holder of that mutex breaks the rule.
+// To debug a hang, look in the goroutine dump for the state sync.Mutex.Lock. The holder of
+// that mutex is the cause.
 //
-// # What follows Linux
+// # Behavior that matches Linux
 //
-//   - The errors of Read, Write and Close after a FIN, a reset, a deadline or unread data,
-//     and their order (TestKernel).
-//   - A cut is silence. Then comes the next retransmission, or ETIMEDOUT after 150 s
-//     without data to send and 924 s with it.
-//   - A reset that gets lost is not sent again: an end that does not send stays half open
-//     (TestLateReset).
-//   - A dial takes one round trip. SYNs are repeated after 1 s, 3 s, 7 s … up to 127 s.
-//   - A machine without power is silent. After its restart it resets what peers send
-//     (TestPowerOff).
+//   - Read, Write and Close return the same errors in the same order after a FIN, a reset,
+//     a deadline or unread data (TestKernel).
+//   - A cut link drops traffic silently. A connection resumes at the next retransmission,
+//     or fails with ETIMEDOUT after 150 s if idle and 924 s if it has unacknowledged data.
+//   - A lost reset is not retransmitted, so an idle peer stays half-open (TestLateReset).
+//   - A dial takes one round trip. SYNs are retransmitted after 1 s, 3 s, 7 s and so on,
+//     for up to 127 s.
+//   - A powered-off machine is silent. After it restarts, it responds to old connections
+//     with resets (TestPowerOff).
 //
-// # What differs from real networks
+// # Differences from real networks
 //
-//   - A paused process still computes: it reads and sends nothing, but its timers fire. So a
-//     paused leader steps down by itself. In tier S3 it wakes up as leader.
-//   - A crash resets all connections. A kernel sends a FIN where nothing was unread.
-//   - There is no congestion window, delayed ACK or Nagle. Over a link that is cut one way,
-//     the other way has no limit.
+//   - A paused process cannot read or send, but its timers still fire. A paused leader
+//     therefore steps down, whereas in tier S3 it is still the leader when it resumes.
+//   - A crash resets all connections. A real kernel sends a FIN if there is no unread data.
+//   - There is no congestion window, delayed ACK or Nagle algorithm. If one direction of a
+//     link is cut, the other is unaffected.
+//   - There is no UDP, and only the names of simulated hosts resolve. Connections have no
+//     file descriptors and do not implement SyscallConn.
 //
-// # Goroutines
+// # Goroutines and queues
 //
-// None. A segment costs its reader one wake, by a timer of the reader.
+// The package starts no goroutines. Each segment wakes its reader once, through the
+// reader's timer.
 //
-// # Queues and their overflows
+//	queue                       limit    when full
+//	unread bytes, blocking      256 KiB  Write blocks
+//	unread bytes, non-blocking  16 MiB   Write fails with os.ErrDeadlineExceeded
+//	accept backlog              4096     the dial gets no response; see Listener.SetBacklog
 //
-//	unread bytes, blocking            256 KiB   Write waits
-//	unread bytes, others              16 MiB    Write fails with os.ErrDeadlineExceeded
-//	connections not accepted          4096      the dial is not answered: Listener.SetBacklog
-//
-// # What it refuses to do
-//
-// It has no UDP, no names but those of its hosts, and no file descriptors: its
-// connections have no SyscallConn. It decides about no fault, as sim/fault does that.
+// The package provides the means to inject faults. Package sim/fault schedules them.
 package network

@@ -251,7 +251,7 @@ func TestWriteIntoTheVoid(t *testing.T) {
 		if _, err := c.Write([]byte("x")); !errors.Is(err, syscall.ETIMEDOUT) {
 			t.Errorf("write: %v, want ETIMEDOUT", err)
 		}
-		wantTook(t, start, dataPatience)
+		wantTook(t, start, retransmitTimeout)
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Host is a machine: a name, an IP and one process at a time.
+// Host is a machine with a name and an IP address. It runs one process at a time.
 type Host struct {
 	// Immutable.
 	network *Network
@@ -16,20 +16,21 @@ type Host struct {
 	ip      net.IP
 
 	paused atomic.Bool
-	off    atomic.Bool // no power
+	off    atomic.Bool // powered off
 	prompt atomic.Bool
 
 	// Guarded by Network.mu.
 	process   *Process
 	listeners map[int]*Listener
-	port      int // the last that was picked
+	port      int // most recently assigned ephemeral port
 }
 
-// firstPort is where picking begins: net.ipv4.ip_local_port_range of Linux.
+// firstPort is the first ephemeral port, as in the default net.ipv4.ip_local_port_range on
+// Linux.
 const firstPort = 32768
 
-// Host returns the host of that name, and makes it when it is new. The first is
-// 10.0.0.1, the next 10.0.0.2, and so on.
+// Host returns the named host, creating it if necessary. Hosts get sequential addresses
+// starting at 10.0.0.1.
 func (n *Network) Host(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -50,43 +51,43 @@ func (n *Network) Host(name string) *Host {
 	return h
 }
 
-// Name is what Network.Host was given.
+// Name returns the name that was passed to Network.Host.
 func (h *Host) Name() string { return h.name }
 
-// IP is the address of the host, 10.x.y.z.
+// IP returns the host's address, which is in 10.0.0.0/8.
 func (h *Host) IP() string { return h.ip.String() }
 
-// SetPrompt is for servers whose clients connect with a lock held, as nats.go
-// does: another goroutine that wants it would stop virtual time, and no answer
-// could ever come. A dial to a prompt host takes no time, and fails at once where
-// others would wait; what both ends say in the very moment of connecting arrives
-// in it. From then on the link is as always.
+// SetPrompt makes dials to this host succeed or fail instantly. Data sent at the instant of
+// connecting also arrives without delay. After that, the link behaves normally.
+//
+// Use it for servers whose clients hold a lock while they connect, as nats.go does.
+// Otherwise, a goroutine waiting for that lock would stop virtual time, and the dial would
+// never complete.
 func (h *Host) SetPrompt(on bool) { h.prompt.Store(on) }
 
-// Process is the one that runs now, or that crashed last.
+// Process returns the running process, or the crashed process if the host is down.
 func (h *Host) Process() *Process {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	return h.process
 }
 
-// Listen is Process.Listen of the process that runs now.
+// Listen calls Listen on the current process.
 func (h *Host) Listen(network, address string) (net.Listener, error) {
 	return h.Process().Listen(network, address)
 }
 
-// DialContext is Process.DialContext of the process that runs now.
+// DialContext calls DialContext on the current process.
 func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return h.Process().DialContext(ctx, network, address)
 }
 
-// Crash kills the process. All its calls fail from now on, nothing that it writes gets
-// out, its peers get resets, and its ports do not answer until Restart. (A kernel would
-// end most connections with a FIN instead.)
+// Crash kills the process. Its network calls fail from then on, its peers receive resets,
+// and its listeners close. A real kernel would close most connections with a FIN instead.
 func (h *Host) Crash() { h.die(false) }
 
-// PowerOff kills the whole machine: its peers see silence, until they send
-// something after Restart.
+// PowerOff turns the machine off. Its peers receive nothing until they send data after
+// Restart, which triggers a reset.
 func (h *Host) PowerOff() { h.die(true) }
 
 func (h *Host) die(off bool) {
@@ -112,7 +113,7 @@ func (h *Host) die(off bool) {
 	}
 }
 
-// die closes the ends on h, and reports whether both are closed then.
+// die closes the circuit's ends on h and reports whether both ends are now closed.
 func (k *circuit) die(h *Host, silent bool, now int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -124,17 +125,17 @@ func (k *circuit) die(h *Host, silent bool, now int64) bool {
 			c.vanish(now)
 		default:
 			if silent {
-				c.peer.in.lose(now) // what it wrote while it was frozen
+				c.peer.in.lose(now) // discard data written while paused
 			}
 			c.abort(now)
 		}
 	}
-	k.watch(now)
+	k.updateTimeouts(now)
 	return k.ends[0].closed && k.ends[1].closed
 }
 
-// Restart begins a new life with the same name and IP, without sockets. It does
-// nothing to a host that is up.
+// Restart starts a new process with no sockets. The name and address stay the same. It does
+// nothing if the host is up.
 func (h *Host) Restart() {
 	n := h.network
 	n.mu.Lock()
@@ -148,13 +149,13 @@ func (h *Host) Restart() {
 	}
 }
 
-// Pause freezes the process, as SIGSTOP does: it reads nothing and sends
-// nothing, and its connections stay. Its goroutines go on as long as they do not
-// read or accept; what they write leaves at Resume. The machine still takes
-// connections and data; one that is frozen as a whole is cut off as well.
+// Pause simulates SIGSTOP. Connections stay open, but reads and accepts block, and written
+// data is held until Resume. Goroutines that do not use the network keep running. The
+// host's kernel still accepts connections and data; to freeze the whole machine, also cut
+// its links.
 func (h *Host) Pause() { h.paused.Store(true) }
 
-// Resume ends Pause.
+// Resume undoes Pause.
 func (h *Host) Resume() {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
@@ -163,8 +164,8 @@ func (h *Host) Resume() {
 	}
 }
 
-// thaw sends what was held back from and to h, and wakes the calls that wait on it. It
-// needs Network.mu.
+// thaw releases the traffic held to and from h and wakes its blocked calls. The caller must
+// hold Network.mu.
 func (h *Host) thaw(retransmit bool) {
 	now := h.network.now()
 	for k := h.network.first; k != nil; k = k.next {
@@ -172,7 +173,7 @@ func (h *Host) thaw(retransmit bool) {
 			continue
 		}
 		k.mu.Lock()
-		k.watch(now)
+		k.updateTimeouts(now)
 		for i := range k.ends {
 			k.ends[i].resume(now, retransmit)
 			k.ends[i].wakeReader(now)
@@ -186,7 +187,7 @@ func (h *Host) thaw(retransmit bool) {
 	}
 }
 
-// resolve reads "host:port" as h sees it.
+// resolve resolves a "host:port" address from the perspective of h.
 func (h *Host) resolve(network, address string) (*Host, int, error) {
 	if network != "tcp" && network != "tcp4" {
 		return nil, 0, net.UnknownNetworkError(network)

@@ -2,35 +2,36 @@ package network
 
 import "time"
 
-// What the two kernels of a connection do, each for its end. All of it needs
-// circuit.mu.
+// This file models the kernel's TCP behavior at each end of a connection. Callers of these
+// methods must hold circuit.mu.
 
-// How long a kernel puts up with silence.
+// Timeouts for an unresponsive peer.
 const (
-	// idlePatience is for connections with nothing to send: probes after 15 s,
-	// 9 of them, 15 s apart. Package net sets that for all it opens.
-	idlePatience = 150 * time.Second
-	// dataPatience is for unanswered data: net.ipv4.tcp_retries2 of Linux, 15.
-	dataPatience = 924 * time.Second
-	// orphanPatience is for what was still to be sent at Close:
-	// net.ipv4.tcp_orphan_retries, 8.
-	orphanPatience = 102 * time.Second
+	// keepaliveTimeout applies to idle connections. Package net sends the first probe after
+	// 15 s and gives up after 9 probes at 15 s intervals.
+	keepaliveTimeout = 150 * time.Second
+	// retransmitTimeout applies to unacknowledged data. It corresponds to
+	// net.ipv4.tcp_retries2 = 15 on Linux.
+	retransmitTimeout = 924 * time.Second
+	// orphanTimeout applies to data that is still unsent at Close. It corresponds to
+	// net.ipv4.tcp_orphan_retries = 8.
+	orphanTimeout = 102 * time.Second
 )
 
-// send puts p on its way.
+// send transmits p to the peer.
 func (c *Conn) send(p []byte, now int64) {
 	out := &c.peer.in
-	if c.expiry > 0 && !c.owed {
-		c.owed, c.expiry = true, now+int64(dataPatience)
+	if c.expiry > 0 && !c.unacked {
+		c.unacked, c.expiry = true, now+int64(retransmitTimeout)
 	}
 	switch {
 	case c.peer.closed, out.fate == refused, c.peer.broken(now) != 0:
 		if at := out.arrival(now, len(p)); at == never {
-			out.adrift += len(p)
+			out.unbuffered += len(p)
 		} else if !c.in.path.silent() {
 			c.reset(at, now)
 		}
-	case out.rst > 0: // it would arrive behind the reset
+	case out.rst > 0: // the data would arrive after the reset
 	case out.fate == halved:
 		out.put(p[:len(p)/2], now)
 		c.circuit.sever(now)
@@ -39,8 +40,8 @@ func (c *Conn) send(p []byte, now int64) {
 	}
 }
 
-// resetAt has the peer's kernel send a reset at that moment. A lost one is not sent
-// again.
+// resetAt schedules a reset from the peer at the given time. A lost reset is not
+// retransmitted.
 func (c *Conn) resetAt(at, now int64) {
 	if !c.in.silent() {
 		c.reset(at, now)
@@ -57,7 +58,7 @@ func (c *Conn) reset(at, now int64) {
 	c.wakeWriter(now)
 }
 
-// finish sends the end of the stream, once.
+// finish sends a FIN unless one was already sent.
 func (c *Conn) finish(now int64) {
 	out := &c.peer.in
 	if c.finished {
@@ -70,19 +71,18 @@ func (c *Conn) finish(now int64) {
 	}
 }
 
-// end closes this end. What is still on its way here will be answered with a
-// reset.
+// end closes this end normally. Any data still in flight toward it triggers a reset.
 func (c *Conn) end(now int64) {
 	c.finish(now)
-	if c.in.cargo != nil {
-		if at := c.in.cargo.next(); at != never {
+	if c.in.buffer != nil {
+		if at := c.in.buffer.next(); at != never {
 			c.peer.resetAt(at, now)
 		}
 	}
 	c.close(now)
 }
 
-// abort closes this end with a reset, and forgets what was still to be sent.
+// abort closes this end with a reset and discards its stalled output.
 func (c *Conn) abort(now int64) {
 	if out := &c.peer.in; out.stalled > 0 {
 		out.lose(now)
@@ -91,11 +91,11 @@ func (c *Conn) abort(now int64) {
 	c.close(now)
 }
 
-// vanish closes this end without a message. What was sent to it and has not arrived
-// will be sent again until there is an answer.
+// vanish closes this end without notifying the peer. The peer keeps retransmitting any data
+// that had not arrived.
 func (c *Conn) vanish(now int64) {
 	c.in.hold(now)
-	c.in.adrift = c.in.unread()
+	c.in.unbuffered = c.in.unread()
 	c.peer.in.lose(now)
 	c.close(now)
 }
@@ -107,12 +107,11 @@ func (c *Conn) close(now int64) {
 	c.wakeWriter(now)
 }
 
-// resume gets things going towards this end that a silent path or a paused
-// sender held up.
+// resume restarts inbound traffic that was held by a silent path or a paused sender.
 func (c *Conn) resume(now int64, retransmit bool) {
 	sender := c.peer
 	if c.in.stalled > 0 && !c.in.silent() &&
-		(sender.broken(now) != 0 || sender.closed && now-c.in.stalled > int64(orphanPatience)) {
+		(sender.broken(now) != 0 || sender.closed && now-c.in.stalled > int64(orphanTimeout)) {
 		c.in.lose(now)
 		return
 	}
@@ -126,9 +125,9 @@ func (c *Conn) resume(now int64, retransmit bool) {
 	}
 }
 
-// watch starts the patience of both kernels when they do not hear each other,
-// and ends it when they do again.
-func (k *circuit) watch(now int64) {
+// updateTimeouts starts the timeouts of both ends if either direction is down, and cancels
+// them when connectivity returns.
+func (k *circuit) updateTimeouts(now int64) {
 	deaf := false
 	for i := range k.ends {
 		deaf = deaf || k.ends[i].in.fate == lost || k.ends[i].in.path.dead()
@@ -137,9 +136,9 @@ func (k *circuit) watch(now int64) {
 		c := &k.ends[i]
 		switch {
 		case deaf && c.expiry == 0:
-			patience := idlePatience
-			if c.owed = c.peer.in.stalled > 0; c.owed {
-				patience = dataPatience
+			patience := keepaliveTimeout
+			if c.unacked = c.peer.in.stalled > 0; c.unacked {
+				patience = retransmitTimeout
 			}
 			c.expiry = now + int64(patience)
 		case !deaf && c.expiry > now:
@@ -152,8 +151,8 @@ func (k *circuit) watch(now int64) {
 	}
 }
 
-// sever ends both directions behind what is on its way, and has whatever comes
-// later answered with a reset.
+// sever sends a FIN in both directions after the data in flight. Later writes trigger a
+// reset.
 func (k *circuit) sever(now int64) {
 	for i := range k.ends {
 		c := &k.ends[i]

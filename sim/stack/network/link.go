@@ -6,30 +6,32 @@ import (
 	"time"
 )
 
-// Link says how bytes travel from one host to another. The zero Link is as
-// quick as can be and loses nothing.
+// Link describes the network conditions from one host to another. The zero Link has minimal
+// latency and no loss.
 type Link struct {
-	// Latency is how long a segment takes, at least 20 µs.
+	// Latency is the one-way delay of a segment. The minimum is 20 µs.
 	Latency time.Duration
-	// Jitter is the most that is added to Latency, drawn for each segment.
-	// Segments of one connection stay in order, so a late one delays the next.
+	// Jitter is the maximum random delay added to each segment. Segments on a connection
+	// stay in order, so a late segment delays those that follow.
 	Jitter time.Duration
-	// Loss is how likely a segment is lost, from 0 to 1. As with TCP it arrives
-	// later instead, by 0.2 s, 0.6 s, 1.4 s …, and all behind it wait.
+	// Loss is the probability of losing a segment, from 0 to 1. As in TCP, the segment is
+	// retransmitted, which delays it and all later segments by 0.2 s, 0.6 s, 1.4 s and so
+	// on.
 	Loss float64
-	// DialLoss is how likely an attempt to connect is lost on top of that. TCP
-	// tries again after 1 s, 3 s, 7 s ….
+	// DialLoss is an additional probability of losing a connection attempt. TCP retries
+	// after 1 s, 3 s, 7 s and so on.
 	DialLoss float64
-	// Corrupt is how likely one bit of a segment is turned.
+	// Corrupt is the probability that one bit of a segment is flipped.
 	Corrupt float64
-	// Bandwidth is in bytes a second, shared by all connections. 0: no limit.
+	// Bandwidth is the rate limit in bytes per second, shared by all connections. 0 means
+	// no limit.
 	Bandwidth int
-	// Slice is the most bytes that one Read gets. 0: no limit.
+	// Slice is the maximum number of bytes that one Read returns. 0 means no limit.
 	Slice int
 }
 
-// minLatency keeps virtual time moving: code that talks until a deadline would
-// never see it if talking took no time. It is that of a loopback device.
+// minLatency approximates the latency of a loopback device. With zero latency, code that
+// exchanges messages until a deadline would keep virtual time from advancing.
 const minLatency = 20 * time.Microsecond
 
 // path is the state of one direction between two hosts.
@@ -39,22 +41,22 @@ type path struct {
 	cut      atomic.Bool
 
 	// Guarded by Network.mu.
-	explicit bool    // SetLink has set link
-	dials    uint64  // numbers the random streams
-	ends     []*Conn // that it leads to, oldest first
+	explicit bool    // link was set by SetLink
+	dials    uint64  // dial count, used to seed each connection's random streams
+	ends     []*Conn // receiving ends on this path, oldest first
 
 	mu   sync.Mutex
-	busy int64 // guarded by mu; until when all that was sent is being sent
+	busy int64 // guarded by mu; time at which queued data finishes transmitting
 }
 
-// silent reports whether nothing gets through.
+// silent reports whether the path blocks all traffic.
 func (p *path) silent() bool { return p.dead() || p.from.paused.Load() }
 
-// dead is silent but for a pause of the sender, whose kernel goes on.
+// dead is like silent, but ignores a paused sender, whose kernel still responds.
 func (p *path) dead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
 
-// Sizes of what arrives as one: a Write of more is several segments. On a link
-// with a limit they are 10 ms of it, and at least what an Ethernet frame carries.
+// Segment size limits. Larger writes are split. On a link with limited bandwidth, a segment
+// holds 10 ms of data, but no less than one Ethernet frame.
 const (
 	maxSegmentBytes = 64 << 10
 	minSegmentBytes = 1460
@@ -67,7 +69,8 @@ func (p *path) segmentBytes() int {
 	return maxSegmentBytes
 }
 
-// transmit queues size bytes behind all others of the link.
+// transmit queues size bytes on the link and returns the time at which their transmission
+// ends.
 func (p *path) transmit(now int64, size, bandwidth int) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,11 +6,10 @@ import (
 	"time"
 )
 
-// defaultBacklog is net.core.somaxconn of Linux: connections that wait for
-// Accept.
+// defaultBacklog is the accept queue limit. It matches net.core.somaxconn on Linux.
 const defaultBacklog = 4096
 
-// Listener accepts the connections to one port of a host.
+// Listener accepts connections on one port of a host.
 type Listener struct {
 	// Immutable.
 	network *Network
@@ -22,11 +21,12 @@ type Listener struct {
 	backlog  int
 	blocking bool
 	closed   bool
-	queue    []knock // guarded by mu; at most backlog
+	queue    []pendingConn // guarded by mu; at most backlog
 }
 
-// knock is a connection that waits for Accept, and from when it can be accepted.
-type knock struct {
+// pendingConn is a connection in the accept queue, with the time at which it can be
+// accepted.
+type pendingConn struct {
 	conn *Conn
 	at   int64
 }
@@ -54,7 +54,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// acceptable is when Accept has something to do.
+// acceptable returns the time at which a blocked Accept must retry.
 func (l *Listener) acceptable() int64 {
 	switch {
 	case l.closed:
@@ -65,7 +65,7 @@ func (l *Listener) acceptable() int64 {
 	return l.queue[0].at
 }
 
-// offer queues a new connection. It reports false when there is no room.
+// offer queues a new connection. It returns false if the backlog is full.
 func (l *Listener) offer(c *Conn, now, at int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,7 +73,7 @@ func (l *Listener) offer(c *Conn, now, at int64) bool {
 		return false
 	}
 	c.blocking = l.blocking
-	l.queue = append(l.queue, knock{c, at})
+	l.queue = append(l.queue, pendingConn{c, at})
 	l.wake(now)
 	return true
 }
@@ -103,9 +103,9 @@ func (l *Listener) Close() error {
 	return nil
 }
 
-// stop ends Accept. It returns the connections that were not accepted, and whether the
-// listener was open.
-func (l *Listener) stop(now int64) (left []knock, open bool) {
+// stop closes the listener and wakes Accept. It returns the connections that were not
+// accepted, and whether the listener was open.
+func (l *Listener) stop(now int64) (left []pendingConn, open bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -119,15 +119,15 @@ func (l *Listener) stop(now int64) (left []knock, open bool) {
 // Addr implements net.Listener. It is a *net.TCPAddr with the host's own IP.
 func (l *Listener) Addr() net.Addr { return l.addr }
 
-// SetBlocking is Conn.SetBlocking for all connections that come from now on.
+// SetBlocking applies Conn.SetBlocking to all future connections.
 func (l *Listener) SetBlocking(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.blocking = on
 }
 
-// SetBacklog sets how many connections may wait for Accept. Default 4096. Beyond
-// it TCP does not answer, so the others try again after 1 s, 3 s, 7 s ….
+// SetBacklog sets the size of the accept queue. The default is 4096. When the queue is
+// full, dials get no response and retry after 1 s, 3 s, 7 s and so on.
 func (l *Listener) SetBacklog(conns int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,25 +1,26 @@
 package network
 
-// What balancers, firewalls and NATs do to connections that are up. match gets
-// the host that dialed and the one that accepted; it is called under a lock and
-// must not call the Network. Each method returns how many connections matched.
+// The methods in this file simulate the effects of load balancers, firewalls and NATs on
+// established connections. match receives the names of the dialing and accepting hosts. It
+// runs under a lock and must not call the Network. Each method returns the number of
+// matching connections.
 
-// Reset ends connections with a reset for both ends.
+// Reset sends a reset to both ends of each matching connection.
 func (n *Network) Reset(match func(from, to string) bool) int {
-	return n.meddle(match, func(k *circuit, now int64) {
+	return n.forEachMatch(match, func(k *circuit, now int64) {
 		k.ends[0].resetAt(now, now)
 		k.ends[1].resetAt(now, now)
 	})
 }
 
-// Truncate ends connections in the middle of a frame: the last segment that is
-// on its way arrives by half, and then both ends read io.EOF. When nothing is on
-// its way, that becomes of the next Write.
+// Truncate closes connections in the middle of a frame. Only half of the last segment in
+// flight arrives, and then both ends read io.EOF. If nothing is in flight, the next Write
+// is truncated instead.
 func (n *Network) Truncate(match func(from, to string) bool) int {
-	return n.meddle(match, func(k *circuit, now int64) {
+	return n.forEachMatch(match, func(k *circuit, now int64) {
 		cut := false
 		for i := range k.ends {
-			if q := k.ends[i].in.cargo; q != nil {
+			if q := k.ends[i].in.buffer; q != nil {
 				cut = q.halve(now) || cut
 			}
 		}
@@ -31,30 +32,30 @@ func (n *Network) Truncate(match func(from, to string) bool) int {
 	})
 }
 
-// Silence has connections swallow all, for good. Both ends stay open, as over a
-// cut; later connections are not affected.
+// Silence permanently drops all traffic on the matching connections, but leaves both ends
+// open. New connections are not affected.
 func (n *Network) Silence(match func(from, to string) bool) int {
-	return n.meddle(match, func(k *circuit, now int64) {
+	return n.forEachMatch(match, func(k *circuit, now int64) {
 		for i := range k.ends {
 			k.ends[i].in.fate = lost
 			k.ends[i].in.hold(now)
 		}
-		k.watch(now)
+		k.updateTimeouts(now)
 	})
 }
 
-// Rebind is what a NAT does that has forgotten a connection: the accepting side gets
-// nothing any more, and the dialing side gets a reset when it next sends something, as
-// it comes from another address.
+// Rebind simulates an expired NAT mapping. The accepting side receives nothing more. The
+// dialing side receives a reset when it next sends data, because its source address has
+// changed.
 func (n *Network) Rebind(match func(from, to string) bool) int {
-	return n.meddle(match, func(k *circuit, now int64) {
+	return n.forEachMatch(match, func(k *circuit, now int64) {
 		k.ends[0].in.fate, k.ends[1].in.fate = lost, refused
 		k.ends[0].in.hold(now)
-		k.watch(now)
+		k.updateTimeouts(now)
 	})
 }
 
-func (n *Network) meddle(match func(from, to string) bool, f func(k *circuit, now int64)) (count int) {
+func (n *Network) forEachMatch(match func(from, to string) bool, f func(k *circuit, now int64)) (count int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := n.now()

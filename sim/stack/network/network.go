@@ -8,35 +8,35 @@ import (
 	"time"
 )
 
-// Network is a set of hosts and the links between them. Any goroutine may call
-// its methods; none of them waits. Make it inside the bubble that uses it.
+// Network is a set of hosts and the links between them. Its methods are safe for concurrent
+// use and never wait for time to pass. Create it inside the bubble that uses it.
 type Network struct {
 	// Immutable.
 	seed  uint64
-	epoch time.Time // moments count from here
+	epoch time.Time // origin of all internal timestamps
 
-	mu     sync.Mutex // never held across a wait, and always taken before that of a circuit
-	hosts  []*Host    // guarded by mu, in the order of their making
+	mu     sync.Mutex // never held across a wait; acquired before any circuit.mu
+	hosts  []*Host    // guarded by mu; in creation order
 	byName map[string]*Host
 	byIP   map[string]*Host
-	paths  []*path // guarded by mu, in the order of their making
+	paths  []*path // guarded by mu; in creation order
 	byEnds map[[2]*Host]*path
 	rule   func(from, to string) Link
-	first  *circuit // guarded by mu; list of all that are up, oldest first
+	first  *circuit // guarded by mu; list of open circuits, oldest first
 	last   *circuit
-	past   Stats // guarded by mu; of circuits that are over
+	past   Stats // guarded by mu; totals of closed circuits
 }
 
-// Stats counts what went over a Network since New.
+// Stats holds the traffic totals of a Network.
 type Stats struct {
 	Segments uint64 // written, not necessarily read
 	Bytes    uint64
 	Conns    int // not yet closed at both ends
 }
 
-// New makes a network without hosts. The same seed and the same order of calls
-// make the same latencies and losses. Each connection draws from streams of its
-// own, so one more host, link or connection does not change what others draw.
+// New returns a network with no hosts. The same seed and sequence of calls produce the same
+// latencies and losses. Each connection has its own random streams, so adding a host, link
+// or connection does not affect the others.
 func New(seed uint64) *Network {
 	return &Network{
 		seed:   seed,
@@ -48,10 +48,10 @@ func New(seed uint64) *Network {
 	}
 }
 
-// now is the moment that it is, above 0.
+// now returns the current timestamp, which is always positive.
 func (n *Network) now() int64 { return int64(time.Since(n.epoch)) }
 
-// moment is t as one; the zero Time is 0, which is none.
+// moment converts t to a timestamp. The zero Time becomes 0, which means unset.
 func (n *Network) moment(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -59,8 +59,8 @@ func (n *Network) moment(t time.Time) int64 {
 	return max(int64(t.Sub(n.epoch)), 1)
 }
 
-// SetLink sets the link from one host to another, for open connections too.
-// The other direction is a link of its own.
+// SetLink sets the conditions from one host to another, including for open connections. It
+// does not affect the reverse direction.
 func (n *Network) SetLink(from, to string, l Link) {
 	p := n.between(from, to)
 	n.mu.Lock()
@@ -69,10 +69,9 @@ func (n *Network) SetLink(from, to string, l Link) {
 	p.link.Store(&l)
 }
 
-// SetDefault has rule make all links that SetLink did not set, but for those of
-// a host to itself. It is called once for each, when the link is first needed
-// and under a lock: it must be a function of its arguments and not call the
-// Network. Before SetDefault links are the zero Link.
+// SetDefault sets the rule for links that SetLink has not configured, except those from a
+// host to itself. Without a rule, such links are the zero Link. The rule is called once per
+// link, under a lock. It must be deterministic and must not call the Network.
 func (n *Network) SetDefault(rule func(from, to string) Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -99,7 +98,8 @@ func (n *Network) between(from, to string) *path {
 	return n.path(a, b)
 }
 
-// path needs mu.
+// path returns the path between two hosts, creating it if necessary. The caller must hold
+// mu.
 func (n *Network) path(from, to *Host) *path {
 	key := [2]*Host{from, to}
 	p := n.byEnds[key]
@@ -112,31 +112,32 @@ func (n *Network) path(from, to *Host) *path {
 	return p
 }
 
-// stream needs mu. dial and side distinguish the streams of one path.
+// stream creates a stream with its own random source, which is seeded from the hosts, dial
+// and side. The caller must hold mu.
 func (n *Network) stream(from, to *Host, dial, side uint64) stream {
 	h := fnv.New64a()
 	h.Write([]byte(from.name + "\x00" + to.name))
 	return stream{path: n.path(from, to), draws: *rand.NewPCG(n.seed^h.Sum64(), dial<<1|side)}
 }
 
-// Cut loses all that goes from one host to another, from now on and including what is
-// on its way. Connections stay until a side gives up: the programs, or the kernels
-// after 150 s when idle and 924 s with data to send.
+// Cut drops all traffic from one host to another, including data in flight. Connections
+// stay open until a program closes them or they time out, after 150 s if idle and 924 s
+// with unacknowledged data.
 func (n *Network) Cut(from, to string) {
 	if p := n.between(from, to); !p.cut.Swap(true) {
 		n.along(p, func(c *Conn, now int64) { c.in.hold(now) })
 	}
 }
 
-// Join undoes Cut. What was lost is sent again when TCP next tries, which is the
-// later the longer the cut has lasted.
+// Join undoes Cut. Lost data arrives after the next TCP retransmission, so recovery takes
+// longer after a long cut.
 func (n *Network) Join(from, to string) {
 	if p := n.between(from, to); p.cut.Swap(false) {
 		n.along(p, func(c *Conn, now int64) { c.resume(now, true) })
 	}
 }
 
-// along calls f for each end that p leads to.
+// along calls f for each receiving end on path p.
 func (n *Network) along(p *path, f func(c *Conn, now int64)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -144,12 +145,12 @@ func (n *Network) along(p *path, f func(c *Conn, now int64)) {
 	for _, c := range p.ends {
 		c.circuit.mu.Lock()
 		f(c, now)
-		c.circuit.watch(now)
+		c.circuit.updateTimeouts(now)
 		c.circuit.mu.Unlock()
 	}
 }
 
-// Stats returns the counts up to now.
+// Stats returns the current traffic totals.
 func (n *Network) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -170,8 +171,8 @@ func (s *Stats) add(k *circuit) {
 	}
 }
 
-// remember needs mu.
-func (n *Network) remember(k *circuit) {
+// addCircuit registers an established circuit. The caller must hold mu.
+func (n *Network) addCircuit(k *circuit) {
 	k.up = true
 	if k.prev = n.last; k.prev != nil {
 		k.prev.next = k
@@ -185,14 +186,14 @@ func (n *Network) remember(k *circuit) {
 	}
 }
 
-// forget takes a circuit out whose ends are both closed.
-func (n *Network) forget(k *circuit) {
+// removeCircuit unregisters a circuit after both its ends have closed.
+func (n *Network) removeCircuit(k *circuit) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.drop(k)
 }
 
-// drop needs mu.
+// drop is like removeCircuit, but the caller must hold mu.
 func (n *Network) drop(k *circuit) {
 	if !k.up {
 		return

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Process is what one life of a host opens sockets with. Go cannot kill
-// goroutines, so those of a crashed program go on; as long as they have its
-// Process and not the Host, they cannot talk again after Restart.
+// Process opens sockets for one run of a program on a host. Go cannot kill the goroutines
+// of a crashed program. If the program uses its Process instead of the Host, those
+// goroutines cannot reach the network after Restart.
 type Process struct {
 	host *Host
 	over chan struct{} // closed when the process dies, under Network.mu
@@ -29,9 +29,9 @@ func (p *Process) dead() bool {
 	}
 }
 
-// Listen opens a *Listener. The host in address may be empty, 0.0.0.0, the
-// host's own IP or name, or localhost: all are the same. Port 0 picks one. A port
-// that is taken is syscall.EADDRINUSE.
+// Listen returns a *Listener. The host part of address may be empty, 0.0.0.0, localhost, or
+// the host's own name or IP; all are equivalent. Port 0 selects a free port. If the port is
+// in use, the error wraps syscall.EADDRINUSE.
 func (p *Process) Listen(network, address string) (net.Listener, error) {
 	h, n := p.host, p.host.network
 	fail := func(addr net.Addr, err error) (net.Listener, error) {
@@ -64,7 +64,7 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	return l, nil
 }
 
-// pick needs Network.mu.
+// pick returns the next free ephemeral port. The caller must hold Network.mu.
 func (h *Host) pick() int {
 	for {
 		if h.port++; h.port > 65535 {
@@ -76,7 +76,7 @@ func (h *Host) pick() int {
 	}
 }
 
-// opened are the listeners by port. It needs Network.mu.
+// opened returns the host's listeners in port order. The caller must hold Network.mu.
 func (h *Host) opened() []*Listener {
 	all := make([]*Listener, 0, len(h.listeners))
 	for _, port := range slices.Sorted(maps.Keys(h.listeners)) {
@@ -85,17 +85,16 @@ func (h *Host) opened() []*Listener {
 	return all
 }
 
-// How long TCP waits for the answer to its first SYN, RFC 6298 §2, and to its
-// last; each wait is twice the one before. Linux gives up after 127 s
-// (net.ipv4.tcp_syn_retries, 6).
+// The timeouts for the first and last SYN. The timeout doubles on each retry (RFC 6298 §2).
+// Linux gives up after 127 s (net.ipv4.tcp_syn_retries = 6).
 const (
-	firstKnock = time.Second
-	lastKnock  = 64 * time.Second
+	firstSYNTimeout = time.Second
+	lastSYNTimeout  = 64 * time.Second
 )
 
-// DialContext opens a *Conn to "host:port", where host is a name or an IP of the
-// network. It takes a round trip. A port without a listener is syscall.ECONNREFUSED;
-// silence lasts until ctx ends, or 127 s.
+// DialContext opens a *Conn to "host:port", where host is the name or IP of a simulated
+// host. It takes one round trip. It fails with syscall.ECONNREFUSED if nothing is
+// listening. If the host is unreachable, it blocks for 127 s or until ctx is done.
 func (p *Process) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	to, port, err := p.host.resolve(network, address)
 	if err != nil {
@@ -105,8 +104,8 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 	if to.prompt.Load() {
 		return k.connect(to, port)
 	}
-	for wait := firstKnock; wait <= lastKnock; wait *= 2 {
-		trip, answered := k.knock()
+	for wait := firstSYNTimeout; wait <= lastSYNTimeout; wait *= 2 {
+		trip, answered := k.sendSYN()
 		if !answered {
 			trip = wait
 		}
@@ -130,7 +129,7 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 	return nil, k.fail(syscall.ETIMEDOUT)
 }
 
-// connect is a dial to a prompt host.
+// connect dials a host that has SetPrompt enabled.
 func (k *circuit) connect(to *Host, port int) (net.Conn, error) {
 	if k.ends[0].in.silent() || k.ends[1].in.silent() {
 		return nil, k.fail(os.ErrDeadlineExceeded)
@@ -165,7 +164,7 @@ func (p *Process) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// circuit makes one that is not up yet.
+// circuit creates a circuit that is not yet established.
 func (n *Network) circuit(p *Process, to *Host, port int) *circuit {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -183,9 +182,9 @@ func (n *Network) circuit(p *Process, to *Host, port int) *circuit {
 	return k
 }
 
-// knock sends a SYN. It returns when the answer will be here, unless one of them
-// is lost.
-func (k *circuit) knock() (trip time.Duration, answered bool) {
+// sendSYN returns the round-trip time of a handshake attempt. answered is false if the SYN
+// or its response is lost.
+func (k *circuit) sendSYN() (trip time.Duration, answered bool) {
 	for i := range k.ends {
 		s := &k.ends[i].in
 		l := s.path.link.Load()
@@ -197,8 +196,8 @@ func (k *circuit) knock() (trip time.Duration, answered bool) {
 	return trip, true
 }
 
-// establish ends the handshake. When the answer is none, it is neither done nor
-// an error.
+// establish completes the handshake. It returns false and a nil error if the host does not
+// respond.
 func (n *Network) establish(k *circuit, to *Host, port int) (done bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -221,7 +220,7 @@ func (n *Network) establish(k *circuit, to *Host, port int) (done bool, err erro
 		at += there.trip(there.path.link.Load())
 	}
 	if done = l.offer(&k.ends[1], now, at); done {
-		n.remember(k)
+		n.addCircuit(k)
 	}
 	return done, nil
 }

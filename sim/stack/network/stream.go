@@ -5,51 +5,50 @@ import (
 	"time"
 )
 
-// stream is one direction of a connection: what was written at one end and not
-// read at the other. Segments carry the moment of their arrival, which is
-// decided when they are written; nothing happens in between. It is guarded by
-// its circuit's mutex.
+// stream is one direction of a connection. It holds the data that has been written but not
+// read. Each segment's arrival time is decided when it is written, so no work is needed
+// while it is in flight. A stream is guarded by its circuit's mutex.
 type stream struct {
-	path    *path
-	draws   rand.PCG // of this stream alone
-	fate    fate
-	cargo   *cargo // nil when there is nothing unread
-	instant int64  // what is sent at this moment arrives at it: see SetPrompt
-	newest  int64  // arrival of what was sent last: nothing overtakes it
-	fin     int64  // when the end arrives; 0: not sent
-	rst     int64  // when a reset arrives; 0: not sent
-	stalled int64  // since when a lost segment is sent again and again; 0: none is
-	adrift  int    // bytes of it for an end that is no more: they have no cargo
+	path       *path
+	draws      rand.PCG // private random source
+	fate       fate
+	buffer     *segmentBuffer // nil if there is no unread data
+	instant    int64          // data sent at this time arrives without delay; see SetPrompt
+	newest     int64          // arrival time of the last segment, used to preserve order
+	fin        int64          // arrival time of the FIN; 0 if not sent
+	rst        int64          // arrival time of the reset; 0 if not sent
+	stalled    int64          // time at which retransmissions began; 0 if not stalled
+	unbuffered int            // bytes sent to a closed end, which are counted but not buffered
 
 	segments, bytes uint64
 }
 
-// fate is what a middlebox does to one stream, for good.
+// fate is the permanent effect of a middlebox on a stream.
 type fate uint8
 
 const (
 	through fate = iota
-	halved       // the next write arrives by half, and then the end
-	refused      // whatever is sent is answered with a reset
+	halved       // half of the next write arrives, followed by a FIN
+	refused      // any write triggers a reset
 	lost         // nothing arrives
 )
 
-// retryAfter is the first of TCP's retransmission timeouts, each twice the one
-// before; RFC 6298 asks for 1 s, Linux takes 200 ms (TCP_RTO_MIN).
+// retryAfter is the initial retransmission timeout, which doubles on each retry. RFC 6298
+// recommends 1 s, but Linux uses 200 ms (TCP_RTO_MIN).
 const retryAfter = 200 * time.Millisecond
 
-// maxRetryAfter is the last: TCP_RTO_MAX of Linux.
+// maxRetryAfter is the maximum retransmission timeout, TCP_RTO_MAX on Linux.
 const maxRetryAfter = 120 * time.Second
 
 func (s *stream) silent() bool { return s.fate == lost || s.path.silent() }
 
-// chance draws whether something happens that is so likely.
+// chance returns true with the given probability.
 func (s *stream) chance(likely float64) bool { return likely > 0 && s.draw() < likely }
 
-// draw is a number in [0, 1).
+// draw returns a random number in [0, 1).
 func (s *stream) draw() float64 { return float64(s.draws.Uint64()>>11) / (1 << 53) }
 
-// trip draws how long a segment takes that is not lost.
+// trip returns a random transit time for a segment that is not lost.
 func (s *stream) trip(l *Link) int64 {
 	d := max(l.Latency, minLatency)
 	if l.Jitter > 0 {
@@ -58,7 +57,7 @@ func (s *stream) trip(l *Link) int64 {
 	return int64(d)
 }
 
-// arrival decides when something of size bytes arrives that is sent now.
+// arrival returns the arrival time of size bytes sent now.
 func (s *stream) arrival(now int64, size int) int64 {
 	if s.silent() {
 		if s.stalled == 0 {
@@ -78,7 +77,7 @@ func (s *stream) arrival(now int64, size int) int64 {
 	return s.newest
 }
 
-// delay draws how long a segment takes, with all that is lost of it on the way.
+// delay returns a random transit time for a segment, including retransmissions.
 func (s *stream) delay(l *Link) int64 {
 	d := s.trip(l)
 	for retry := retryAfter; retry < maxRetryAfter && s.chance(l.Loss); retry *= 2 {
@@ -87,13 +86,12 @@ func (s *stream) delay(l *Link) int64 {
 	return d
 }
 
-// put sends p. It reports whether that changes when the reader has something to
-// do.
+// put sends p and reports whether the reader's wakeup time may have changed.
 func (s *stream) put(p []byte, now int64) bool {
-	if s.cargo == nil {
-		s.cargo = cargoPool.Get().(*cargo)
+	if s.buffer == nil {
+		s.buffer = bufferPool.Get().(*segmentBuffer)
 	}
-	q := s.cargo
+	q := s.buffer
 	first := q.passed == len(q.marks)
 	for len(p) > 0 {
 		segment := p[:min(len(p), s.path.segmentBytes())]
@@ -109,46 +107,46 @@ func (s *stream) put(p []byte, now int64) bool {
 	return first
 }
 
-// take reads what has arrived.
-func (s *stream) take(p []byte, now int64) int {
-	q := s.cargo
-	if q == nil || !q.land(now) {
+// readArrived copies data that has arrived into p.
+func (s *stream) readArrived(p []byte, now int64) int {
+	q := s.buffer
+	if q == nil || !q.advance(now) {
 		return 0
 	}
 	if slice := s.path.link.Load().Slice; slice > 0 && slice < len(p) {
 		p = p[:slice]
 	}
-	n := q.take(p)
+	n := q.readArrived(p)
 	if q.read == len(q.bytes) {
 		s.drop()
 	}
 	return n
 }
 
-// drop forgets what is unread.
+// drop discards all unread data.
 func (s *stream) drop() {
-	if s.cargo != nil {
-		s.cargo.recycle()
-		s.cargo = nil
+	if s.buffer != nil {
+		s.buffer.recycle()
+		s.buffer = nil
 	}
 }
 
-// unread is how many bytes are on their way or wait for the reader.
+// unread returns the number of bytes that are in flight or waiting to be read.
 func (s *stream) unread() int {
-	if s.cargo == nil {
-		return s.adrift
+	if s.buffer == nil {
+		return s.unbuffered
 	}
-	return len(s.cargo.bytes) - s.cargo.read
+	return len(s.buffer.bytes) - s.buffer.read
 }
 
-// arrived reports whether there is something to read now.
-func (s *stream) arrived(now int64) bool { return s.cargo != nil && s.cargo.land(now) }
+// arrived reports whether data is available to read.
+func (s *stream) arrived(now int64) bool { return s.buffer != nil && s.buffer.advance(now) }
 
-// next is when the reader has something to do.
+// next returns the time of the reader's next event.
 func (s *stream) next() int64 {
 	at := int64(never)
-	if s.cargo != nil {
-		at = s.cargo.next()
+	if s.buffer != nil {
+		at = s.buffer.next()
 	}
 	if s.fin > 0 {
 		at = min(at, s.fin)
@@ -159,10 +157,10 @@ func (s *stream) next() int64 {
 	return at
 }
 
-// hold loses all that has not arrived by now: the path went silent. TCP sends it
-// again and again, but for a reset.
+// hold stalls everything in flight because the path has gone silent. Data and FINs will be
+// retransmitted, but a reset is lost.
 func (s *stream) hold(now int64) {
-	held := s.cargo != nil && s.cargo.postpone(now, never)
+	held := s.buffer != nil && s.buffer.postpone(now, never)
 	if s.fin > now {
 		s.fin, held = never, true
 	}
@@ -174,8 +172,8 @@ func (s *stream) hold(now int64) {
 	}
 }
 
-// release sends again what was held, at TCP's next attempt or, when the sender
-// had only been paused, at once. It returns when that arrives, or 0.
+// release resends held data at the next retransmission, or immediately if the sender was
+// only paused. It returns the arrival time, or 0 if nothing was released.
 func (s *stream) release(now int64, retransmit bool) int64 {
 	if s.stalled == 0 || s.silent() {
 		return 0
@@ -184,15 +182,15 @@ func (s *stream) release(now int64, retransmit bool) int64 {
 	if retransmit {
 		at = nextRetry(s.stalled, now)
 	}
-	s.stalled, s.adrift = 0, 0
+	s.stalled, s.unbuffered = 0, 0
 	l := s.path.link.Load()
-	if l.Bandwidth > 0 { // not behind the others: they do not wait for it
+	if l.Bandwidth > 0 { // bypass the link's queue so that other streams do not wait
 		at += transmission(s.unread(), l.Bandwidth)
 	}
 	s.newest = max(s.newest, at+s.delay(l))
 	at = s.newest
-	if s.cargo != nil {
-		s.cargo.postpone(now, at)
+	if s.buffer != nil {
+		s.buffer.postpone(now, at)
 	}
 	if s.fin == never {
 		s.fin = at
@@ -200,10 +198,10 @@ func (s *stream) release(now int64, retransmit bool) int64 {
 	return at
 }
 
-// lose forgets what has not arrived by now: its sender is no more.
+// lose discards everything in flight, because the sender no longer exists.
 func (s *stream) lose(now int64) {
-	if s.cargo != nil {
-		if !s.cargo.lose(now) {
+	if s.buffer != nil {
+		if !s.buffer.lose(now) {
 			s.drop()
 		}
 	}
@@ -213,7 +211,7 @@ func (s *stream) lose(now int64) {
 	s.stalled = 0
 }
 
-// nextRetry is when TCP sends a segment again that was first sent at since.
+// nextRetry returns the next retransmission time for a segment first sent at since.
 func nextRetry(since, now int64) int64 {
 	wait := retryAfter
 	for since += int64(wait); since < now; since += int64(wait) {

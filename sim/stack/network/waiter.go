@@ -6,25 +6,24 @@ import (
 	"time"
 )
 
-// never is a moment that does not come. Moments are nanoseconds since the
-// network's epoch, and above 0.
+// never is a timestamp that is never reached. Timestamps are positive nanoseconds since the
+// network's epoch.
 const never = math.MaxInt64
 
-// waiter is what one kind of call of one socket waits with: Read, Write or Accept. A
-// single timer, made at the first wait, does for all that will happen at a known
-// moment: a change of that moment moves the timer. So a segment costs one wake of its
-// reader, and nothing costs a goroutine. All of it is guarded by the mutex that is
-// passed in.
+// waiter blocks one kind of call (Read, Write or Accept) on one socket. It uses a single
+// timer, which is reset whenever the time of the next event changes. A segment therefore
+// costs one wakeup and no goroutine. All fields are guarded by the mutex passed to the
+// methods.
 type waiter struct {
 	timer    *time.Timer
-	now      chan struct{} // what happens at once: a timer would fire after synctest.Wait only; never closed
+	now      chan struct{} // immediate wakeups, because a timer would fire only after synctest.Wait; never closed
 	asleep   bool
-	busy     bool       // a call is under way
-	turn     *sync.Cond // of further calls; nil until there was one
+	busy     bool       // a call is in progress
+	turn     *sync.Cond // queues concurrent calls; created on demand
 	deadline int64      // 0: none
 }
 
-// enter takes the turn: calls of one kind come one after the other, as in
+// enter waits for any call in progress. Calls of the same kind are serialized, as in
 // package net.
 func (w *waiter) enter(mu *sync.Mutex) {
 	for w.busy {
@@ -43,8 +42,8 @@ func (w *waiter) leave() {
 	}
 }
 
-// sleep gives mu up until the moment at, which set may change meanwhile. It may
-// return early.
+// sleep releases mu until the time at, which set may change in the meantime. It may return
+// early.
 func (w *waiter) sleep(mu *sync.Mutex, now, at int64) {
 	if w.timer == nil {
 		w.timer, w.now = time.NewTimer(time.Hour), make(chan struct{}, 1)
@@ -68,7 +67,7 @@ func (w *waiter) set(now, at int64) {
 		case w.now <- struct{}{}:
 		default:
 		}
-	case at == never: // no timer at all, so that a bubble can see a deadlock
+	case at == never: // stop the timer so that synctest can detect a deadlock
 		w.timer.Stop()
 	default:
 		w.timer.Reset(time.Duration(at - now))

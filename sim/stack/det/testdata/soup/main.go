@@ -1,6 +1,6 @@
-// Soup is a little of all whose order Go leaves open: selects, timers of one
-// moment, maps, mutexes, yields, random numbers, and garbage to interrupt it. It
-// prints what came of that.
+// Soup exercises the sources of nondeterminism in Go: select, simultaneous
+// timers, maps, mutexes, yields, random numbers and garbage collection. It
+// prints the result.
 package main
 
 import (

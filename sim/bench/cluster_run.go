@@ -14,25 +14,25 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// clusterStory is what the phases play with: a cluster and its clients. Owned
-// by run.
-type clusterStory struct {
-	// Immutable after newClusterStory.
+// clusterRun holds the cluster and the clients that the phases operate on. It is owned by
+// run.
+type clusterRun struct {
+	// Immutable after newClusterRun.
 	cluster  *cluster
 	options  clusterOptions
 	progress io.Writer
 	swarm    *swarm
 	clients  *roamers
-	empty    clusterWeight // of the nodes without clients
+	empty    clusterWeight // baseline usage without clients
 
-	number uint32 // of the next message on each channel
+	number uint32 // sequence number of the next message on each channel
 }
 
-func newClusterStory(ctx context.Context, c *cluster, o clusterOptions, progress io.Writer) (*clusterStory, error) {
-	s := &clusterStory{cluster: c, options: o, progress: progress}
+func newClusterRun(ctx context.Context, c *cluster, o clusterOptions, progress io.Writer) (*clusterRun, error) {
+	s := &clusterRun{cluster: c, options: o, progress: progress}
 	var err error
-	// What made the cluster is no cost of clients.
-	if s.empty, err = c.weigh(ctx, o.rest); err != nil {
+	// Take a baseline so that cluster startup is not attributed to clients.
+	if s.empty, err = c.measureMemory(ctx, o.rest); err != nil {
 		return nil, err
 	}
 	at := c.servers[0].Edge
@@ -49,31 +49,32 @@ func newClusterStory(ctx context.Context, c *cluster, o clusterOptions, progress
 	return s, nil
 }
 
-func (s *clusterStory) close() {
+func (s *clusterRun) close() {
 	s.clients.close()
 	s.swarm.close()
 }
 
-// clusterWait is how long all clients may take to be connected.
+// clusterWait is the timeout for all clients to connect.
 const clusterWait = 5 * time.Minute
 
-// awaitClients waits until all clients are connected and nothing has happened
-// to them for so long.
-func (s *clusterStory) awaitClients(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("not all within %v", clusterWait))
+// awaitClients waits until all clients are connected and none has changed state for the
+// given period.
+func (s *clusterRun) awaitClients(ctx context.Context, calm time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
 	defer cancel()
 	return s.clients.awaitAll(ctx, calm)
 }
 
-// clusterWeight is what all nodes hold.
+// clusterWeight is the combined resource usage of all nodes.
 type clusterWeight struct {
 	usage server.Usage
 	files float64 // open descriptors
 }
 
-// weigh has all nodes collect their garbage, and reads their memory after a rest. The
-// profile that Collect asks for takes 10 MB by itself, and they give all that back later.
-func (c *cluster) weigh(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
+// measureMemory forces a garbage collection on all nodes, waits for rest, and reads their
+// memory usage. The wait lets the nodes release the 10 MB used by the heap profile that
+// Collect requests.
+func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
 	all := c.meters()
 	all.Collect(ctx)
 	if err := pause(ctx, rest); err != nil {
@@ -86,7 +87,7 @@ func (c *cluster) weigh(ctx context.Context, rest time.Duration) (w clusterWeigh
 	return w, err
 }
 
-// sum adds a metric over all nodes.
+// sum returns the total of a metric across all nodes.
 func (c *cluster) sum(ctx context.Context, name string) (sum float64, err error) {
 	for _, m := range c.servers {
 		values, err := m.Metrics(ctx)
@@ -98,9 +99,9 @@ func (c *cluster) sum(ctx context.Context, name string) (sum float64, err error)
 	return sum, nil
 }
 
-// addWeight adds what a client weighs, once the nodes have come to rest.
-func (s *clusterStory) addWeight(ctx context.Context, r *Run) error {
-	w, err := s.cluster.weigh(ctx, s.options.rest)
+// addWeight records the memory and file descriptors used per client, after an idle period.
+func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
+	w, err := s.cluster.measureMemory(ctx, s.options.rest)
 	if err != nil {
 		return err
 	}
@@ -111,13 +112,13 @@ func (s *clusterStory) addWeight(ctx context.Context, r *Run) error {
 	return nil
 }
 
-// sessionsSettle is how long nodes may count connections that have gone.
+// sessionsSettle is how long to wait for the nodes to stop counting closed connections.
 const sessionsSettle = 5 * time.Second
 
-// addPlaces adds how many sessions a node serves for another one that their
-// clients connected to, at once and after a rest, as relays end by themselves;
-// and where the sessions are then. Other servers keep each where it came.
-func (s *clusterStory) addPlaces(ctx context.Context, r *Run) error {
+// addPlaces records the share of relayed sessions, both immediately and after an idle
+// period in which relays can end. It also records each node's share of the sessions. It
+// does nothing for other products, which do not relay.
+func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 	if s.cluster.dialect != nil {
 		return nil
 	}
@@ -145,20 +146,21 @@ func (s *clusterStory) addPlaces(ctx context.Context, r *Run) error {
 		off = max(off, math.Abs(share/due-1))
 	}
 	r.add("off_weight_percent", 100*off)
-	r.add("least_health_percent", 100*p.health) // below 100, the cluster has taken weight from a node
+	r.add("least_health_percent", 100*p.health) // below 100 if a node's weight was reduced
 	return nil
 }
 
-// clusterPlaces is where the sessions are.
+// clusterPlaces describes how sessions are distributed over the nodes.
 type clusterPlaces struct {
-	sessions []float64 // of each node
-	health   float64   // part of its weight that counts, of the node with the least
+	sessions []float64 // per node
+	health   float64   // lowest health ratio of any node
 	total    float64
 	relayed  float64
 }
 
-// places asks the nodes, until they have no connection that has gone.
-func (s *clusterStory) places(ctx context.Context) (p clusterPlaces, err error) {
+// places polls the nodes' metrics until their connection counts match the number of
+// clients, or until sessionsSettle has elapsed.
+func (s *clusterRun) places(ctx context.Context) (p clusterPlaces, err error) {
 	for began := time.Now(); ; {
 		p = clusterPlaces{health: 1}
 		for _, m := range s.cluster.servers {
@@ -179,12 +181,12 @@ func (s *clusterStory) places(ctx context.Context) (p clusterPlaces, err error) 
 		}
 	}
 	if p.total == 0 {
-		return p, errors.New("bench: the nodes count no connections")
+		return p, errors.New("bench: the nodes report no connections")
 	}
 	return p, nil
 }
 
-// addBack adds how long clients were away that came back.
+// addBack records the quantiles of the reconnect time.
 func (r *Run) addBack(h *latency.Histogram) {
 	for _, q := range []struct {
 		name string

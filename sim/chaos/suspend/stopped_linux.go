@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// still reports whether each thread of a process is stopped, or gone.
-func still(pid int) bool {
+// allThreadsStopped reports whether every thread of a process has stopped or exited.
+func allThreadsStopped(pid int) bool {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	if err != nil {
 		return false
@@ -16,9 +16,9 @@ func still(pid int) bool {
 	for _, name := range threads {
 		stat, err := os.ReadFile(name)
 		if err != nil {
-			continue // it ended meanwhile
+			continue // the thread has exited
 		}
-		_, state, _ := strings.Cut(string(stat), ") ") // behind the program's name
+		_, state, _ := strings.Cut(string(stat), ") ") // the state follows the program name
 		if !strings.HasPrefix(state, "T") && !strings.HasPrefix(state, "Z") {
 			return false
 		}
