@@ -109,11 +109,11 @@ func TestClusterRefusals(t *testing.T) {
 		"no placement":     {[]string{"--placement", "nearest"}, "--placement"},
 		"another server":   {[]string{"--compare", "bare-gws"}, "--compare"},
 		"no program":       {[]string{"--compare", "centrifugo"}, "go install"},
-		"JSON":             {[]string{"--compare", "centrifugo", "--centrifugo", "c", "--protocol", "json"}, "want proto"},
+		"JSON":             {[]string{"--compare", "centrifugo", "--centrifugo", "c", "--protocol", "json"}, "must be proto"},
 		"no rest":          {[]string{"--rest", "0s"}, "--rest"},
 		"no phase":         {[]string{"--phases", "connect,soak"}, "soak"},
 		"shared flags too": {[]string{"--payload", "1"}, "--payload"},
-		"too many files":   {[]string{"--conns", "1000000"}, "this process may open"},
+		"too many files":   {[]string{"--conns", "1000000"}, "the open file limit is"},
 	} {
 		var out bytes.Buffer
 		command := newCommand(testProgram)

@@ -153,7 +153,7 @@ func TestCrowdFailures(t *testing.T) {
 	}{
 		"no server":       {broken("serve", "echo no port >&2; exit 3"), "no port"},
 		"client ends":     {broken("crowd-client", "echo no memory >&2; exit 3"), "no memory"},
-		"some not joined": {broken("crowd-client", `echo '{"crowd":true,"joined":4,"failed":1,"error":"refused"}'; read order`), "1 of 5 connections failed, the first: refused"},
+		"some not joined": {broken("crowd-client", `echo '{"crowd":true,"joined":4,"failed":1,"error":"refused"}'; read order`), "1 of 5 connections failed; first error: refused"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		err := runCrowd(ctx, new(bytes.Buffer), io.Discard, o, c.launch)
@@ -166,7 +166,7 @@ func TestCrowdFailures(t *testing.T) {
 	silent := broken("crowd-client", `echo '{"crowd":true,"joined":5}'; read order; echo '{"crowd":true,"answered":3,"failed":2,"error":"reset"}'; read order`)
 	var out bytes.Buffer
 	err := runCrowd(t.Context(), &out, io.Discard, o, silent)
-	if err == nil || !strings.Contains(err.Error(), "3 of 5 connections answered; 2 had ended, the first: reset") || !strings.Contains(out.String(), "answered_count") {
+	if err == nil || !strings.Contains(err.Error(), "3 of 5 connections responded and 2 were closed; first error: reset") || !strings.Contains(out.String(), "answered_count") {
 		t.Errorf("some silent: got %v and %q", err, out.String())
 	}
 	o.conns = 15_000

@@ -149,14 +149,14 @@ func TestPeerFailures(t *testing.T) {
 	for name, c := range map[string]struct{ sent, want string }{
 		"status":       {"HTTP/1.1 503 Service Unavailable\r\n\r\n", "503"},
 		"accept":       {"HTTP/1.1 101 Switching Protocols\r\n\r\n", "Accept"},
-		"endless head": {"HTTP/1.1 101 " + strings.Repeat("x", maxHead), "does not end"},
+		"endless head": {"HTTP/1.1 101 " + strings.Repeat("x", maxHead), "header is too long"},
 		"refused":      {upgraded + string(messages(codec.Proto, refused)), "403 no"},
 		"close":        {upgraded + string(frame.AppendClose(nil, cause.Overload, "busy")), "1013 busy"},
 		"close empty":  {upgraded + string(frame.Append(nil, frame.Close, nil)), "without a code"},
 		"masked":       {upgraded + string(frame.AppendMasked(nil, frame.Binary, nil, [4]byte{})), "masked"},
 		"top bit":      {upgraded + "\x82\x7f\xff\xff\xff\xff\xff\xff\xff\xff", "frame of"},
 		"garbage":      {upgraded + string(frame.Append(nil, frame.Binary, []byte{0xff, 0xff})), "malformed"},
-		"endless text": {upgraded + strings.Repeat("\x00\x7f\x00\x00\x00\x00\x00\x40\x00\x00"+strings.Repeat("x", 1<<22), 3), "more than"},
+		"endless text": {upgraded + strings.Repeat("\x00\x7f\x00\x00\x00\x00\x00\x40\x00\x00"+strings.Repeat("x", 1<<22), 3), "message exceeds"},
 		"unsubscribed": {upgraded + string(messages(codec.Proto, connected(), subscribed(), ended)), "over"},
 	} {
 		s, l, peer, socket := newScripted(t, codec.Proto)

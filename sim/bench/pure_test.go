@@ -86,8 +86,8 @@ func TestResolve(t *testing.T) {
 	}
 	for bad, want := range map[string]string{
 		"wss://127.0.0.1/ws/demo":  "balancer",
-		"http://127.0.0.1/ws/demo": "want ws://",
-		"ws:///ws/demo":            "want ws://",
+		"http://127.0.0.1/ws/demo": "must have the form ws://",
+		"ws:///ws/demo":            "must have the form ws://",
 		"ws://127.0.0.1/chat":      "/ws/<tenant>",
 		"ws://127.0.0.1/ws/a.b":    "tenant",
 		"ws://127.0.0.1/ws/health": "reserved",

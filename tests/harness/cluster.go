@@ -30,8 +30,14 @@ channels:
 
 // EvictionErrors lists the ERROR messages expected during an eviction, from both the
 // cluster and the evicted node.
-var EvictionErrors = []string{"cluster event", "evicted while running; the node keeps its connections and registers again",
-	"other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined"}
+var EvictionErrors = []string{
+	"cluster event",
+	"evicted while running; the node keeps its connections and registers again",
+	"other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined",
+	// Released versions log the last two messages with this wording.
+	"evicted while running; clients are told to reconnect",
+	"others hold this incarnation of the node for dead; its connections are not accounted for any more",
+}
 
 // DrainTime is the timeout for a node to drain.
 const DrainTime = 3 * time.Minute
