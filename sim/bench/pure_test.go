@@ -42,7 +42,7 @@ func TestValidate(t *testing.T) {
 	}
 	o = goodOptions()
 	o.conns = maxConns
-	if err := o.validate(); err == nil || !strings.Contains(err.Error(), "files") {
+	if err := o.validate(); err == nil || !strings.Contains(err.Error(), "open file limit") {
 		t.Errorf("more connections than files: got %v", err)
 	}
 }
