@@ -52,9 +52,9 @@ func TestDirectToUserAndSession(t *testing.T) {
 func TestDirectToNobody(t *testing.T) {
 	nc := natstest.Connect(t, openFabric(t, testConfig(), newRecorder()).URL())
 	for subject, want := range map[string]string{
-		"hw.user.acme." + strings.Repeat("u", 256): "user has 256 bytes",
+		"hw.user.acme." + strings.Repeat("u", 256): "user is 256 bytes long",
 		"hw.user.acme.a%0Ab":                       "control characters",
-		"hw.user.acme":                             "user has 0 bytes",
+		"hw.user.acme":                             "user is 0 bytes long",
 		"hw.session.acme.a.b":                      "session",
 		"hw.session.ac|me.s1":                      "tenant",
 	} {

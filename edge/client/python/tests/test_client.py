@@ -307,9 +307,9 @@ class Connecting(unittest.TestCase):
                 ({"url": "ws://127.0.0.1:8080/ws//b"}, "expected the path"),
                 ({"url": ["ws://a/ws/demo", "wss://b/ws/demo"]}, "all URLs must use the same scheme"),
                 ({"url": []}, "at least one"),
-                ({"url": "ws://ann:secret@a/ws/demo"}, "no user"),
-                ({"url": URL, "on_state": nothing}, "plain function"),
-                ({"url": URL, "connect_timeout": 0}, "above 0"),
+                ({"url": "ws://ann:secret@a/ws/demo"}, "must not contain credentials"),
+                ({"url": URL, "on_state": nothing}, "regular function"),
+                ({"url": URL, "connect_timeout": 0}, "positive number of seconds"),
                 ({"url": URL, "headers": {"A": "b\r\nC: d"}}, "line break"),
             ]
             for options, why in wrong:

@@ -198,10 +198,10 @@ class Servers(unittest.IsolatedAsyncioTestCase):
         for answer, why in (
             (b"HTTP/1.1 503 X\r\nRetry-After: 7\r\nContent-Length: %d\r\n\r\n%s" % (len(full), full), "suspended True: .* responded with 503 full: this node holds"),
             (b"HTTP/1.1 403 Forbidden\r\n\r\n<html>", "suspended False: .* responded with 403: Forbidden .the response is not from hawser; check that '/ws/demo'"),
-            (b"HTTP/1.0 502 Bad Gateway\r\n\r\nno backend\n", "suspended False: .*'no backend' .*does the proxy"),
+            (b"HTTP/1.0 502 Bad Gateway\r\n\r\nno backend\n", "suspended False: .*'no backend' .*check that the proxy can reach a node"),
             (b"HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: x\r\n\r\n", "suspended False: .*not hawser"),
             (b"HTTP/1.1 503 X\r\nTransfer-Encoding: chunked\r\n\r\n9;a=b\r\n%s\r\n%x\r\n%s\r\n0\r\n\r\n" % (full[:9], len(full) - 9, full[9:]), "503 full: this node"),
-            (b"HTTP/1.1 103 Early Hints\r\n\r\n" * 1000, "suspended False: .*no HTTP"),
+            (b"HTTP/1.1 103 Early Hints\r\n\r\n" * 1000, "suspended False: .*does not serve HTTP"),
             (b"SSH-2.0-OpenSSH\r\n", "suspended False: .*does not serve HTTP .it may require TLS"),
             (b"", "suspended False: .*the server ended the connection without a response .the port may require TLS"),
         ):
