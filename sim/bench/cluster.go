@@ -46,7 +46,7 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 			"Clients keep their resume tokens, reconnect after a disconnect, and follow move requests.\n" +
 			"The command uses only loopback addresses and stops every process that it starts.\n\n" +
 			"  hawser bench cluster --conns 12000 --compare accept\n\n" +
-			"Results are reported separately for each phase:\n" + clusterHelp() + "\n\n" +
+			"Results are reported separately for each phase:\n\n" + clusterHelp() + "\n\n" +
 			"--compare centrifugo also runs the phases " + strings.Join(centrifugoPhases, ", ") + " on three Centrifugo servers\n" +
 			"with a NATS broker. To install Centrifugo and run the comparison:\n\n" +
 			"  " + centrifugoBuild + "\n" +

@@ -113,7 +113,7 @@ func fits(group []string, end string) bool {
 // errCut is returned by Dial and Listen after Close.
 var errCut = errors.New("chaos: the network is closed")
 
-// Dial connects endpoint from to endpoint to, which listens on address. It blocks while the
+// Dial connects two named endpoints. The second listens on address. It blocks while the
 // link is cut, as if the SYN had been lost. The returned connection is an in-memory pipe,
 // so only the proxy's side uses a file descriptor.
 func (n *Network) Dial(ctx context.Context, from, to, address string) (net.Conn, error) {
@@ -155,7 +155,7 @@ func (n *Network) handshake(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// Listen opens a proxy port for endpoint to, which listens on address. For each connection,
+// Listen opens a proxy port for the endpoint that listens on address. For each connection,
 // sender identifies the originating endpoint. Any bytes that sender reads to do so are
 // forwarded.
 func (n *Network) Listen(host, to, address string, sender func(net.Conn) (from string, read []byte, err error)) (string, error) {

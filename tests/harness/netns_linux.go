@@ -176,7 +176,7 @@ func (v *Machines) Log(n int) *Log {
 	return log
 }
 
-// Dial opens a connection from the namespace of node from, or from the host if from is 0. A
+// Dial opens a connection from the namespace of the given node, or the host for node 0. A
 // socket stays in the namespace of the thread that created it.
 func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net.Conn, err error) {
 	dialer := net.Dialer{Timeout: time.Second} // a partitioned machine does not respond

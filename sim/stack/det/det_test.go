@@ -28,8 +28,8 @@ func TestApplyRefuses(t *testing.T) {
 		want string // "": that it works
 	}{
 		{"once", edit{file: "a.go", find: "three", put: "$ four"}, ""},
-		{"missing", edit{file: "a.go", find: "four"}, `a.go of go1.99 has "four" 0 times`},
-		{"doubled", edit{file: "a.go", find: "two"}, `a.go of go1.99 has "two" 2 times`},
+		{"missing", edit{file: "a.go", find: "four"}, `a.go of go1.99 contains "four" 0 times`},
+		{"doubled", edit{file: "a.go", find: "two"}, `a.go of go1.99 contains "two" 2 times`},
 		{"no file", edit{file: "b.go", find: "one"}, "go1.99: file does not exist"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

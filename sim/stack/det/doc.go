@@ -16,7 +16,7 @@
 //
 // # What is deterministic
 //
-// Goroutines in a bubble are never preempted by each other. All randomness comes from the
+// Goroutines in a bubble never preempt one another. All randomness comes from the
 // seed and the turn number, including select order, simultaneous timers, map order,
 // math/rand and crypto/rand. Sequence numbers replace memory addresses wherever addresses
 // would affect behavior.
