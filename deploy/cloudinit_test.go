@@ -20,7 +20,7 @@ import (
 
 const userDataFile = "cloud-init/user-data.yml"
 
-// userData is what the tests look at of a cloud-config.
+// userData holds the parts of a cloud-config file that the tests inspect.
 type userData struct {
 	Users      []any
 	WriteFiles []struct {
@@ -29,7 +29,7 @@ type userData struct {
 	Runcmd [][]string
 }
 
-// variables are what envsubst fills in: as for node-1 of three.
+// variables holds the envsubst values for the first node of a three-node cluster.
 var variables = map[string]string{
 	"ARCHIVE_URL": "https://example.org/hawser-linux-amd64.tar.gz", "ARCHIVE_SHA256": strings.Repeat("0", 64),
 	"NODE_ID": "node-1", "ADDRESS": "10.0.0.1", "ZONE": "a", "PUBLIC_URL": "", "ORIGINS": "https://app.example.org",
@@ -42,7 +42,7 @@ var variables = map[string]string{
 
 var placeholder = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]*)\}?`)
 
-// loadUserData fills the template in and reads it.
+// loadUserData fills in the cloud-init template and parses the result.
 func loadUserData(t *testing.T) userData {
 	t.Helper()
 	text := read(t, userDataFile)
@@ -65,7 +65,7 @@ func loadUserData(t *testing.T) userData {
 	return u
 }
 
-// TestUserDataStartsANode: what the VM gets is a configuration that loads.
+// TestUserDataStartsANode verifies that the files written to the VM form a valid configuration.
 func TestUserDataStartsANode(t *testing.T) {
 	u := loadUserData(t)
 	written := map[string]string{}
@@ -101,8 +101,8 @@ func TestUserDataStartsANode(t *testing.T) {
 	}
 }
 
-// TestUserDataFindsItsFiles: each file that the script installs is in the
-// archive, and the shell understands it.
+// TestUserDataFindsItsFiles verifies that the cloud-init script is valid shell code and that
+// every file it installs is in the archive.
 func TestUserDataFindsItsFiles(t *testing.T) {
 	u := loadUserData(t)
 	script := u.Runcmd[0][2]
@@ -135,8 +135,8 @@ func TestUserDataFindsItsFiles(t *testing.T) {
 	}
 }
 
-// TestPack makes the archive, with this test as the binary, and looks for the
-// files in it.
+// TestPack verifies that pack.sh builds an archive with the expected files. The test binary
+// stands in for the hawser binary.
 func TestPack(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("this test is the binary, and the archive is for Linux")

@@ -8,7 +8,7 @@
 #   cluster-3vm.sh status        show the status of the cluster
 #   cluster-3vm.sh hawser ARG…   run a hawser command as an admin of this cluster
 #   cluster-3vm.sh env           print this cluster's environment variables, for eval
-#   cluster-3vm.sh start|stop|kill N     start node N, drain and stop it, or send it SIGKILL
+#   cluster-3vm.sh start|stop|kill N     start node N, stop it gracefully, or send it SIGKILL
 #   cluster-3vm.sh cut|heal N    disconnect node N from the network, or reconnect it
 #   cluster-3vm.sh exec N CMD…   run a command on the machine of node N
 #   cluster-3vm.sh down          stop all nodes and delete the namespaces, but keep the files
@@ -63,13 +63,13 @@ list() {
   echo "${entries[*]}"
 }
 
-# quote quotes its arguments for a POSIX shell, because the remote shell may not be bash.
+# quote escapes its arguments for a POSIX shell, because the remote shell may not be bash.
 quote() {
   local word
   for word in "$@"; do printf "'%s' " "${word//\'/\'\\\'\'}"; done
 }
 
-# on runs a command on the machine of node N.
+# The on function runs a command on the machine of node N.
 on() {
   local n=$1
   shift
@@ -81,7 +81,7 @@ on() {
   fi
 }
 
-# root runs a command as root on the VM of node N.
+# The root function runs a command as root on the VM of node N.
 root() {
   local n=$1
   shift
@@ -179,8 +179,8 @@ install_on() {
     systemctl enable hawser"
 }
 
-# make_network creates a namespace with a bridge and a namespace for each node. It connects
-# the nodes and the host to the bridge.
+# make_network creates one namespace for each node and another for a bridge. It connects the
+# nodes and the host to the bridge.
 make_network() {
   local sw=$NAME-sw n
   ip netns add "$sw"
@@ -206,7 +206,7 @@ remove_network() {
   for n in sw "${nodes[@]}"; do ip netns delete "$NAME-$n" 2>/dev/null || true; done
 }
 
-# pid prints the process ID of node N, and fails if the node is not running.
+# pid prints the process ID of node N. It fails if the node is not running.
 pid() {
   local file=$DIR/node-$1.pid
   [ -e "$file" ] && kill -0 "$(cat "$file")" 2>/dev/null && cat "$file"
@@ -220,7 +220,7 @@ start_node() {
   pid "$1" >/dev/null && return
   local settings
   mapfile -t settings <"$DIR/node-$1.env"
-  # Each command execs the next, so the recorded PID is the node's own.
+  # Each command execs the next, so $! is the PID of the node process.
   (exec setsid ip netns exec "$NAME-$1" env "${settings[@]}" "$HAWSER" serve --config "$CONFIG" \
     </dev/null >>"$DIR/node-$1.log" 2>&1) &
   echo $! >"$DIR/node-$1.pid"
@@ -274,7 +274,7 @@ await_active() {
   done
 }
 
-# each calls a function for all nodes in parallel, and fails if any call fails.
+# The each function calls the given function for all nodes in parallel. It fails if any call fails.
 each() {
   local n jobs=()
   for n in "${nodes[@]}"; do

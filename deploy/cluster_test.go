@@ -13,8 +13,8 @@ import (
 
 const clusterFile = "hawser-cluster.yml"
 
-// configDir stands for /etc/hawser, with all that the files of this directory
-// refer to there.
+// configDir creates a temporary replacement for /etc/hawser. It contains every file that the
+// example configurations refer to.
 func configDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -50,7 +50,7 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// nodeEnv is the example of node.env in the head of hawser-cluster.yml.
+// nodeEnv returns the example node.env from the comment at the top of hawser-cluster.yml.
 func nodeEnv(t *testing.T, text string) (environ []string) {
 	t.Helper()
 	for line := range strings.Lines(text) {
@@ -64,7 +64,7 @@ func nodeEnv(t *testing.T, text string) (environ []string) {
 	return environ
 }
 
-// loadCluster reads a configuration as a node on a VM would.
+// loadCluster loads the given configuration text and environment the same way as a node on a VM.
 func loadCluster(t *testing.T, text string, environ []string) (config.Config, error) {
 	t.Helper()
 	dir := configDir(t)
@@ -87,8 +87,8 @@ func TestClusterFileLoads(t *testing.T) {
 	}
 }
 
-// TestClusterFileLeavesNothingOpen: without node.env the node must not start
-// as somebody else.
+// TestClusterFileLeavesNothingOpen verifies that hawser-cluster.yml is rejected without
+// node.env, so that a node cannot start with the wrong identity.
 func TestClusterFileLeavesNothingOpen(t *testing.T) {
 	_, err := loadCluster(t, read(t, clusterFile), nil)
 	if err == nil || !strings.Contains(err.Error(), "cluster.advertise") {

@@ -8,8 +8,9 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestContainerFile: with the two keys that its head asks for, the image's
-// configuration works, can be reached from outside, and stops in time.
+// TestContainerFile verifies that the image's configuration loads once the two documented
+// secrets are set. The node must listen on all interfaces and finish draining before Docker
+// kills it.
 func TestContainerFile(t *testing.T) {
 	const file = "hawser-container.yml"
 	environ := []string{"HAWSER_AUTH_HMAC_SECRET=" + strings.Repeat("s", 43), "HAWSER_NATS_TOKEN=t"}
@@ -27,7 +28,7 @@ func TestContainerFile(t *testing.T) {
 			t.Errorf("%s: want all interfaces, or no published port reaches it", address)
 		}
 	}
-	const killed = 10 * time.Second // after docker stop
+	const killed = 10 * time.Second // default timeout of "docker stop"
 	if cfg.Node.DrainTimeout >= killed {
 		t.Errorf("drain_timeout %v: want less than the %v of docker stop", cfg.Node.DrainTimeout, killed)
 	}

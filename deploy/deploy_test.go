@@ -15,8 +15,8 @@ var rewrite = flag.Bool("rewrite", false, "rewrite hawser.yml")
 
 const file = "hawser.yml"
 
-// TestFileIsConfigDefault: one source for the defaults of code, command and
-// file.
+// TestFileIsConfigDefault verifies that hawser.yml matches the output of
+// "hawser config default".
 func TestFileIsConfigDefault(t *testing.T) {
 	var want bytes.Buffer
 	if err := config.WriteDefaults(&want); err != nil {
@@ -36,7 +36,8 @@ func TestFileIsConfigDefault(t *testing.T) {
 	}
 }
 
-// TestFileLoads also shows the one thing that the file leaves open.
+// TestFileLoads verifies that hawser.yml lacks only a key for client tokens. Once that key is
+// set, loading the file must produce the default configuration.
 func TestFileLoads(t *testing.T) {
 	_, err := config.Load(config.Sources{Base: config.Default(), File: file})
 	if err == nil || !strings.Contains(err.Error(), "no client could connect") || strings.Contains(err.Error(), "\n") {
@@ -45,7 +46,7 @@ func TestFileLoads(t *testing.T) {
 	want := config.Default()
 	want.Auth.HMACSecret = config.Secret(strings.Repeat("s", 32))
 	got, err := config.Load(config.Sources{
-		File:    file, // over an empty base, so that each default is read from it
+		File:    file, // Base is empty, so every value must come from the file.
 		Environ: []string{"HAWSER_AUTH_HMAC_SECRET=" + want.Auth.HMACSecret.Reveal()},
 	})
 	if err != nil {

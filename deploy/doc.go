@@ -1,10 +1,10 @@
-// Package deploy contains the files that operators need to run hawser. They are included
-// in the release archives, and this package's tests verify that they are consistent with
+// Package deploy contains the files that operators need to run hawser. The files are
+// included in the release archives. This package's tests verify that they are consistent with
 // the binary and with each other.
 //
 //   - manual: the user manual.
 //   - RUNBOOK.md: incident procedures, embedded as [Runbook]. A test in package cli parses
-//     the commands in it and in manual/operate.
+//     the commands in the runbook and in manual/operate.
 //   - hawser.yml: every setting with its default, as printed by "hawser config default".
 //     Run "go test ./deploy -rewrite" to regenerate it after changing config.Config.
 //   - hawser-cluster.yml: an example configuration for a cluster of VMs.

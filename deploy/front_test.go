@@ -15,7 +15,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// envoy is what the test looks at of Envoy's configuration.
+// envoy holds the parts of an Envoy configuration that the tests inspect.
 type envoy struct {
 	StaticResources struct {
 		Listeners []struct {
@@ -76,9 +76,8 @@ func loadEnvoy(t *testing.T) envoy {
 	return e
 }
 
-// TestEnvoyHasTheRing compares the example with the ring of three nodes as
-// they are by default. That Envoy then agrees key by key is tested in
-// cluster/ring.
+// TestEnvoyHasTheRing verifies that the Envoy example matches the default placement ring of a
+// three-node cluster. Tests in cluster/ring verify that both rings map each key to the same node.
 func TestEnvoyHasTheRing(t *testing.T) {
 	state := &clusterv1.State{Config: &clusterv1.RingConfig{PointsPerWeight_100: ring.DefaultPointsPerWeight100}}
 	for n := 1; n <= 3; n++ {
@@ -104,14 +103,14 @@ func TestEnvoyHasTheRing(t *testing.T) {
 	}
 }
 
-// TestEnvoyHashesTheKey: the text that Envoy hashes is that of the ring.
+// TestEnvoyHashesTheKey verifies that Envoy hashes the same key as the placement ring.
 func TestEnvoyHashesTheKey(t *testing.T) {
 	config := loadEnvoy(t).StaticResources.Listeners[0].FilterChains[0].Filters[0].TypedConfig
 	header := config.RouteConfig.VirtualHosts[0].Routes[0].Route.HashPolicy[0].Header
 	if header.HeaderName != ":path" {
 		t.Fatalf("got header %q, want the path", header.HeaderName)
 	}
-	pattern := regexp.MustCompile(header.RegexRewrite.Pattern.Regex) // RE2, as Envoy's
+	pattern := regexp.MustCompile(header.RegexRewrite.Pattern.Regex) // Go and Envoy both use RE2 syntax.
 	substitution := strings.NewReplacer(`\1`, "${1}", `\2`, "${2}").Replace(header.RegexRewrite.Substitution)
 	for _, path := range []string{"/ws/acme?session=abc", "/ws/acme?x=1&session=abc", "/ws/acme?session=abc&x=1", "/ws/acme?mysession=no&session=abc&y=2", "/ws/acme/room/1?session=abc"} {
 		u, err := url.Parse(path)
@@ -125,8 +124,8 @@ func TestEnvoyHashesTheKey(t *testing.T) {
 	}
 }
 
-// TestFrontTimeouts: each balancer cuts what is silent after the time that the
-// nodes are told, which refuse one that is too short.
+// TestFrontTimeouts verifies that the idle timeout in each load balancer example equals
+// edge.balancer_timeout in hawser-cluster.yml. Loading that file fails if the timeout is too short.
 func TestFrontTimeouts(t *testing.T) {
 	text := read(t, clusterFile)
 	cfg, err := loadCluster(t, text, nodeEnv(t, text))

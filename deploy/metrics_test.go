@@ -17,7 +17,7 @@ import (
 
 const rulesFile, dashboardFile = "prometheus/hawser.rules.yml", "grafana/hawser.json"
 
-// rules is a file of Prometheus rules.
+// rules holds a parsed Prometheus rule file.
 type rules struct {
 	Groups []struct {
 		Rules []struct {
@@ -36,7 +36,7 @@ func loadRules(t *testing.T) rules {
 	return r
 }
 
-// dashboardQueries are the expressions of the dashboard.
+// dashboardQueries returns the PromQL expressions in the Grafana dashboard.
 func dashboardQueries(t *testing.T) (all []string) {
 	t.Helper()
 	var d struct {
@@ -62,7 +62,7 @@ func dashboardQueries(t *testing.T) (all []string) {
 	return all
 }
 
-// documented are the metrics of METRICS.md, with their kinds.
+// documented returns the type of each metric in the metrics reference, keyed by metric name.
 func documented(t *testing.T) map[string]string {
 	t.Helper()
 	kinds := map[string]string{}
@@ -78,8 +78,8 @@ var (
 	labelValue = regexp.MustCompile(`(hawser_\w+)\{[^}]*?\b(cause|reason)(=~|!~|=|!=)"([^"]*)"`)
 )
 
-// TestMetricsExist: a rule or a panel about a metric that does not exist is
-// silent for ever.
+// TestMetricsExist verifies that the alert rules and the dashboard use only metrics that exist.
+// A query for an unknown metric would silently return no data.
 func TestMetricsExist(t *testing.T) {
 	kinds := documented(t)
 	queries := dashboardQueries(t)
@@ -101,7 +101,8 @@ func TestMetricsExist(t *testing.T) {
 	}
 }
 
-// TestLabelValuesExist does the same for causes and reasons.
+// TestLabelValuesExist verifies that the alert rules use only known values for the cause and
+// reason labels.
 func TestLabelValuesExist(t *testing.T) {
 	var known []string
 	for _, c := range cause.All() {
@@ -129,7 +130,7 @@ func TestLabelValuesExist(t *testing.T) {
 	}
 }
 
-// TestAlarmsAreExplained: each has a section in the RUNBOOK, a severity and a
+// TestAlarmsAreExplained verifies that every alert has a runbook section, a severity and a
 // summary.
 func TestAlarmsAreExplained(t *testing.T) {
 	sections := map[string]bool{}
@@ -159,7 +160,7 @@ func TestAlarmsAreExplained(t *testing.T) {
 	}
 }
 
-// TestRulesByPrometheus has Prometheus itself read the rules, where it is.
+// TestRulesByPrometheus validates the alert rules with promtool, if it is installed.
 func TestRulesByPrometheus(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
@@ -170,7 +171,7 @@ func TestRulesByPrometheus(t *testing.T) {
 	}
 }
 
-// TestInhibitions: each alarm that the Alertmanager's part names is one of the rules.
+// TestInhibitions verifies that every alert named in alertmanager.yml is defined in the rule file.
 func TestInhibitions(t *testing.T) {
 	alarms := map[string]bool{}
 	for _, g := range loadRules(t).Groups {

@@ -11,8 +11,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// loadNATS has NATS itself read a configuration, with certificates where it
-// looks for them.
+// loadNATS parses the given configuration with the NATS server's parser. It first creates the
+// certificates that the configuration refers to.
 func loadNATS(t *testing.T, text string) *server.Options {
 	t.Helper()
 	dir := configDir(t)

@@ -7,8 +7,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestProviders: the settings of each identity provider are good, and leave
-// nothing to warn about.
+// TestProviders verifies that the manual's example for each identity provider loads without
+// errors or warnings.
 func TestProviders(t *testing.T) {
 	blocks := strings.Split(read(t, "manual/apps/providers.md"), "```yaml\n")[1:]
 	if len(blocks) < 8 {

@@ -11,7 +11,8 @@ import (
 
 const sysctlFile = "sysctl.d/90-hawser.conf"
 
-// sysctls reads the file: values by key. It wants a reason above each line.
+// sysctls returns the settings in 90-hawser.conf by key. It fails the test if a setting has no
+// comment above it.
 func sysctls(t *testing.T) map[string]string {
 	t.Helper()
 	settings := map[string]string{}
@@ -34,8 +35,8 @@ func sysctls(t *testing.T) map[string]string {
 	return settings
 }
 
-// TestSysctlsExist looks each key up in this kernel. A container may hide some
-// of the machine's own (fs, net.core), and one with - in front may be missing.
+// TestSysctlsExist verifies that each key exists in the running kernel. Keys that start with a
+// hyphen are optional. So are the machine-wide keys (fs, net.core), which a container may hide.
 func TestSysctlsExist(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("Linux only")
@@ -55,8 +56,8 @@ func TestSysctlsExist(t *testing.T) {
 	}
 }
 
-// TestSysctlsFitTheUnit: systemd refuses to start a service whose LimitNOFILE
-// is above nr_open.
+// TestSysctlsFitTheUnit verifies that LimitNOFILE does not exceed fs.nr_open. Otherwise,
+// systemd would refuse to start the service.
 func TestSysctlsFitTheUnit(t *testing.T) {
 	settings := sysctls(t)
 	open, err := strconv.Atoi(settings["fs.nr_open"])

@@ -12,7 +12,7 @@ import (
 
 const unitFile = "systemd/hawser.service"
 
-// unit reads a unit file: the values of each key, in order.
+// unit parses a systemd unit file and returns the values of each key in file order.
 func unit(t *testing.T, path string) map[string][]string {
 	t.Helper()
 	keys := map[string][]string{}
@@ -42,8 +42,8 @@ func seconds(t *testing.T, value []string) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
-// parts are what a node closes one after the other after its drain, each
-// within closeTimeout (edge/node/node.go).
+// parts is the number of components that a node closes in sequence after draining.
+// closeTimeout is the time limit for each component (see edge/node/lifecycle.go).
 const parts, closeTimeout = 6, 5 * time.Second
 
 func TestUnitFitsTheConfiguration(t *testing.T) {
@@ -77,13 +77,13 @@ func TestUnitFitsTheConfiguration(t *testing.T) {
 	}
 }
 
-// TestUnitBySystemd has systemd itself read the file, where it is.
+// TestUnitBySystemd validates the unit file with systemd-analyze, if it is installed.
 func TestUnitBySystemd(t *testing.T) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("no systemd-analyze here")
 	}
-	// It looks for the programs: hawser is not installed here.
+	// systemd-analyze checks that the executable exists, and hawser may not be installed.
 	text := strings.ReplaceAll(read(t, unitFile), "/usr/local/bin/hawser", "/bin/true")
 	text = strings.ReplaceAll(text, "file:///usr/local/share/hawser/deploy/RUNBOOK.md", "https://example.org/")
 	path := filepath.Join(t.TempDir(), "hawser.service")

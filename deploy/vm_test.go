@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// programs stand in for those that cluster-3vm.sh calls with SSH=1. ssh and
-// scp write down what they are asked, and ssh has a shell read the command.
+// programs holds stubs for the commands that cluster-3vm.sh runs with SSH=1. The ssh and scp
+// stubs log their arguments. The ssh stub also checks the shell syntax of the remote command.
 var programs = map[string]string{
 	"ssh": `echo "ssh $*" >>"$LOG"; shift 2; host=$1; shift; exec sh -nc "$*"`,
 	"scp": `echo "scp $*" >>"$LOG"; for f in "$@"; do case $f in -*|BatchMode=yes|*:*) ;; *) test -r "$f" || exit 1;; esac; done`,
@@ -23,8 +23,8 @@ var programs = map[string]string{
 esac`,
 }
 
-// TestVMsBySSH: each VM gets its own certificate and node.env, and nobody gets
-// the authority's key.
+// TestVMsBySSH verifies that each VM receives its own certificate and node.env, and that the
+// CA's private key is never copied.
 func TestVMsBySSH(t *testing.T) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "log")

@@ -1,6 +1,6 @@
 #cloud-config
-# user-data.yml sets up a VM as a hawser node on its first boot. It requires Debian 12,
-# Ubuntu 24.04 or later. Set the variables below, and fill in the template with envsubst:
+# user-data.yml sets up a VM as a hawser node on its first boot. It requires Debian 12+
+# or Ubuntu 24.04+. Set the variables below, and fill in the template with envsubst:
 #
 #   share='$share' envsubst < user-data.yml > node-1.yml
 #
@@ -23,7 +23,7 @@
 #
 # Any process on the VM can read this file, including its secrets, from the cloud's metadata
 # service. Block 169.254.169.254 for all users except root. Alternatively, remove the secrets
-# from this file and copy them separately, and then start the service.
+# from this file, copy them to the VM separately, and then start the service.
 
 package_update: true
 packages: [ca-certificates, curl, chrony]
