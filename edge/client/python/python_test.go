@@ -59,7 +59,7 @@ func TestCauses(t *testing.T) {
 	var want bytes.Buffer
 	want.WriteString(causesHead)
 	for _, row := range cause.Table {
-		if row.Code != cause.NodeLost { // of accounts only: no client closes with it
+		if row.Code != cause.NodeLost { // used only in records; clients never see this code
 			fmt.Fprintf(&want, "    %d: Cause(%s, %s, %s),\n", row.Code, strconv.Quote(row.Name), strconv.Quote(string(row.Advice)), strconv.Quote(row.Sentence))
 		}
 	}

@@ -317,7 +317,7 @@ class Connecting(unittest.TestCase):
                     hawser.connect(**options)
 
         play(story)
-        with self.assertRaisesRegex(hawser.HawserError, "in a coroutine"):
+        with self.assertRaisesRegex(hawser.HawserError, "from a coroutine"):
             hawser.connect(URL)
 
     def test_cancelled_it_leaves_nothing(self) -> None:

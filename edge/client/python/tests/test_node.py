@@ -149,7 +149,7 @@ class Node(unittest.IsolatedAsyncioTestCase):
                         await asyncio.gather(*(client.publish("stored.proxy", number) for number in range(50)))
                         self.assertEqual(sorted(await take(stored, 50)), list(range(50)))
                         passes = True
-                        while "pass again" not in str((await states.get()).error):
+                        while "available again" not in str((await states.get()).error):
                             pass
                         await client.publish("stored.proxy", "by a WebSocket")
                         self.assertEqual(await take(stored, 1), ["by a WebSocket"])
@@ -163,7 +163,7 @@ class Node(unittest.IsolatedAsyncioTestCase):
                     await what
             with self.assertRaisesRegex(hawser.HawserError, "exceeds the server's limit of 65536"):
                 await client.publish("news", "x" * 70_000)
-        with self.assertRaisesRegex(hawser.HawserError, "the server responded with 404 not_found: nothing here"):
+        with self.assertRaisesRegex(hawser.HawserError, "the server responded with 404 not_found: not found: clients connect to"):
             async with hawser.connect(URL.replace("/ws/demo", "/elsewhere")):
                 pass
 
