@@ -37,13 +37,6 @@ type Wire interface {
 	history.Wire
 }
 
-// What a Manual says to streams, and they to it.
-type (
-	StreamQuery   = streams.Query
-	StoredMessage = streams.Message
-	StreamAnswer  = streams.Answer
-)
-
 // NewManual returns a Manual that is disconnected until Connect is called. It uses only
 // NodeID, Prefix, Classes and the limits from cfg. now returns the simulated time.
 func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (*Manual, error) {
@@ -96,7 +89,7 @@ func (m *Manual) Deliver(tenant, channel string, data []byte) {
 }
 
 // DeliverStored simulates the arrival of a message that a stream has republished.
-func (m *Manual) DeliverStored(tenant, channel string, s *StoredMessage) {
+func (m *Manual) DeliverStored(tenant, channel string, s *streams.Message) {
 	m.lane.RunPosts()
 	l, p := m.fabric.historyClient.trackers[0], *s
 	if c := l.channels[m.fabric.subjects.Live+tenant+"."+channel]; c != nil {

@@ -6,14 +6,9 @@ import (
 	"hawser/cluster/fabric/embedded"
 )
 
-// Placement is the location of the replicas of a stream.
-type Placement = embedded.Placement
-
-var ErrMoveRejected = embedded.ErrMoveRejected
-
 // Placement requests the location of a stream's replicas from its leader. It requires
 // embedded servers.
-func (f *Fabric) Placement(ctx context.Context, stream string) (Placement, error) {
+func (f *Fabric) Placement(ctx context.Context, stream string) (embedded.Placement, error) {
 	return f.server.Placement(ctx, f.control.Connection, stream)
 }
 

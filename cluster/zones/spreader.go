@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
@@ -33,7 +33,7 @@ const (
 // Replicas reads and changes the location of replicas. *fabric.Fabric implements it.
 type Replicas interface {
 	// Placement returns a stream's replicas as reported by the stream's leader.
-	Placement(ctx context.Context, stream string) (fabric.Placement, error)
+	Placement(ctx context.Context, stream string) (embedded.Placement, error)
 	// MoveReplica starts a move, which NATS completes in the background.
 	MoveReplica(ctx context.Context, stream, from, to string) error
 	// CancelMove cancels a stream's current move and restores its previous replicas.
@@ -156,7 +156,7 @@ func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats
 		return
 	}
 	err := s.Replicas.MoveReplica(ctx, m.stream, m.from, m.to)
-	if errors.Is(err, fabric.ErrMoveRejected) {
+	if errors.Is(err, embedded.ErrMoveRejected) {
 		s.recordFailure(m, err, now)
 		return
 	}
@@ -222,7 +222,7 @@ func (s *Spreader) recordFailure(m move, err error, now time.Time) {
 	if s.backoffs == nil {
 		s.backoffs = map[target]backoff{}
 	}
-	s.backoffs[t] = backoff{delay: delay, until: now.Add(delay), rejected: errors.Is(err, fabric.ErrMoveRejected)}
+	s.backoffs[t] = backoff{delay: delay, until: now.Add(delay), rejected: errors.Is(err, embedded.ErrMoveRejected)}
 	s.failed.Add(1)
 	s.Log.Warn("cannot move a stream replica to another zone", "stream", m.stream, "from", m.from, "to", m.to, "retry_in", delay.String(), "err", err)
 }

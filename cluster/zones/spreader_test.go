@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -57,9 +57,9 @@ func (w *world) run(d time.Duration) {
 
 func (w *world) replicas(stream string) []string { return w.streams[stream[1]-'1'] }
 
-func (w *world) Placement(_ context.Context, stream string) (fabric.Placement, error) {
+func (w *world) Placement(_ context.Context, stream string) (embedded.Placement, error) {
 	replicas := slices.Clone(w.replicas(stream))
-	return fabric.Placement{Leader: replicas[0], Servers: replicas, Complete: true, Changing: w.moving != nil && w.moving.stream == stream}, nil
+	return embedded.Placement{Leader: replicas[0], Servers: replicas, Complete: true, Changing: w.moving != nil && w.moving.stream == stream}, nil
 }
 
 func (w *world) MoveReplica(_ context.Context, stream, from, to string) error {
@@ -68,7 +68,7 @@ func (w *world) MoveReplica(_ context.Context, stream, from, to string) error {
 	}
 	w.requests = append(w.requests, move{stream, from, to})
 	if to == w.rejects {
-		return fabric.ErrMoveRejected
+		return embedded.ErrMoveRejected
 	}
 	w.moving = &activeMove{move{stream, from, to}, w.now}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/streams"
 	"hawser/cluster/health"
 	"hawser/cluster/home"
 	"hawser/cluster/ring"
@@ -149,7 +150,7 @@ func (n *member) runTurn() {
 }
 
 // deliver handles a live message from NATS. If the channel has no history, m is nil.
-func (n *member) deliver(tenant, channel string, m *fabric.StoredMessage, data []byte) {
+func (n *member) deliver(tenant, channel string, m *streams.Message, data []byte) {
 	if m == nil {
 		n.fabric.Deliver(tenant, channel, data)
 	} else {

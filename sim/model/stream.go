@@ -6,8 +6,8 @@ import (
 	"sort"
 	"time"
 
-	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/streams"
 )
 
 // stream models the JetStream stream of one history class. It implements the guarantees
@@ -28,7 +28,7 @@ type stream struct {
 }
 
 type stored struct {
-	fabric.StoredMessage
+	streams.Message
 	at   time.Duration
 	gone time.Duration // when the message was evicted; 0 if it is still stored
 }
@@ -56,9 +56,9 @@ func (s *stream) begin(created time.Time) {
 func (s *stream) epoch() string { return fmt.Sprintf("%s.%d", s.name, s.epochs) }
 
 // add stores a message and reports whether it is a duplicate.
-func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m *fabric.StoredMessage, again bool) {
+func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m *streams.Message, again bool) {
 	if seq := s.ids[id]; id != "" && seq > 0 {
-		return &fabric.StoredMessage{Seq: seq}, true
+		return &streams.Message{Seq: seq}, true
 	}
 	of := s.subjects[subject]
 	if of == nil {
@@ -67,7 +67,7 @@ func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m 
 	}
 	s.expire(now)
 	s.last++
-	next := stored{StoredMessage: fabric.StoredMessage{Subject: subject, Seq: s.last, Time: at, Data: data}, at: now}
+	next := stored{Message: streams.Message{Subject: subject, Seq: s.last, Time: at, Data: data}, at: now}
 	if n := len(of.seqs); n > 0 {
 		next.Prev = of.seqs[n-1]
 	}
@@ -82,7 +82,7 @@ func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m 
 		s.messages[oldest-s.first].gone = max(now, 1)
 		s.leaving = append(s.leaving, oldest)
 	}
-	return &next.StoredMessage, false
+	return &next.Message, false
 }
 
 // expire removes expired messages, and evicted messages that no replica can still return.
@@ -136,7 +136,7 @@ func (s *stream) end(then time.Duration) uint64 {
 }
 
 // read serves a direct get from the state that the stream had at the given time.
-func (s *stream) read(q fabric.StreamQuery, then time.Duration) (a fabric.StreamAnswer) {
+func (s *stream) read(q streams.Query, then time.Duration) (a streams.Answer) {
 	if len(q.MultiLast) > 0 {
 		return s.lasts(q.MultiLast, then)
 	}
@@ -148,13 +148,13 @@ func (s *stream) read(q fabric.StreamQuery, then time.Duration) (a fabric.Stream
 			a.Pending = uint64(len(seqs) - i)
 			break
 		}
-		a.Messages = append(a.Messages, m.StoredMessage)
+		a.Messages = append(a.Messages, m.Message)
 	}
 	return a
 }
 
 // from returns the sequence numbers of the messages that match q.
-func (s *stream) from(q fabric.StreamQuery, then time.Duration) (seqs []uint64) {
+func (s *stream) from(q streams.Query, then time.Duration) (seqs []uint64) {
 	end := s.end(then)
 	if q.NextFor == "" {
 		for i := max(q.Seq, s.first); i <= end; i++ {
@@ -177,14 +177,14 @@ func (s *stream) from(q fabric.StreamQuery, then time.Duration) (seqs []uint64) 
 
 func (m *stored) isThere(then time.Duration) bool { return m.Seq > 0 && (m.gone == 0 || m.gone > then) }
 
-func (s *stream) lasts(subjects []string, then time.Duration) (a fabric.StreamAnswer) {
+func (s *stream) lasts(subjects []string, then time.Duration) (a streams.Answer) {
 	for _, subject := range subjects {
-		seqs := s.from(fabric.StreamQuery{NextFor: subject}, then)
+		seqs := s.from(streams.Query{NextFor: subject}, then)
 		if len(seqs) > 0 {
-			a.Messages = append(a.Messages, s.messages[seqs[len(seqs)-1]-s.first].StoredMessage)
+			a.Messages = append(a.Messages, s.messages[seqs[len(seqs)-1]-s.first].Message)
 			a.UpTo = s.end(then)
 		}
 	}
-	slices.SortFunc(a.Messages, func(a, b fabric.StoredMessage) int { return int(a.Seq) - int(b.Seq) })
+	slices.SortFunc(a.Messages, func(a, b streams.Message) int { return int(a.Seq) - int(b.Seq) })
 	return a
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
@@ -46,14 +45,14 @@ func newJetStream(t *testing.T, keeps int) *jetStream {
 }
 
 // add stores a message as stream.add does, and returns what subscribers get of it.
-func (j *jetStream) add(subject, id, data string) (m fabric.StoredMessage, again bool) {
+func (j *jetStream) add(subject, id, data string) (m streams.Message, again bool) {
 	j.t.Helper()
 	ack, err := j.js.PublishMsg(j.t.Context(), &nats.Msg{Subject: subject, Data: []byte(data), Header: nats.Header{nats.MsgIdHdr: {id}}})
 	if err != nil {
 		j.t.Fatal(err)
 	}
 	if ack.Duplicate {
-		return fabric.StoredMessage{Seq: ack.Sequence}, true
+		return streams.Message{Seq: ack.Sequence}, true
 	}
 	live, err := j.live.NextMsg(testkit.Patience)
 	if err != nil {
@@ -66,7 +65,7 @@ func (j *jetStream) add(subject, id, data string) (m fabric.StoredMessage, again
 	return m, false
 }
 
-func (j *jetStream) read(q fabric.StreamQuery) fabric.StreamAnswer {
+func (j *jetStream) read(q streams.Query) streams.Answer {
 	j.t.Helper()
 	question, err := json.Marshal(q)
 	if err != nil {
@@ -94,7 +93,7 @@ func (j *jetStream) read(q fabric.StreamQuery) fabric.StreamAnswer {
 }
 
 // textOf is what the fabric goes by of an answer.
-func textOf(a fabric.StreamAnswer) string {
+func textOf(a streams.Answer) string {
 	var b strings.Builder
 	for _, m := range a.Messages {
 		fmt.Fprintf(&b, "%d %s %s, ", m.Seq, m.Subject, m.Data)
@@ -126,7 +125,7 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 		if got.Seq != want.Seq || got.Prev != want.Prev || gotAgain != wantAgain {
 			t.Fatalf("step %d, %s on %s: got number %d after %d, again %v, want %d after %d, %v", step, id, subject, got.Seq, got.Prev, gotAgain, want.Seq, want.Prev, wantAgain)
 		}
-		for _, q := range []fabric.StreamQuery{
+		for _, q := range []streams.Query{
 			{Seq: 1 + r.Uint64N(model.last+2), NextFor: subjects[r.IntN(4)], Batch: 1 + r.IntN(4), MaxBytes: streams.PageBytes},
 			{Seq: 1 + r.Uint64N(model.last+2), Batch: 1 + r.IntN(9), MaxBytes: streams.PageBytes},
 			{MultiLast: subjects[r.IntN(4):], Batch: 9, MaxBytes: streams.PageBytes},

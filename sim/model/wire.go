@@ -5,6 +5,7 @@ import (
 
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/streams"
 )
 
 // wire connects a node's fabric to NATS through the node's current link. Messages sent
@@ -54,7 +55,7 @@ func (w wire) Interest(subject string, on bool) {
 func (w wire) RoundTrip(back func()) { w.sendToServer(func(l *link) { l.sendToNode(back) }) }
 
 // Read implements fabric.Wire.
-func (w wire) Read(name string, q fabric.StreamQuery, answer func(fabric.StreamAnswer)) {
+func (w wire) Read(name string, q streams.Query, answer func(streams.Answer)) {
 	b := w.w.bus
 	w.sendToServer(func(l *link) {
 		s := b.named(name)
