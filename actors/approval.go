@@ -84,7 +84,7 @@ func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 // the call, it calls the hook once more. The second decision is final, because a hook that
 // disconnects the user's older sessions would invalidate every one of its own approvals.
 // done receives the epoch to use in later checks for invalidation.
-func (s *System) requestApproval(l ports.Login, sessionID string, done func(ports.Identity, uint64, error)) {
+func (s *System) requestApproval(l ports.LoginRequest, sessionID string, done func(ports.Identity, uint64, error)) {
 	v := &s.logins.invalidations
 	epoch := v.epoch()
 	s.decider.Connect(l, func(id ports.Identity, err error) {

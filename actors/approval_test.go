@@ -16,7 +16,7 @@ type slowApp struct {
 	pending []func(ports.Identity, error)
 }
 
-func (a *slowApp) Connect(_ ports.Login, done func(ports.Identity, error)) {
+func (a *slowApp) Connect(_ ports.LoginRequest, done func(ports.Identity, error)) {
 	a.pending = append(a.pending, done)
 }
 

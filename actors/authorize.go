@@ -17,7 +17,7 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 		c.send(session.Decided{Ticket: e.Ticket, Err: errInvalidGrant})
 		return
 	}
-	q := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Required: e.Required}
+	q := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Required: e.Required}
 	c.system.decider.Decide(q, func(data []byte, err error) {
 		c.send(session.Decided{Ticket: e.Ticket, Data: data, Err: err})
 	})
@@ -28,12 +28,12 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 type noDecider struct{}
 
 // Connect implements ports.Decider.
-func (noDecider) Connect(_ ports.Login, done func(ports.Identity, error)) {
+func (noDecider) Connect(_ ports.LoginRequest, done func(ports.Identity, error)) {
 	done(ports.Identity{}, errNoDecider)
 }
 
 // Decide implements ports.Decider.
-func (noDecider) Decide(_ ports.Question, done func([]byte, error)) { done(nil, errNoDecider) }
+func (noDecider) Decide(_ ports.DecisionRequest, done func([]byte, error)) { done(nil, errNoDecider) }
 
 // Errors that originate in this package.
 var (

@@ -17,7 +17,7 @@ type fakeApp struct {
 	channels []string // that it subscribes clients to as they connect
 }
 
-func (a fakeApp) Connect(l ports.Login, done func(ports.Identity, error)) {
+func (a fakeApp) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
 	user := l.Identity.User + l.Header["Cookie"]
 	if l.Remote != "192.0.2.1" || user == a.refuses {
 		done(ports.Identity{}, errFake401)
@@ -26,7 +26,7 @@ func (a fakeApp) Connect(l ports.Login, done func(ports.Identity, error)) {
 	done(ports.Identity{User: user + " of the app", Channels: a.channels, ByApp: true}, nil)
 }
 
-func (a fakeApp) Decide(q ports.Question, done func([]byte, error)) {
+func (a fakeApp) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 	if q.User == a.refuses+" of the app" || q.Subscribe && q.Channel != "doc" {
 		done(nil, errFake401)
 		return
@@ -97,7 +97,7 @@ func TestLoginChannels(t *testing.T) {
 	w.settle()
 	got, connected := ann.got(), ann.connected()
 	grant := func(channel string) string {
-		return fakeGrants{}.Grant(ports.Given{Tenant: "acme", User: "ann of the app", Session: connected.Session, Channel: channel, ByLogin: true})
+		return fakeGrants{}.Grant(ports.GrantScope{Tenant: "acme", User: "ann of the app", Session: connected.Session, Channel: channel, ByLogin: true})
 	}
 	for _, channel := range []string{"news", "vip"} {
 		if want := `{"subscribed":{"channel":"` + channel + `","grant":"` + grant(channel) + `"}}`; !strings.Contains(got, want) {
@@ -123,7 +123,7 @@ func TestLoginChannels(t *testing.T) {
 // fakeOutage lets clients in without the application.
 type fakeOutage struct{ noDecider }
 
-func (fakeOutage) Connect(_ ports.Login, done func(ports.Identity, error)) {
+func (fakeOutage) Connect(_ ports.LoginRequest, done func(ports.Identity, error)) {
 	done(ports.Identity{User: "ann of the app"}, nil)
 }
 

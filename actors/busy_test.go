@@ -14,7 +14,7 @@ func TestBusiest(t *testing.T) {
 	w.deliver("other", 1, 1)
 	w.tick(10 * time.Second)
 	got := w.system.Busiest("acme", 10)
-	if len(got) != 2 || got[0].Channel != "loud" || got[0].Pace != 3 || got[0].Subscribers != 1 || got[1].Subscribers != 2 || got[1].Pace != 0 {
+	if len(got) != 2 || got[0].Channel != "loud" || got[0].Rate != 3 || got[0].Subscribers != 1 || got[1].Subscribers != 2 || got[1].Rate != 0 {
 		t.Errorf("got %+v, want loud at 3 a second, then quiet", got)
 	}
 	if one := w.system.Busiest("", 1); len(one) != 1 || one[0].Channel != "loud" {
@@ -24,7 +24,7 @@ func TestBusiest(t *testing.T) {
 		t.Errorf("got %+v of a tenant without channels", other)
 	}
 	w.tick(20 * time.Second)
-	if later := w.system.Busiest("acme", 1); later[0].Pace != 0 {
+	if later := w.system.Busiest("acme", 1); later[0].Rate != 0 {
 		t.Errorf("got %+v, want silence after a while", later)
 	}
 }

@@ -12,7 +12,7 @@ func (c *Conn) startRPC(e session.Request) {
 	s := c.system
 	if s.router != nil && s.router.Call(ports.Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
 		Method: e.Method, Path: e.Path, Trace: e.Trace, Claims: s.private.claims(c), Data: e.Data, Stream: int(e.Stream),
-		Unauthenticated: e.Unauthenticated, Room: c.hasRoom, Answer: func(a ports.Answer) { c.forwardResponse(e.ID, a) }}) {
+		Unauthenticated: e.Unauthenticated, HasRoom: c.hasRoom, Respond: func(a ports.Response) { c.forwardResponse(e.ID, a) }}) {
 		return
 	}
 	s.broker.Request(c.tenant, e.Method, c.user, c.sessionID, e.Path, e.Trace, e.Data, func(data []byte, err error) {
@@ -22,7 +22,7 @@ func (c *Conn) startRPC(e session.Request) {
 
 // forwardResponse passes a response from the router to the connection's actor. It may be
 // called from any goroutine.
-func (c *Conn) forwardResponse(id uint32, a ports.Answer) {
+func (c *Conn) forwardResponse(id uint32, a ports.Response) {
 	response := session.Responded{ID: id, Data: a.Data, More: a.More, Err: a.Err}
 	if a.Authenticated {
 		c.send(session.Accepted{Response: response, User: a.User})
@@ -78,7 +78,7 @@ func (c *Conn) hasRoom(bytes int) bool {
 // stream.
 func (c *Conn) controlStream(e session.ControlStream) {
 	if r := c.system.router; r != nil {
-		r.Steer(c, e.ID, int(min(e.Messages, maxStreamCredit)), e.End)
+		r.ControlStream(c, e.ID, int(min(e.Messages, maxStreamCredit)), e.End)
 	}
 }
 

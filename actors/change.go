@@ -25,8 +25,8 @@ type Renewal struct {
 	Claims  []byte        // new public claims; nil keeps the current claims
 }
 
-// Unchanged describes why a session could not be subscribed to a channel.
-type Unchanged struct {
+// ChangeFailure describes why a session could not be subscribed to a channel.
+type ChangeFailure struct {
 	Session, Channel string
 	Err              error // a StatusError
 }
@@ -38,7 +38,7 @@ const maxChangeFailures = 100
 // finish or ctx is done. It returns the number of sessions that applied the whole change.
 // For Unsubscribe, a session counts if it left at least one of the channels. A session that
 // was subscribed receives everything published after Change returns.
-func (s *System) Change(ctx context.Context, c Change) (sessions int, failures []Unchanged) {
+func (s *System) Change(ctx context.Context, c Change) (sessions int, failures []ChangeFailure) {
 	conns := s.directory.userConns(c.Tenant, c.User)
 	if c.Session != "" {
 		conns = conns[:0]
@@ -60,7 +60,7 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 			failed[conn] = true
 			if c.Subscribe != nil && err != session.ErrSessionGone && len(failures) < maxChangeFailures { // a session that has just ended is not a failure
 				_, id, _, _ := conn.Session()
-				failures = append(failures, Unchanged{id, channel, err})
+				failures = append(failures, ChangeFailure{id, channel, err})
 			}
 		}
 	}
@@ -170,6 +170,6 @@ func (c *Conn) issueGrant(e session.Join) string {
 	return c.system.grants.Grant(c.grantScope(e.Channel, e.ByLogin))
 }
 
-func (c *Conn) grantScope(channel string, byLogin bool) ports.Given {
-	return ports.Given{Tenant: c.tenant, User: c.user, Session: c.sessionID, Channel: channel, ByLogin: byLogin}
+func (c *Conn) grantScope(channel string, byLogin bool) ports.GrantScope {
+	return ports.GrantScope{Tenant: c.tenant, User: c.user, Session: c.sessionID, Channel: channel, ByLogin: byLogin}
 }

@@ -16,7 +16,7 @@ import (
 // fakeGrants writes grants that one can read.
 type fakeGrants struct{}
 
-func (fakeGrants) Grant(g ports.Given) string {
+func (fakeGrants) Grant(g ports.GrantScope) string {
 	text := g.Tenant + "/" + g.User + "/" + g.Session + "/" + g.Channel
 	if g.ByLogin {
 		text += " by login"
@@ -24,7 +24,7 @@ func (fakeGrants) Grant(g ports.Given) string {
 	return text
 }
 
-func (f fakeGrants) IsGranted(g ports.Given, grant string) bool {
+func (f fakeGrants) IsGranted(g ports.GrantScope, grant string) bool {
 	byApp := g
 	byApp.ByLogin = false
 	return grant == f.Grant(byApp) || !g.ByLogin && grant == f.Grant(byApp)+" by login"
@@ -34,7 +34,7 @@ func grantedMessage(id uint32, channel, grant string) *clientv1.ClientMessage {
 	return &clientv1.ClientMessage{Id: id, Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: channel, Grant: grant}}}
 }
 
-func (w *world) change(c Change) (sessions int, refused []Unchanged) {
+func (w *world) change(c Change) (sessions int, refused []ChangeFailure) {
 	w.t.Helper()
 	c.Tenant = "acme"
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -60,7 +60,7 @@ func TestChange(t *testing.T) {
 	w.system.Deliver("acme", "room.1", 0, []byte("1"))
 	w.settle()
 	session := connected.Session
-	grant := fakeGrants{}.Grant(ports.Given{Tenant: "acme", User: "ann", Session: session, Channel: "room.1"})
+	grant := fakeGrants{}.Grant(ports.GrantScope{Tenant: "acme", User: "ann", Session: session, Channel: "room.1"})
 	if want := `{"subscribed":{"channel":"room.1","grant":"` + grant + `"}}`; !strings.Contains(ann.got(), want) || !strings.Contains(ann.got(), `{"publication"`) {
 		t.Errorf("got %s, want %s and a publication", ann.got(), want)
 	}

@@ -51,8 +51,8 @@ type Conn struct {
 
 	// Owned by the actor.
 	session       session.Session
-	held          []*topic      // topics that were acquired and not yet released
-	journalHandle ports.Account // nil if the connection has no journal record
+	held          []*topic            // topics that were acquired and not yet released
+	journalHandle ports.JournalHandle // nil if the connection has no journal record
 
 	// The actor writes these fields before calling directory.reserve or directory.claim.
 	// After that they are guarded by directory.mu.
@@ -97,12 +97,12 @@ const maxInbox = 64
 // may call it.
 func (c *Conn) Message(text bool, payload []byte) {
 	if text != c.wire.Protocol.Text() {
-		c.Violate(cause.WrongDataType)
+		c.Fail(cause.WrongDataType)
 		return
 	}
 	messages, invalid, err := codec.DecodeCommands(c.wire.Protocol, payload)
 	if err != nil {
-		c.Violate(cause.BadRequest)
+		c.Fail(cause.BadRequest)
 		return
 	}
 	c.receive(session.Received{Messages: messages, Invalid: invalid, Bytes: len(payload)})
@@ -155,8 +155,8 @@ func (c *Conn) Pong(payload []byte) {
 // automatically.
 func (c *Conn) Touch() { c.seen.Store(c.system.millis.Load()) }
 
-// Violate closes the connection because the client violated the protocol.
-func (c *Conn) Violate(code cause.Code) { c.send(session.Disconnect{Code: code}) }
+// Fail closes the connection because the client violated the protocol.
+func (c *Conn) Fail(code cause.Code) { c.send(session.Disconnect{Code: code}) }
 
 // Kick closes the connection with the given cause. retryAfter is the average reconnect
 // delay to recommend, to which jitter is applied. If it is 0, the client uses its own
@@ -499,7 +499,7 @@ func (c *Conn) end(e session.Ended) {
 	lived := time.Duration(s.clockMillis()-c.opened) * time.Millisecond
 	trace := ""
 	if c.journalHandle != nil {
-		trace = s.journal.Closed(c.journalHandle, ports.Closing{Speaker: c.sessionRef(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived})
+		trace = s.journal.Closed(c.journalHandle, ports.CloseRecord{SessionRef: c.sessionRef(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived})
 	}
 	s.recorder.Closed(e.Code, e.End, lived, trace)
 	c.traceEnd(e, lived)

@@ -45,7 +45,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 		s.authenticator.Verify(c.tenant, e.Token, done)
 		return
 	}
-	login := ports.Login{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
+	login := ports.LoginRequest{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
 	switch {
 	case e.Token == "" && e.Refresh:
 		done(ports.Identity{}, errRefreshNeedsToken)
@@ -84,8 +84,8 @@ func (c *Conn) openSession(e session.Open) {
 	if c.rejectResume(state) {
 		return
 	}
-	if state.Stale && state.Ask && s.fence != nil && !s.Knows(c.tenant, state.Session) {
-		s.fence.Knows(state.Node, c.tenant, state.Session, !state.MustConfirm, func(known bool) { c.send(sessionChecked{open: e, state: state, known: known}) })
+	if state.Stale && state.CheckIssuer && s.fence != nil && !s.HasRecentSession(c.tenant, state.Session) {
+		s.fence.CheckSession(state.Node, c.tenant, state.Session, !state.MustConfirm, func(known bool) { c.send(sessionChecked{open: e, state: state, known: known}) })
 		return
 	}
 	c.assignSession(e, state)
@@ -138,7 +138,7 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 		c.send(result)
 		return
 	}
-	c.journalHandle = s.journal.Open(ports.Opening{Speaker: c.sessionRef(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
+	c.journalHandle = s.journal.Open(ports.OpenRecord{SessionRef: c.sessionRef(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
 		Resumed: resumed, From: from}, func(err error) {
 		completed := result
 		completed.err = err
@@ -205,8 +205,8 @@ func (c *Conn) expiresIn(t time.Time) time.Duration {
 
 // sessionRef returns the connection's identity. The caller must be the connection's actor
 // or hold directory.mu.
-func (c *Conn) sessionRef() ports.Speaker {
-	return ports.Speaker{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
+func (c *Conn) sessionRef() ports.SessionRef {
+	return ports.SessionRef{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
 }
 
 // scheduleExpiry makes the sweep send an expired event once t has passed. A zero t cancels
@@ -225,9 +225,9 @@ func (c *Conn) scheduleExpiry(t time.Time) {
 // session never sees this event.
 type restoreJournalEntry struct{ session.Event }
 
-// RestoreAccounts records all open connections in the Journal again, after other nodes have
+// RestoreJournal records all open connections in the Journal again, after other nodes have
 // recorded them as lost. It may be called from any goroutine.
-func (s *System) RestoreAccounts() {
+func (s *System) RestoreJournal() {
 	for _, c := range s.Snapshot() {
 		c.send(restoreJournalEntry{})
 	}
@@ -240,5 +240,5 @@ func (c *Conn) restoreJournalEntry() {
 		return
 	}
 	s := c.system
-	s.journal.Open(ports.Opening{Speaker: c.sessionRef(), Claims: s.private.claims(c), Resumed: true, From: s.config.Node, Restores: c.journalHandle}, func(error) {})
+	s.journal.Open(ports.OpenRecord{SessionRef: c.sessionRef(), Claims: s.private.claims(c), Resumed: true, From: s.config.Node, Restores: c.journalHandle}, func(error) {})
 }

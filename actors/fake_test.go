@@ -399,7 +399,7 @@ func (r *fakeResumer) Open(token string) (s ports.ResumeState, err error) {
 	if err := json.Unmarshal([]byte(token), &s); err != nil {
 		return s, errors.New("forged")
 	}
-	s.Stale, s.Ask = r.stale.Load(), r.ask.Load()
+	s.Stale, s.CheckIssuer = r.stale.Load(), r.ask.Load()
 	return s, nil
 }
 

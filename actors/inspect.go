@@ -131,7 +131,7 @@ func (t *topic) subscribers() (n int) {
 type BusyChannel struct {
 	Tenant, Channel string
 	Subscribers     int
-	Pace            float64 // publications per second
+	Rate            float64 // publications per second
 }
 
 // Busiest returns up to limit channels, ordered by publication rate and then by number of
@@ -145,7 +145,7 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 		if tenant != "" && key.tenant != tenant {
 			continue
 		}
-		entry := BusyChannel{Tenant: key.tenant, Channel: key.channel, Pace: t.rate.PerSecond(now), Subscribers: t.subscribers()}
+		entry := BusyChannel{Tenant: key.tenant, Channel: key.channel, Rate: t.rate.PerSecond(now), Subscribers: t.subscribers()}
 		if entry.Subscribers == 0 {
 			continue
 		}
@@ -159,7 +159,7 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 // topChannels sorts the channels by activity and returns the first n.
 func topChannels(all []BusyChannel, n int) []BusyChannel {
 	slices.SortFunc(all, func(a, b BusyChannel) int {
-		return cmp.Or(cmp.Compare(b.Pace, a.Pace), cmp.Compare(b.Subscribers, a.Subscribers), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))
+		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Subscribers, a.Subscribers), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))
 	})
 	return all[:min(len(all), n)]
 }

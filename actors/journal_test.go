@@ -19,10 +19,10 @@ type fakeJournal struct {
 	refuse  bool // no account is kept
 	waiting []func(error)
 	lines   []string
-	ended   map[ports.Account]bool
+	ended   map[ports.JournalHandle]bool
 }
 
-func (j *fakeJournal) Open(o ports.Opening, done func(error)) ports.Account {
+func (j *fakeJournal) Open(o ports.OpenRecord, done func(error)) ports.JournalHandle {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	n := len(j.lines)
@@ -39,11 +39,11 @@ func (j *fakeJournal) Open(o ports.Opening, done func(error)) ports.Account {
 	return n
 }
 
-func (j *fakeJournal) Closed(a ports.Account, c ports.Closing) (trace string) {
+func (j *fakeJournal) Closed(a ports.JournalHandle, c ports.CloseRecord) (trace string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.ended == nil {
-		j.ended = make(map[ports.Account]bool)
+		j.ended = make(map[ports.JournalHandle]bool)
 	}
 	line := fmt.Sprintf("closed %s g%d %s", c.User, c.Generation, c.Code)
 	if j.ended[a] {
@@ -172,8 +172,8 @@ func TestClosedBeforeTheAnswer(t *testing.T) {
 // slowFence answers Knows when the test calls done.
 type slowFence struct{ done func(known bool) }
 
-func (*slowFence) Takeover(string, ports.Takeover)                       {}
-func (f *slowFence) Knows(_, _, _ string, _ bool, done func(known bool)) { f.done = done }
+func (*slowFence) Takeover(string, ports.Takeover)                              {}
+func (f *slowFence) CheckSession(_, _, _ string, _ bool, done func(known bool)) { f.done = done }
 
 // TestRaceForASession: of two connections that wait for the journal, who came
 // later has the session, whichever is accepted first; each has an account of its
@@ -208,7 +208,7 @@ func TestRaceForASession(t *testing.T) {
 // journal has answered.
 func TestTakenWhileOpening(t *testing.T) {
 	for want, take := range map[string]func(*world, ports.Takeover){
-		"close replaced": func(w *world, by ports.Takeover) { w.system.Fenced(by) },
+		"close replaced": func(w *world, by ports.Takeover) { w.system.HandleTakeover(by) },
 		"close kicked":   func(w *world, by ports.Takeover) { w.system.KickSession(by.Tenant, by.Session) },
 	} {
 		w, j := journaled(t)

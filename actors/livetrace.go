@@ -9,9 +9,9 @@ import (
 	"hawser/actors/session"
 )
 
-// Follow replaces the set of live traces. While the set is empty, tracing costs one pointer
+// SetLiveTraces replaces the set of live traces. While the set is empty, tracing costs one pointer
 // load per event.
-func (s *System) Follow(all []ports.Follow) {
+func (s *System) SetLiveTraces(all []ports.LiveTrace) {
 	if len(all) == 0 {
 		s.traces.Store(nil)
 		return
@@ -20,7 +20,7 @@ func (s *System) Follow(all []ports.Follow) {
 }
 
 // activeTraces returns the current live traces. Usually there are none.
-func (s *System) activeTraces() []ports.Follow {
+func (s *System) activeTraces() []ports.LiveTrace {
 	if all := s.traces.Load(); all != nil {
 		return *all
 	}
@@ -28,10 +28,10 @@ func (s *System) activeTraces() []ports.Follow {
 }
 
 // emitTrace sends an event to every live trace whose target matches it.
-func (s *System) emitTrace(h ports.Happening) {
+func (s *System) emitTrace(h ports.TraceEvent) {
 	for _, f := range s.activeTraces() {
-		if f.Concerns(&h) {
-			f.Take(h)
+		if f.Matches(&h) {
+			f.Emit(h)
 		}
 	}
 }
@@ -54,7 +54,7 @@ func formatAttrs(args []any) (text, channel string) {
 
 // describePublish returns the trace event to emit if the broker accepts a publication. It
 // returns nil if there are no live traces.
-func (c *Conn) describePublish(e session.Publish) *ports.Happening {
+func (c *Conn) describePublish(e session.Publish) *ports.TraceEvent {
 	if c.system.traces.Load() == nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (c *Conn) describePublish(e session.Publish) *ports.Happening {
 	if e.Destination == ToChannel {
 		to = "to the subscribers"
 	}
-	return &ports.Happening{Speaker: c.sessionRef(), Channel: e.Channel, What: "published", Detail: fmt.Sprintf("%d bytes, %s", len(e.Data), to)}
+	return &ports.TraceEvent{SessionRef: c.sessionRef(), Channel: e.Channel, Kind: "published", Detail: fmt.Sprintf("%d bytes, %s", len(e.Data), to)}
 }
 
 // traceMembership emits a trace event when a client joins or leaves a channel.
@@ -71,14 +71,14 @@ func (s *shard) traceMembership(c *Conn, t *topic, what string) {
 		return
 	}
 	speaker, _ := s.system.directory.sessionRef(c)
-	s.system.emitTrace(ports.Happening{Speaker: speaker, Channel: t.key.channel, What: what})
+	s.system.emitTrace(ports.TraceEvent{SessionRef: speaker, Channel: t.key.channel, Kind: what})
 }
 
 // traceDelivery emits trace events for a publication that this shard has delivered. A
 // channel trace receives one event with the totals. A user or session trace receives one
 // event for each subscribed connection.
 func (s *shard) traceDelivery(t *tally) {
-	h := ports.Happening{Speaker: ports.Speaker{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, What: "delivered", Reached: t.delivered, Missed: t.missed}
+	h := ports.TraceEvent{SessionRef: ports.SessionRef{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, Kind: "delivered", Reached: t.delivered, Missed: t.missed}
 	if t.item != nil {
 		h.Seq = t.item.Seq
 	}
@@ -86,11 +86,11 @@ func (s *shard) traceDelivery(t *tally) {
 		switch {
 		case f.Tenant != h.Tenant:
 		case f.Channel == h.Channel:
-			f.Take(h)
+			f.Emit(h)
 		case f.Channel == "":
-			for _, c := range s.system.directory.connsOf(f.Target) {
+			for _, c := range s.system.directory.connsOf(f.TraceTarget) {
 				if c.shard == s && slices.ContainsFunc(c.slots, func(slot topicSlot) bool { return slot.topic == t.topic }) {
-					f.Take(s.deliveryEventFor(c, h))
+					f.Emit(s.deliveryEventFor(c, h))
 				}
 			}
 		}
@@ -98,11 +98,11 @@ func (s *shard) traceDelivery(t *tally) {
 }
 
 // deliveryEventFor adapts the delivery event h to a single subscriber.
-func (s *shard) deliveryEventFor(c *Conn, h ports.Happening) ports.Happening {
-	h.Speaker, _ = s.system.directory.sessionRef(c)
+func (s *shard) deliveryEventFor(c *Conn, h ports.TraceEvent) ports.TraceEvent {
+	h.SessionRef, _ = s.system.directory.sessionRef(c)
 	h.Reached, h.Missed = 1, 0
 	if c.out.Sealed() {
-		h.What, h.Reached, h.Missed, h.Detail = "not delivered", 0, 1, "the connection is closing"
+		h.Kind, h.Reached, h.Missed, h.Detail = "not delivered", 0, 1, "the connection is closing"
 	} else if waiting := c.out.Queued(); waiting > 0 {
 		h.Detail = fmt.Sprintf("%d bytes queued for the client", waiting)
 	}
@@ -110,7 +110,7 @@ func (s *shard) deliveryEventFor(c *Conn, h ports.Happening) ports.Happening {
 }
 
 // connsOf returns the connections of the user or session that t selects.
-func (d *directory) connsOf(t ports.Target) []*Conn {
+func (d *directory) connsOf(t ports.TraceTarget) []*Conn {
 	if t.User != "" {
 		return d.userConns(t.Tenant, t.User)
 	}
@@ -120,8 +120,8 @@ func (d *directory) connsOf(t ports.Target) []*Conn {
 	return nil
 }
 
-// Fate describes how one publication was delivered on this node.
-type Fate struct {
+// DeliveryStats describes how one publication was delivered on this node.
+type DeliveryStats struct {
 	// Known is true if the publication is still in the hot buffer. Otherwise the counts are
 	// meaningless.
 	Known           bool
@@ -129,15 +129,15 @@ type Fate struct {
 	Filtered        int // number of subscribers whose filter excluded it
 }
 
-// FateOf returns this node's delivery counts for a publication on a channel with history.
-func (s *System) FateOf(tenant, channel string, seq uint64) (f Fate) {
+// DeliveryStatsOf returns this node's delivery counts for a publication on a channel with history.
+func (s *System) DeliveryStatsOf(tenant, channel string, seq uint64) (f DeliveryStats) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
 		return f
 	}
 	if tail := t.tail.Load(); tail != nil {
 		if it := tail.Find(seq); it != nil {
-			return Fate{true, int(it.Reached.Load()), int(it.Missed.Load()), int(it.Filtered.Load())}
+			return DeliveryStats{true, int(it.Reached.Load()), int(it.Missed.Load()), int(it.Filtered.Load())}
 		}
 	}
 	return f

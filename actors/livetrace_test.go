@@ -17,10 +17,10 @@ type shown struct {
 	all []string
 }
 
-func (s *shown) take(h ports.Happening) {
+func (s *shown) take(h ports.TraceEvent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	line := h.What
+	line := h.Kind
 	if h.Channel != "" {
 		line += " " + h.Channel
 	}
@@ -40,8 +40,8 @@ func (s *shown) lines() []string {
 func TestFollow(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	ann, room := new(shown), new(shown)
-	w.system.Follow([]ports.Follow{{Target: ports.Target{Tenant: "acme", User: "ann"}, Take: ann.take}, {Target: ports.Target{Tenant: "acme", Channel: "room"}, Take: room.take},
-		{Target: ports.Target{Tenant: "rival", User: "ann"}, Take: func(h ports.Happening) { t.Errorf("another tenant sees %+v", h) }}})
+	w.system.SetLiveTraces([]ports.LiveTrace{{TraceTarget: ports.TraceTarget{Tenant: "acme", User: "ann"}, Emit: ann.take}, {TraceTarget: ports.TraceTarget{Tenant: "acme", Channel: "room"}, Emit: room.take},
+		{TraceTarget: ports.TraceTarget{Tenant: "rival", User: "ann"}, Emit: func(h ports.TraceEvent) { t.Errorf("another tenant sees %+v", h) }}})
 	c := w.dial("ann").subscribe("room")
 	other := w.dial("bob").subscribe("room").subscribe("side")
 	w.deliver("room", 1, 1)
@@ -54,7 +54,7 @@ func TestFollow(t *testing.T) {
 	if got, want := strings.Join(room.lines(), ", "), "delivered room, left room by ann, subscribed room by ann, subscribed room by bob"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	w.system.Follow(nil)
+	w.system.SetLiveTraces(nil)
 	w.attach(codec.JSON)
 	other.conn.Kick(cause.Kicked, 0)
 	w.settle()
@@ -71,7 +71,7 @@ func TestFollowShowsRefusals(t *testing.T) {
 	})
 	w.system.decider = fakeApp{}
 	room := new(shown)
-	w.system.Follow([]ports.Follow{{Target: ports.Target{Tenant: "acme", Channel: "room"}, Take: room.take}})
+	w.system.SetLiveTraces([]ports.LiveTrace{{TraceTarget: ports.TraceTarget{Tenant: "acme", Channel: "room"}, Emit: room.take}})
 	w.dial("ann").say(publishMessage(2, "room", "1"))
 	w.settle()
 	w.broker.publishErr = errFake503
@@ -94,13 +94,13 @@ func TestFate(t *testing.T) {
 	w.publish("room", 1)
 	w.settle()
 	last := stream.position().Seq
-	if f := w.system.FateOf("acme", "room", last); !f.Known || f.Reached != 2 || f.Missed != 0 {
+	if f := w.system.DeliveryStatsOf("acme", "room", last); !f.Known || f.Reached != 2 || f.Missed != 0 {
 		t.Errorf("got %+v, want that both got it", f)
 	}
-	if f := w.system.FateOf("acme", "room", last+1); f.Known {
+	if f := w.system.DeliveryStatsOf("acme", "room", last+1); f.Known {
 		t.Errorf("got %+v of a publication that never was", f)
 	}
-	if f := w.system.FateOf("acme", "other", last); f.Known {
+	if f := w.system.DeliveryStatsOf("acme", "other", last); f.Known {
 		t.Errorf("got %+v of a channel without subscribers", f)
 	}
 }

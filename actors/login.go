@@ -34,7 +34,7 @@ type logins struct {
 
 // login is the state of a renewable login. It is owned by the connection's actor.
 type login struct {
-	request  ports.Login
+	request  ports.LoginRequest
 	identity ports.Identity
 	renewing bool   // remains set if the renewal fails
 	epoch    uint64 // invalidation epoch at the start of the latest renewal attempt
@@ -46,7 +46,7 @@ type (
 	// loggedIn carries the connect hook's response for a client without a token.
 	loggedIn struct {
 		session.Verified
-		request ports.Login
+		request ports.LoginRequest
 	}
 	// expired reports that the time in Conn.expires has passed.
 	expired struct{ session.Event }
@@ -153,7 +153,7 @@ func (c *Conn) renewLogin(l *login) {
 			channels = append(channels, channel)
 		}
 	}
-	decision := ports.Question{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
+	decision := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
 	s.decider.Connect(request, func(id ports.Identity, err error) {
 		if err != nil || !hasSameAccess(id, before) {
 			return

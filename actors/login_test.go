@@ -19,7 +19,7 @@ type cookieApp struct {
 	renewals         int
 }
 
-func (a *cookieApp) Connect(l ports.Login, done func(ports.Identity, error)) {
+func (a *cookieApp) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
 	if l.Renewal && l.Remote == "192.0.2.1" {
 		a.renewals++
 	}
@@ -29,7 +29,7 @@ func (a *cookieApp) Connect(l ports.Login, done func(ports.Identity, error)) {
 	}
 }
 
-func (a *cookieApp) Decide(_ ports.Question, done func([]byte, error)) { done(nil, a.channel) }
+func (a *cookieApp) Decide(_ ports.DecisionRequest, done func([]byte, error)) { done(nil, a.channel) }
 
 func TestLoginIsRenewed(t *testing.T) {
 	for name, test := range map[string]struct {

@@ -24,14 +24,14 @@ func (r *loginRouter) Call(c ports.Call) bool {
 	user, isLogin := strings.CutPrefix(c.Method, "login.")
 	switch {
 	case isLogin:
-		c.Answer(ports.Answer{Authenticated: true, User: strings.TrimPrefix(user, "nobody")})
+		c.Respond(ports.Response{Authenticated: true, User: strings.TrimPrefix(user, "nobody")})
 	case c.Unauthenticated:
-		c.Answer(ports.Answer{Err: session.ErrUnauthenticated})
+		c.Respond(ports.Response{Err: session.ErrUnauthenticated})
 	case c.Method == "feed.prices":
 		r.streams = append(r.streams, c)
 	default:
 		r.users = append(r.users, c.User)
-		c.Answer(ports.Answer{})
+		c.Respond(ports.Response{})
 	}
 	return true
 }
@@ -40,16 +40,16 @@ func (r *loginRouter) EndStreams(conn any, why error) (ids []uint32) {
 	r.streams = slices.DeleteFunc(r.streams, func(c ports.Call) bool {
 		if c.Conn == conn {
 			ids = append(ids, c.ID)
-			c.Answer(ports.Answer{Err: why})
+			c.Respond(ports.Response{Err: why})
 		}
 		return c.Conn == conn
 	})
 	return ids
 }
 
-func (*loginRouter) Authenticates() bool          { return true }
-func (*loginRouter) Steer(any, uint32, int, bool) {}
-func (*loginRouter) Leave(any)                    {}
+func (*loginRouter) Authenticates() bool                  { return true }
+func (*loginRouter) ControlStream(any, uint32, int, bool) {}
+func (*loginRouter) Leave(any)                            {}
 
 func newLoginWorld(t *testing.T) (*world, *loginRouter, *fakeJournal) {
 	w, router, journal := newWorld(t, nil), new(loginRouter), new(fakeJournal)

@@ -20,7 +20,7 @@ type SessionQuery struct {
 
 // SessionInfo describes a session that is connected to this node.
 type SessionInfo struct {
-	ports.Speaker
+	ports.SessionRef
 	Opened   time.Time // when the current connection was opened
 	Protocol string    // "json", "proto" or "typed"
 	Moving   bool      // the client was asked to move
@@ -47,13 +47,13 @@ func (s *System) Sessions(q SessionQuery) (found []SessionInfo, more bool) {
 
 // AbsentSessions returns the tenant, id and user of each session that disconnected from
 // this node within the resume window and was not kicked.
-func (s *System) AbsentSessions() (all []ports.Speaker) {
+func (s *System) AbsentSessions() (all []ports.SessionRef) {
 	d := s.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for key, absent := range d.absent {
 		if absent.holder != kicked {
-			all = append(all, ports.Speaker{Tenant: key.tenant, Session: key.session, User: absent.user})
+			all = append(all, ports.SessionRef{Tenant: key.tenant, Session: key.session, User: absent.user})
 		}
 	}
 	return all
@@ -64,7 +64,7 @@ func (s *System) candidateConns(q SessionQuery) []*Conn {
 	if q.Tenant == "" || q.User+q.Session == "" {
 		return s.Snapshot()
 	}
-	return s.directory.connsOf(ports.Target{Tenant: q.Tenant, User: q.User, Session: q.Session})
+	return s.directory.connsOf(ports.TraceTarget{Tenant: q.Tenant, User: q.User, Session: q.Session})
 }
 
 // firstSessions sorts the sessions by key and returns the first n.
@@ -81,7 +81,7 @@ func (s *System) describeSession(c *Conn, q SessionQuery) (info SessionInfo, ok 
 	if q.Tenant != "" && c.tenant != q.Tenant || !c.established.Load() {
 		return info, false
 	}
-	if info.Speaker, ok = s.directory.sessionRef(c); !ok {
+	if info.SessionRef, ok = s.directory.sessionRef(c); !ok {
 		return info, false
 	}
 	if q.User != "" && info.User != q.User || q.Session != "" && info.Session != q.Session || info.Key() <= q.After {
@@ -111,7 +111,7 @@ func (s *System) KickSession(tenant, session string) (had bool) {
 }
 
 // sessionRef returns c's identity. ok is false if c does not currently own its session.
-func (d *directory) sessionRef(c *Conn) (s ports.Speaker, ok bool) {
+func (d *directory) sessionRef(c *Conn) (s ports.SessionRef, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return c.sessionRef(), d.sessions[c.sessionID] == c

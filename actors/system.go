@@ -41,10 +41,10 @@ type Deps struct {
 	Fence ports.Fence
 	// Journal records when connections open and close. If it is nil, nothing is recorded.
 	Journal ports.Journal
-	// Home reports whether the placement ring assigns a session id to this node. New
+	// IsHome reports whether the placement ring assigns a session id to this node. New
 	// session ids are generated until it returns true. It must not block. If it is nil, any
 	// id is accepted.
-	Home func(tenant, session string) bool
+	IsHome func(tenant, session string) bool
 	// RejectsResume reports whether a resuming client must be disconnected before it takes
 	// over its session. issuedHere is true if this node issued the resume token, and
 	// connected is true if the session is currently connected to this node. It must not
@@ -62,16 +62,16 @@ type Deps struct {
 	// Grants lets server-side subscriptions survive reconnects. If it is nil, they end with
 	// the connection.
 	Grants ports.Grants
-	// Pulse measures the round-trip time of pings. If it is nil, nothing is measured.
-	Pulse ports.Pulse
+	// RTT measures the round-trip time of pings. If it is nil, nothing is measured.
+	RTT ports.RTTMeter
 	// Dispatch schedules a shard's actor when it has messages. It must call turn exactly
 	// once, after Dispatch has returned. The simulator uses it to control the order of
 	// execution. If it is nil, each turn runs on a new goroutine.
 	Dispatch func(turn func())
-	// Beside is another System whose protoactor system this one shares. This saves 3 MB and
+	// ShareWith is another System whose protoactor system this one shares. This saves 3 MB and
 	// 66,000 allocations for each simulated node. Both Systems must then run on the same
 	// goroutine. If it is nil, a new protoactor system is created.
-	Beside *System
+	ShareWith *System
 }
 
 // System holds a node's actors: one per shard and one per connection. Create it with
@@ -102,16 +102,16 @@ type System struct {
 	presence       ports.Presence                                        // may be nil
 	journal        ports.Journal                                         // may be nil
 	decider        ports.Decider
-	router         ports.Router // may be nil
-	grants         ports.Grants // may be nil
-	rtt            ports.Pulse  // may be nil
+	router         ports.Router   // may be nil
+	grants         ports.Grants   // may be nil
+	rtt            ports.RTTMeter // may be nil
 	changes        pendingChanges
 	private        privateClaims
 	logins         logins
 	ping           *outbox.Frame // shared by all connections
 	degradeNotices degradeNotices
 
-	traces         atomic.Pointer[[]ports.Follow] // nil if there are no live traces
+	traces         atomic.Pointer[[]ports.LiveTrace] // nil if there are no live traces
 	conns          atomic.Int64
 	alive          atomic.Int64  // number of connection actors that have not stopped
 	millis         atomic.Uint32 // the node's running time at the last Tick; wraps around after 49 days
@@ -152,8 +152,8 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		config: settings, broker: deps.Broker, authenticator: deps.Authenticator, resumer: deps.Resumer,
 		encoder: ruleEncoder{deps.Encoder, settings}, recorder: deps.Recorder, clock: deps.Clock, log: deps.Logger,
 		start: deps.Clock.Now(), random: deps.Random, jitter: deps.Jitter,
-		hot: &recent.Cache{Limit: config.HotTotalBytes}, directory: newDirectory(), fence: deps.Fence, isHome: deps.Home, rejectsResume: deps.RejectsResume, presence: deps.Presence,
-		journal: deps.Journal, rtt: deps.Pulse, router: deps.Router, grants: deps.Grants, ping: deps.Encoder.Ping(), degradeNotices: newDegradeNotices(deps.Encoder),
+		hot: &recent.Cache{Limit: config.HotTotalBytes}, directory: newDirectory(), fence: deps.Fence, isHome: deps.IsHome, rejectsResume: deps.RejectsResume, presence: deps.Presence,
+		journal: deps.Journal, rtt: deps.RTT, router: deps.Router, grants: deps.Grants, ping: deps.Encoder.Ping(), degradeNotices: newDegradeNotices(deps.Encoder),
 		timeouts: timeouts{connect: config.ConnectTimeout.Milliseconds(),
 			ping: int32(config.PingInterval.Milliseconds()), pong: int32(config.PongTimeout.Milliseconds()),
 			maxTickGap: config.PongTimeout / 2},
@@ -162,8 +162,8 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		s.decider = noDecider{}
 	}
 	s.topics = newTopics(deps.Broker, s.hot, settings)
-	if deps.Beside != nil {
-		s.actors, s.shutdown = deps.Beside.actors, func() {}
+	if deps.ShareWith != nil {
+		s.actors, s.shutdown = deps.ShareWith.actors, func() {}
 	} else {
 		// Discard protoactor's log, which would report each panic at Info level before the
 		// guardian sees it.

@@ -356,7 +356,7 @@ func TestKickAndViolate(t *testing.T) {
 	violator.take()
 	kicked.conn.Kick(cause.Shutdown, 2*time.Second)
 	kicked.conn.Kick(cause.Kicked, 0) // nothing comes after the first
-	violator.conn.Violate(cause.TooBig)
+	violator.conn.Fail(cause.TooBig)
 	frames := kicked.take()
 	m, err := codec.DecodeServer(codec.JSON, []byte(frames[0]))
 	if err != nil || len(frames) != 2 || frames[1] != "close shutdown" {

@@ -12,7 +12,7 @@ import (
 // kept is how many publications the hot buffer of a channel holds.
 func (w *world) kept(channel string) (n int) {
 	for seq := range uint64(400) {
-		if w.system.FateOf("acme", channel, seq).Known {
+		if w.system.DeliveryStatsOf("acme", channel, seq).Known {
 			n++
 		}
 	}

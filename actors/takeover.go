@@ -8,7 +8,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Fenced processes a notification that a connection on another node has taken over a
+// HandleTakeover processes a notification that a connection on another node has taken over a
 // session. If this node has an older connection, that connection is closed with
 // cause.Replaced. If it was asked to move, it is superseded instead and keeps delivering.
 //
@@ -16,7 +16,7 @@ import (
 // with the older connection is notified through Deps.Fence. Exactly one connection
 // eventually remains, regardless of the order of the messages. The method may be called
 // from any goroutine.
-func (s *System) Fenced(t ports.Takeover) {
+func (s *System) HandleTakeover(t ports.Takeover) {
 	if t.Node == s.config.Node || names.CheckTenant(t.Tenant) != nil {
 		return // our own notification, or an invalid tenant
 	}
@@ -28,9 +28,9 @@ func (s *System) Fenced(t ports.Takeover) {
 	s.sendTakeover(to, key, owner)
 }
 
-// Heard records that another node has acknowledged a takeover, which stops the retries. It
+// ConfirmTakeover records that another node has acknowledged a takeover, which stops the retries. It
 // may be called from any goroutine.
-func (s *System) Heard(by string, t ports.Takeover) { s.unconfirmed.confirm(by, t) }
+func (s *System) ConfirmTakeover(by string, t ports.Takeover) { s.unconfirmed.confirm(by, t) }
 
 // sendTakeover notifies another node that the connection with the given rank owns a
 // session. It does nothing if to is empty or names this node.
@@ -126,9 +126,11 @@ func (s *System) UserOf(tenant, session string) string {
 	return s.directory.userOf(sessionKey{tenant, session})
 }
 
-// Knows reports whether a session is connected to this node or disconnected from it within
+// HasRecentSession reports whether a session is connected to this node or disconnected from it within
 // the resume window. It may be called from any goroutine.
-func (s *System) Knows(tenant, session string) bool { return s.directory.hasRecent(tenant, session) }
+func (s *System) HasRecentSession(tenant, session string) bool {
+	return s.directory.hasRecent(tenant, session)
+}
 
 // Session returns the connection's tenant, session id and user. ok is false before the
 // session opens and after a newer connection has taken it over. It may be called from any

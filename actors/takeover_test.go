@@ -37,9 +37,9 @@ func (p port) Takeover(to string, t ports.Takeover) {
 	p.waiting = append(p.waiting, message{p.node, to, t})
 }
 
-// Knows implements Fence.
-func (p port) Knows(node, tenant, session string, _ bool, done func(bool)) {
-	done(p.all[node].system.Knows(tenant, session))
+// CheckSession implements Fence.
+func (p port) CheckSession(node, tenant, session string, _ bool, done func(bool)) {
+	done(p.all[node].system.HasRecentSession(tenant, session))
 }
 
 // nodes are worlds that fence each other through a mesh.
@@ -72,8 +72,8 @@ func (m *mesh) owing(all map[string]*world) bool {
 
 func (m *mesh) deliver(all map[string]*world, i int) {
 	msg := m.lose(i)
-	all[msg.to].system.Fenced(msg.Takeover)
-	all[msg.from].system.Heard(msg.to, msg.Takeover)
+	all[msg.to].system.HandleTakeover(msg.Takeover)
+	all[msg.from].system.ConfirmTakeover(msg.to, msg.Takeover)
 }
 
 // TestFencedByAnotherNode: the client resumes elsewhere; here it is replaced.
@@ -185,8 +185,8 @@ func TestOldTokenElsewhere(t *testing.T) {
 // silentFence is a Fence whose requests time out.
 type silentFence struct{}
 
-func (silentFence) Takeover(string, ports.Takeover)                      {}
-func (silentFence) Knows(_, _, _ string, ifSilent bool, done func(bool)) { done(ifSilent) }
+func (silentFence) Takeover(string, ports.Takeover)                             {}
+func (silentFence) CheckSession(_, _, _ string, ifSilent bool, done func(bool)) { done(ifSilent) }
 
 // TestSilentIssuer: if the issuing node does not respond, a stale token is accepted unless it
 // must be confirmed.
@@ -237,7 +237,7 @@ func TestFenceOrder(t *testing.T) {
 	b, c := all["b"].resume("ann", token), all["c"].resume("ann", token)
 	session := b.connected().Session
 	for _, t := range []ports.Takeover{b.claims("b"), c.claims("c"), {Tenant: "rival", Session: session, Since: c.conn.since + 1, Node: "b"}} {
-		all["c"].system.Fenced(t)
+		all["c"].system.HandleTakeover(t)
 	}
 	if strings.Contains(c.got(), "close") {
 		t.Errorf("c gave way: %s", c.got())

@@ -26,7 +26,7 @@ func (c *Conn) trace(msg string, args ...any) {
 	c.system.log.Debug(msg, append(about, args...)...)
 	if c.system.traces.Load() != nil {
 		text, channel := formatAttrs(args)
-		c.system.emitTrace(ports.Happening{Speaker: c.sessionRef(), Channel: channel, What: msg, Detail: text})
+		c.system.emitTrace(ports.TraceEvent{SessionRef: c.sessionRef(), Channel: channel, Kind: msg, Detail: text})
 	}
 }
 

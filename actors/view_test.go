@@ -112,7 +112,7 @@ func TestFilter(t *testing.T) {
 	}
 	w.settle()
 	eu.hears("s0(a1/104 true)") // the 100th in a row
-	if f := w.system.FateOf("acme", "trades", 104); f.Reached != 3 || f.Missed != 0 || f.Filtered != 3 {
+	if f := w.system.DeliveryStatsOf("acme", "trades", 104); f.Reached != 3 || f.Missed != 0 || f.Filtered != 3 {
 		t.Errorf("104: got %+v, want it with the 3 without a filter and with \"us\", and not with the 3 with \"eu\"", f)
 	}
 	eu.say(unsubscribeMessage(3, "trades"))

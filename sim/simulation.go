@@ -19,14 +19,14 @@ import (
 // means that the run is inconclusive, not that the cluster misbehaved.
 type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error
 
-// Rehearsal describes one run of a scenario.
-type Rehearsal struct {
+// Simulation describes one run of a scenario.
+type Simulation struct {
 	Run      Runner
 	Scenario *scenario.Scenario // its first tier must match Run
 	Seed     uint64
 	Config   config.Config
 	Trace    *report.Trace // receives every event; may be nil
-	Hasty    bool          // stop at the first invariant violation
+	FailFast bool          // stop at the first invariant violation
 }
 
 // Outcome is the result of a run.
@@ -40,7 +40,7 @@ type Outcome struct {
 // Do runs the scenario and checks its events against the invariants. It blocks until the
 // run finishes or ctx is canceled. A canceled run is inconclusive. The caller must set
 // Result.Real.
-func (r *Rehearsal) Do(ctx context.Context) Outcome {
+func (r *Simulation) Do(ctx context.Context) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s := withConfiguredVoters(r.Scenario, r.Config)
@@ -49,15 +49,15 @@ func (r *Rehearsal) Do(ctx context.Context) Outcome {
 	judges := check.Of(s, timesOf(r.Config))
 	collector := report.NewCollector(s, s.Tiers[0], r.Seed)
 	collector.Around(judges.Broken)
-	log := event.NewLog(func() time.Duration { return last }, judges.Take, collector.Take, func(e *event.Event) {
+	log := event.NewLog(func() time.Duration { return last }, judges.Observe, collector.Observe, func(e *event.Event) {
 		last = max(last, e.At)
 		if e.Kind == event.FaultBegan {
 			began = append(began, *e)
 		}
 		if r.Trace != nil {
-			r.Trace.Take(e)
+			r.Trace.Observe(e)
 		}
-		if r.Hasty && judges.Broken() {
+		if r.FailFast && judges.Broken() {
 			cancel()
 		}
 	})
@@ -68,7 +68,7 @@ func (r *Rehearsal) Do(ctx context.Context) Outcome {
 	frozen, freezing := fault.Freeze(s, began)
 	broken, _ := result.Verdict()
 	switch {
-	case err != nil && !(r.Hasty && broken):
+	case err != nil && !(r.FailFast && broken):
 		result.Void = err.Error()
 	case freezing != nil:
 		result.Void = freezing.Error()

@@ -108,7 +108,7 @@ func nginxFor(c *fronted) *front {
 	f := newFront(t)
 	adapted := fmt.Sprintf("sed 's|listen 443|listen %s|; s|/etc/nginx/certs/hawser|%s/front|' %[2]s/written.conf >%[2]s/site.conf && if [ -s %[2]s/pid ]; then kill -HUP $(cat %[2]s/pid); fi",
 		f.listen, f.dir)
-	f.start(harness.StoryBinary(t), "front", "nginx", c.admin(), "--config", f.write("hawser.yml", c.config), "--follow", "--out", f.dir+"/written.conf", "--run", adapted)
+	f.start(harness.HawserBinary(t), "front", "nginx", c.admin(), "--config", f.write("hawser.yml", c.config), "--follow", "--out", f.dir+"/written.conf", "--run", adapted)
 	testkit.Eventually(t, "nginx has its file", func() bool { info, err := os.Stat(f.dir + "/site.conf"); return err == nil && info.Size() > 0 })
 	f.runSite()
 	return f
@@ -164,7 +164,7 @@ func TestBalancers(t *testing.T) {
 			t.Errorf("%s: want at least 99 %% of %d", name, len(w.Listeners))
 		}
 		w.CheckSessions()
-		w.Forget()
+		w.ResetEvents()
 	}
 
 	if _, err := c.Admin().SetWeight(testkit.Context(t), "n1", 50); err != nil {

@@ -28,7 +28,7 @@ func TestCalmDev(t *testing.T) {
 			if code := h.Exit(); code != 0 {
 				t.Errorf("exit %d after Ctrl-C, want 0", code)
 			}
-			h.WantCalm(fmt.Sprintf("%s of %d", start, nodes))
+			h.WantCleanLog(fmt.Sprintf("%s of %d", start, nodes))
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestCalmEarlyStop(t *testing.T) {
 	if code := h.Exit(); code != 0 {
 		t.Errorf("exit %d after Ctrl-C, want 0", code)
 	}
-	h.WantCalm("a start that was stopped")
+	h.WantCleanLog("a start that was stopped")
 }
 
 // TestCalmCluster: three nodes with certificates and NATS inside found a cluster,
@@ -79,6 +79,6 @@ func TestCalmCluster(t *testing.T) {
 		if code := h.Exit(); code != 0 {
 			t.Errorf("exit %d after TERM, want 0", code)
 		}
-		h.WantCalm("a first start and a stop of three")
+		h.WantCleanLog("a first start and a stop of three")
 	}
 }

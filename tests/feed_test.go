@@ -22,7 +22,7 @@ func TestFeed(t *testing.T) {
 	voter, other := c.Nodes[0], c.Nodes[1]
 	weigh := func(weight uint32) {
 		t.Helper()
-		if _, err := voter.Ask().SetWeight(testkit.Context(t), "n1", weight); err != nil {
+		if _, err := voter.AdminClient().SetWeight(testkit.Context(t), "n1", weight); err != nil {
 			t.Fatal(err)
 		}
 	}

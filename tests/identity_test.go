@@ -92,7 +92,7 @@ func TestRemoveLeaderOfTwo(t *testing.T) {
 		}})}
 	old, next := c.Nodes[0], c.Nodes[1]
 	c.remove(old, api.RemoveNode{Force: true})
-	old.Up, old.Told = false, true
+	old.Up, old.ExitChecked = false, true
 	servers, err := c.Admin().RaftServers(testkit.Context(t))
 	if err != nil || !slices.ContainsFunc(servers.Servers, func(s api.RaftServer) bool { return s.ID == next.ID && s.Leader }) {
 		t.Fatalf("got %+v, %v, want %s as the leader", servers, err, next.ID)

@@ -122,7 +122,7 @@ func startHistory(c *harness.Cluster, random *rand.Rand) *history {
 	ctx, cancel := context.WithCancel(c.T.Context())
 	h := &history{t: c.T, began: time.Now(), end: cancel}
 	for _, n := range c.Nodes {
-		h.nodes = append(h.nodes, n.Ask())
+		h.nodes = append(h.nodes, n.AdminClient())
 	}
 	for i := range callers {
 		own := rand.New(rand.NewPCG(random.Uint64(), uint64(i)))

@@ -42,7 +42,7 @@ func TestNodeLoss(t *testing.T) {
 func loseNode(c *harness.Cluster, lost *harness.Node, w *harness.Crowd, p *harness.Publisher) {
 	t := c.T
 	t.Helper()
-	w.Forget()
+	w.ResetEvents()
 	before := c.Live()[0].MustView()
 	hit := w.ListenersOn(lost)
 	killed := time.Now()

@@ -174,7 +174,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	c.remove(gone, api.RemoveNode{Force: true})
 	gone.Up = false
 	testkit.Eventually(t, "and goes again", gone.Gone)
-	gone.Told = true
+	gone.ExitChecked = true
 	c.awaitSpare(1)
 	c.loses(c.Leader())
 }

@@ -31,7 +31,7 @@ func TestOutages(t *testing.T) {
 	}{
 		{"NATS", loseNATS}, {"hang", hangNode}, {"quorum", loseQuorum},
 	} {
-		w.Forget()
+		w.ResetEvents()
 		began := time.Now()
 		outage.run(c, w, p)
 		w.AwaitConnected()
@@ -127,7 +127,7 @@ func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	left := c.Live()
 	before := left[0].MustView()
 	testkit.Eventually(t, "nobody leads", func() bool {
-		answer, err := left[0].Ask().Cluster(t.Context(), harness.Stale)
+		answer, err := left[0].AdminClient().Cluster(t.Context(), harness.Stale)
 		return err == nil && answer.Leader == ""
 	})
 	w.AwaitConnected()
@@ -140,7 +140,7 @@ func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 		t.Error(err)
 	}
 	for _, n := range left {
-		_, err := n.Ask().SetWeight(testkit.Context(t), n.ID, 50)
+		_, err := n.AdminClient().SetWeight(testkit.Context(t), n.ID, 50)
 		wantReason(t, err, api.ReasonNoLeader)
 		if got := n.MustView(); got.State.GetVersion() != before.State.GetVersion() || got.State.GetRingHash() != before.State.GetRingHash() {
 			t.Errorf("%s: ring version %d without a quorum, want %d as before", n.ID, got.State.GetVersion(), before.State.GetVersion())

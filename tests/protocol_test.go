@@ -67,7 +67,7 @@ func refusalTable() string {
 		if r.Close != 0 {
 			code = fmt.Sprint(uint16(r.Close))
 		}
-		fmt.Fprintf(&b, "| %d | `%s` | %s | %s | %s |\n", r.Status, r.Reason, after, code, r.Sentence)
+		fmt.Fprintf(&b, "| %d | `%s` | %s | %s | %s |\n", r.Status, r.Reason, after, code, r.Message)
 	}
 	return b.String()
 }

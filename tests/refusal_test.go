@@ -137,7 +137,7 @@ func answerRepeats(t *testing.T, c *harness.Cluster) {
 	if _, err := c.Admin().SetWeight(testkit.Context(t), "n2", 90); err != nil {
 		t.Fatal(err)
 	}
-	again, err := c.Nodes[1].Ask().SetWeight(testkit.Context(t), "n2", 80, key)
+	again, err := c.Nodes[1].AdminClient().SetWeight(testkit.Context(t), "n2", 80, key)
 	if err != nil || again.ModifyIndex != first.ModifyIndex || again.Outcome != first.Outcome {
 		t.Errorf("the repeat got %+v, %v; want the answer of the first, %+v", again, err, first)
 	}
@@ -148,7 +148,7 @@ func answerRepeats(t *testing.T, c *harness.Cluster) {
 func forwardWrites(t *testing.T, c *harness.Cluster) {
 	leader := c.Leader()
 	follower := harness.Without(c.Nodes, leader)[0]
-	if _, err := follower.Ask().SetWeight(testkit.Context(t), "n3", 120); err != nil {
+	if _, err := follower.AdminClient().SetWeight(testkit.Context(t), "n3", 120); err != nil {
 		t.Errorf("by a follower: %v", err)
 	}
 	c.WantWeight(t, "n3", 120)
@@ -176,14 +176,14 @@ func forwardWrites(t *testing.T, c *harness.Cluster) {
 func loseLeaderMidCommand(t *testing.T, c *harness.Cluster) {
 	leader := c.Leader()
 	others := harness.Without(c.Nodes, leader)
-	before, err := others[0].Ask().Node(testkit.Context(t), "n1")
+	before, err := others[0].AdminClient().Node(testkit.Context(t), "n1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	leader.Signal(syscall.SIGSTOP)
 	leader.Up = false
 	key := adminclient.IdempotencyKey(fmt.Sprintf("mid-%s", leader.ID))
-	_, err = others[0].Ask().SetWeight(testkit.Context(t), "n1", 70, key)
+	_, err = others[0].AdminClient().SetWeight(testkit.Context(t), "n1", 70, key)
 	var refused *api.Error
 	if err != nil && (!errors.As(err, &refused) || !refused.Temporary) {
 		t.Errorf("got %v; want a temporary error, or the answer of the next leader", err)

@@ -63,7 +63,7 @@ func TestReleaseNames(t *testing.T) {
 
 func checkReleaseNames(t *testing.T, release *harness.Release) {
 	tree, binary := release.Build(t)
-	old, present := version{tree, binary, release.Name()}, version{harness.FromRoot("."), harness.StoryBinary(t), ""}
+	old, present := version{tree, binary, release.Name()}, version{harness.FromRoot("."), harness.HawserBinary(t), ""}
 	for what, list := range releaseLists {
 		t.Run(what, func(t *testing.T) {
 			was, is := list(t, old), list(t, present)

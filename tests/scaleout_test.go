@@ -170,7 +170,7 @@ func drainWithoutLeader(c *harness.Cluster, w *harness.Crowd, p *harness.Publish
 	t.Helper()
 	leader := c.Leader()
 	drained := harness.Without(c.Live(), leader, c.Node("n4"))[0]
-	w.Forget()
+	w.ResetEvents()
 	moves := w.CountMoves()
 	sessions := w.SessionsByNode()[drained.ID]
 	if _, err := c.Admin().StartDrain(testkit.Context(t), drained.ID, api.StartDrain{Rate: new(uint32(max(5, sessions/8)))}); err != nil {

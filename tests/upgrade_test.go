@@ -190,7 +190,7 @@ func TestUpgrade(t *testing.T) {
 
 func checkUpgrade(t *testing.T, release *harness.Release) {
 	tree, old := release.Build(t)
-	present := harness.StoryBinary(t)
+	present := harness.HawserBinary(t)
 	s := newSite(t, tree, old)
 	var backend *siteBackend
 	channels, checkBlocks := []string{pressRoom}, func() {}
@@ -270,7 +270,7 @@ func (s *site) apps(tree string, channels []string) (all []*harness.SDKApp) {
 		channels = append(channels, "room."+name)
 	}
 	for _, name := range names {
-		token := s.run(harness.StoryBinary(s.t), "token", "gen", "--secret-file="+filepath.Join(s.dir, "hmac.secret"),
+		token := s.run(harness.HawserBinary(s.t), "token", "gen", "--secret-file="+filepath.Join(s.dir, "hmac.secret"),
 			"--tenant=demo", "--user="+name, "--sub=room.*", "--pub=room.*")
 		all = append(all, harness.StartApp(s.t, name, commands[name], "--urls="+strings.Join(urls, ","), "--token="+strings.TrimSpace(token),
 			"--hear="+strings.Join(channels, ","), "--say=room."+name, fmt.Sprintf("--every=%d", talkEvery.Milliseconds())))
@@ -339,14 +339,14 @@ func finishTalk(t *testing.T, apps []*harness.SDKApp, press *harness.Publisher) 
 	heard, refused := press.Published(), 0
 	for _, speaker := range apps {
 		_ = speaker.Input.Close()
-		testkit.Within(t, harness.DrainTime, speaker.Name+" is silent", func() bool { return speaker.Said() > 0 })
-		heard += speaker.Said()
+		testkit.Within(t, harness.DrainTime, speaker.Name+" is silent", func() bool { return speaker.LastPublished() > 0 })
+		heard += speaker.LastPublished()
 		refused += len(speaker.Refusals())
 	}
 	for _, a := range apps {
 		for _, speaker := range apps {
-			testkit.Within(t, harness.DrainTime, a.Name+" hears the last of "+speaker.Name, func() bool { return a.Least(speaker.Channel) >= speaker.Said() })
-			a.Forgive(speaker.Channel, speaker.Refusals())
+			testkit.Within(t, harness.DrainTime, a.Name+" hears the last of "+speaker.Name, func() bool { return a.Least(speaker.Channel) >= speaker.LastPublished() })
+			a.IgnoreMissing(speaker.Channel, speaker.Refusals())
 		}
 		testkit.Within(t, harness.DrainTime, a.Name+" hears the last of the press", func() bool { return a.Least(pressRoom) >= press.Published() })
 		a.Check()

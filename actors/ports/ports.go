@@ -64,11 +64,11 @@ type Fence interface {
 	// System.ConfirmTakeover on this node. Takeover returns immediately. If no confirmation
 	// arrives within 5 seconds, System.Tick calls it again.
 	Takeover(to string, t Takeover)
-	// Knows checks whether a session is connected to another node, or was connected to it
+	// CheckSession checks whether a session is connected to another node, or was connected to it
 	// within the resume window. The implementation calls System.HasRecentSession on that
 	// node. done is called exactly once, on any goroutine, possibly before the method
 	// returns. If the node does not respond, the result is ifSilent.
-	Knows(node, tenant, session string, ifSilent bool, done func(known bool))
+	CheckSession(node, tenant, session string, ifSilent bool, done func(known bool))
 }
 
 // Takeover announces that a connection now owns a session.
@@ -86,27 +86,27 @@ type Journal interface {
 	// connected message to the client. Any other error rejects the connection (see
 	// StatusError). Open returns the handle to pass to Closed, or nil if there is nothing
 	// to close.
-	Open(o Opening, done func(err error)) Account
+	Open(o OpenRecord, done func(err error)) JournalHandle
 	// Closed records the end of a connection. It is called once for each non-nil handle. It
 	// returns the traceparent of the connection's trace, or "" if there is none.
-	Closed(a Account, c Closing) (trace string)
+	Closed(a JournalHandle, c CloseRecord) (trace string)
 }
 
-// Account is an opaque handle for a connection's record in a Journal.
-type Account any
+// JournalHandle is an opaque handle for a connection's record in a Journal.
+type JournalHandle any
 
-// Speaker identifies a connection by its tenant, session, user and generation.
-type Speaker struct {
+// SessionRef identifies a connection by its tenant, session, user and generation.
+type SessionRef struct {
 	Tenant, Session, User string
 	Generation            uint64
 }
 
 // Key returns "tenant/session", the sort key of session listings.
-func (s Speaker) Key() string { return s.Tenant + "/" + s.Session }
+func (s SessionRef) Key() string { return s.Tenant + "/" + s.Session }
 
-// Closing describes a closed connection to the Journal.
-type Closing struct {
-	Speaker
+// CloseRecord describes a closed connection to the Journal.
+type CloseRecord struct {
+	SessionRef
 	Claims []byte // as in OpenRecord, but from the most recent token
 	Code   cause.Code
 	End    cause.End
@@ -114,10 +114,10 @@ type Closing struct {
 	Lived  time.Duration
 }
 
-// Opening describes a new connection to the Journal, before the client receives the
+// OpenRecord describes a new connection to the Journal, before the client receives the
 // connected message.
-type Opening struct {
-	Speaker
+type OpenRecord struct {
+	SessionRef
 	Claims                    []byte // JSON object with the user's claims for the backend, or nil
 	Remote                    string // the client's address, from the handshake
 	ClientName, ClientVersion string // as reported by the client
@@ -127,7 +127,7 @@ type Opening struct {
 	// Restores is the handle of a connection that is already open but that other nodes may
 	// have recorded as lost. The connection keeps this handle. It is nil for a new
 	// connection.
-	Restores Account
+	Restores JournalHandle
 }
 
 // These types are part of the interfaces in this package, but are declared in package
@@ -151,14 +151,14 @@ type Authenticator interface {
 // error rejects the client or its command (see StatusError).
 type Decider interface {
 	// Connect authorizes a client that is connecting or has sent a new token.
-	Connect(l Login, done func(Identity, error))
+	Connect(l LoginRequest, done func(Identity, error))
 	// Decide authorizes a subscribe or publish command. If data is not nil, it replaces the
 	// data that the client published.
-	Decide(q Question, done func(data []byte, err error))
+	Decide(q DecisionRequest, done func(data []byte, err error))
 }
 
-// Login describes a connecting client to the Decider.
-type Login struct {
+// LoginRequest describes a connecting client to the Decider.
+type LoginRequest struct {
 	Tenant string
 	Handshake
 	ClientName, ClientVersion string
@@ -168,8 +168,8 @@ type Login struct {
 	Identity                  Identity // the token's identity; zero if the client sent no token
 }
 
-// Question describes a client command that the backend must authorize.
-type Question struct {
+// DecisionRequest describes a client command that the backend must authorize.
+type DecisionRequest struct {
 	Tenant, Session, User string
 	Claims                []byte // the user's public claims
 	Path                  string // Handshake.Path
@@ -192,9 +192,9 @@ type Transport interface {
 	Finish()
 }
 
-// Pulse measures the round-trip time of pings for groups of similar clients. Its methods
+// RTTMeter measures the round-trip time of pings for groups of similar clients. Its methods
 // are cheap, never block and are safe for concurrent use. rtt.Meter implements it.
-type Pulse interface {
+type RTTMeter interface {
 	// Enter assigns a client to a group by its tenant and address. The caller must call
 	// Leave when the client disconnects.
 	Enter(tenant, remote string) (group uint16)
@@ -233,7 +233,7 @@ type ResumeState struct {
 	Node                  string    // the issuing node, which is notified of a takeover; empty if unknown
 	Issued                time.Time // connect time, to the millisecond; the next connection is ordered after it
 	Stale                 bool      // set by Open if the token is older than the resume window
-	Ask                   bool      // set by Open if the token is stale but Node may still have the session
+	CheckIssuer           bool      // set by Open if the token is stale but Node may still have the session
 	MustConfirm           bool      // set by Open with CheckIssuer: reject the token if Node does not respond
 }
 
@@ -264,12 +264,12 @@ type Presence interface {
 // to a channel and has not revoked the subscription. The session's next connection can
 // present the grant to any node.
 type Grants interface {
-	Grant(g Given) string
-	IsGranted(g Given, grant string) bool
+	Grant(g GrantScope) string
+	IsGranted(g GrantScope, grant string) bool
 }
 
-// Given identifies the server-side subscription that a grant covers.
-type Given struct {
+// GrantScope identifies the server-side subscription that a grant covers.
+type GrantScope struct {
 	Tenant, User, Session, Channel string
 	// ByLogin is true if the connect hook created the subscription. Such a grant is honored
 	// only for connections that the hook did not approve, for example during a hook outage,

@@ -7,10 +7,10 @@ import "hawser/proto/cause"
 type Router interface {
 	// Call starts an RPC. If the method has no route, Call does nothing and returns false.
 	Call(c Call) bool
-	// Steer applies flow control to a connection's streaming RPC. It allows the given
+	// ControlStream applies flow control to a connection's streaming RPC. It allows the given
 	// number of additional responses. If end is true, it cancels the RPC and only the final
 	// response follows. It does nothing if the RPC has already ended.
-	Steer(conn any, id uint32, messages int, end bool)
+	ControlStream(conn any, id uint32, messages int, end bool)
 	// EndStreams ends all streaming RPCs of a connection with the StatusError why, and
 	// returns their ids. Unary calls continue.
 	EndStreams(conn any, why error) (ids []uint32)
@@ -38,16 +38,16 @@ type Call struct {
 	// Stream is the initial number of responses that the client will accept, or 0 for a
 	// unary call.
 	Stream int
-	// Answer delivers the responses. It is called on any goroutine, but never concurrently.
+	// Respond delivers the responses. It is called on any goroutine, but never concurrently.
 	// There is always a final response, in which More is false.
-	Answer func(Answer)
-	// Room reports whether the connection's outbox has room for the given number of bytes.
+	Respond func(Response)
+	// HasRoom reports whether the connection's outbox has room for the given number of bytes.
 	// A streaming RPC uses it to pause while the client is behind.
-	Room func(bytes int) bool
+	HasRoom func(bytes int) bool
 }
 
-// Answer is a service's response to a Call.
-type Answer struct {
+// Response is a service's response to a Call.
+type Response struct {
 	Data []byte
 	More bool // true if another response follows
 	Err  error

@@ -1,31 +1,31 @@
 package ports
 
-// Target selects the subject of a live trace: a user, a session or a channel of a tenant.
+// TraceTarget selects the subject of a live trace: a user, a session or a channel of a tenant.
 // Exactly one of User, Session and Channel is set.
-type Target struct{ Tenant, User, Session, Channel string }
+type TraceTarget struct{ Tenant, User, Session, Channel string }
 
-// Follow is a live trace that an operator has started. Emit receives each event that
+// LiveTrace is a live trace that an operator has started. Emit receives each event that
 // matches the target. It may be called from any goroutine and must not block.
-type Follow struct {
-	Target
-	Take func(Happening)
+type LiveTrace struct {
+	TraceTarget
+	Emit func(TraceEvent)
 }
 
-// Happening is an event in a live trace of a client or a channel.
-type Happening struct {
-	Speaker        // the client; zero for an event about a whole channel
-	Channel string // empty if the event involves no channel
-	What    string // for example "subscribed"
-	Detail  string // human-readable description
-	Seq     uint64 // sequence number of the publication, if the channel has history
+// TraceEvent is an event in a live trace of a client or a channel.
+type TraceEvent struct {
+	SessionRef        // the client; zero for an event about a whole channel
+	Channel    string // empty if the event involves no channel
+	Kind       string // for example "subscribed"
+	Detail     string // human-readable description
+	Seq        uint64 // sequence number of the publication, if the channel has history
 	// Reached counts the connections that received a publication. Missed counts the
 	// connections that did not, because they were too slow or were closing. Both cover a
 	// single shard.
 	Reached, Missed int
 }
 
-// Concerns reports whether a client's event belongs in the trace of this target.
-func (t Target) Concerns(h *Happening) bool {
+// Matches reports whether a client's event belongs in the trace of this target.
+func (t TraceTarget) Matches(h *TraceEvent) bool {
 	switch {
 	case t.Tenant != h.Tenant:
 		return false

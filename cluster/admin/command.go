@@ -126,7 +126,7 @@ func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 	}
 	differs := func(v *ring.View) bool {
 		index := v.State.GetModifyIndex()
-		if subject := ring.Subject(cmd); subject != "" {
+		if subject := ring.TargetNode(cmd); subject != "" {
 			index = v.Node(subject).GetModifyIndex()
 		}
 		return index != cmd.GetIfModifyIndex()

@@ -138,11 +138,11 @@ type Servers interface {
 
 // Tickets manages the TLS session ticket keys that all nodes share.
 type Tickets interface {
-	// Rotated returns a command that schedules a new key for issuing tickets. RevokeCommand
+	// RotateCommand returns a command that schedules a new key for issuing tickets. RevokeCommand
 	// returns a command that invalidates all issued tickets. Neither method changes any
 	// state.
-	Rotated(s *clusterv1.State) (*clusterv1.Command, error)
-	Revoked(s *clusterv1.State) *clusterv1.Command
+	RotateCommand(s *clusterv1.State) (*clusterv1.Command, error)
+	RevokeCommand(s *clusterv1.State) *clusterv1.Command
 	// Behind returns the nodes that are not yet using the keys in s.
 	Behind(s *clusterv1.State) []string
 }

@@ -190,11 +190,11 @@ func (s *Server) getTicketKeys(c *call) (any, error) {
 }
 
 func (s *Server) rotateTicketKeys(c *call) (any, error) {
-	return c.setTicketKeys(func(t Tickets) (*clusterv1.Command, error) { return t.Rotated(c.view.State) })
+	return c.setTicketKeys(func(t Tickets) (*clusterv1.Command, error) { return t.RotateCommand(c.view.State) })
 }
 
 func (s *Server) revokeTicketKeys(c *call) (any, error) {
-	return c.setTicketKeys(func(t Tickets) (*clusterv1.Command, error) { return t.Revoked(c.view.State), nil })
+	return c.setTicketKeys(func(t Tickets) (*clusterv1.Command, error) { return t.RevokeCommand(c.view.State), nil })
 }
 
 func (c *call) setTicketKeys(make func(Tickets) (*clusterv1.Command, error)) (any, error) {

@@ -22,7 +22,7 @@ type clockOffset struct {
 
 // compareClock updates the clock offset from an acknowledgment. trip is the round-trip
 // time, and middle is the local time halfway through the round trip.
-func (c *Control) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, trip time.Duration) {
+func (c *Monitor) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, trip time.Duration) {
 	if ack.GetTimeUs() == 0 || trip > maxClockTrip {
 		return
 	}
@@ -39,7 +39,7 @@ func (c *Control) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, tr
 // clock, in microseconds, or nil if it is unknown. For an even number of nodes, it averages
 // the two middle values. In a two-node cluster, neither clock is therefore assumed to be
 // correct.
-func (c *Control) medianClockOffset(fleet []health.Status) *int64 {
+func (c *Monitor) medianClockOffset(fleet []health.Status) *int64 {
 	var all []int64
 	for _, s := range fleet {
 		if s.Heartbeat.GetClockOf() == c.cfg.NodeID && s.Silence < leaderLife {
@@ -53,7 +53,7 @@ func (c *Control) medianClockOffset(fleet []health.Status) *int64 {
 	return new((all[(len(all)-1)/2] + all[len(all)/2]) / 2)
 }
 
-func (c *Control) setMedianOffset(ahead *int64) {
+func (c *Monitor) setMedianOffset(ahead *int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.medianOffset = ahead

@@ -27,7 +27,7 @@ const maxVotes = 16
 var errBusy = errors.New("detector: another command is in progress")
 
 // confirm asks all voters about a suspect and evicts it if a majority cannot reach it.
-func (c *Control) confirm(p Placement, e health.Confirm) {
+func (c *Monitor) confirm(p Placement, e health.Confirm) {
 	outcome, down, voters := c.collectVotes(p, e)
 	if outcome == health.Dead {
 		outcome = c.evict(p, e, down, voters)
@@ -35,14 +35,14 @@ func (c *Control) confirm(p Placement, e health.Confirm) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector != nil {
-		c.detector.Outcome(time.Now(), e.Node, e.Incarnation, outcome)
+		c.detector.RecordOutcome(time.Now(), e.Node, e.Incarnation, outcome)
 	}
 }
 
 // collectVotes collects votes until the outcome is clear or ConfirmTimeout elapses. The
 // suspect is dead if a majority of all voters cannot reach it. Otherwise it is alive if at
 // least one voter can. down is the number of voters that cannot reach it.
-func (c *Control) collectVotes(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
+func (c *Monitor) collectVotes(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
 	defer cancel()
 	ids := p.Voters()
@@ -78,11 +78,11 @@ func (c *Control) collectVotes(p Placement, e health.Confirm) (outcome health.Ou
 	case up > 0:
 		return health.Alive, down, len(ids)
 	}
-	return health.Unsure, down, len(ids)
+	return health.Inconclusive, down, len(ids)
 }
 
 // requestVote returns one voter's vote, or nil if the voter does not respond.
-func (c *Control) requestVote(ctx context.Context, voter string, request *clusterv1.Confirm) *clusterv1.Confirmed {
+func (c *Monitor) requestVote(ctx context.Context, voter string, request *clusterv1.Confirm) *clusterv1.Confirmed {
 	if voter == c.cfg.NodeID {
 		return c.vote(ctx, request)
 	}
@@ -102,19 +102,19 @@ func (c *Control) requestVote(ctx context.Context, voter string, request *cluste
 }
 
 // evict proposes marking the suspect as down.
-func (c *Control) evict(p Placement, e health.Confirm, down, voters int) health.Outcome {
+func (c *Monitor) evict(p Placement, e health.Confirm, down, voters int) health.Outcome {
 	c.mu.Lock()
 	may := c.detector != nil && c.detector.MayEvict(time.Now(), e.Node, e.Incarnation)
 	c.mu.Unlock()
 	if !may || !p.IsLeader() {
-		return health.Unsure
+		return health.Inconclusive
 	}
 	reason := fmt.Sprintf("%d of %d voters cannot reach the node; %s", down, voters, e.Why)
 	err := c.propose(p, &clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: e.Node, Incarnation: e.Incarnation, State: clusterv1.NodeState_NODE_STATE_DOWN, Reason: reason,
 	}}})
 	if err != nil {
-		return health.Unsure
+		return health.Inconclusive
 	}
 	c.count.evictions.Add(1)
 	c.emit(Down, e.Node, reason)
@@ -122,7 +122,7 @@ func (c *Control) evict(p Placement, e health.Confirm, down, voters int) health.
 }
 
 // handleConfirm handles a vote request from the leader.
-func (c *Control) handleConfirm(_ string, data []byte, reply func([]byte)) {
+func (c *Monitor) handleConfirm(_ string, data []byte, reply func([]byte)) {
 	request := new(clusterv1.Confirm)
 	if proto.Unmarshal(data, request) != nil || request.GetClusterId() != c.deps.View().State.GetClusterId() {
 		return
@@ -153,7 +153,7 @@ func sendVote(vote *clusterv1.Confirmed, reply func([]byte)) {
 // responds to one of three probes, or if its heartbeats are still arriving after the
 // probes. Heartbeats are checked last, because the last heartbeat of a node that has just
 // died can still look fresh at the start. vote returns nil if ctx is done first.
-func (c *Control) vote(ctx context.Context, request *clusterv1.Confirm) *clusterv1.Confirmed {
+func (c *Monitor) vote(ctx context.Context, request *clusterv1.Confirm) *clusterv1.Confirmed {
 	t := target{request.GetSuspect(), request.GetPeerAddr(), request.GetIncarnation()}
 	vote := &clusterv1.Confirmed{Voter: c.cfg.NodeID, Incarnation: t.incarnation}
 	c.count.votes.Add(1)
@@ -173,8 +173,8 @@ func (c *Control) vote(ctx context.Context, request *clusterv1.Confirm) *cluster
 }
 
 // hasFreshHeartbeat reports whether t has sent a heartbeat recently.
-func (c *Control) hasFreshHeartbeat(t target) bool {
+func (c *Monitor) hasFreshHeartbeat(t target) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.detector != nil && c.detector.Hears(time.Now(), t.node, t.incarnation)
+	return c.detector != nil && c.detector.HasFreshHeartbeat(time.Now(), t.node, t.incarnation)
 }

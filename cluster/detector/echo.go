@@ -10,7 +10,7 @@ import (
 
 // echoLoop sends echoes until Close. It skips them if this node is alone in the cluster or
 // the health policy disables jitter detection.
-func (c *Control) echoLoop() {
+func (c *Monitor) echoLoop() {
 	if c.cfg.EchoInterval == 0 {
 		return
 	}
@@ -41,22 +41,22 @@ func (c *Control) echoLoop() {
 // noEchoPause is how often a node checks whether it should resume sending echoes.
 const noEchoPause = time.Second
 
-func (c *Control) echoesEnabled() bool {
+func (c *Monitor) echoesEnabled() bool {
 	state := c.deps.View().State
 	return len(state.GetNodes()) > 1 && health.PolicyOf(state.GetHealth()).Jitter && c.deps.Gossip.Connected()
 }
 
 // nextEchoDelay records how late the echo timer fired, and returns the delay until the next
 // echo.
-func (c *Control) nextEchoDelay(now time.Time, late time.Duration) time.Duration {
+func (c *Monitor) nextEchoDelay(now time.Time, late time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.echoes.Late(now, late)
-	return c.echoes.Pause(now)
+	c.echoes.RecordLateness(now, late)
+	return c.echoes.NextDelay(now)
 }
 
 // handleEcho records the round-trip time of a returned echo.
-func (c *Control) handleEcho(_ string, data []byte, _ func([]byte)) {
+func (c *Monitor) handleEcho(_ string, data []byte, _ func([]byte)) {
 	if len(data) != 16 || binary.BigEndian.Uint64(data) != c.nonce {
 		return // sent by another process with this node's ID; the fabric's canary reports that
 	}

@@ -48,7 +48,7 @@ var levels = map[Kind]slog.Level{
 }
 
 // emit logs an event and calls OnEvent. The caller must not hold c.mu.
-func (c *Control) emit(k Kind, node, reason string) {
+func (c *Monitor) emit(k Kind, node, reason string) {
 	level := levels[k]
 	if level == slog.LevelInfo && k != Steady && c.log.Held() { // Steady is always logged, because it ends a warning
 		level = slog.LevelDebug // nodes are briefly slow during startup

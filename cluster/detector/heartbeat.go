@@ -20,7 +20,7 @@ const (
 )
 
 // beatLoop sends a heartbeat every interval, with ±10% jitter, until Close.
-func (c *Control) beatLoop() {
+func (c *Monitor) beatLoop() {
 	for seq := uint64(1); ; seq++ {
 		next := time.Now().Add(c.withJitter(c.policy().Heartbeat))
 		if b := c.deps.Self(); b != nil {
@@ -35,11 +35,11 @@ func (c *Control) beatLoop() {
 }
 
 // sendHeartbeat sends one heartbeat and waits for the acknowledgment until the time next.
-func (c *Control) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
+func (c *Monitor) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 	view := c.deps.View()
 	b.Version, b.RingHash = view.State.GetVersion(), view.State.GetRingHash()
 	c.mu.Lock()
-	trips := c.echoes.Take()
+	trips := c.echoes.Flush()
 	b.RttUs, b.Peers = trips[:min(len(trips), maxRoundTrips)], c.peers
 	c.peers = nil
 	b.ClockAheadUs, b.ClockOf = c.clock.ahead.Microseconds(), c.clock.of
@@ -67,7 +67,7 @@ func (c *Control) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 }
 
 // handleAck records the current leader, and calls OnBehind if the leader has a newer ring.
-func (c *Control) handleAck(ack *clusterv1.HeartbeatAck) {
+func (c *Monitor) handleAck(ack *clusterv1.HeartbeatAck) {
 	c.count.acks.Add(1)
 	c.mu.Lock()
 	c.leader, c.leaderAt = ack.GetLeader(), time.Now()
@@ -81,7 +81,7 @@ func (c *Control) handleAck(ack *clusterv1.HeartbeatAck) {
 }
 
 // handleHeartbeat handles an incoming heartbeat on a voter.
-func (c *Control) handleHeartbeat(subject string, data []byte, reply func([]byte)) {
+func (c *Monitor) handleHeartbeat(subject string, data []byte, reply func([]byte)) {
 	b := new(clusterv1.Heartbeat)
 	state := c.deps.View().State
 	if err := proto.Unmarshal(data, b); err != nil || subject != "hb."+b.GetNode() || b.GetClusterId() != state.GetClusterId() {
@@ -94,7 +94,7 @@ func (c *Control) handleHeartbeat(subject string, data []byte, reply func([]byte
 	b.RoundTrips = b.RoundTrips[:min(len(b.RoundTrips), maxGroups)]
 	b.Release = b.Release[:min(len(b.Release), maxRelease)]
 	c.mu.Lock()
-	counts := c.detector != nil && c.detector.Beat(time.Now(), b)
+	counts := c.detector != nil && c.detector.RecordHeartbeat(time.Now(), b)
 	c.mu.Unlock()
 	if counts {
 		c.count.received.Add(1)
@@ -108,7 +108,7 @@ func (c *Control) handleHeartbeat(subject string, data []byte, reply func([]byte
 	}
 }
 
-func (c *Control) acknowledge(state *clusterv1.State, reply func([]byte)) {
+func (c *Monitor) acknowledge(state *clusterv1.State, reply func([]byte)) {
 	c.mu.Lock()
 	middle := c.medianOffset
 	c.mu.Unlock()
@@ -126,7 +126,7 @@ func (c *Control) acknowledge(state *clusterv1.State, reply func([]byte)) {
 }
 
 // broadcastLoads sends the session count of every node to all nodes.
-func (c *Control) broadcastLoads(p Placement, fleet []health.Status) {
+func (c *Monitor) broadcastLoads(p Placement, fleet []health.Status) {
 	state := c.deps.View().State
 	loads := &clusterv1.Loads{ClusterId: state.GetClusterId(), From: c.cfg.NodeID, Term: p.Term(), Nodes: health.PolicyOf(state.GetHealth()).Loads(fleet)}
 	addCapacities(loads, fleet)
@@ -147,7 +147,7 @@ func addCapacities(loads *clusterv1.Loads, fleet []health.Status) {
 	}
 }
 
-func (c *Control) handleLoads(_ string, data []byte, _ func([]byte)) {
+func (c *Monitor) handleLoads(_ string, data []byte, _ func([]byte)) {
 	loads := new(clusterv1.Loads)
 	if proto.Unmarshal(data, loads) != nil || loads.GetClusterId() != c.deps.View().State.GetClusterId() {
 		return

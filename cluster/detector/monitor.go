@@ -14,8 +14,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Control runs failure detection on one node. It is safe for concurrent use.
-type Control struct {
+// Monitor runs failure detection on one node. It is safe for concurrent use.
+type Monitor struct {
 	// Immutable after Open.
 	cfg   Config
 	deps  Deps
@@ -57,14 +57,14 @@ var errClosed = errors.New("detector: closed")
 
 // Open creates a Monitor and starts its loops. It returns an error if cfg is invalid, a
 // required dependency is missing, or deps.Gossip is closed.
-func Open(cfg Config, deps Deps) (*Control, error) {
+func Open(cfg Config, deps Deps) (*Monitor, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if err := deps.validate(); err != nil {
 		return nil, err
 	}
-	c := &Control{
+	c := &Monitor{
 		cfg:           cfg,
 		deps:          deps,
 		nonce:         deps.Rand.Uint64(),
@@ -94,7 +94,7 @@ func Open(cfg Config, deps Deps) (*Control, error) {
 }
 
 // listenAlways subscribes to the subjects that every node needs.
-func (c *Control) listenAlways() error {
+func (c *Monitor) listenAlways() error {
 	for subject, fn := range map[string]func(string, []byte, func([]byte)){
 		"echo." + c.cfg.NodeID: c.handleEcho,
 		"loads":                c.handleLoads,
@@ -108,7 +108,7 @@ func (c *Control) listenAlways() error {
 	return nil
 }
 
-func (c *Control) stopListening() {
+func (c *Monitor) stopListening() {
 	for _, stop := range c.stops {
 		stop()
 	}
@@ -117,7 +117,7 @@ func (c *Control) stopListening() {
 // Close stops the Monitor and waits for its goroutines to exit. The node stops sending
 // heartbeats, so it should leave the ring first. ctx limits the wait in case the Prober or
 // Placement blocks.
-func (c *Control) Close(ctx context.Context) error {
+func (c *Monitor) Close(ctx context.Context) error {
 	c.stopListening()
 	c.stop()
 	c.mu.Lock()
@@ -139,7 +139,7 @@ func (c *Control) Close(ctx context.Context) error {
 }
 
 // startTask runs fn in a goroutine that Close waits for. It does nothing after Close.
-func (c *Control) startTask(fn func()) {
+func (c *Monitor) startTask(fn func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {
@@ -149,7 +149,7 @@ func (c *Control) startTask(fn func()) {
 
 // Fleet returns the status of every monitored node, sorted by ID. It returns nil unless
 // this node is a voter.
-func (c *Control) Fleet() []health.Status {
+func (c *Monitor) Fleet() []health.Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector == nil {
@@ -159,13 +159,13 @@ func (c *Control) Fleet() []health.Status {
 }
 
 // Blocked returns the reason why this voter cannot evict nodes now, or "" if it can.
-func (c *Control) Blocked() string {
+func (c *Monitor) Blocked() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector == nil {
 		return "this node is not a voter"
 	}
-	return c.detector.Blocked()
+	return c.detector.BlockedReason()
 }
 
 // leaderLife is how long the leader named in an acknowledgment is assumed to remain the
@@ -174,7 +174,7 @@ const leaderLife = 5 * time.Second
 
 // Leader returns the node that last acknowledged a heartbeat, if that was within the last 5
 // seconds. Nodes that are not voters use it to find the leader.
-func (c *Control) Leader() (id string, ok bool) {
+func (c *Monitor) Leader() (id string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leader == "" || time.Since(c.leaderAt) > leaderLife {
@@ -184,13 +184,13 @@ func (c *Control) Leader() (id string, ok bool) {
 }
 
 // policy returns the cluster's health policy.
-func (c *Control) policy() health.Policy {
+func (c *Monitor) policy() health.Policy {
 	return health.PolicyOf(c.deps.View().State.GetHealth())
 }
 
 // withJitter returns d with ±10% random jitter, so that nodes do not all send at the same
 // time.
-func (c *Control) withJitter(d time.Duration) time.Duration {
+func (c *Monitor) withJitter(d time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return d + time.Duration((c.deps.Rand.Float64()-0.5)*0.2*float64(d))

@@ -21,7 +21,7 @@ type target struct {
 }
 
 // probeLoop probes the successors every ProbeInterval until Close.
-func (c *Control) probeLoop() {
+func (c *Monitor) probeLoop() {
 	for {
 		next := time.Now().Add(c.withJitter(c.cfg.ProbeInterval))
 		c.probeSuccessors()
@@ -33,7 +33,7 @@ func (c *Control) probeLoop() {
 
 // probeSuccessors probes the successors and saves the results for the next heartbeat. It
 // also passes them to this node's own health detector.
-func (c *Control) probeSuccessors() {
+func (c *Monitor) probeSuccessors() {
 	targets := successors(c.deps.View(), c.cfg.NodeID, c.cfg.Successors)
 	seen := make([]*clusterv1.PeerSeen, len(targets))
 	var probes sync.WaitGroup
@@ -51,11 +51,11 @@ func (c *Control) probeSuccessors() {
 }
 
 // recordProbe passes a probe result to the health detector, if this node has one.
-func (c *Control) recordProbe(p health.Probe) {
+func (c *Monitor) recordProbe(p health.Probe) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector != nil && c.ctx.Err() == nil {
-		c.detector.Probed(time.Now(), p)
+		c.detector.RecordProbe(time.Now(), p)
 	}
 }
 
@@ -64,7 +64,7 @@ func (c *Control) recordProbe(p health.Probe) {
 //
 // This node is always considered reachable and is not probed. Otherwise a busy voter whose
 // own heartbeats are late would keep a connection to itself open.
-func (c *Control) probe(ctx context.Context, t target, timeout time.Duration) (result health.Probe, rtt time.Duration) {
+func (c *Monitor) probe(ctx context.Context, t target, timeout time.Duration) (result health.Probe, rtt time.Duration) {
 	result = health.Probe{By: c.cfg.NodeID, Node: t.node, Incarnation: t.incarnation}
 	if t.node == c.cfg.NodeID {
 		result.Reachable = true

@@ -28,7 +28,7 @@ type node struct {
 	fabric *fabric.Fabric
 	port   *peer.Port
 	group  *placement.Group
-	*Control
+	*Monitor
 	evicted chan string
 }
 
@@ -80,7 +80,7 @@ func startNode(t *testing.T, id, nats string) *node {
 	n.group, err = placement.Open(t.Context(), group, placement.Deps{Layer: n.port.Layer(peer.Raft)})
 	n.try(err)
 	t.Cleanup(func() {
-		n.close("control", n.Control)
+		n.close("control", n.Monitor)
 		n.close("group", n.group)
 		n.close("port", n.port)
 		n.close("fabric", n.fabric)
@@ -100,7 +100,7 @@ func (n *node) control() {
 	cfg := DefaultConfig()
 	cfg.NodeID = n.id
 	var err error
-	n.Control, err = Open(cfg, Deps{
+	n.Monitor, err = Open(cfg, Deps{
 		Gossip: n.fabric, Prober: n.port, View: n.group.View,
 		Placement: func() Placement { return groupPlacement{n.group} },
 		Self: func() *clusterv1.Heartbeat {
@@ -206,7 +206,7 @@ func TestRealParts(t *testing.T) {
 	dead := nodes[slices.IndexFunc(nodes, func(n *node) bool { return n != leader && n != nodes[0] })]
 	testkit.Eventually(t, "nothing is in the way", func() bool { return leader.Blocked() == "" })
 	begin := time.Now()
-	dead.close("control", dead.Control)
+	dead.close("control", dead.Monitor)
 	dead.close("port", dead.port)
 	testkit.Eventually(t, dead.id+" is down", func() bool { return isDown(leader.group.View(), dead.id) })
 	t.Logf("down after %v", time.Since(begin).Round(10*time.Millisecond))

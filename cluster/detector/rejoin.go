@@ -30,7 +30,7 @@ type selfWatch struct {
 }
 
 // watchSelf checks this node's own record for an eviction or a replacement.
-func (c *Control) watchSelf(w *selfWatch, now time.Time) {
+func (c *Monitor) watchSelf(w *selfWatch, now time.Time) {
 	own, record := c.ownIncarnation.Load(), c.deps.View().Node(c.cfg.NodeID)
 	if own == 0 || record == nil {
 		return
@@ -58,7 +58,7 @@ func isEvicted(record *clusterv1.Node, own uint64) bool {
 	return record.GetIncarnation() == own && record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN
 }
 
-func (c *Control) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time) {
+func (c *Monitor) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time) {
 	if w.later.IsZero() {
 		w.later = now
 	}
@@ -73,7 +73,7 @@ func (c *Control) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time)
 }
 
 // rejoinLoop registers this node again after each eviction, until Close.
-func (c *Control) rejoinLoop() {
+func (c *Monitor) rejoinLoop() {
 	var last time.Time
 	wait := minRejoinDelay
 	for {
@@ -99,7 +99,7 @@ func (c *Control) rejoinLoop() {
 
 // rejoin retries the registration until it succeeds or the Monitor is closed. It waits
 // while NATS is disconnected, because the node would only be evicted again.
-func (c *Control) rejoin() {
+func (c *Monitor) rejoin() {
 	for c.isStillEvicted() {
 		if c.deps.Gossip.Connected() {
 			if err := c.deps.Register(c.ctx); err != nil {
@@ -117,6 +117,6 @@ func (c *Control) rejoin() {
 }
 
 // isStillEvicted reports whether the ring still marks this process's incarnation as DOWN.
-func (c *Control) isStillEvicted() bool {
+func (c *Monitor) isStillEvicted() bool {
 	return isEvicted(c.deps.View().Node(c.cfg.NodeID), c.ownIncarnation.Load())
 }

@@ -11,29 +11,29 @@ type counters struct {
 
 // Stats holds the counters of a Monitor, accumulated since Open.
 type Stats struct {
-	HeartbeatsSent    uint64 // heartbeats sent by this node
-	HeartbeatsAcked   uint64 // heartbeats that a leader acknowledged
-	HeartbeatsHeard   uint64 // heartbeats that this voter accepted from any node
-	HeartbeatsIgnored uint64 // heartbeats that were malformed, or from another cluster, a non-member or a duplicate process
-	EchoesDropped     uint64 // round trips dropped because a heartbeat was full
-	Votes             uint64 // votes cast by this voter
-	VotesRefused      uint64 // vote requests dropped because of maxVotes
-	Evictions         uint64 // nodes that this node evicted as the leader
-	ProposalsFailed   uint64 // commands that failed while this node was the leader
+	HeartbeatsSent     uint64 // heartbeats sent by this node
+	HeartbeatsAcked    uint64 // heartbeats that a leader acknowledged
+	HeartbeatsReceived uint64 // heartbeats that this voter accepted from any node
+	HeartbeatsIgnored  uint64 // heartbeats that were malformed, or from another cluster, a non-member or a duplicate process
+	EchoesDropped      uint64 // round trips dropped because a heartbeat was full
+	Votes              uint64 // votes cast by this voter
+	VotesRefused       uint64 // vote requests dropped because of maxVotes
+	Evictions          uint64 // nodes that this node evicted as the leader
+	ProposalsFailed    uint64 // commands that failed while this node was the leader
 }
 
 // Stats returns the current counters. It may be called from any goroutine.
-func (c *Control) Stats() Stats {
+func (c *Monitor) Stats() Stats {
 	n := &c.count
 	return Stats{
-		HeartbeatsSent:    n.beats.Load(),
-		HeartbeatsAcked:   n.acks.Load(),
-		HeartbeatsHeard:   n.received.Load(),
-		HeartbeatsIgnored: n.ignored.Load(),
-		EchoesDropped:     n.echoesDropped.Load(),
-		Votes:             n.votes.Load(),
-		VotesRefused:      n.votesFull.Load(),
-		Evictions:         n.evictions.Load(),
-		ProposalsFailed:   n.proposalsFailed.Load(),
+		HeartbeatsSent:     n.beats.Load(),
+		HeartbeatsAcked:    n.acks.Load(),
+		HeartbeatsReceived: n.received.Load(),
+		HeartbeatsIgnored:  n.ignored.Load(),
+		EchoesDropped:      n.echoesDropped.Load(),
+		Votes:              n.votes.Load(),
+		VotesRefused:       n.votesFull.Load(),
+		Evictions:          n.evictions.Load(),
+		ProposalsFailed:    n.proposalsFailed.Load(),
 	}
 }

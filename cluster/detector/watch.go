@@ -28,7 +28,7 @@ type role struct {
 }
 
 // watchLoop performs this node's duties as a member, voter or leader until Close.
-func (c *Control) watchLoop() {
+func (c *Monitor) watchLoop() {
 	var r role
 	defer func() { c.stopVoting(&r) }()
 	ticker := ticks.New(tick)
@@ -43,7 +43,7 @@ func (c *Control) watchLoop() {
 	}
 }
 
-func (c *Control) watch(r *role, now time.Time) {
+func (c *Monitor) watch(r *role, now time.Time) {
 	c.watchSelf(&r.self, now)
 	p := c.deps.Placement()
 	if p == nil {
@@ -73,7 +73,7 @@ func (c *Control) watch(r *role, now time.Time) {
 
 // becomeVoter creates the health detector and subscribes to heartbeats and vote requests.
 // It reports whether it succeeded.
-func (c *Control) becomeVoter(r *role, now time.Time) bool {
+func (c *Monitor) becomeVoter(r *role, now time.Time) bool {
 	c.mu.Lock()
 	c.detector = health.NewDetector(now)
 	c.mu.Unlock()
@@ -94,7 +94,7 @@ func (c *Control) becomeVoter(r *role, now time.Time) bool {
 }
 
 // stopVoting removes the voter's subscriptions and discards the health detector.
-func (c *Control) stopVoting(r *role) {
+func (c *Monitor) stopVoting(r *role) {
 	for _, stop := range r.stops {
 		stop()
 	}
@@ -105,12 +105,12 @@ func (c *Control) stopVoting(r *role) {
 }
 
 // tickDetector advances the health detector and returns its effects.
-func (c *Control) tickDetector(now, leading time.Time) []health.Effect {
+func (c *Monitor) tickDetector(now, leading time.Time) []health.Effect {
 	state := c.deps.View().State
-	s := health.Situation{
-		Standing: health.Standing{Connected: c.deps.Gossip.Connected(), Leading: !leading.IsZero(), LeadingSince: leading},
-		Record:   state.GetNodes(),
-		Policy:   health.PolicyOf(state.GetHealth()),
+	s := health.TickInput{
+		VoterStatus: health.VoterStatus{Connected: c.deps.Gossip.Connected(), Leading: !leading.IsZero(), LeadingSince: leading},
+		Record:      state.GetNodes(),
+		Policy:      health.PolicyOf(state.GetHealth()),
 	}
 	if state.GetFrozen() {
 		s.Frozen = state.GetFrozenReason()
@@ -124,14 +124,14 @@ func (c *Control) tickDetector(now, leading time.Time) []health.Effect {
 }
 
 // execute starts the action that an effect requests.
-func (c *Control) execute(p Placement, e health.Effect) {
+func (c *Monitor) execute(p Placement, e health.Effect) {
 	switch e := e.(type) {
 	case health.Notice:
 		c.emit(Kind(e.Kind), e.Node, e.Why)
-	case health.Ask:
+	case health.ProbeRequest:
 		c.startTask(func() {
 			result, _ := c.probe(c.ctx, target{e.Node, e.Addr, e.Incarnation}, c.cfg.ProbeTimeout)
-			result.Asked = true
+			result.Requested = true
 			c.recordProbe(result)
 		})
 	case health.Confirm:
@@ -143,7 +143,7 @@ func (c *Control) execute(p Placement, e health.Effect) {
 	}
 }
 
-func (c *Control) proposeHealth(p Placement, e health.SetHealth) {
+func (c *Monitor) proposeHealth(p Placement, e health.SetHealth) {
 	command := &clusterv1.Command{Body: &clusterv1.Command_SetHealth{SetHealth: &clusterv1.SetHealth{Nodes: e.Nodes}}}
 	c.proposeOne(p, command, func(failed error) {
 		if failed != nil {
@@ -157,7 +157,7 @@ func (c *Control) proposeHealth(p Placement, e health.SetHealth) {
 }
 
 // refund returns the budget of a failed health change to the health detector.
-func (c *Control) refund(e health.SetHealth) {
+func (c *Monitor) refund(e health.SetHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector != nil {
@@ -165,7 +165,7 @@ func (c *Control) refund(e health.SetHealth) {
 	}
 }
 
-func (c *Control) proposeFrozen(p Placement, e health.SetFrozen) {
+func (c *Monitor) proposeFrozen(p Placement, e health.SetFrozen) {
 	command := &clusterv1.Command{Body: &clusterv1.Command_Freeze{Freeze: &clusterv1.Freeze{On: e.On, Reason: e.Reason}}}
 	c.proposeOne(p, command, func(failed error) {
 		if failed != nil {
@@ -182,7 +182,7 @@ func (c *Control) proposeFrozen(p Placement, e health.SetFrozen) {
 // proposeOne proposes a command in the background and calls done with the result. If
 // another proposal is in progress, it fails with errBusy, and the health detector requests
 // the change again later.
-func (c *Control) proposeOne(p Placement, command *clusterv1.Command, done func(failed error)) {
+func (c *Monitor) proposeOne(p Placement, command *clusterv1.Command, done func(failed error)) {
 	c.mu.Lock()
 	busy := c.proposing
 	c.proposing = true
@@ -202,7 +202,7 @@ func (c *Control) proposeOne(p Placement, command *clusterv1.Command, done func(
 
 // propose proposes an automatic command. It returns nil if the command was applied or had
 // nothing to change.
-func (c *Control) propose(p Placement, command *clusterv1.Command) error {
+func (c *Monitor) propose(p Placement, command *clusterv1.Command) error {
 	ctx, cancel := context.WithTimeout(c.ctx, proposeTimeout)
 	defer cancel()
 	command.Actor, command.Automatic = "control", true

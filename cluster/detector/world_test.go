@@ -66,7 +66,7 @@ type member struct {
 	echoes      atomic.Int32 // sent
 	ragged      atomic.Int64 // each echo comes back late, by up to so many ns
 	clock, off  atomic.Int64 // how wrong the machine's clock is, and what the node was told of it; ns
-	control     *Control
+	control     *Monitor
 
 	mu        sync.Mutex
 	listeners map[*listener]bool

@@ -107,9 +107,9 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 	})
 }
 
-// Question sends a request to a backend on a subject that the backend has chosen. trace is
+// RequestBackend sends a request to a backend on a subject that the backend has chosen. trace is
 // the trace carrier, or "" if there is none. Data is copied, and done is called as
 // described for Request.
-func (f *Fabric) Question(subject, trace string, data []byte, done func([]byte, error)) {
+func (f *Fabric) RequestBackend(subject, trace string, data []byte, done func([]byte, error)) {
 	f.requests.SendTo(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)
 }

@@ -54,7 +54,7 @@ func TestPublishKeysWithDots(t *testing.T) {
 	}
 	s.wait("h.order", "a", "end")
 	s.wait("h.order.17", "b", "end")
-	if found, err := f.Stored(t.Context(), "acme", "h.order", 0, "17.paid"); err != nil || found.Seq == 0 {
+	if found, err := f.FindPublication(t.Context(), "acme", "h.order", 0, "17.paid"); err != nil || found.Seq == 0 {
 		t.Errorf("lookup by key: got %+v, %v", found, err)
 	}
 }

@@ -26,7 +26,7 @@ func TestLastServer(t *testing.T) {
 	}
 	last := c.open("n1", own)
 	for _, gone := range []string{"n2", "n3"} {
-		expel(t, last, gone, embedded.Expulsion{Abandon: true})
+		expel(t, last, gone, embedded.RemovalOptions{Abandon: true})
 	}
 	eventuallyReady(t, last)
 	eventuallyStored(t, last)

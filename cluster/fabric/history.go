@@ -70,11 +70,11 @@ func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *cli
 	f.history.Page(s, subject, q, done)
 }
 
-// Kept returns a summary of the publications that are retained for a channel. It blocks
+// Retained returns a summary of the publications that are retained for a channel. It blocks
 // until it has a result or ctx is done, and counts towards Config.PendingFetches. Errors
 // are of type *status.Error, with code 404 for a channel without history and code 503 if
 // the stream is not responding.
-func (f *Fabric) Kept(ctx context.Context, tenant, channel string) (history.Retained, error) {
+func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.Retained, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
 		return history.Retained{}, bad
@@ -86,11 +86,11 @@ func (f *Fabric) Kept(ctx context.Context, tenant, channel string) (history.Reta
 	return f.history.Retained(ctx, s, subject)
 }
 
-// Stored finds one retained publication of a channel by its sequence number. If seq is 0,
+// FindPublication finds one retained publication of a channel by its sequence number. If seq is 0,
 // it scans the channel's history for a publication whose Nats-Msg-Id or idempotency key is
 // id. It returns the zero value if there is no match. It blocks and fails in the same way
 // as Retained.
-func (f *Fabric) Stored(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
+func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
 		return history.StoredPublication{}, bad

@@ -35,9 +35,9 @@ func (f *Fabric) announceServer() {
 	}
 }
 
-// BelongTo sets the ID of the hawser cluster that the embedded server announces in its
+// SetClusterID sets the ID of the hawser cluster that the embedded server announces in its
 // heartbeats.
-func (f *Fabric) BelongTo(cluster string) {
+func (f *Fabric) SetClusterID(cluster string) {
 	if others := f.server.Servers(); others != nil {
 		others.SetCluster(cluster)
 	}
@@ -50,7 +50,7 @@ func (f *Fabric) BelongTo(cluster string) {
 // offline server only by a hash of its name.
 func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(nodes) }
 
-// Expel removes a former node's server from the JetStream cluster and from every stream.
+// RemoveServer removes a former node's server from the JetStream cluster and from every stream.
 // NATS then creates replacement replicas on other servers. If the server is running, its
 // replicas are moved away first.
 //
@@ -60,11 +60,11 @@ func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(n
 //
 // Only the leader node may call this method, and only for a node that has been removed from
 // the placement ring or is about to be.
-func (f *Fabric) Expel(ctx context.Context, node string, how embedded.Expulsion) error {
+func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.RemovalOptions) error {
 	if f.server == nil {
 		return nil
 	}
-	err := f.server.Expel(ctx, f.control.Connection, node, how)
+	err := f.server.RemoveServer(ctx, f.control.Connection, node, how)
 	if err == nil {
 		f.history.Wake() // the replicas have moved
 	}

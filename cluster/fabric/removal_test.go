@@ -88,19 +88,19 @@ func pollFor(limit time.Duration, condition func() bool) bool {
 func awaitCopies(t *testing.T, f *Fabric, n int) {
 	t.Helper()
 	whole := func() bool {
-		c := f.Streams()[0].Copies
+		c := f.Streams()[0].Replicas
 		return len(c.Replicas) == n && c.Missing() == 0
 	}
 	if !pollFor(time.Minute, whole) {
-		t.Fatalf("got copies %+v, want %d whole ones", f.Streams()[0].Copies, n)
+		t.Fatalf("got copies %+v, want %d whole ones", f.Streams()[0].Replicas, n)
 	}
 }
 
 // expel takes a node's server out, as the node that leads does.
-func expel(t *testing.T, f *Fabric, node string, how embedded.Expulsion) {
+func expel(t *testing.T, f *Fabric, node string, how embedded.RemovalOptions) {
 	t.Helper()
 	var err error
-	if !pollFor(time.Minute, func() bool { err = f.Expel(t.Context(), node, how); return err == nil }) {
+	if !pollFor(time.Minute, func() bool { err = f.RemoveServer(t.Context(), node, how); return err == nil }) {
 		t.Fatalf("%s stays: %v", node, err)
 	}
 }
@@ -123,7 +123,7 @@ func TestReplacedServersDoNotCount(t *testing.T) {
 		gone := nodes[0].cfg.NodeID
 		closeFabric(t, nodes[0])
 		nodes = append(nodes[1:], c.open(fmt.Sprintf("n%d", i+4), nil))
-		expel(t, nodes[0], gone, embedded.Expulsion{})
+		expel(t, nodes[0], gone, embedded.RemovalOptions{})
 		for _, f := range nodes {
 			eventuallyReady(t, f)
 			awaitCopies(t, f, 3)
@@ -158,7 +158,7 @@ func TestHalfOfTheServersGoOn(t *testing.T) {
 	say(t, a, "h.room", "1") // the stream's leader may be new, and not every server know yet where it is
 	closeFabric(t, b)
 	natstest.Eventually(t, "JetStream has lost its leader", func() bool { return a.Group(nil).Leader == "" })
-	expel(t, a, "n2", embedded.Expulsion{})
+	expel(t, a, "n2", embedded.RemovalOptions{})
 	natstest.Eventually(t, "publications go on", func() bool { return publishOnce(t, a, "acme", "h.room", "2", "2", nil) == nil })
 	if n := natstest.StreamOf(t, natstest.Connect(t, a.URL()), "HW_hw_h_all").CachedInfo().State.Msgs; n != 2 {
 		t.Errorf("got %d publications, want both", n)
@@ -195,14 +195,14 @@ func TestOnlyCopyStays(t *testing.T) {
 			closeFabric(t, f)
 		}
 	}
-	var stays *embedded.StayError
+	var stays *embedded.RemovalBlockedError
 	natstest.Eventually(t, "it stays", func() bool {
-		return errors.As(others[0].Expel(t.Context(), holder, embedded.Expulsion{}), &stays) && stays.Loses
+		return errors.As(others[0].RemoveServer(t.Context(), holder, embedded.RemovalOptions{}), &stays) && stays.LosesData
 	})
 	if !strings.Contains(stays.Error(), "OWN") {
 		t.Errorf("got %q, want the stream's name", stays)
 	}
-	expel(t, others[0], holder, embedded.Expulsion{Abandon: true})
+	expel(t, others[0], holder, embedded.RemovalOptions{Abandon: true})
 }
 
 // One that is up gives its streams away, and then goes.
@@ -215,10 +215,10 @@ func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 		eventuallyReady(t, f)
 	}
 	awaitCopies(t, nodes[0], 3)
-	expel(t, nodes[0], "n2", embedded.Expulsion{})
-	expel(t, nodes[0], "n2", embedded.Expulsion{}) // it is out: nothing to do
+	expel(t, nodes[0], "n2", embedded.RemovalOptions{})
+	expel(t, nodes[0], "n2", embedded.RemovalOptions{}) // it is out: nothing to do
 	natstest.Eventually(t, "three others have the copies", func() bool {
-		c := nodes[0].Streams()[0].Copies
+		c := nodes[0].Streams()[0].Replicas
 		return len(c.Replicas) == 3 && c.Missing() == 0 && !slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
 	})
 	off := func() bool { return !nodes[1].server.NATS().JetStreamEnabled() }

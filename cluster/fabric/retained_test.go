@@ -10,14 +10,14 @@ import (
 func TestKept(t *testing.T) {
 	f := openFabric(t, storedConfig(t), newStory(t))
 	eventuallyStored(t, f)
-	empty, err := f.Kept(t.Context(), "acme", "h.room")
+	empty, err := f.Retained(t.Context(), "acme", "h.room")
 	if err != nil || empty.Stream == "" || empty.Messages != 0 || empty.LastSeq != 0 {
 		t.Errorf("an empty channel: got %+v, %v", empty, err)
 	}
 	say(t, f, "h.other", "x", "y")
 	say(t, f, "h.room", numbers(1, 7)...)
 	say(t, f, "h.other", "z")
-	got, err := f.Kept(t.Context(), "acme", "h.room")
+	got, err := f.Retained(t.Context(), "acme", "h.room")
 	if err != nil || got.Messages != 7 || got.LastSeq != got.FirstSeq+6 {
 		t.Errorf("got %+v, %v, want 7 messages in a row", got, err)
 	}
@@ -25,7 +25,7 @@ func TestKept(t *testing.T) {
 		t.Errorf("got %v to %v, want times of now", got.FirstTime, got.LastTime)
 	}
 	for channel, code := range map[string]uint32{"fire": status.CodeNotFound, "h..x": status.CodeBadName} {
-		_, err := f.Kept(t.Context(), "acme", channel)
+		_, err := f.Retained(t.Context(), "acme", channel)
 		wantError(t, err, code, false)
 	}
 	if st := f.Stats(); st.FetchesPending != 0 {

@@ -21,8 +21,8 @@ const (
 	watchRate = 50
 )
 
-// Watched is a publication observed by Watch.
-type Watched struct {
+// WatchedPublication is a publication observed by Watch.
+type WatchedPublication struct {
 	Seq     uint64 // 0 if the channel has no history
 	Time    time.Time
 	From    *clientv1.Sender // nil if published by a backend
@@ -33,7 +33,7 @@ type Watched struct {
 // Watch calls show for the publications on a channel until ctx is done. It is meant for
 // operators, and does not count as a subscriber. show must not block. Errors are of type
 // *status.Error.
-func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Watched)) error {
+func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(WatchedPublication)) error {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {
 		return bad
@@ -63,7 +63,7 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 				omitted++
 				continue
 			}
-			next := Watched{Time: now, From: bus.ReadSender(m.Header, f.limitedLog), Data: m.Data, Omitted: omitted}
+			next := WatchedPublication{Time: now, From: bus.ReadSender(m.Header, f.limitedLog), Data: m.Data, Omitted: omitted}
 			if p, ok := streams.ReadMessage(m); ok {
 				next.Seq = p.Seq
 			}

@@ -21,7 +21,7 @@ type Candidate struct {
 	Incarnation uint64
 	Weight      uint32
 	Current     uint32 // current health in the ring, in permille
-	Want        uint32
+	Target      uint32
 	Score       float64
 	Reason      string
 }
@@ -58,8 +58,8 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	var changes []Change
 	lowered := 0
 	for _, c := range sorted {
-		if c.Want > c.Current {
-			changes = append(changes, Change{c, c.Want})
+		if c.Target > c.Current {
+			changes = append(changes, Change{c, c.Target})
 		}
 		if c.Current < Full {
 			lowered++
@@ -67,7 +67,7 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	}
 	p := b.newAllowance(sorted)
 	for _, c := range sorted {
-		if c.Want >= c.Current || c.Current == Full && lowered >= b.maxReduced(len(sorted)) {
+		if c.Target >= c.Current || c.Current == Full && lowered >= b.maxReduced(len(sorted)) {
 			continue
 		}
 		health := p.reduce(c)
@@ -123,8 +123,8 @@ func (p *allowance) reduce(c Candidate) (health uint32) {
 	if c.effective(c.Current) == p.total {
 		return health // no other node could accept the sessions
 	}
-	for health > c.Want {
-		next := health - min(stepSize, health-c.Want)
+	for health > c.Target {
+		next := health - min(stepSize, health-c.Target)
 		step := c.effective(health) - c.effective(next)
 		// The first step in a window is always allowed, because in a small cluster even a
 		// single step exceeds the budget.

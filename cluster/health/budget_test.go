@@ -12,7 +12,7 @@ import (
 func ring(n int) []Candidate {
 	all := make([]Candidate, n)
 	for i := range all {
-		all[i] = Candidate{Node: fmt.Sprintf("n%02d", i), Weight: 100, Current: Full, Want: Full, Score: 1}
+		all[i] = Candidate{Node: fmt.Sprintf("n%02d", i), Weight: 100, Current: Full, Target: Full, Score: 1}
 	}
 	return all
 }
@@ -33,7 +33,7 @@ func TestBudgetPaces(t *testing.T) {
 	var b Budget
 	all := ring(10)
 	for i := range 3 {
-		all[i].Want, all[i].Score = 0, float64(i)/10
+		all[i].Target, all[i].Score = 0, float64(i)/10
 	}
 	apply(all, b.Plan(begin, all))
 	if all[0].Current != 0 || all[1].Current != 0 || all[2].Current != Full {
@@ -53,8 +53,8 @@ func TestBudgetPaces(t *testing.T) {
 func TestBudgetSmallCluster(t *testing.T) {
 	var b Budget
 	all := ring(3)
-	all[1].Want = 0
-	all[2].Want = 500
+	all[1].Target = 0
+	all[2].Target = 500
 	now := begin
 	for minute := range 5 {
 		changes := b.Plan(now, all)
@@ -72,12 +72,12 @@ func TestBudgetSmallCluster(t *testing.T) {
 func TestBudgetKeepsTheLast(t *testing.T) {
 	var b Budget
 	one := ring(1)
-	one[0].Want = 0
+	one[0].Target = 0
 	if changes := b.Plan(begin, one); len(changes) != 0 {
 		t.Errorf("one node: got %v, want it left alone", changes)
 	}
 	two := ring(2)
-	two[0].Weight, two[1].Want = 0, 0
+	two[0].Weight, two[1].Target = 0, 0
 	if changes := b.Plan(begin, two); len(changes) != 0 {
 		t.Errorf("the other has no weight: got %v, want the one left alone", changes)
 	}
@@ -110,7 +110,7 @@ func TestBudgetBounds(t *testing.T) {
 			now = now.Add(time.Duration(rng.IntN(20)) * time.Second)
 			for i := range all {
 				if rng.IntN(3) == 0 {
-					all[i].Want, all[i].Score = uint32(rng.IntN(5)*250), rng.Float64()
+					all[i].Target, all[i].Score = uint32(rng.IntN(5)*250), rng.Float64()
 				}
 			}
 			apply(all, b.Plan(now, all))

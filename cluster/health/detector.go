@@ -20,9 +20,9 @@ const (
 	maxConfirmations = 16              // maximum number of concurrent confirmations
 )
 
-// Situation holds the inputs to Detector.Tick.
-type Situation struct {
-	Standing
+// TickInput holds the inputs to Detector.Tick.
+type TickInput struct {
+	VoterStatus
 	Record []*clusterv1.Node // records of all cluster members
 	Policy Policy
 	Frozen string // reason for the freeze; empty if the ring is not frozen
@@ -52,10 +52,10 @@ func NewDetector(now time.Time) *Detector {
 	return &Detector{members: make(map[string]*member), releases: NewReleases(now), gate: NewGate(now), policy: DefaultPolicy()}
 }
 
-// Beat records a heartbeat, which the caller must not modify afterward. It returns false if
+// RecordHeartbeat records a heartbeat, which the caller must not modify afterward. It returns false if
 // the heartbeat was ignored because it came from an unmonitored node, an earlier
 // incarnation, or a second process with the same node ID.
-func (d *Detector) Beat(now time.Time, b *clusterv1.Heartbeat) bool {
+func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 	for _, p := range b.GetPeers() {
 		d.recordSighting(now, b.GetNode(), p.GetNode(), p.GetReachable())
 	}
@@ -72,7 +72,7 @@ func (d *Detector) Beat(now time.Time, b *clusterv1.Heartbeat) bool {
 	if b.GetReady() {
 		m.endStartup(now)
 	}
-	m.suspicion.Beat(now)
+	m.suspicion.RecordHeartbeat(now)
 	m.jitter.Add(now, b.GetRttUs())
 	d.releases.Add(now, m.record, b)
 	if m.suspect != "" {
@@ -116,18 +116,18 @@ type Probe struct {
 	// Refused is true if the connection was refused, which indicates that the process has
 	// exited. If a heartbeat is also late, the node becomes suspect immediately.
 	Refused bool
-	// Asked is true if the probe was sent in response to a ProbeRequest.
-	Asked bool
+	// Requested is true if the probe was sent in response to a ProbeRequest.
+	Requested bool
 }
 
-// Probed records the result of a probe.
-func (d *Detector) Probed(now time.Time, p Probe) {
+// RecordProbe records the result of a probe.
+func (d *Detector) RecordProbe(now time.Time, p Probe) {
 	d.recordSighting(now, p.By, p.Node, p.Reachable)
 	m := d.members[p.Node]
 	if m == nil || m.record.GetIncarnation() != p.Incarnation {
 		return
 	}
-	if p.Asked {
+	if p.Requested {
 		m.probing = false
 	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
@@ -171,8 +171,8 @@ func (d *Detector) mayHaveBeenEvicted(now time.Time, r *clusterv1.Node) bool {
 	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.lastDisturbed.Add(SettleTime))
 }
 
-// Outcome records the result of a Confirm effect.
-func (d *Detector) Outcome(now time.Time, node string, incarnation uint64, o Outcome) {
+// RecordOutcome records the result of a Confirm effect.
+func (d *Detector) RecordOutcome(now time.Time, node string, incarnation uint64, o Outcome) {
 	m := d.members[node]
 	if m == nil || m.record.GetIncarnation() != incarnation {
 		return
@@ -188,11 +188,11 @@ func (d *Detector) Outcome(now time.Time, node string, incarnation uint64, o Out
 // Tick advances the detector and returns the effects that the caller must execute. It must
 // be called several times per second. It returns no effects unless this voter is the
 // leader.
-func (d *Detector) Tick(now time.Time, s Situation) []Effect {
+func (d *Detector) Tick(now time.Time, s TickInput) []Effect {
 	d.policy = s.Policy
 	d.syncMembers(now, s.Record)
 	s.Nodes = len(d.members)
-	d.verdict = d.gate.Step(now, s.Standing)
+	d.verdict = d.gate.Step(now, s.VoterStatus)
 	if d.verdict.Disturbed {
 		for _, m := range d.members {
 			m.resetObservations(now)
@@ -224,7 +224,7 @@ func (d *Detector) syncMembers(now time.Time, records []*clusterv1.Node) {
 		if r.GetState() == clusterv1.NodeState_NODE_STATE_DOWN {
 			// Use the eviction time from the ring. This voter may never have suspected the
 			// node, or may have done so many seconds before the eviction.
-			d.gate.Raise(time.UnixMilli(r.GetStateSinceMs()), r.GetId())
+			d.gate.RecordSuspect(time.UnixMilli(r.GetStateSinceMs()), r.GetId())
 		}
 		if !isWatched(r) {
 			continue
@@ -266,13 +266,13 @@ func (d *Detector) evaluateMembers(now time.Time) {
 
 func (d *Detector) markSuspect(now time.Time, m *member, why string) {
 	if m.markSuspect(now, why) {
-		d.gate.Raise(now, m.record.GetId())
+		d.gate.RecordSuspect(now, m.record.GetId())
 		d.addNotice(Suspected, m, why)
 	}
 }
 
 // leaderEffects returns the effects of a Tick on the leader.
-func (d *Detector) leaderEffects(now time.Time, s Situation) []Effect {
+func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 	if s.Frozen != "" {
 		return d.unfreezeIfStable(now, s)
 	}
@@ -313,7 +313,7 @@ func (d *Detector) isAcknowledged(m *member) bool {
 
 // unfreezeIfStable lifts an automatic freeze once there are no suspects and no node has
 // become suspect for FreezeWindow.
-func (d *Detector) unfreezeIfStable(now time.Time, s Situation) []Effect {
+func (d *Detector) unfreezeIfStable(now time.Time, s TickInput) []Effect {
 	if !strings.HasPrefix(s.Frozen, AutoReason) || !d.verdict.Evict || !d.verdict.Calm {
 		return nil
 	}
@@ -341,7 +341,7 @@ func (d *Detector) requestProbes(now time.Time) (effects []Effect) {
 		}
 		m.probing = true
 		r := m.record
-		effects = append(effects, Ask{Node: r.GetId(), Addr: r.GetPeerAddr(), Incarnation: r.GetIncarnation()})
+		effects = append(effects, ProbeRequest{Node: r.GetId(), Addr: r.GetPeerAddr(), Incarnation: r.GetIncarnation()})
 	}
 	return effects
 }
@@ -382,7 +382,7 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 		candidates = append(candidates, Candidate{
 			Node: m.record.GetId(), Incarnation: m.record.GetIncarnation(),
 			Weight: m.record.GetWeight(), Current: m.record.GetHealthPermille(),
-			Want: want, Score: m.score.Value(), Reason: reason,
+			Target: want, Score: m.score.Value(), Reason: reason,
 		})
 	}
 	changes := d.budget.Plan(now, candidates)
@@ -401,16 +401,16 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 // Refund returns the budget that was spent on a SetHealth effect that could not be applied.
 func (d *Detector) Refund(e SetHealth) { d.budget.Refund(e.At) }
 
-// Hears reports whether the given incarnation of a node, or a later incarnation, has sent a
+// HasFreshHeartbeat reports whether the given incarnation of a node, or a later incarnation, has sent a
 // heartbeat and has not missed one since.
-func (d *Detector) Hears(now time.Time, node string, incarnation uint64) bool {
+func (d *Detector) HasFreshHeartbeat(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
 	return m != nil && m.beat != nil && m.beat.GetIncarnation() >= incarnation && m.suspicion.Missed(now, d.policy.Heartbeat) < 1
 }
 
-// Blocked returns the reason why evictions are currently blocked, or "" if they are
+// BlockedReason returns the reason why evictions are currently blocked, or "" if they are
 // allowed.
-func (d *Detector) Blocked() string {
+func (d *Detector) BlockedReason() string {
 	if !d.verdict.Evict && d.verdict.Why == "" {
 		return "this voter has not evaluated the nodes yet"
 	}
@@ -422,7 +422,7 @@ func (d *Detector) Fleet(now time.Time) []Status {
 	all := make([]Status, 0, len(d.members))
 	for _, m := range d.sortedMembers() {
 		s := m.status(now)
-		s.Release, s.ReleaseJitter = d.releases.Of(s.Node)
+		s.Release, s.ReleaseJitter = d.releases.Describe(s.Node)
 		s.Penalty = d.explainPenalty(m)
 		all = append(all, s)
 	}

@@ -19,7 +19,7 @@ type fleet struct {
 	t       *testing.T
 	d       *Detector
 	now     time.Time
-	s       Situation
+	s       TickInput
 	seq     uint64
 	silent  map[string]bool
 	change  func(*clusterv1.Heartbeat)
@@ -28,7 +28,7 @@ type fleet struct {
 
 func newFleet(t *testing.T, nodes int) *fleet {
 	f := &fleet{t: t, d: NewDetector(begin), now: begin, silent: map[string]bool{}}
-	f.s = Situation{Standing: Standing{Connected: true, Leading: true, LeadingSince: begin}, Policy: DefaultPolicy()}
+	f.s = TickInput{VoterStatus: VoterStatus{Connected: true, Leading: true, LeadingSince: begin}, Policy: DefaultPolicy()}
 	for i := range nodes {
 		f.s.Record = append(f.s.Record, &clusterv1.Node{
 			Id: fmt.Sprint("n", i), Incarnation: 1, PeerAddr: fmt.Sprint("10.0.0.", i, ":7"), Weight: 100,
@@ -63,7 +63,7 @@ func (f *fleet) beats() {
 		if f.change != nil {
 			f.change(b)
 		}
-		f.d.Beat(f.now, b)
+		f.d.RecordHeartbeat(f.now, b)
 	}
 }
 
@@ -130,10 +130,10 @@ func TestDetectorCrash(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
 	f.silent["n3"] = true
-	if asks := find[Ask](f.run(2 * time.Second)); len(asks) != 1 || asks[0].Node != "n3" || asks[0].Addr != "10.0.0.3:7" {
+	if asks := find[ProbeRequest](f.run(2 * time.Second)); len(asks) != 1 || asks[0].Node != "n3" || asks[0].Addr != "10.0.0.3:7" {
 		t.Fatalf("asks %v, want one after n3", asks)
 	}
-	f.d.Probed(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Asked: true})
+	f.d.RecordProbe(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Requested: true})
 	f.run(1500 * time.Millisecond)
 	confirms := find[Confirm](f.effects)
 	if len(confirms) != 1 || confirms[0].Node != "n3" {
@@ -157,13 +157,13 @@ func TestDetectorCrash(t *testing.T) {
 func TestDetectorRefused(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
-	f.d.Probed(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Refused: true})
+	f.d.RecordProbe(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Refused: true})
 	if s := f.status("n3"); s.Suspect != "" {
 		t.Fatalf("suspect with fresh heartbeats: %s", s.Suspect)
 	}
 	f.silent["n3"] = true
 	f.run(2 * time.Second)
-	f.d.Probed(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Refused: true, Asked: true})
+	f.d.RecordProbe(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Refused: true, Requested: true})
 	if confirms := find[Confirm](f.run(200 * time.Millisecond)); len(confirms) != 1 {
 		t.Errorf("confirms %v, want one at once", confirms)
 	}
@@ -185,7 +185,7 @@ func TestDetectorRefutes(t *testing.T) {
 		}
 		gaps = append(gaps, f.now.Sub(last))
 		last = f.now
-		f.d.Outcome(f.now, "n3", 1, Alive)
+		f.d.RecordOutcome(f.now, "n3", 1, Alive)
 		if s := f.status("n3"); s.Suspect != "" {
 			t.Fatalf("suspect after it answered: %s", s.Suspect)
 		}
@@ -211,7 +211,7 @@ func TestDetectorUnsure(t *testing.T) {
 	f.run(time.Minute)
 	f.silent["n3"] = true
 	f.run(4 * time.Second)
-	f.d.Outcome(f.now, "n3", 1, Unsure)
+	f.d.RecordOutcome(f.now, "n3", 1, Inconclusive)
 	if confirms := find[Confirm](f.run(600 * time.Millisecond)); len(confirms) != 0 {
 		t.Error("tried again at once")
 	}
@@ -287,12 +287,12 @@ func (f *fleet) comeBack(id string) {
 func (f *fleet) vote(d time.Duration) (evicted []string) {
 	for end := f.now.Add(d); f.now.Before(end); {
 		for _, c := range find[Confirm](f.run(200 * time.Millisecond)) {
-			outcome := Unsure
+			outcome := Inconclusive
 			if f.d.MayEvict(f.now, c.Node, c.Incarnation) {
 				outcome, evicted = Dead, append(evicted, c.Node)
 				f.evict(c.Node)
 			}
-			f.d.Outcome(f.now, c.Node, c.Incarnation, outcome)
+			f.d.RecordOutcome(f.now, c.Node, c.Incarnation, outcome)
 		}
 	}
 	return evicted
@@ -462,7 +462,7 @@ func TestDetectorDuplicate(t *testing.T) {
 		{Node: "n2", Incarnation: 6, Seq: 10_000_000},
 		{Node: "n2", Incarnation: 7, Seq: 1},
 	} {
-		if f.d.Beat(f.now, b) {
+		if f.d.RecordHeartbeat(f.now, b) {
 			t.Errorf("%v counts", b)
 		}
 	}
@@ -483,7 +483,7 @@ func TestDetectorNewStart(t *testing.T) {
 	if s := f.status("n2"); s.Suspect != "" || s.Incarnation != 2 {
 		t.Errorf("got %+v, want a clean sheet", s)
 	}
-	f.d.Outcome(f.now, "n2", 1, Alive) // of the old start
+	f.d.RecordOutcome(f.now, "n2", 1, Alive) // of the old start
 	if f.d.MayEvict(f.now, "n2", 1) {
 		t.Error("a verdict about the old start hits the new one")
 	}
@@ -580,7 +580,7 @@ func TestPolicyOf(t *testing.T) {
 // BenchmarkTick is a leader's work for a thousand nodes, five times a second.
 func BenchmarkTick(b *testing.B) {
 	f := &fleet{d: NewDetector(begin), now: begin, silent: map[string]bool{}}
-	f.s = Situation{Standing: Standing{Connected: true, Leading: true}, Policy: DefaultPolicy()}
+	f.s = TickInput{VoterStatus: VoterStatus{Connected: true, Leading: true}, Policy: DefaultPolicy()}
 	for i := range 1000 {
 		f.s.Record = append(f.s.Record, &clusterv1.Node{Id: fmt.Sprintf("n%04d", i), Incarnation: 1, Weight: 100,
 			HealthPermille: Full, State: clusterv1.NodeState_NODE_STATE_ACTIVE})

@@ -43,8 +43,8 @@ type Echoes struct {
 // every.
 func NewEchoes(every time.Duration) Echoes { return Echoes{every: every} }
 
-// Pause returns the time to wait before sending the next echo.
-func (e *Echoes) Pause(now time.Time) time.Duration {
+// NextDelay returns the time to wait before sending the next echo.
+func (e *Echoes) NextDelay(now time.Time) time.Duration {
 	return time.Duration(e.weight(now)) * e.every
 }
 
@@ -55,8 +55,8 @@ func (e *Echoes) weight(now time.Time) int {
 	return calmEchoes
 }
 
-// Late records how late the echo timer fired.
-func (e *Echoes) Late(now time.Time, by time.Duration) {
+// RecordLateness records how late the echo timer fired.
+func (e *Echoes) RecordLateness(now time.Time, by time.Duration) {
 	e.late = e.appendWeighted(e.late, now, by)
 	if window := int(jitterSteps * jitterStep / e.every); len(e.late) > window {
 		e.late = slices.Delete(e.late, 0, len(e.late)-window)
@@ -108,9 +108,9 @@ func (e *Echoes) appendWeighted(list []uint32, now time.Time, d time.Duration) [
 // Len returns the number of samples that are waiting to be reported.
 func (e *Echoes) Len() int { return len(e.trips) }
 
-// Take returns the round-trip times recorded since the previous call, longest first, with
+// Flush returns the round-trip times recorded since the previous call, longest first, with
 // local scheduling delays subtracted.
-func (e *Echoes) Take() []uint32 {
+func (e *Echoes) Flush() []uint32 {
 	trips, late := e.trips, slices.Clone(e.late)
 	e.trips = nil
 	for _, list := range [][]uint32{trips, late} {

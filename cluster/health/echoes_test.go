@@ -26,12 +26,12 @@ func newNode(l *link) *node {
 func (n *node) run(d time.Duration) (found time.Duration) {
 	from := n.now
 	for beat := n.now; n.now.Sub(from) < d; n.sent++ {
-		n.echoes.Late(n.now, n.late())
+		n.echoes.RecordLateness(n.now, n.late())
 		trip := n.trip()
 		alarm := n.echoes.Add(n.now, trip)
 		if n.now.Sub(beat) >= time.Second {
 			beat = n.now
-			n.jitter.Add(n.now, n.echoes.Take())
+			n.jitter.Add(n.now, n.echoes.Flush())
 		}
 		if found == 0 && n.jitter.Cap() != Full {
 			found = n.now.Sub(from)
@@ -39,7 +39,7 @@ func (n *node) run(d time.Duration) (found time.Duration) {
 		if alarm {
 			n.now = n.now.Add(trip)
 		} else {
-			n.now = n.now.Add(n.echoes.Pause(n.now))
+			n.now = n.now.Add(n.echoes.NextDelay(n.now))
 		}
 	}
 	return found

@@ -9,10 +9,10 @@ import (
 // Effect is an action that a Detector asks its caller to perform.
 type Effect interface{ effect() }
 
-// Ask requests a direct probe of a node whose heartbeat is late. The caller passes the
+// ProbeRequest requests a direct probe of a node whose heartbeat is late. The caller passes the
 // result to Detector.RecordProbe. If the connection is refused, the node becomes suspect
 // immediately.
-type Ask struct {
+type ProbeRequest struct {
 	Node, Addr  string
 	Incarnation uint64
 }
@@ -46,11 +46,11 @@ type Notice struct {
 	Why  string
 }
 
-func (Ask) effect()       {}
-func (Confirm) effect()   {}
-func (SetHealth) effect() {}
-func (SetFrozen) effect() {}
-func (Notice) effect()    {}
+func (ProbeRequest) effect() {}
+func (Confirm) effect()      {}
+func (SetHealth) effect()    {}
+func (SetFrozen) effect()    {}
+func (Notice) effect()       {}
 
 // NoticeKind identifies the type of a Notice.
 type NoticeKind string
@@ -71,7 +71,7 @@ type Outcome int
 const (
 	// Unsure means that too few voters responded or that the leader changed. The vote will
 	// be retried.
-	Unsure Outcome = iota
+	Inconclusive Outcome = iota
 	// Alive means that a voter can reach the node and there is no majority for its
 	// eviction.
 	Alive

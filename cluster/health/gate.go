@@ -27,8 +27,8 @@ const (
 	pauseLimit = time.Second
 )
 
-// Standing describes the state of the local voter for a Gate.
-type Standing struct {
+// VoterStatus describes the state of the local voter for a Gate.
+type VoterStatus struct {
 	Connected    bool      // whether the voter is connected to NATS
 	Leading      bool      // whether the voter is the Raft leader
 	LeadingSince time.Time // when the voter last became the leader
@@ -61,16 +61,16 @@ type suspectEvent struct {
 // NewGate returns a Gate for a voter that starts monitoring at now.
 func NewGate(now time.Time) Gate { return Gate{lastDisturbed: now, last: now} }
 
-// Raise records when a node became suspect or was evicted, replacing any earlier record for
+// RecordSuspect records when a node became suspect or was evicted, replacing any earlier record for
 // that node.
-func (g *Gate) Raise(at time.Time, node string) {
+func (g *Gate) RecordSuspect(at time.Time, node string) {
 	g.events = slices.DeleteFunc(g.events, func(r suspectEvent) bool { return r.node == node })
 	g.events = append(g.events, suspectEvent{node, at})
 }
 
 // Step returns the verdict for the current time. Every voter must call it several times per
 // second, because a long gap between calls is treated as a pause of the voter.
-func (g *Gate) Step(now time.Time, v Standing) Verdict {
+func (g *Gate) Step(now time.Time, v VoterStatus) Verdict {
 	disturbed := !v.Connected || now.Sub(g.last) > pauseLimit
 	g.last = now
 	if disturbed {
@@ -85,7 +85,7 @@ func (g *Gate) Step(now time.Time, v Standing) Verdict {
 
 // blockedReason returns the reason why evictions are currently blocked, or "" if they are
 // allowed.
-func (g *Gate) blockedReason(now time.Time, v Standing) string {
+func (g *Gate) blockedReason(now time.Time, v VoterStatus) string {
 	switch {
 	case !v.Connected:
 		return "this voter has no NATS connection"

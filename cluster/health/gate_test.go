@@ -8,7 +8,7 @@ import (
 )
 
 // walk steps a gate each 200 ms from from to to and returns the last verdict.
-func walk(g *Gate, from, to time.Duration, v Standing) Verdict {
+func walk(g *Gate, from, to time.Duration, v VoterStatus) Verdict {
 	var last Verdict
 	for d := from; d <= to; d += 200 * time.Millisecond {
 		last = g.Step(after(d), v)
@@ -18,7 +18,7 @@ func walk(g *Gate, from, to time.Duration, v Standing) Verdict {
 
 func TestGateSettles(t *testing.T) {
 	g := NewGate(begin)
-	leading := Standing{Connected: true, Leading: true, LeadingSince: begin, Nodes: 5}
+	leading := VoterStatus{Connected: true, Leading: true, LeadingSince: begin, Nodes: 5}
 	if v := walk(&g, 0, 4800*time.Millisecond, leading); v.Evict || !strings.Contains(v.Why, "without interruption") {
 		t.Errorf("got %+v within 5 s of the start, want it shut", v)
 	}
@@ -29,7 +29,7 @@ func TestGateSettles(t *testing.T) {
 
 func TestGateShutsWithoutNATS(t *testing.T) {
 	g := NewGate(begin)
-	v := Standing{Connected: true, Leading: true, LeadingSince: begin}
+	v := VoterStatus{Connected: true, Leading: true, LeadingSince: begin}
 	walk(&g, 0, 10*time.Second, v)
 	v.Connected = false
 	if got := walk(&g, 10*time.Second, 11*time.Second, v); got.Evict || !got.Disturbed || !strings.Contains(got.Why, "NATS") {
@@ -48,7 +48,7 @@ func TestGateShutsWithoutNATS(t *testing.T) {
 // wakes.
 func TestGateShutsAfterPause(t *testing.T) {
 	g := NewGate(begin)
-	v := Standing{Connected: true, Leading: true, LeadingSince: begin}
+	v := VoterStatus{Connected: true, Leading: true, LeadingSince: begin}
 	walk(&g, 0, 10*time.Second, v)
 	if got := g.Step(after(20*time.Second), v); got.Evict || !got.Disturbed {
 		t.Errorf("got %+v after a pause of 10 s, want it shut and disturbed", got)
@@ -58,7 +58,7 @@ func TestGateShutsAfterPause(t *testing.T) {
 // TestGateAfterElection: a voter that listened before needs half a second.
 func TestGateAfterElection(t *testing.T) {
 	g := NewGate(begin)
-	v := Standing{Connected: true}
+	v := VoterStatus{Connected: true}
 	walk(&g, 0, 10*time.Second, v)
 	v.Leading, v.LeadingSince = true, after(10*time.Second)
 	if got := walk(&g, 10*time.Second, 10400*time.Millisecond, v); got.Evict {
@@ -83,14 +83,14 @@ func TestGateTooMany(t *testing.T) {
 		for i := range test.suspects + test.evicted {
 			node := fmt.Sprint("n", i)
 			gone[node] = i >= test.suspects
-			g.Raise(after(time.Duration(i)*time.Millisecond), node)
-			g.Raise(after(time.Duration(i)*time.Millisecond), node) // counts once
+			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node)
+			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node) // counts once
 		}
 		why, got := g.TooMany(DefaultFreezeShare, nil, test.nodes, func(node string) bool { return !gone[node] })
 		if got != test.want {
 			t.Errorf("%+v: got %v %q", test, got, why)
 		}
-		v := g.Step(after(FreezeWindow+time.Second), Standing{Connected: true})
+		v := g.Step(after(FreezeWindow+time.Second), VoterStatus{Connected: true})
 		if !v.Calm {
 			t.Errorf("%+v: not calm after the window", test)
 		}

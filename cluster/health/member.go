@@ -68,7 +68,7 @@ func newMember(now time.Time, record *clusterv1.Node) *member {
 // resetObservations clears the node's silence, suspicion and probe results after a
 // disturbance of this voter.
 func (m *member) resetObservations(now time.Time) {
-	m.suspicion.Excuse(now)
+	m.suspicion.ResetSilence(now)
 	m.score = NewScore(now, m.score.Value())
 	m.suspect = ""
 	m.backoffUntil = time.Time{}

@@ -82,7 +82,7 @@ func (d *Detector) explainPenalty(m *member) string {
 		return "it has recovered, but weight is restored only while a node is active"
 	case want > have && d.isFrozen:
 		return "it has recovered, but the ring is frozen"
-	case want > have && d.Blocked() != "":
+	case want > have && d.BlockedReason() != "":
 		return "it has recovered, but the leader cannot change weights yet"
 	case want > have:
 		return "it has recovered, and its weight is about to be restored"

@@ -30,7 +30,7 @@ func TestReleaseWithoutClientsIsRetried(t *testing.T) {
 		}
 	}
 	news := w.run(4 * time.Minute)
-	if _, why := w.r.Of("n3"); w.r.Cap("n3") != Full || why != "" || len(news) != 1 || news[0].Kind != Steady {
+	if _, why := w.r.Describe("n3"); w.r.Cap("n3") != Full || why != "" || len(news) != 1 || news[0].Kind != Steady {
 		t.Errorf("got cap %d, %q and %v, want the penalty ended", w.r.Cap("n3"), why, news)
 	}
 }

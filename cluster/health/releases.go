@@ -150,9 +150,9 @@ func (r *Releases) Cap(node string) uint32 {
 	return Full
 }
 
-// Of returns a node's release and a description of the jitter that the release causes.
+// Describe returns a node's release and a description of the jitter that the release causes.
 // jitter is empty if the release is not penalized.
-func (r *Releases) Of(node string) (release, jitter string) {
+func (r *Releases) Describe(node string) (release, jitter string) {
 	n := r.nodes[node]
 	if n == nil {
 		return "", ""

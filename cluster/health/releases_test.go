@@ -181,7 +181,7 @@ func TestJitterOfReleaseIsFound(t *testing.T) {
 			if len(news) != 1 || news[0].Kind != Jitters || !strings.HasPrefix(news[0].Why, "release v2 causes jitter in client round trips on n2: ") {
 				t.Fatalf("%s: got %q within 20 s, want v2 named", name, news)
 			}
-			if _, why := w.r.Of("n2"); why != news[0].Why || w.r.Cap("n2") != 500 || w.r.Cap("n1") != Full {
+			if _, why := w.r.Describe("n2"); why != news[0].Why || w.r.Cap("n2") != 500 || w.r.Cap("n1") != Full {
 				t.Fatalf("%s: n2 has %q and cap %d, n1 %d", name, why, w.r.Cap("n2"), w.r.Cap("n1"))
 			}
 			w.crowds[1].slow = nil

@@ -31,8 +31,8 @@ type Suspicion struct {
 // NewSuspicion returns a Suspicion that behaves as if a heartbeat had arrived at now.
 func NewSuspicion(now time.Time) Suspicion { return Suspicion{last: now} }
 
-// Beat records the arrival of a heartbeat.
-func (s *Suspicion) Beat(now time.Time) {
+// RecordHeartbeat records the arrival of a heartbeat.
+func (s *Suspicion) RecordHeartbeat(now time.Time) {
 	if passed := now.Sub(s.last); passed > 0 {
 		s.intervals[s.count%phiHistory] = passed.Seconds()
 		s.count++
@@ -40,9 +40,9 @@ func (s *Suspicion) Beat(now time.Time) {
 	s.last = now
 }
 
-// Excuse restarts the silence timer. It is called when this voter may have missed
+// ResetSilence restarts the silence timer. It is called when this voter may have missed
 // heartbeats because of its own problems.
-func (s *Suspicion) Excuse(now time.Time) { s.last = now }
+func (s *Suspicion) ResetSilence(now time.Time) { s.last = now }
 
 // Silence returns the time since the last heartbeat.
 func (s *Suspicion) Silence(now time.Time) time.Duration { return max(now.Sub(s.last), 0) }

@@ -13,7 +13,7 @@ func steady() (Suspicion, time.Time) {
 	s, now := NewSuspicion(begin), begin
 	for range 120 {
 		now = now.Add(time.Second)
-		s.Beat(now)
+		s.RecordHeartbeat(now)
 	}
 	return s, now
 }
@@ -65,7 +65,7 @@ func TestSuspicionOfUnsteady(t *testing.T) {
 	s, now := NewSuspicion(begin), begin
 	for range 120 {
 		now = now.Add(time.Duration(200+rng.IntN(2500)) * time.Millisecond)
-		s.Beat(now)
+		s.RecordHeartbeat(now)
 	}
 	p := DefaultPolicy()
 	if why, yes := s.Suspect(now.Add(2900*time.Millisecond), p); yes {
@@ -78,7 +78,7 @@ func TestSuspicionOfUnsteady(t *testing.T) {
 
 func TestExcuse(t *testing.T) {
 	s, now := steady()
-	s.Excuse(now.Add(time.Minute))
+	s.ResetSilence(now.Add(time.Minute))
 	if why, yes := s.Suspect(now.Add(time.Minute+time.Second), DefaultPolicy()); yes {
 		t.Errorf("suspect although excused: %s", why)
 	}

@@ -22,10 +22,10 @@ type CatchUp struct {
 
 // CatchUpTasks are the tasks that are due after one step.
 type CatchUpTasks struct {
-	// LearnLists requests that kicks, blocks and revocations be fetched from another node.
-	LearnLists bool
-	// RestoreAccounts requests that the open connections be recorded in the journal again.
-	RestoreAccounts bool
+	// FetchAccessLists requests that kicks, blocks and revocations be fetched from another node.
+	FetchAccessLists bool
+	// RestoreConnections requests that the open connections be recorded in the journal again.
+	RestoreConnections bool
 	// Reauthorize requests that all clients reconnect, because kicks and revocations that
 	// the node missed may have expired from the access lists.
 	Reauthorize bool
@@ -45,7 +45,7 @@ func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, r
 		c.missed = true
 		return due
 	}
-	due.LearnLists = c.missed || evicted && !c.wasEvicted
+	due.FetchAccessLists = c.missed || evicted && !c.wasEvicted
 	c.missed, c.wasEvicted = false, evicted
 	if evicted {
 		return due
@@ -57,10 +57,10 @@ func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, r
 	}
 	c.contact = now
 	if incarnation != c.incarnation {
-		c.incarnation, c.restoreAt, due.LearnLists = incarnation, now.Add(RestoreAfter), true
+		c.incarnation, c.restoreAt, due.FetchAccessLists = incarnation, now.Add(RestoreAfter), true
 	}
 	if !c.restoreAt.IsZero() && !now.Before(c.restoreAt) {
-		due = CatchUpTasks{LearnLists: true, RestoreAccounts: true, Reauthorize: c.absence > retention}
+		due = CatchUpTasks{FetchAccessLists: true, RestoreConnections: true, Reauthorize: c.absence > retention}
 		c.restoreAt, c.absence = time.Time{}, 0
 	}
 	return due

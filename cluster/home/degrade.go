@@ -19,9 +19,9 @@ type Condition struct {
 	since  time.Time // when the node was last found to be degraded
 }
 
-// Look returns the updated condition, given whether NATS is available and whether the node
+// Update returns the updated condition, given whether NATS is available and whether the node
 // has been evicted.
-func (c Condition) Look(now time.Time, natsAvailable, evicted bool) Condition {
+func (c Condition) Update(now time.Time, natsAvailable, evicted bool) Condition {
 	switch {
 	case evicted:
 		return Condition{DegradedEvicted, now}

@@ -26,7 +26,7 @@ func TestCondition(t *testing.T) {
 		{2300 * time.Millisecond, false, false, DegradedNATS},
 		{3300 * time.Millisecond, true, false, ""},
 	} {
-		if c = c.Look(start.Add(look.after), look.carries, look.evicted); c.Reason != look.want {
+		if c = c.Update(start.Add(look.after), look.carries, look.evicted); c.Reason != look.want {
 			t.Fatalf("%v: got %q, want %q", look.after, c.Reason, look.want)
 		}
 	}

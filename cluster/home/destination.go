@@ -27,7 +27,7 @@ func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 			}
 		}
 	}
-	l.Send(to)
+	l.RecordSent(to)
 	return to
 }
 

@@ -182,14 +182,14 @@ func TestCatchUp(t *testing.T) {
 				t.Errorf("pause of %v: got %+v, want %+v", pause, got, want)
 			}
 		}
-		none, learn := CatchUpTasks{}, CatchUpTasks{LearnLists: true}
+		none, learn := CatchUpTasks{}, CatchUpTasks{FetchAccessLists: true}
 		step(0, true, false, 1, none)
 		step(pause, false, false, 1, none)
 		step(time.Second, true, false, 1, learn)
 		step(time.Second, true, true, 1, learn)
 		step(time.Second, true, false, 2, learn)
 		step(RestoreAfter-time.Second, true, false, 2, none)
-		step(time.Second, true, false, 2, CatchUpTasks{LearnLists: true, RestoreAccounts: true, Reauthorize: pause > retention})
+		step(time.Second, true, false, 2, CatchUpTasks{FetchAccessLists: true, RestoreConnections: true, Reauthorize: pause > retention})
 		step(time.Second, true, false, 2, none)
 	}
 }

@@ -15,8 +15,8 @@ import (
 // The zero value is ready to use. A Guide is not safe for concurrent use.
 type Guide[C Conn] struct{ backoffs map[string]*moveBackoff }
 
-// Guest is a connection that another node relays to this node.
-type Guest[C Conn] struct {
+// RelayedClient is a connection that another node relays to this node.
+type RelayedClient[C Conn] struct {
 	Conn  C
 	Entry string // ID of the relaying node
 }
@@ -51,8 +51,8 @@ const (
 	guideBatchDivisor, minGuideBatch = 20, 50
 )
 
-// Look returns the relayed clients of node self that should be asked to reconnect now.
-func (g *Guide[C]) Look(now time.Time, v *ring.View, self string, loads ring.Load, guests []Guest[C]) (due []Due[C]) {
+// Step returns the relayed clients of node self that should be asked to reconnect now.
+func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Load, guests []RelayedClient[C]) (due []Due[C]) {
 	url := v.Node(self).GetPublicUrl()
 	if !ring.Placeable(v.Node(self)) {
 		return nil // this node does not accept sessions, so it must not attract clients

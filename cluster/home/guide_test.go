@@ -34,7 +34,7 @@ func TestGuide(t *testing.T) {
 		var g Guide[seat]
 		got, began := []string{}, time.Unix(1, 0)
 		for at := time.Duration(0); at < time.Minute; at += 500 * time.Millisecond {
-			for _, ask := range g.Look(began.Add(at), c.view, "n1", c.loads, []Guest[seat]{{seat{"s", new(string)}, "n2"}}) {
+			for _, ask := range g.Step(began.Add(at), c.view, "n1", c.loads, []RelayedClient[seat]{{seat{"s", new(string)}, "n2"}}) {
 				text := fmt.Sprint(at.Seconds())
 				if ask.Must {
 					text += "!"
@@ -52,18 +52,18 @@ func TestGuide(t *testing.T) {
 // forgotten.
 func TestGuideIsPaced(t *testing.T) {
 	v, now := viewOf([]int{100, 100}, drains(2)), time.Unix(1, 0)
-	var guests []Guest[seat]
+	var guests []RelayedClient[seat]
 	for i := range 10_000 {
-		guests = append(guests, Guest[seat]{seat{fmt.Sprint(i), new(string)}, "n2"})
+		guests = append(guests, RelayedClient[seat]{seat{fmt.Sprint(i), new(string)}, "n2"})
 	}
 	var g Guide[seat]
 	for _, want := range []int{500, 500, 500, 500, 500} {
-		if got := len(g.Look(now, v, "n1", even, guests)); got != want {
+		if got := len(g.Step(now, v, "n1", even, guests)); got != want {
 			t.Errorf("got %d at a look, want %d", got, want)
 		}
 		now = now.Add(100 * time.Millisecond)
 	}
-	if g.Look(now.Add(time.Hour), v, "n1", even, nil); len(g.backoffs) != 0 {
+	if g.Step(now.Add(time.Hour), v, "n1", even, nil); len(g.backoffs) != 0 {
 		t.Errorf("%d guests are remembered that have gone", len(g.backoffs))
 	}
 }

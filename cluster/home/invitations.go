@@ -21,7 +21,7 @@ const (
 // arrive. A client that ignores its invitation stays connected.
 type invitations[C Conn] struct {
 	self    string
-	station Station[C]
+	station MoverHost[C]
 	open    map[C]invitation
 	count   map[string]int // number of invitations per session key
 
@@ -46,7 +46,7 @@ type invitation struct {
 
 // newInvitations returns an invitations that continues from the transfer progress recorded
 // in the ring.
-func newInvitations[C Conn](self string, s Station[C], mine []*clusterv1.Transfer) invitations[C] {
+func newInvitations[C Conn](self string, s MoverHost[C], mine []*clusterv1.Transfer) invitations[C] {
 	i := invitations[C]{self: self, station: s, open: map[C]invitation{}, count: map[string]int{}, queues: map[string][]C{}, searched: map[string]time.Time{},
 		exhausted: map[string]bool{}, waiting: map[string]int{}, left: map[string]int{}, arrived: map[string]int{}}
 	for _, t := range mine {

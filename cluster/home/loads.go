@@ -22,9 +22,9 @@ type Loads struct {
 	served, servedBefore int
 }
 
-// Take stores a load report from the leader. It ignores reports from an earlier term, which
+// Update stores a load report from the leader. It ignores reports from an earlier term, which
 // come from a deposed leader.
-func (l *Loads) Take(m *clusterv1.Loads) {
+func (l *Loads) Update(m *clusterv1.Loads) {
 	if l.known && l.term > m.GetTerm() {
 		return
 	}
@@ -40,8 +40,8 @@ func (l *Loads) Take(m *clusterv1.Loads) {
 // Of returns the estimated session count of a node. It can be used as a ring.Load.
 func (l *Loads) Of(node string) (sessions, most int) { return l.sessions[node] + l.sent[node], 0 }
 
-// Send records that a session was sent to another node.
-func (l *Loads) Send(node string) {
+// RecordSent records that a session was sent to another node.
+func (l *Loads) RecordSent(node string) {
 	if l.sent == nil {
 		l.sent = make(map[string]int)
 	}
@@ -60,9 +60,9 @@ func (l *Loads) isCurrent(v *ring.View, self string) bool {
 	return l.known
 }
 
-// Where chooses the node for a client by calling Entry.Place with the current loads. It
+// Choose chooses the node for a client by calling Entry.Place with the current loads. It
 // does not count the client.
-func (l *Loads) Where(v *ring.View, e Entry, s Session) string {
+func (l *Loads) Choose(v *ring.View, e Entry, s Session) string {
 	e.Loads, e.Known, e.Growth = l.Of, l.isCurrent(v, e.Self), l.served+l.servedBefore // counts can be up to a second older than the report
 	e.Sent = func(node string) int { return l.sent[node] }
 	return e.Place(v, s)
@@ -70,11 +70,11 @@ func (l *Loads) Where(v *ring.View, e Entry, s Session) string {
 
 // Place chooses the node for a client and adds the client to that node's count.
 func (l *Loads) Place(v *ring.View, e Entry, s Session) string {
-	node := l.Where(v, e, s)
+	node := l.Choose(v, e, s)
 	if node == e.Self {
 		l.served++
 	} else {
-		l.Send(node)
+		l.RecordSent(node)
 	}
 	return node
 }

@@ -18,8 +18,8 @@ type Conn interface {
 	Moving() bool
 }
 
-// Station is the interface through which a Mover inspects and controls its node.
-type Station[C Conn] interface {
+// MoverHost is the interface through which a Mover inspects and controls its node.
+type MoverHost[C Conn] interface {
 	// Conns returns the number of connections, and Snapshot returns the connections.
 	Conns() int
 	Snapshot() []C
@@ -52,7 +52,7 @@ type Station[C Conn] interface {
 // after a change of leader and stops when an operator cancels the operation.
 type Mover[C Conn] struct {
 	self      string
-	station   Station[C]
+	station   MoverHost[C]
 	drain     drainState[C]
 	rebalance rebalanceState[C]
 	done      int
@@ -60,7 +60,7 @@ type Mover[C Conn] struct {
 }
 
 // NewMover returns a Mover for the node with the ID self.
-func NewMover[C Conn](self string, s Station[C]) *Mover[C] {
+func NewMover[C Conn](self string, s MoverHost[C]) *Mover[C] {
 	return &Mover[C]{self: self, station: s}
 }
 
@@ -80,9 +80,9 @@ type Progress struct {
 	Done      int       // total number of sessions moved by this Mover
 }
 
-// Works reports whether a drain or rebalance is in progress in s. If not, there is no need
+// HasMoves reports whether a drain or rebalance is in progress in s. If not, there is no need
 // to call Mover.Step.
-func Works(s *clusterv1.State) bool {
+func HasMoves(s *clusterv1.State) bool {
 	switch s.GetRebalance().GetState() {
 	case clusterv1.RebalanceState_REBALANCE_STATE_RUNNING, clusterv1.RebalanceState_REBALANCE_STATE_PAUSED:
 		return true

@@ -17,9 +17,9 @@ type Session struct {
 type Entry struct {
 	Self string
 	Own  int // the entry node's current session count
-	// Has is true if the session is already connected to this node. This happens when a
+	// HasSession is true if the session is already connected to this node. This happens when a
 	// relayed client follows the request to connect directly.
-	Has bool
+	HasSession bool
 	// Loads returns the session counts of all nodes, including this one, from the leader's
 	// last report. Known is true if the counts of all other nodes are up to date. Growth is
 	// an upper bound on the clients that this node has served since the report, which only
@@ -30,9 +30,9 @@ type Entry struct {
 	// Sent returns the number of clients that this node has passed on to a node since the
 	// report.
 	Sent func(node string) int
-	// Draw is a uniform random number in [0, 1). It decides whether this client stays if
+	// Random is a uniform random number in [0, 1). It decides whether this client stays if
 	// only some clients can.
-	Draw float64
+	Random float64
 }
 
 // Place returns the node that should serve the client of s, preferring the entry node
@@ -42,7 +42,7 @@ func (e Entry) Place(v *ring.View, s Session) string {
 	case pin != "":
 		return pin
 	case !e.mayServe(v):
-	case e.wasSent(v, s), isRebalanced(v, s), e.Has, e.Draw < e.serveFraction(v):
+	case e.wasSent(v, s), isRebalanced(v, s), e.HasSession, e.Random < e.serveFraction(v):
 		return e.Self
 	}
 	// A node's share of the ring differs from its weight by a few percent. To compensate,

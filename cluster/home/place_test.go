@@ -74,7 +74,7 @@ func TestPlaceOfSessions(t *testing.T) {
 	} {
 		for range 50 {
 			own, _ := c.loads("n1")
-			got := Entry{Self: "n1", Own: own, Loads: c.loads, Known: true, Sent: none, Draw: rand.Float64()}.Place(c.view, Session{"t", "s", c.node})
+			got := Entry{Self: "n1", Own: own, Loads: c.loads, Known: true, Sent: none, Random: rand.Float64()}.Place(c.view, Session{"t", "s", c.node})
 			if got != c.want && !(c.want == "others" && (got == "n2" || got == "n3")) {
 				t.Errorf("%s: got %q, want %s", name, got, c.want)
 				break
@@ -84,7 +84,7 @@ func TestPlaceOfSessions(t *testing.T) {
 	if got := (Entry{Self: "n1", Loads: unknown, Sent: none}).Place(ring.NewView(nil), Session{"t", "s", ""}); got != "" {
 		t.Errorf("without nodes: got %q, want none", got)
 	}
-	if got := (Entry{Self: "n1", Own: 2000, Loads: ahead, Known: true, Sent: none, Has: true}).Place(viewOf(three), Session{"t", "s", "n1"}); got != "n1" {
+	if got := (Entry{Self: "n1", Own: 2000, Loads: ahead, Known: true, Sent: none, HasSession: true}).Place(viewOf(three), Session{"t", "s", "n1"}); got != "n1" {
 		t.Errorf("a client that was asked to come directly: got %q, want it to stay", got)
 	}
 	full := viewOf(three, func(s *clusterv1.State) { s.Nodes[0].MaxSessions = 10 })
@@ -137,14 +137,14 @@ func (w *town) tick() {
 			told.Nodes = append(told.Nodes, &clusterv1.NodeLoad{Node: node, Sessions: uint32(w.beat[node]), Late: w.step-w.at[node] > 150})
 		}
 		for _, l := range w.loads {
-			l.Take(told)
+			l.Update(told)
 		}
 	}
 }
 
 // arrive has a client reach an entry; before is where its session lived.
 func (w *town) arrive(entry, before string, rng *rand.Rand) {
-	node := w.loads[entry].Place(w.view, Entry{Self: entry, Own: w.has[entry], Draw: rng.Float64()}, Session{"t", fmt.Sprint(rng.Uint64()), before})
+	node := w.loads[entry].Place(w.view, Entry{Self: entry, Own: w.has[entry], Random: rng.Float64()}, Session{"t", fmt.Sprint(rng.Uint64()), before})
 	if node != entry {
 		w.relayed++
 	}

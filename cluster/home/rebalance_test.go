@@ -113,7 +113,7 @@ func (c *movingCluster) reportLoads() {
 		loads.Nodes = append(loads.Nodes, &clusterv1.NodeLoad{Node: n.id, Sessions: uint32(len(n.conns))})
 	}
 	for _, n := range c.nodes {
-		n.loads.Take(loads)
+		n.loads.Update(loads)
 	}
 }
 

@@ -67,7 +67,7 @@ func (m *Member) listenGet() (stop func(), err error) {
 // this node is the leader. It runs on raft's goroutine.
 func (m *Member) handleView(v *ring.View) {
 	update := placement.UpdateOf(v, m.Self)
-	if m.Follower.Offer(update) && m.leader.IsHere() {
+	if m.Follower.Offer(update) && m.leader.IsLocal() {
 		m.broadcastRing(update)
 	}
 }

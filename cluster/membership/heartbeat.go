@@ -12,8 +12,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Figures holds the client and node statistics that a heartbeat reports.
-type Figures struct {
+// HeartbeatStats holds the client and node statistics that a heartbeat reports.
+type HeartbeatStats struct {
 	Sessions, Connections   int
 	MovesPending, MovesDone int64
 	MoveStatus              *clusterv1.MoveStatus
@@ -87,7 +87,7 @@ func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time
 
 // heartbeat builds the next heartbeat. It returns nil before the node is in the ring and
 // after the node has left.
-func (m *Member) heartbeat(figures func() Figures) *clusterv1.Heartbeat {
+func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 	if !m.isInRing() || m.left.Load() {
 		return nil
 	}
@@ -100,11 +100,11 @@ func (m *Member) heartbeat(figures func() Figures) *clusterv1.Heartbeat {
 	return b
 }
 
-// Watch starts the failure detector, which sends this node's heartbeats and, on a voter,
+// StartDetector starts the failure detector, which sends this node's heartbeats and, on a voter,
 // monitors the other nodes. figures is called for each heartbeat, and show is called for
 // each detector event. The caller sets the node-specific callbacks in deps, and the
 // remaining fields are filled in here.
-func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Control, error) {
+func (m *Member) StartDetector(figures func() HeartbeatStats, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Monitor, error) {
 	c := detector.DefaultConfig()
 	c.NodeID = m.Self
 	deps.Gossip, deps.Prober, deps.View, deps.Conditions = m.fabric, m.Port, m.View, m.log
@@ -115,7 +115,7 @@ func (m *Member) Watch(figures func() Figures, show func(*clusterv1.ClusterEvent
 		}
 		return raftPlacement{m.Group}
 	}
-	deps.Register = m.Begin
+	deps.Register = m.Reregister
 	deps.OnBehind = func(*clusterv1.HeartbeatAck) { m.requestRingFetch() }
 	deps.OnEvent = func(e detector.Event) { m.BroadcastEvent(e, show) }
 	watch, err := detector.Open(c, deps)
@@ -148,8 +148,8 @@ func (v raftPlacement) Voters() (ids []string) {
 	return ids
 }
 
-// EndHeartbeats stops the heartbeats of a node that is leaving the cluster.
-func (m *Member) EndHeartbeats() { m.left.Store(true) }
+// StopHeartbeats stops the heartbeats of a node that is leaving the cluster.
+func (m *Member) StopHeartbeats() { m.left.Store(true) }
 
 // HasLeft reports whether StopHeartbeats has been called.
 func (m *Member) HasLeft() bool { return m.left.Load() }

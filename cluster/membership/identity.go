@@ -30,10 +30,10 @@ const (
 	RaftDir      = "raft" // holds a voter's Raft log and snapshots
 )
 
-// KeptID returns the node ID that is stored in dir. It returns "" if dir is new or
+// StoredID returns the node ID that is stored in dir. It returns "" if dir is new or
 // unreadable, and leaves it to startup to report any error. The stored ID can differ from
 // the host name, for example in a recreated container that reuses its volume.
-func KeptID(dir string) string {
+func StoredID(dir string) string {
 	id, err := loadIdentity(dir)
 	if err != nil {
 		return ""
@@ -65,8 +65,8 @@ func loadIdentity(dir string) (id Identity, err error) {
 	return id, err
 }
 
-// BeginStart reads the identity in dir, increments its incarnation and saves it.
-func BeginStart(dir, node string) (Identity, error) {
+// NextIncarnation reads the identity in dir, increments its incarnation and saves it.
+func NextIncarnation(dir, node string) (Identity, error) {
 	id, err := readIdentity(dir, node)
 	if err != nil {
 		return Identity{}, err

@@ -53,7 +53,7 @@ func (m *Member) enterRing(ctx context.Context) bool {
 		why := err // copy err, because other goroutines read it through the pointer
 		m.joinErr.Store(&why)
 		wait = nextWait(wait, err)
-		if IsFinal(err) {
+		if IsPermanent(err) {
 			err = conditions.Permanent(err)
 		}
 		outside.Report(err)
@@ -75,9 +75,9 @@ func nextWait(last time.Duration, err error) time.Duration {
 	return RetryEvery
 }
 
-// IsFinal reports whether retrying cannot fix err, because the cluster has rejected this
+// IsPermanent reports whether retrying cannot fix err, because the cluster has rejected this
 // node or a certificate is invalid.
-func IsFinal(err error) bool {
+func IsPermanent(err error) bool {
 	refused, alert := new(api.Error), tls.AlertError(0)
 	certificate := new(tls.CertificateVerificationError)
 	return errors.As(err, &refused) && !refused.Temporary || errors.As(err, &alert) || errors.As(err, &certificate)

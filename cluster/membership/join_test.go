@@ -31,7 +31,7 @@ func TestEnterTwice(t *testing.T) {
 		both.Go(func() { m.Enter(ctx) })
 	}
 	both.Wait()
-	if m.Outside() == nil {
+	if m.JoinError() == nil {
 		t.Error("want why the node is outside")
 	}
 }

@@ -11,7 +11,7 @@ import (
 // leader. Its methods never block.
 type Leader struct {
 	group   atomic.Pointer[placement.Group]  // nil if this node has no Raft member
-	control atomic.Pointer[detector.Control] // nil until the failure detector starts
+	control atomic.Pointer[detector.Monitor] // nil until the failure detector starts
 }
 
 // ID returns the leader's node ID. A voter gets it from Raft. Other nodes get it from the
@@ -28,8 +28,8 @@ func (l *Leader) ID() (id string, ok bool) {
 	return "", false
 }
 
-// IsHere reports whether this node is the leader.
-func (l *Leader) IsHere() bool {
+// IsLocal reports whether this node is the leader.
+func (l *Leader) IsLocal() bool {
 	g := l.group.Load()
 	return g != nil && g.IsLeader()
 }

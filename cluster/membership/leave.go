@@ -87,14 +87,14 @@ func (m *Member) ReportLeft(ctx context.Context) bool {
 	return err == nil
 }
 
-// SayGoodbye tells the cluster that this node is shutting down, so that the failure
+// Leave tells the cluster that this node is shutting down, so that the failure
 // detector does not have to notice it.
 //
 // If this node is one of an even number of voters, the others might lose their quorum
 // without it. In that case the call waits for the leader to remove the node from the
 // voters, until leaveTimeout elapses or ctx is done. With an odd number of voters, the node
 // remains a voter, because it may be restarting.
-func (m *Member) SayGoodbye(ctx context.Context) {
+func (m *Member) Leave(ctx context.Context) {
 	if !m.registered.Load() {
 		return
 	}

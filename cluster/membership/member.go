@@ -67,10 +67,10 @@ type Member struct {
 
 // Open creates the Member from the state in the node's data directory. If it fails, it
 // releases everything that it had opened.
-func Open(ctx context.Context, cfg Config, s *Standing, deps Deps) (m *Member, err error) {
+func Open(ctx context.Context, cfg Config, s *StartupStatus, deps Deps) (m *Member, err error) {
 	m = &Member{Self: cfg.Record.GetId(), cfg: cfg, deps: deps, fabric: deps.Fabric, log: deps.Log, leader: deps.Leader, rejoins: s.removed,
 		record: proto.CloneOf(cfg.Record), behind: make(chan struct{}, 1), hints: make(map[string]string)}
-	if m.id, err = BeginStart(cfg.DataDir, m.Self); err != nil {
+	if m.id, err = NextIncarnation(cfg.DataDir, m.Self); err != nil {
 		return nil, err
 	}
 	var opened []func() // cleanup functions to run if a later step fails
@@ -108,7 +108,7 @@ func Open(ctx context.Context, cfg Config, s *Standing, deps Deps) (m *Member, e
 		return nil, err
 	}
 	if len(m.Others()) > 0 {
-		m.natsCheckErr.Store(&ErrUnheard) // until Enter has run the NATS check
+		m.natsCheckErr.Store(&ErrNATSUnverified) // until Enter has run the NATS check
 	}
 	m.openPeerAPI()
 	return m, nil
@@ -208,13 +208,13 @@ func (m *Member) ClusterID() string {
 	return ""
 }
 
-// Outside returns the reason why the node is not in the cluster yet. It returns nil if the
+// JoinError returns the reason why the node is not in the cluster yet. It returns nil if the
 // node is in the cluster or no attempt has failed.
-func (m *Member) Outside() error { return load(&m.joinErr) }
+func (m *Member) JoinError() error { return load(&m.joinErr) }
 
-// Apart returns an error if this node appears to use a different NATS system from the other
+// NATSCheckError returns an error if this node appears to use a different NATS system from the other
 // nodes, or if that has not been checked yet.
-func (m *Member) Apart() error { return load(&m.natsCheckErr) }
+func (m *Member) NATSCheckError() error { return load(&m.natsCheckErr) }
 
 func load(p *atomic.Pointer[error]) error {
 	if err := p.Load(); err != nil {
@@ -321,7 +321,7 @@ func (m *Member) Close(ctx context.Context) error {
 	wait := callsWait
 	if m.abandoned.Load() {
 		wait = abandonWait
-	} else if m.leader.IsHere() {
+	} else if m.leader.IsLocal() {
 		handOver, cancel := context.WithTimeout(ctx, handOverWait)
 		if err := m.Group.TransferLeadership(handOver, ""); err != nil {
 			m.log.Info("cannot transfer leadership before shutdown", "node", m.Self, "err", err)

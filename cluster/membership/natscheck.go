@@ -40,8 +40,8 @@ const (
 	pingRetryDelay = 50 * time.Millisecond // delay between attempts
 )
 
-// ErrUnheard is reported after a restart until the NATS check has run.
-var ErrUnheard = errors.New("node: has not yet verified that other nodes can reach it over NATS")
+// ErrNATSUnverified is reported after a restart until the NATS check has run.
+var ErrNATSUnverified = errors.New("node: has not yet verified that other nodes can reach it over NATS")
 
 // listenHere responds to the NATS checks for this node until stop is called.
 func (m *Member) listenHere() (stop func(), err error) {

@@ -45,7 +45,7 @@ type NATSGroup struct {
 // Stream describes one of hawser's JetStream streams and its replicas.
 type Stream struct {
 	Name   string
-	Copies streams.Copies
+	Copies streams.ReplicaSet
 	Err    error // why the stream is unavailable; nil if it is available
 }
 
@@ -91,10 +91,10 @@ const (
 // expels their NATS servers. It returns when ctx is done.
 func (g *NATSGroup) Run(ctx context.Context) {
 	for now := range ticks.Each(ctx, expelInterval) {
-		g.fabric.BelongTo(g.member.ClusterID())
+		g.fabric.SetClusterID(g.member.ClusterID())
 		ids := ring.NodeIDs(g.member.View())
 		g.trackRemoved(ids)
-		if !g.member.leader.IsHere() {
+		if !g.member.leader.IsLocal() {
 			g.clearOrphans()
 			continue
 		}
@@ -205,7 +205,7 @@ func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
 	l := g.orphans[s.Peer]
 	abandon := l != nil && l.abandon
 	g.mu.Unlock()
-	g.logExpulsion(s, g.fabric.Expel(ctx, s.Node, embedded.Expulsion{Peer: s.Peer, Abandon: abandon}))
+	g.logExpulsion(s, g.fabric.RemoveServer(ctx, s.Node, embedded.RemovalOptions{Peer: s.Peer, Abandon: abandon}))
 }
 
 // isGone confirms with a linearizable read that a node is not a member. This node may have
@@ -294,15 +294,15 @@ func (g *NATSGroup) Counts(node string) bool { return g.peerID(node) != "" }
 
 // Free implements admin.Servers.
 func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) error {
-	how := embedded.Expulsion{Abandon: abandon, DryRun: dry, Prepare: true}
+	how := embedded.RemovalOptions{Abandon: abandon, DryRun: dry, Prepare: true}
 	err := g.tryExpel(ctx, node, how)
-	stays := new(embedded.StayError)
+	stays := new(embedded.RemovalBlockedError)
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &stays) && stays.Loses:
+	case errors.As(err, &stays) && stays.LosesData:
 		return api.Errorf(api.ReasonConflict, "%v; or accept the data loss with the abandon option", err)
-	case errors.As(err, &stays) && !stays.Soon:
+	case errors.As(err, &stays) && !stays.InProgress:
 		return api.Errorf(api.ReasonConflict, "%v", err)
 	case dry:
 		return nil
@@ -319,7 +319,7 @@ func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pendi
 		l.removedByOperator, l.abandon = true, l.abandon || abandon
 	}
 	g.mu.Unlock()
-	if err := g.tryExpel(ctx, node, embedded.Expulsion{Abandon: abandon, Peer: peer}); err != nil {
+	if err := g.tryExpel(ctx, node, embedded.RemovalOptions{Abandon: abandon, Peer: peer}); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -327,13 +327,13 @@ func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pendi
 
 // tryExpel retries an expulsion until it succeeds, fails permanently or ctx is done. It
 // returns the last error.
-func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Expulsion) error {
+func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.RemovalOptions) error {
 	const pause = 300 * time.Millisecond
 	var last error
 	for {
-		err := g.fabric.Expel(ctx, node, how)
-		stays := new(embedded.StayError)
-		if err == nil || how.DryRun || errors.As(err, &stays) && !stays.Soon {
+		err := g.fabric.RemoveServer(ctx, node, how)
+		stays := new(embedded.RemovalBlockedError)
+		if err == nil || how.DryRun || errors.As(err, &stays) && !stays.InProgress {
 			return err
 		}
 		if ctx.Err() == nil || last == nil { // prefer the earlier error to a context error
@@ -362,7 +362,7 @@ func streamOf(s Stream, ids []string) api.NATSStream {
 		out.Reason = s.Err.Error()
 	}
 	for _, r := range s.Copies.Replicas {
-		out.Copies = append(out.Copies, api.StreamCopy{Server: nodeOf(r.Server, ids), Up: r.Up, Whole: r.Whole, Lag: r.Lag})
+		out.Copies = append(out.Copies, api.StreamCopy{Server: nodeOf(r.Server, ids), Up: r.Up, Whole: r.Current, Lag: r.Lag})
 	}
 	slices.SortFunc(out.Copies, func(a, b api.StreamCopy) int { return strings.Compare(a.Server, b.Server) })
 	return out

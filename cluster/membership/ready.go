@@ -24,7 +24,7 @@ func (m *Member) Ready() error {
 	own := m.Record()
 	err := checkInRing(m.View().Node(m.Self), own, m.proposed.Load() == own.GetIncarnation(), m.wasGone.Load())
 	if errors.Is(err, errOutside) {
-		return cmp.Or(m.Apart(), err)
+		return cmp.Or(m.NATSCheckError(), err)
 	}
 	return err
 }

@@ -21,13 +21,13 @@ import (
 // process tried to register it.
 var errIncarnationTaken = errors.New("node: an earlier process of this node has used the same incarnation")
 
-// Begin registers this process as a new incarnation, after the cluster has declared
+// Reregister registers this process as a new incarnation, after the cluster has declared
 // the previous incarnation dead.
-func (m *Member) Begin(ctx context.Context) error { return m.BeginAfter(ctx, 0) }
+func (m *Member) Reregister(ctx context.Context) error { return m.ReregisterAfter(ctx, 0) }
 
-// BeginAfter is like Reregister, but the new incarnation is also greater than last. If the
+// ReregisterAfter is like Reregister, but the new incarnation is also greater than last. If the
 // registration fails, Enter retries it.
-func (m *Member) BeginAfter(ctx context.Context, last uint64) error {
+func (m *Member) ReregisterAfter(ctx context.Context, last uint64) error {
 	if err := m.beginIncarnation(last); err != nil {
 		return err
 	}

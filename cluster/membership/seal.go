@@ -44,7 +44,7 @@ func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 			s.lastChecked = time.Time{}
 		case <-ticker.C:
 		}
-		if !m.leader.IsHere() {
+		if !m.leader.IsLocal() {
 			s.lastChecked = time.Time{}
 			unsealed.Report(nil) // the new leader is responsible now
 			continue
@@ -58,11 +58,11 @@ func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 // sealer seals the journal segments of lost nodes.
 type sealer struct {
 	journal interface {
-		Unsealed(ctx context.Context) ([]journal.Chapter, error)
-		Seal(ctx context.Context, c journal.Chapter) (int, error)
+		Unsealed(ctx context.Context) ([]journal.Segment, error)
+		Seal(ctx context.Context, c journal.Segment) (int, error)
 	}
 	view        func() *ring.View
-	lostSince   map[journal.Chapter]time.Time // when each segment's node was first found to be lost
+	lostSince   map[journal.Segment]time.Time // when each segment's node was first found to be lost
 	lastChecked time.Time                     // time of the last check that left no work; zero forces a check
 }
 
@@ -93,9 +93,9 @@ func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 
 // dueSegments returns the segments that can be sealed now, with recent incarnations first.
 // It also returns the number of segments whose grace period has not ended.
-func (s *sealer) dueSegments(segments []journal.Chapter, now time.Time) (due []journal.Chapter, waiting int) {
-	view, first := s.view(), make(map[journal.Chapter]time.Time)
-	var old []journal.Chapter
+func (s *sealer) dueSegments(segments []journal.Segment, now time.Time) (due []journal.Segment, waiting int) {
+	view, first := s.view(), make(map[journal.Segment]time.Time)
+	var old []journal.Segment
 	for _, c := range segments {
 		node := view.Node(c.Node)
 		wait, lost := IsLost(node, c.Incarnation)

@@ -14,21 +14,21 @@ import (
 
 // fakeJournal has chapters that are not sealed, and seals them.
 type fakeJournal struct {
-	open, sealed []journal.Chapter
+	open, sealed []journal.Segment
 	looks        int
 	fail         error
 }
 
-func (j *fakeJournal) Unsealed(context.Context) ([]journal.Chapter, error) {
+func (j *fakeJournal) Unsealed(context.Context) ([]journal.Segment, error) {
 	j.looks++
 	return slices.Clone(j.open), nil
 }
 
-func (j *fakeJournal) Seal(_ context.Context, c journal.Chapter) (int, error) {
+func (j *fakeJournal) Seal(_ context.Context, c journal.Segment) (int, error) {
 	if j.fail != nil {
 		return 0, j.fail
 	}
-	j.open = slices.DeleteFunc(j.open, func(o journal.Chapter) bool { return o == c })
+	j.open = slices.DeleteFunc(j.open, func(o journal.Segment) bool { return o == c })
 	j.sealed = append(j.sealed, c)
 	return 1, nil
 }
@@ -39,25 +39,25 @@ func TestSealerTakesTheDeadOnly(t *testing.T) {
 	const active, down, left = clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DOWN, clusterv1.NodeState_NODE_STATE_LEFT
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{
 		{Id: "n1", Incarnation: 5, State: active}, {Id: "n2", Incarnation: 2, State: down}, {Id: "n3", Incarnation: 1, State: left}}})
-	j := &fakeJournal{open: []journal.Chapter{{Node: "n1", Incarnation: 1}, {Node: "n1", Incarnation: 4}, {Node: "n1", Incarnation: 5},
+	j := &fakeJournal{open: []journal.Segment{{Node: "n1", Incarnation: 1}, {Node: "n1", Incarnation: 4}, {Node: "n1", Incarnation: 5},
 		{Node: "n1", Incarnation: 6}, {Node: "n2", Incarnation: 2}, {Node: "n3", Incarnation: 1}, {Node: "n9", Incarnation: 1}}}
 	s := &sealer{journal: j, view: func() *ring.View { return view }}
 	now := time.Unix(1_800_000_000, 0)
-	want := []journal.Chapter{{Node: "n1", Incarnation: 4}, {Node: "n2", Incarnation: 2}, {Node: "n1", Incarnation: 1}}
+	want := []journal.Segment{{Node: "n1", Incarnation: 4}, {Node: "n2", Incarnation: 2}, {Node: "n1", Incarnation: 1}}
 	if err := s.sealDue(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
 		t.Fatalf("sealed %v, %v, want %v", j.sealed, err, want)
 	}
 	now = now.Add(CloseTimeout)
-	want = append(want, journal.Chapter{Node: "n3", Incarnation: 1})
+	want = append(want, journal.Segment{Node: "n3", Incarnation: 1})
 	if err := s.sealDue(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
 		t.Fatalf("then sealed %v, %v, want %v", j.sealed, err, want)
 	}
 	now = now.Add(sealUnknown)
-	want = append(want, journal.Chapter{Node: "n1", Incarnation: 6}, journal.Chapter{Node: "n9", Incarnation: 1})
+	want = append(want, journal.Segment{Node: "n1", Incarnation: 6}, journal.Segment{Node: "n9", Incarnation: 1})
 	if err := s.sealDue(t.Context(), now); err != nil || !slices.Equal(j.sealed, want) {
 		t.Fatalf("at last sealed %v, %v, want %v", j.sealed, err, want)
 	}
-	if len(j.open) != 1 || j.open[0] != (journal.Chapter{Node: "n1", Incarnation: 5}) {
+	if len(j.open) != 1 || j.open[0] != (journal.Segment{Node: "n1", Incarnation: 5}) {
 		t.Errorf("left %v, want the one that lives", j.open)
 	}
 	looks := j.looks
@@ -69,7 +69,7 @@ func TestSealerTakesTheDeadOnly(t *testing.T) {
 // TestSealerTriesOn: what failed is tried again at once.
 func TestSealerTriesOn(t *testing.T) {
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{{Id: "n1", Incarnation: 2}}})
-	j := &fakeJournal{open: []journal.Chapter{{Node: "n1", Incarnation: 1}}, fail: errors.New("no NATS")}
+	j := &fakeJournal{open: []journal.Segment{{Node: "n1", Incarnation: 1}}, fail: errors.New("no NATS")}
 	s := &sealer{journal: j, view: func() *ring.View { return view }}
 	now := time.Unix(1_800_000_000, 0)
 	if err := s.sealDue(t.Context(), now); err == nil {

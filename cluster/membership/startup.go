@@ -26,8 +26,8 @@ import (
 // ErrRemoved is returned if the node cannot run because it was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, create a new token with hawser token join, set it as cluster.join_token and restart the node; otherwise leave the node stopped")
 
-// Standing describes a node's cluster membership at startup.
-type Standing struct {
+// StartupStatus describes a node's cluster membership at startup.
+type StartupStatus struct {
 	Last    *ring.View    // the last ring that the node saved; empty if there is none
 	Outside bool          // the node must join before it starts its NATS server
 	removed bool          // the node was a member but has been removed
@@ -37,15 +37,15 @@ type Standing struct {
 // membershipCheckTimeout limits how long CheckMembership waits for other nodes.
 const membershipCheckTimeout = 1500 * time.Millisecond
 
-// AskStanding asks the other nodes whether this node is still a member. If no node
+// CheckMembership asks the other nodes whether this node is still a member. If no node
 // responds, it assumes that the node is a member. It returns ErrRemoved if the node was
 // removed and has no new join token.
-func AskStanding(ctx context.Context, cfg Config, web *http.Client) (*Standing, error) {
+func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*StartupStatus, error) {
 	follower, err := openFollower(cfg, nil)
 	if err != nil {
 		return nil, err
 	}
-	s := &Standing{Last: follower.View()}
+	s := &StartupStatus{Last: follower.View()}
 	follower.Close()
 	cluster, self := s.Last.State.GetClusterId(), cfg.Record.GetId()
 	if cluster == "" && (cfg.hasLog() || cfg.bootstrapsAlone()) {

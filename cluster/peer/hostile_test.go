@@ -220,7 +220,7 @@ func TestReload(t *testing.T) {
 	files.CA += ".n2" // its own, as on a machine
 	replace(t, files.CA, read(t, first.File))
 	b := peertest.Open(t, peertest.Config("n2", files), peer.Deps{Now: clock.now})
-	before := b.Certificate()
+	before := b.CertificateExpiry()
 	old := open(t, "n1", first.Files(t, "n1"))
 	stillWorks(t, old, b)
 
@@ -229,12 +229,12 @@ func TestReload(t *testing.T) {
 	replace(t, files.CA, bytes.Join([][]byte{read(t, first.File), read(t, second.File)}, nil))
 	replace(t, files.Cert, read(t, next.Cert)) // and not yet its key: half a replacement
 	clock.advance(2 * time.Second)
-	if got := b.Certificate(); !got.Equal(before) {
+	if got := b.CertificateExpiry(); !got.Equal(before) {
 		t.Errorf("half a replacement is in use: good until %v", got)
 	}
 	replace(t, files.Key, read(t, next.Key))
 	clock.advance(2 * time.Second)
-	if got := b.Certificate(); got.Equal(before) {
+	if got := b.CertificateExpiry(); got.Equal(before) {
 		t.Error("the new certificate is not in use")
 	}
 	// A line that is up stays; n3 knows the second CA, and n2 knows n3's.

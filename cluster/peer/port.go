@@ -93,9 +93,9 @@ func Open(c Config, d Deps) (*Port, error) {
 // configured.
 func (p *Port) Addr() string { return p.listener.Addr().String() }
 
-// Certificate returns the expiry time of this node's certificate, or the zero time in
+// CertificateExpiry returns the expiry time of this node's certificate, or the zero time in
 // plaintext mode.
-func (p *Port) Certificate() (until time.Time) {
+func (p *Port) CertificateExpiry() (until time.Time) {
 	if p.certs == nil {
 		return time.Time{}
 	}

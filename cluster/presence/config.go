@@ -32,8 +32,8 @@ type Config struct {
 	// Settle is the longest time that a new owner waits for the claims of all nodes before
 	// it starts responding. The default is 3s.
 	Settle time.Duration
-	// Answer is the timeout for a Members request. The default is 2s.
-	Answer time.Duration
+	// RequestTimeout is the timeout for a Members request. The default is 2s.
+	RequestTimeout time.Duration
 	// MaxSessionsPerUser is the maximum number of sessions per user across the cluster.
 	// Above the limit, the oldest sessions are ended. The default of 0 means no limit. All
 	// nodes must use the same value.
@@ -42,7 +42,7 @@ type Config struct {
 
 // DefaultConfig returns the default configuration. The caller must set NodeID.
 func DefaultConfig() Config {
-	return Config{Grace: DefaultGrace, Batch: DefaultBatch, Refresh: DefaultRefresh, Settle: DefaultSettle, Answer: DefaultAnswer}
+	return Config{Grace: DefaultGrace, Batch: DefaultBatch, Refresh: DefaultRefresh, Settle: DefaultSettle, RequestTimeout: DefaultAnswer}
 }
 
 // Validate returns an error for the first invalid field. The error includes the value and
@@ -60,7 +60,7 @@ func (c Config) Validate() error {
 		{"Batch", c.Batch, time.Millisecond, time.Second},
 		{"Refresh", c.Refresh, 100 * time.Millisecond, time.Hour},
 		{"Settle", c.Settle, time.Millisecond, time.Minute},
-		{"Answer", c.Answer, time.Millisecond, time.Minute},
+		{"Answer", c.RequestTimeout, time.Millisecond, time.Minute},
 	} {
 		if f.value < f.least || f.value > f.most {
 			return fmt.Errorf("presence: %s %v: must be between %v and %v", f.name, f.value, f.least, f.most)

@@ -47,7 +47,7 @@ type membersRequest struct {
 // rejected immediately, done runs on the caller's goroutine instead. Every error wraps a
 // temporary status.Error with code 503.
 func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
-	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.Answer), done: done}
+	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.RequestTimeout), done: done}
 	s.mu.Lock()
 	full, closed := s.waiting.Load() >= maxPendingRequests, s.closed
 	if !full && !closed {

@@ -375,7 +375,7 @@ func TestConfig(t *testing.T) {
 		{"Batch", func(c *Config) { c.Batch = 0 }},
 		{"Refresh", func(c *Config) { c.Refresh = time.Millisecond }},
 		{"Settle", func(c *Config) { c.Settle = 0 }},
-		{"Answer", func(c *Config) { c.Answer = time.Hour }},
+		{"Answer", func(c *Config) { c.RequestTimeout = time.Hour }},
 		{"MaxSessionsPerUser", func(c *Config) { c.MaxSessionsPerUser = -1 }},
 	} {
 		cfg := DefaultConfig()

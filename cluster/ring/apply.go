@@ -141,10 +141,10 @@ func handlerFor(c *clusterv1.Command) func(*change) outcome {
 	return nil
 }
 
-// Subject returns the ID of the node that a command targets. The command's if_modify_index
+// TargetNode returns the ID of the node that a command targets. The command's if_modify_index
 // is compared with that node's modify_index. The result is "" for commands that target the
 // state as a whole.
-func Subject(c *clusterv1.Command) string {
+func TargetNode(c *clusterv1.Command) string {
 	switch b := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
 		return b.RegisterNode.GetNode().GetId()
@@ -168,7 +168,7 @@ func checkPrecondition(s *clusterv1.State, c *clusterv1.Command) outcome {
 	if want == 0 {
 		return done
 	}
-	subject := Subject(c)
+	subject := TargetNode(c)
 	if subject == "" {
 		if got := s.GetModifyIndex(); got != want {
 			return conflict("the cluster state has changed: modify_index is %d, expected %d; read the current state and retry", got, want)

@@ -14,13 +14,13 @@ import (
 // ring that this version builds. Check builds the ring, so it costs as much as NewView.
 // View.NextChecked validates a state and returns its view in one step.
 func Check(s *clusterv1.State) error {
-	_, err := NewView(nil).Follow(s)
+	_, err := NewView(nil).NextChecked(s)
 	return err
 }
 
-// Follow validates s like Check and returns its view like Next, building at most one ring.
+// NextChecked validates s like Check and returns its view like Next, building at most one ring.
 // If it returns an error, v remains valid.
-func (v *View) Follow(s *clusterv1.State) (*View, error) {
+func (v *View) NextChecked(s *clusterv1.State) (*View, error) {
 	if err := checkState(s); err != nil {
 		return nil, err
 	}

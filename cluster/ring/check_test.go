@@ -13,12 +13,12 @@ import (
 // when there is another one, and refuses the rest.
 func TestFollow(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
-	v, err := NewView(nil).Follow(Public(w.state))
+	v, err := NewView(nil).NextChecked(Public(w.state))
 	if err != nil || v.Ring.Hash() != w.state.GetRingHash() {
 		t.Fatalf("got %v, %v", v, err)
 	}
 	w.do(&clusterv1.Freeze{On: true})
-	frozen, err := v.Follow(Public(w.state))
+	frozen, err := v.NextChecked(Public(w.state))
 	if err != nil || frozen.Ring != v.Ring || !frozen.State.GetFrozen() {
 		t.Errorf("got %v, %v, want the new state with the ring that was there", frozen, err)
 	}
@@ -34,7 +34,7 @@ func TestFollow(t *testing.T) {
 	} {
 		bad := proto.CloneOf(w.state)
 		damage(bad)
-		if got, err := v.Follow(bad); got != nil || err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := v.NextChecked(bad); got != nil || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, %v, want an error with %q", got, err, want)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 // checkInterval is how often the leader checks whether a key change is due.
 const checkInterval = 5 * time.Second
 
-// ErrUnderWay is returned if a rotation is requested while another rotation is in progress.
-var ErrUnderWay = errors.New("a key rotation is already in progress; the new key will be in use within about a minute")
+// ErrRotationInProgress is returned if a rotation is requested while another rotation is in progress.
+var ErrRotationInProgress = errors.New("a key rotation is already in progress; the new key will be in use within about a minute")
 
 // Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.
 type Deps struct {
@@ -183,21 +183,21 @@ func (k *Keeper) Behind(state *clusterv1.State) []string {
 	return behind
 }
 
-// Rotated returns the command that starts a key rotation now. It returns
+// RotateCommand returns the command that starts a key rotation now. It returns
 // ErrRotationInProgress if a rotation has already started.
-func (k *Keeper) Rotated(state *clusterv1.State) (*clusterv1.Command, error) {
+func (k *Keeper) RotateCommand(state *clusterv1.State) (*clusterv1.Command, error) {
 	if next := pendingKey(state.GetTicketKeys().GetKeys()); next != nil {
-		return nil, ErrUnderWay
+		return nil, ErrRotationInProgress
 	}
 	if len(state.GetTicketKeys().GetKeys()) == 0 {
-		return k.Revoked(state), nil
+		return k.RevokeCommand(state), nil
 	}
 	return setKeysCommand(k.vault.withNext(state, time.Now())), nil
 }
 
-// Revoked returns the command that replaces all keys, which invalidates every existing
+// RevokeCommand returns the command that replaces all keys, which invalidates every existing
 // ticket.
-func (k *Keeper) Revoked(state *clusterv1.State) *clusterv1.Command {
+func (k *Keeper) RevokeCommand(state *clusterv1.State) *clusterv1.Command {
 	return setKeysCommand(k.vault.replaceAll(state, time.Now()))
 }
 

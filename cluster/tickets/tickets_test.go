@@ -171,7 +171,7 @@ func TestRotation(t *testing.T) {
 		t.Error("a ticket from before the rotation is no good after it")
 	}
 
-	c.do(c.nodes[0].keeper.Revoked(c.state))
+	c.do(c.nodes[0].keeper.RevokeCommand(c.state))
 	c.tell(c.nodes...)
 	if old.resumes(t, c.nodes[1]) {
 		t.Error("a ticket is good after the revocation")
@@ -199,13 +199,13 @@ func TestKeysEnd(t *testing.T) {
 		}
 	}
 	for range 2 * ring.MaxTicketKeys {
-		command, err := c.nodes[0].keeper.Rotated(c.state)
+		command, err := c.nodes[0].keeper.RotateCommand(c.state)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.do(command)
-		if _, err := c.nodes[0].keeper.Rotated(c.state); err != ErrUnderWay {
-			t.Fatalf("a second rotation: got %v, want %v", err, ErrUnderWay)
+		if _, err := c.nodes[0].keeper.RotateCommand(c.state); err != ErrRotationInProgress {
+			t.Fatalf("a second rotation: got %v, want %v", err, ErrRotationInProgress)
 		}
 		c.lead(FollowWait)
 	}

@@ -69,8 +69,8 @@ func (r Reason) String() string {
 	return reasons[r].name
 }
 
-// Sentence returns a description of the reason for operators.
-func (r Reason) Sentence() string {
+// Description returns a description of the reason for operators.
+func (r Reason) Description() string {
 	if r >= reasonCount {
 		return "unknown reason"
 	}

@@ -22,9 +22,9 @@ func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
 	return base64url.EncodeToString(b)
 }
 
-// Granted verifies a grant and returns the since value that was passed to Grant. ok is
+// VerifyGrant verifies a grant and returns the since value that was passed to Grant. ok is
 // false if the grant was not issued for this tenant, session and channel.
-func (r *Resumer) Granted(tenant, session, channel, grant string) (since int64, ok bool) {
+func (r *Resumer) VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool) {
 	b, err := base64url.DecodeString(grant)
 	if err != nil || len(b) < resumeTagBytes {
 		return 0, false

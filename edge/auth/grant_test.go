@@ -23,7 +23,7 @@ func TestGrant(t *testing.T) {
 			{"demo", "s1", "room.1", "", false},
 			{"demo", "s1", "room.1", "none", false},
 		} {
-			if since, good := r.Granted(c.tenant, c.session, c.channel, c.grant); good != c.good || good && since != 1766000000000 {
+			if since, good := r.VerifyGrant(c.tenant, c.session, c.channel, c.grant); good != c.good || good && since != 1766000000000 {
 				t.Errorf("%+v: got %d, %v", c, since, good)
 			}
 		}

@@ -140,7 +140,7 @@ func optional(t time.Time) *time.Time {
 
 func (in *Inspection) setResult(err error) {
 	reason := ReasonOf(err)
-	in.Accepted, in.Reason, in.Message = err == nil, reason.String(), reason.Sentence()+in.describeIgnored()
+	in.Accepted, in.Reason, in.Message = err == nil, reason.String(), reason.Description()+in.describeIgnored()
 	if err != nil {
 		in.Message = err.Error()
 	}

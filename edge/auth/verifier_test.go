@@ -366,8 +366,8 @@ func TestObserve(t *testing.T) {
 func TestReasons(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range Reasons() {
-		if r.String() == "" || r.Sentence() == "" || seen[r.String()] {
-			t.Errorf("reason %d: name %q and sentence %q: want both, the name once", r, r, r.Sentence())
+		if r.String() == "" || r.Description() == "" || seen[r.String()] {
+			t.Errorf("reason %d: name %q and sentence %q: want both, the name once", r, r, r.Description())
 		}
 		seen[r.String()] = true
 	}

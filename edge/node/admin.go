@@ -29,7 +29,7 @@ func (n *Node) adminServer(cfg config.Config, registry *prometheus.Registry) *ht
 	mux.HandleFunc("GET "+pathHistoryReady, n.serveHistoryReady)
 	mux.HandleFunc("GET /drainz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, n.drainErr()) })
 	// Exemplars require the OpenMetrics format.
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{EnableOpenMetrics: cfg.Telemetry.On() && cfg.Telemetry.Exemplars}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{EnableOpenMetrics: cfg.Telemetry.Enabled() && cfg.Telemetry.Exemplars}))
 	mux.HandleFunc("GET /v1/hello", n.member.ServeHello)
 	if n.admin != nil {
 		mux.Handle("/v1/", n.admin)

@@ -41,7 +41,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC requires h2
 	}
 	n.app = appapi.New(c, appapi.Deps{Broker: n.fabric, Cluster: apiCluster{n}, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
-	silence, err := n.fabric.ServeTraced(appService, n.app.Answer)
+	silence, err := n.fabric.ServeTraced(appService, n.app.ServeNATS)
 	if err != nil {
 		return nil, err
 	}
@@ -112,9 +112,9 @@ func (c apiCluster) Sessions(ctx context.Context, tenant, user, after string) (*
 	return response, nil
 }
 
-// Forget implements appapi.Cluster. It does nothing unless the node uses hooks or
+// InvalidateApprovals implements appapi.Cluster. It does nothing unless the node uses hooks or
 // authentication by RPC, because there are no cached approvals otherwise.
-func (c apiCluster) Forget(ctx context.Context, tenant, user, session string) {
+func (c apiCluster) InvalidateApprovals(ctx context.Context, tenant, user, session string) {
 	if c.node.hooks != nil || c.node.system.AuthenticatesByRPC() {
 		c.node.registry.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, Session: session})
 	}

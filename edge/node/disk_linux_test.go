@@ -37,7 +37,7 @@ func TestFullDisk(t *testing.T) {
 		c.Node.DataDir = dir
 		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
 	})
-	await(t, func() bool { return n.Delivers() == nil })
+	await(t, func() bool { return n.FullyReady() == nil })
 	c := connect(t, client.Config{URL: n.Addrs().WebSocket("demo")})
 	publish := func() error { return c.Publish(t.Context(), "news", []byte("x")) }
 	if err := publish(); err != nil {

@@ -59,9 +59,9 @@ func (n *Node) drain(why error) {
 	} else {
 		n.log.Log(ctx, level, "drained", "node", cfg.ID)
 	}
-	n.member.EndHeartbeats()
+	n.member.StopHeartbeats()
 	if !errors.Is(why, ErrAllStop) && !n.placer.Alone() {
-		n.member.SayGoodbye(n.killed)
+		n.member.Leave(n.killed)
 	}
 }
 

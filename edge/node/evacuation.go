@@ -37,11 +37,11 @@ func (n *Node) catchUpLoop(ctx context.Context) {
 	for range ticks.Each(ctx, degradeInterval) {
 		cfg := n.currentConfig()
 		due := rules.Step(time.Now(), n.brokerErr() == nil, n.member.IsEvicted(), n.member.Incarnation(), cfg.Auth.ResumeWindow)
-		if due.LearnLists && n.system.Conns() > 0 {
+		if due.FetchAccessLists && n.system.Conns() > 0 {
 			n.access.Sync(ctx, n.registry)
 		}
-		if due.RestoreAccounts {
-			n.system.RestoreAccounts()
+		if due.RestoreConnections {
+			n.system.RestoreJournal()
 		}
 		if due.Reauthorize {
 			n.loops.Go(func() { n.reauthorize(ctx, cfg.Cluster.MoveWithin) })

@@ -49,7 +49,7 @@ func TestCacheClearedForAbsentSession(t *testing.T) {
 	}
 	visit("bob")
 	for name, request := range map[string]func(session string){
-		"disconnect": func(s string) { apiCluster{n}.Forget(t.Context(), "demo", "", s) },
+		"disconnect": func(s string) { apiCluster{n}.InvalidateApprovals(t.Context(), "demo", "", s) },
 		"unsubscribe": func(s string) {
 			_, _ = apiCluster{n}.Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
 		},

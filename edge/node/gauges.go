@@ -15,11 +15,11 @@ import (
 func (n *Node) registerGauges(r prometheus.Registerer, cfg config.Config) {
 	metrics.RegisterGauges(r, metrics.GaugeSources{Actors: n.system.Stats, Fabric: n.fabric.Stats, Sockets: n.edge.Sockets, Relayed: n.edge.GuestsFrom, Cluster: n.readCluster,
 		Journal: n.readJournal, Webhooks: n.readWebhooks, NATS: n.natsGroup.State, Presence: n.presence.Stats, Pending: n.mover.Pending.Load, Moved: n.mover.Done.Load,
-		Lists:      func() metrics.Lists { return metrics.Lists(n.access.Stats()) },
-		Evacuation: func() metrics.Evacuation { return metrics.Evacuation(n.evacuator.Stats()) },
-		Alike:      n.largestLossGroup.Load, Backend: n.endBackendName(), BreaksLost: n.lostProbeEvents,
+		Lists:            func() metrics.Lists { return metrics.Lists(n.access.Stats()) },
+		Evacuation:       func() metrics.Evacuation { return metrics.Evacuation(n.evacuator.Stats()) },
+		LargestLossGroup: n.largestLossGroup.Load, Backend: n.endBackendName(), BreaksLost: n.lostProbeEvents,
 		Trips: n.roundTrips.Groups, Release: cmp.Or(cfg.Node.Release, n.version),
-		Ready: n.Ready, Drains: n.drainErr, Degraded: n.system.Degraded, Clock: n.clock.Seconds,
+		Ready: n.Ready, Draining: n.drainErr, Degraded: n.system.Degraded, Clock: n.clock.Seconds,
 		Node: cfg.Node.ID, Version: n.version, Engine: n.edge.Engine()})
 }
 
@@ -31,7 +31,7 @@ func (n *Node) readCluster() metrics.Cluster {
 	if m.Group != nil {
 		c.Voter, c.Raft = true, m.Group.Counters()
 	}
-	if n.leader.IsHere() {
+	if n.leader.IsLocal() {
 		pilot := m.Group.Autopilot()
 		c.Leads, c.Tolerance, c.Members = true, pilot.Tolerance, pilot.Members
 		for _, s := range n.control.Fleet() {

@@ -23,7 +23,7 @@ func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.D
 	failing := n.conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
 		"url", names.RedactURLs(h.URL), "outage", h.Outage)
 	n.hooks, err = hooks.New(hooks.Config{URL: h.URL, Token: h.Token.Reveal(), Timeout: h.Timeout, MaxInFlight: h.MaxInFlight,
-		AllowOutage: h.Outage == config.AllowOutage, Ask: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.conditions.Slog(),
+		AllowOutage: h.Outage == config.AllowOutage, RequestNATS: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.conditions.Slog(),
 		// Only sessions trigger hook requests, so the actor system exists when this is
 		// called.
 		Claims: func(session string) []byte { return n.system.PrivateClaims(session) }}, m, func(err error) { failing.Report(err) })
@@ -32,7 +32,7 @@ func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.D
 
 // askByNATS sends a hook request over NATS. It implements hooks.Ask.
 func (n *Node) askByNATS(subject, trace string, data []byte, done func([]byte, error)) {
-	n.fabric.Question(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
+	n.fabric.RequestBackend(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
 }
 
 // classifyNATSError distinguishes the node's own errors from the errors that the hook
@@ -62,7 +62,7 @@ func (n *Node) hookTrouble(now time.Time) error {
 	if n.hooks == nil {
 		return nil
 	}
-	return n.hooks.Trouble(now)
+	return n.hooks.RecentFailure(now)
 }
 
 // closeHooks cancels the hook requests in progress. It must be called while the actors can
@@ -77,7 +77,7 @@ func (n *Node) closeHooks() {
 // client, so that the backend has to approve the next request again.
 func (n *Node) forget(tenant, user, session string) {
 	if n.hooks != nil {
-		n.hooks.Forget(tenant, user, session)
+		n.hooks.Invalidate(tenant, user, session)
 	}
 	n.system.InvalidateApprovals(tenant, user, session)
 }

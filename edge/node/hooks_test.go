@@ -58,7 +58,7 @@ func startDev(t *testing.T, change func(*config.Config)) *Node {
 			t.Error(err)
 		}
 	})
-	testkit.Eventually(t, "the node delivers", func() bool { return n.Delivers() == nil })
+	testkit.Eventually(t, "the node delivers", func() bool { return n.FullyReady() == nil })
 	return n
 }
 

@@ -22,7 +22,7 @@ func (n *Node) skipTakenChapters(ctx context.Context, incarnation uint64) bool {
 		if n.drainErr() == nil && n.member.Ready() == nil {
 			if last, err := j.LastIncarnation(ctx); err == nil {
 				n.log.Info("the journal has records from an earlier node with the same ID; continuing with a later incarnation", "node", n.member.Self, "incarnation", last)
-				if err := n.member.BeginAfter(ctx, last); err != nil {
+				if err := n.member.ReregisterAfter(ctx, last); err != nil {
 					n.log.Warn("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
 				}
 				break

@@ -30,7 +30,7 @@ type sessionJournal struct {
 var _ ports.Journal = (*sessionJournal)(nil)
 
 // Open implements ports.Journal.
-func (a *sessionJournal) Open(o ports.Opening, done func(error)) ports.Account {
+func (a *sessionJournal) Open(o ports.OpenRecord, done func(error)) ports.JournalHandle {
 	record := &clusterv1.JournalRecord{
 		Tenant: o.Tenant, Session: o.Session, User: o.User, Generation: o.Generation, TimeMs: time.Now().UnixMilli(),
 		Remote: o.Remote, ClientName: o.ClientName, ClientVersion: o.ClientVersion, Resumed: o.Resumed, From: o.From, AppClaims: o.Claims}
@@ -39,7 +39,7 @@ func (a *sessionJournal) Open(o ports.Opening, done func(error)) ports.Account {
 		done(nil)
 		return o.Restores
 	}
-	ticket := a.journal.Load().Open(record, done)
+	ticket := a.journal.Load().RecordOpen(record, done)
 	if ticket == nil {
 		return nil // avoid a typed nil in the interface
 	}
@@ -47,8 +47,8 @@ func (a *sessionJournal) Open(o ports.Opening, done func(error)) ports.Account {
 }
 
 // Closed implements ports.Journal.
-func (a *sessionJournal) Closed(account ports.Account, c ports.Closing) (trace string) {
-	a.journal.Load().Shut(account.(*journal.Ticket), &clusterv1.JournalRecord{
+func (a *sessionJournal) Closed(account ports.JournalHandle, c ports.CloseRecord) (trace string) {
+	a.journal.Load().RecordClose(account.(*journal.Ticket), &clusterv1.JournalRecord{
 		Tenant: c.Tenant, Session: c.Session, User: c.User, Generation: c.Generation, TimeMs: time.Now().UnixMilli(),
 		Cause: uint32(cause.Of(c.Code).Code), End: uint32(c.End), LivedMs: c.Lived.Milliseconds(), AppClaims: c.Claims})
 	if a.probe != nil && c.Socket != 0 {
@@ -113,8 +113,8 @@ func (n *Node) openProbe(cfg config.Config, clients net.Listener, m *metrics.Met
 	if cfg.Edge.EBPF == "off" || !n.host.isReal() {
 		return
 	}
-	p, err := ebpf.Open(ebpf.Config{Port: uint16(clients.Addr().(*net.TCPAddr).Port), Count: m.Broke, Tell: func(account any, how cause.Break) {
-		n.journal().Explain(account.(*journal.Ticket), how)
+	p, err := ebpf.Open(ebpf.Config{Port: uint16(clients.Addr().(*net.TCPAddr).Port), Count: m.RecordTCPBreak, OnFailure: func(account any, how cause.Break) {
+		n.journal().RecordBreak(account.(*journal.Ticket), how)
 	}})
 	const message = "connection close diagnostics enabled"
 	if err != nil {
@@ -125,7 +125,7 @@ func (n *Node) openProbe(cfg config.Config, clients net.Listener, m *metrics.Met
 	if n.sessionJournal != nil {
 		n.sessionJournal.probe = p
 	}
-	n.log.Info(message, "backend", n.endBackendName(), "lacks", cmp.Or(p.Lacks(), "nothing"))
+	n.log.Info(message, "backend", n.endBackendName(), "lacks", cmp.Or(p.Limitations(), "nothing"))
 }
 
 func (n *Node) closeProbe() {
@@ -186,7 +186,7 @@ func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 		return
 	}
 	n.onEvicted("another node sealed this node's journal chapter")
-	if err := n.member.Begin(ctx); err != nil {
+	if err := n.member.Reregister(ctx); err != nil {
 		n.log.Error("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
 	}
 }
@@ -194,7 +194,7 @@ func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 // watchLosses broadcasts a cluster event when many connections are lost with the same
 // cause. It runs until ctx is done.
 func (n *Node) watchLosses(ctx context.Context, j *journal.Journal) {
-	w := &host.Losses{Read: j.Losses, IsLeader: n.leader.IsHere, Log: n.conditions, Largest: &n.largestLossGroup, Announce: func(g losses.Group) {
+	w := &host.Losses{Read: j.Losses, IsLeader: n.leader.IsLocal, Log: n.conditions, Largest: &n.largestLossGroup, Announce: func(g losses.Group) {
 		n.member.BroadcastEvent(detector.Event{Kind: detector.Losses, Node: g.Node(), Reason: g.String()}, n.events.Event)
 	}}
 	w.Run(ctx)

@@ -58,10 +58,10 @@ type startup struct {
 	collectors *prometheus.Registry
 	metrics    *metrics.Metrics
 
-	membership  membership.Config    // set by loadStanding
-	standing    *membership.Standing // set by loadStanding
-	inbox       *receiver            // set by openFabric
-	unsubscribe func()               // undoes subscribeToPeers
+	membership  membership.Config         // set by loadStanding
+	standing    *membership.StartupStatus // set by loadStanding
+	inbox       *receiver                 // set by openFabric
+	unsubscribe func()                    // undoes subscribeToPeers
 }
 
 // A part is one step of the node's startup, together with the step that undoes it.

@@ -36,7 +36,7 @@ func (n *Node) memberDeps() membership.Deps {
 
 // openControl starts sending heartbeats. On a voter, it also starts the failure detector.
 func (n *Node) openControl() (err error) {
-	n.control, err = n.member.Watch(n.heartbeatStats, n.events.Event, detector.Deps{
+	n.control, err = n.member.StartDetector(n.heartbeatStats, n.events.Event, detector.Deps{
 		OnEvicted: n.onEvicted, OnReplaced: n.onReplaced, OnLoads: n.storeLoads, OnClock: n.clock.SetOffset})
 	if err != nil {
 		return fmt.Errorf("node: %w", err)
@@ -45,10 +45,10 @@ func (n *Node) openControl() (err error) {
 }
 
 // heartbeatStats returns the statistics for the next heartbeat.
-func (n *Node) heartbeatStats() membership.Figures {
+func (n *Node) heartbeatStats() membership.HeartbeatStats {
 	unready, stats := n.deliveryErr(), n.system.Stats()
 	trips, opened := n.roundTrips.Report()
-	return membership.Figures{Sessions: stats.Sessions, Connections: stats.Conns, Ready: unready == nil, Saturated: n.edge.Saturated(time.Now()),
+	return membership.HeartbeatStats{Sessions: stats.Sessions, Connections: stats.Conns, Ready: unready == nil, Saturated: n.edge.Saturated(time.Now()),
 		MovesPending: n.mover.Pending.Load(), MovesDone: n.mover.Drained.Load(), MoveStatus: n.mover.Status.Load(), Troubles: n.troubles(time.Now(), unready),
 		TicketGeneration: n.tickets.Generation(), RoundTrips: trips, Opened: opened, Release: n.currentConfig().Node.Release}
 }
@@ -66,7 +66,7 @@ func (n *Node) onEvicted(reason string) {
 func (n *Node) onReplaced(incarnation uint64) {
 	n.log.Error("stopping because another process has the same node ID; give each node its own node.id and node.data_dir",
 		"node", n.member.Self, "incarnation", n.member.Incarnation(), "theirs", incarnation)
-	n.member.EndHeartbeats()
+	n.member.StopHeartbeats()
 	n.failed <- errors.New("another process has the same node ID")
 }
 
@@ -84,11 +84,11 @@ func (n *Node) isForwarder() bool {
 // streamReplicas returns the JetStream streams that hawser manages, with their replicas.
 func (n *Node) streamReplicas() (all []membership.Stream) {
 	for _, s := range n.fabric.Streams() {
-		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Copies, Err: n.explainStreamErr(s.Err)})
+		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Replicas, Err: n.explainStreamErr(s.Err)})
 	}
 	if j := n.journal(); j != nil {
 		s := j.Stats()
-		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Copies, Err: n.explainStreamErr(s.Err)})
+		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Replicas, Err: n.explainStreamErr(s.Err)})
 	}
 	if n.marks != nil {
 		if stream, copies, err := n.marks.State(); stream != "" {

@@ -106,7 +106,7 @@ type lifecycle struct {
 type clusterParts struct {
 	member    *membership.Member
 	leader    membership.Leader
-	control   *detector.Control
+	control   *detector.Monitor
 	natsGroup *membership.NATSGroup
 	spreader  *zones.Spreader
 	tickets   *tickets.Keeper // nil unless TLS session tickets are shared between nodes

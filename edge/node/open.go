@@ -48,7 +48,7 @@ func (n *Node) openResourceMonitors(s *startup) {
 // affects how the embedded NATS server starts.
 func (n *Node) loadStanding(ctx context.Context, s *startup) (err error) {
 	s.membership = membershipConfig(s.cfg, s.addrs, n.version)
-	if s.standing, err = membership.AskStanding(ctx, s.membership, n.web); err != nil {
+	if s.standing, err = membership.CheckMembership(ctx, s.membership, n.web); err != nil {
 		return err
 	}
 	n.prepareBalancing(s.cfg, s.listeners, s.standing.Last.Node(s.cfg.Node.ID), s.collectors)
@@ -64,7 +64,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 	if n.host.Dial != nil {
 		f.Dialer = dialer(n.host.Dial)
 	}
-	f.Reconcile = func() bool { return s.cfg.Cluster.BootstrapExpect == 1 || n.leader.IsHere() }
+	f.Reconcile = func() bool { return s.cfg.Cluster.BootstrapExpect == 1 || n.leader.IsLocal() }
 	f.Forward = n.isForwarder
 	f.Claims = s.inbox.claims
 	if n.fabric, err = fabric.Open(ctx, f, s.inbox); err != nil {
@@ -121,11 +121,11 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	}
 	n.roundTrips, n.evacuator = rtt.New(), n.newEvacuator()
 	n.system, err = actors.NewSystem(actorsConfig(cfg), actors.Deps{
-		Pulse: n.roundTrips, RejectsResume: n.evacuator.RejectsResume,
+		RTT: n.roundTrips, RejectsResume: n.evacuator.RejectsResume,
 		Broker: n.telemetry.Broker(broker), Authenticator: n.verifier, Resumer: grants.Guard(tokens),
 		Encoder: encoderOf(cfg), Recorder: m, Clock: wallClock{}, Random: crand.Reader,
 		Jitter: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), Logger: n.conditions.Slog(),
-		Home: n.placer.IsHome, Fence: n.fence, Presence: n.presence, Journal: n.telemetry.Journal(n.newSessionJournal(cfg)), Decider: decider, Grants: checker, Router: n.telemetry.Router(router),
+		IsHome: n.placer.IsHome, Fence: n.fence, Presence: n.presence, Journal: n.telemetry.Journal(n.newSessionJournal(cfg)), Decider: decider, Grants: checker, Router: n.telemetry.Router(router),
 	})
 	if err != nil {
 		n.closeRoutes()
@@ -173,7 +173,7 @@ func (n *Node) openPlacement(cfg config.Config, tokens place.Tokens) {
 // openEdge creates the transport server for clients. It does not start serving.
 func (n *Node) openEdge(cfg config.Config, m *metrics.Metrics) (err error) {
 	c := edgeConfig(cfg)
-	c.Fallback, c.NameSockets = demo.SDK(transport.NotFound), n.probe != nil
+	c.Fallback, c.SocketCookies = demo.SDK(transport.NotFound), n.probe != nil
 	if cfg.Edge.Demo {
 		c.Fallback = demo.Handler(n.demoSubjects)
 	}

@@ -21,7 +21,7 @@ type overview struct {
 // openOverview returns the data sources that the registry needs for the console and hawser
 // trace.
 func (n *Node) openOverview() registry.Overview {
-	n.overview.tracer = registry.NewTracePublisher(n.member.Self, n.system.Follow, registry.NewTraceSender(n.fabric))
+	n.overview.tracer = registry.NewTracePublisher(n.member.Self, n.system.SetLiveTraces, registry.NewTraceSender(n.fabric))
 	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.links, NATS: func() *api.NATS { return n.natsGroup.State() },
 		Webhooks: n.webhookStates, Tracer: n.overview.tracer, IsSilent: n.isSilent}
 }

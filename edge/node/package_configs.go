@@ -136,9 +136,9 @@ func fabricConfig(c config.Config, log *slog.Logger, m *metrics.Metrics) fabric.
 	return f
 }
 
-// Rooms converts c to the configurations of packages actors and fabric. The simulator uses
+// SimulatorConfigs converts c to the configurations of packages actors and fabric. The simulator uses
 // it to run those packages without a Node.
-func Rooms(c config.Config) (actors.Config, fabric.Config) {
+func SimulatorConfigs(c config.Config) (actors.Config, fabric.Config) {
 	f := fabricConfig(c, slog.New(slog.DiscardHandler), new(metrics.Metrics))
 	f.OnCanary = nil
 	return actorsConfig(c), f

@@ -69,7 +69,7 @@ func (n *Node) deliveryErr() error {
 			return err
 		}
 	}
-	if err := n.member.Apart(); err != nil {
+	if err := n.member.NATSCheckError(); err != nil {
 		return err
 	}
 	if reason := n.system.Degraded(); reason != "" && reason != actors.DegradedHistory {

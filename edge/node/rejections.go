@@ -53,7 +53,7 @@ func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 
 	for _, reason := range auth.Reasons() {
 		if reason != auth.ReasonOK && reason != auth.ReasonKeysUnavailable && reason != auth.ReasonOverflow {
-			add(rejectedRunbook, "tokens were rejected ("+reason.String()+"): "+reason.Sentence(), verified(reason), verified(auth.ReasonOK))
+			add(rejectedRunbook, "tokens were rejected ("+reason.String()+"): "+reason.Description(), verified(reason), verified(auth.ReasonOK))
 		}
 	}
 

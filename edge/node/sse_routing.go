@@ -45,7 +45,7 @@ type streamRouter struct {
 	Pending *sync.WaitGroup // tracks running commands; the node waits for it
 }
 
-var _ sse.Others = (*streamRouter)(nil)
+var _ sse.Forwarder = (*streamRouter)(nil)
 
 // Command implements sse.Others.
 func (n *streamRouter) Command(ctx context.Context, node, tenant, id string, commands []byte) error {

@@ -32,13 +32,13 @@ func (n *Node) startLoop(ctx context.Context) {
 	began := time.Now()
 	next, said := began.Add(slowStartThreshold), ""
 	_ = ticks.Await(ctx, startPollInterval, func() bool {
-		err := n.Waits()
+		err := n.StartupErr()
 		if err == nil {
 			n.conditions.Hold(readyHold)
 			n.log.Info("ready", "node", n.member.Self, "took", time.Since(began).Round(100*time.Millisecond).String())
 			return true
 		}
-		if why := conditions.Cause(err); why != said && time.Now().After(next) && !membership.IsFinal(err) { // permanent errors have their own warning
+		if why := conditions.Cause(err); why != said && time.Now().After(next) && !membership.IsPermanent(err) { // permanent errors have their own warning
 			next, said = time.Now().Add(slowStartThreshold), why
 			n.log.Info(StillStarting, "node", n.member.Self, "waits_for", err.Error())
 		}
@@ -46,21 +46,21 @@ func (n *Node) startLoop(ctx context.Context) {
 	})
 }
 
-// Waits is like Ready, but returns a more detailed error if the node is still trying to
+// StartupErr is like Ready, but returns a more detailed error if the node is still trying to
 // join the cluster. The error is meant to be shown to people.
-func (n *Node) Waits() error {
+func (n *Node) StartupErr() error {
 	err := n.Ready()
-	if why := n.member.Outside(); err != nil && why != nil {
+	if why := n.member.JoinError(); err != nil && why != nil {
 		return why
 	}
 	return err
 }
 
-// Delivers returns nil if the node is ready and the JetStream streams for all channels with
+// FullyReady returns nil if the node is ready and the JetStream streams for all channels with
 // history are available. hawser dev waits for this before it prints its banner. Load
 // balancers only need Ready.
-func (n *Node) Delivers() error {
-	if err := n.Waits(); err != nil {
+func (n *Node) FullyReady() error {
+	if err := n.StartupErr(); err != nil {
 		return err
 	}
 	return n.fabric.HistoryReady()

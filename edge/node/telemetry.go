@@ -14,17 +14,17 @@ import (
 // openTelemetry creates the OpenTelemetry exporter for metrics and traces if a collector is
 // configured.
 func (n *Node) openTelemetry(cfg config.Config, registry *prometheus.Registry, m *metrics.Metrics) {
-	if !cfg.Telemetry.On() {
+	if !cfg.Telemetry.Enabled() {
 		return
 	}
 	if cfg.Telemetry.Exemplars {
-		m.NameTraces()
+		m.EnableExemplars()
 	}
 	away := map[otlp.Signal]*conditions.Condition{}
 	for signal, to := range map[otlp.Signal]otlp.Exporter{otlp.Metrics: cfg.Telemetry.Metrics, otlp.Traces: cfg.Telemetry.Traces} {
 		away[signal] = n.conditions.New(conditions.Kind{Began: "OpenTelemetry collector is not accepting " + string(signal), Over: "OpenTelemetry collector is accepting " + string(signal) + " again",
 			Grace: conditions.DefaultGrace}, "url", names.RedactURLs(to.URL))
 	}
-	n.telemetry = otlp.New(cfg.Telemetry, otlp.Deps{Node: cfg.Node.ID, Version: n.version, Gatherer: registry, Recorder: m, Lost: losses.Counts,
+	n.telemetry = otlp.New(cfg.Telemetry, otlp.Deps{Node: cfg.Node.ID, Version: n.version, Gatherer: registry, Recorder: m, Lost: losses.IsLoss,
 		Report: func(s otlp.Signal, err error) { away[s].Report(err) }})
 }

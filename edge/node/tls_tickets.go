@@ -15,6 +15,6 @@ func (n *Node) openTickets(cfg config.Config, c *tls.Config) (err error) {
 		return nil
 	}
 	n.tickets, err = tickets.New(tickets.Deps{Secret: cfg.Auth.ResumeSecret.Reveal(), View: n.member.View, Changed: n.member.Changed,
-		Leads: n.leader.IsHere, Propose: n.member.Propose, Fleet: func() []health.Status { return n.control.Fleet() }, Use: c.SetSessionTicketKeys, Log: n.conditions})
+		Leads: n.leader.IsLocal, Propose: n.member.Propose, Fleet: func() []health.Status { return n.control.Fleet() }, Use: c.SetSessionTicketKeys, Log: n.conditions})
 	return err
 }

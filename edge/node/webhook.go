@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	_ webhook.Journal = webhookJournal{}
-	_ webhook.Marks   = webhookMarks{}
+	_ webhook.Journal         = webhookJournal{}
+	_ webhook.CheckpointStore = webhookMarks{}
 )
 
 // openWebhooks creates the webhook service. Webhook events are derived from the journal, so
@@ -36,9 +36,9 @@ func (n *Node) openWebhooks(cfg config.Config) error {
 	n.watchChannels(receivers)
 	n.marks = j.OpenMarks()
 	if len(receivers) > 0 {
-		n.marks.Need()
+		n.marks.EnsureStream()
 	}
-	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, Leads: n.leader.IsHere, Journal: webhookJournal{Journal: j}, Marks: webhookMarks{Marks: n.marks},
+	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, IsLeader: n.leader.IsLocal, Journal: webhookJournal{Journal: j}, Checkpoints: webhookMarks{Marks: n.marks},
 		Condition: func(began, receiver string) webhook.Condition {
 			return n.conditions.New(conditions.Kind{Began: began, Grace: conditions.DefaultGrace}, "webhook", receiver)
 		}, Logger: n.conditions.Slog()}, receivers)
@@ -73,7 +73,7 @@ func (n *Node) reloadWebhooks(c config.Config) error {
 		return err
 	}
 	if len(receivers) > 0 {
-		n.marks.Need()
+		n.marks.EnsureStream()
 	}
 	n.watchChannels(receivers)
 	n.webhooks.Reload(receivers)
@@ -106,7 +106,7 @@ func (f *webhookFabric) Subscribe(tenant, channel string, ready func(*clientv1.P
 	}
 	f.Fabric.Subscribe(tenant, channel, func(p *clientv1.Position, err error) {
 		if err == nil {
-			f.Journal().Hold(tenant, channel, true)
+			f.Journal().RecordSubscription(tenant, channel, true)
 		}
 		ready(p, err)
 	})
@@ -115,7 +115,7 @@ func (f *webhookFabric) Subscribe(tenant, channel string, ready func(*clientv1.P
 // Unsubscribe implements ports.Broker.
 func (f *webhookFabric) Unsubscribe(tenant, channel string) {
 	if f.Patterns.Load() != nil { // an earlier configuration may have watched the channel
-		f.Journal().Hold(tenant, channel, false)
+		f.Journal().RecordSubscription(tenant, channel, false)
 	}
 	f.Fabric.Unsubscribe(tenant, channel)
 }
@@ -177,8 +177,8 @@ type webhookMarks struct{ *journal.Marks }
 // Save implements webhook.Marks.
 func (m webhookMarks) Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error) {
 	number, err := m.Marks.Save(ctx, receiver, text, number)
-	if errors.Is(err, journal.ErrOvertaken) {
-		err = webhook.ErrOvertaken
+	if errors.Is(err, journal.ErrMarkConflict) {
+		err = webhook.ErrConflict
 	}
 	return number, err
 }

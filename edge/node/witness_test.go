@@ -71,9 +71,9 @@ func TestWrongNATS(t *testing.T) {
 		for tries := 1; ; tries++ {
 			admitted := false
 			until(t, "the node says that nobody hears it", func() bool {
-				why := n.member.Apart()
+				why := n.member.NATSCheckError()
 				admitted = n.Ready() == nil || n.member.IsRegistered()
-				return admitted || why != nil && why != membership.ErrUnheard
+				return admitted || why != nil && why != membership.ErrNATSUnverified
 			})
 			if !admitted {
 				break

@@ -11,7 +11,7 @@ import (
 const subjectReplicasMoved = "replicas.moved"
 
 func (n *Node) newSpreader() *zones.Spreader {
-	return &zones.Spreader{Replicas: n.fabric, Leads: n.leader.IsHere, View: n.member.View, NATS: n.natsGroup.State, Log: n.log,
+	return &zones.Spreader{Replicas: n.fabric, Leads: n.leader.IsLocal, View: n.member.View, NATS: n.natsGroup.State, Log: n.log,
 		// A node that misses the notification refreshes its stream state within 30 seconds
 		// anyway.
 		OnChange: func() { _ = n.fabric.Tell(subjectReplicasMoved, nil) }}

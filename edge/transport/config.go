@@ -94,9 +94,9 @@ type Config struct {
 	// RelayTimeout limits how long opening a relay to another node may take. After the
 	// timeout, the client is served locally. The default is 2s.
 	RelayTimeout time.Duration
-	// NameSockets passes each socket's kernel cookie to Conn.SocketEnded, for use by
+	// SocketCookies passes each socket's kernel cookie to Conn.SocketEnded, for use by
 	// package ebpf. It is off by default.
-	NameSockets bool
+	SocketCookies bool
 	// RelayStall limits how long a relayed client may leave pending data unread. The
 	// default is 1m. It must exceed the ping interval plus the pong timeout, so that the
 	// ping detects a dead client first.

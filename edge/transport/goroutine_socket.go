@@ -52,7 +52,7 @@ func newSocket(e *goroutineEngine, nc net.Conn, remote netip.Addr, deflate bool)
 	k := &socket{engine: e, nc: nc, remote: remote}
 	k.in.Init(e.config.frameLimits(deflate))
 	k.rawWriter = tcp.NewWriter(nc, e.recorder)
-	if e.config.NameSockets {
+	if e.config.SocketCookies {
 		k.cookie = tcp.ConnCookie(nc) // read it now, because any goroutine may close nc later
 	}
 	k.refs.Store(1)
@@ -111,7 +111,7 @@ func (k *socket) Closed(code cause.Code) {
 func (k *socket) recoverPanic() {
 	if reason := recover(); reason != nil {
 		k.engine.logPanic(reason)
-		k.conn.Violate(cause.Internal)
+		k.conn.Fail(cause.Internal)
 	}
 }
 

@@ -383,7 +383,7 @@ func (p *echoConn) Message(text bool, payload []byte) {
 func (p *echoConn) Receive([]*clientv1.ClientMessage, int) {} // only with a Placer
 func (p *echoConn) Ping(payload []byte)                    { p.put(frame.Append(nil, frame.Pong, payload)) }
 func (p *echoConn) Pong([]byte)                            {}
-func (p *echoConn) Violate(code cause.Code) {
+func (p *echoConn) Fail(code cause.Code) {
 	p.out.Seal(false, outbox.NewFrame(frame.AppendClose(nil, code, "")))
 	p.transport.Finish()
 }

@@ -163,7 +163,7 @@ func (s *pollSocket) endWithError(err error) {
 
 // cookie returns the socket's kernel cookie, or 0 unless Config.SocketCookies is set.
 func (s *pollSocket) cookie() uint64 {
-	if !s.loop.engine.config.NameSockets {
+	if !s.loop.engine.config.SocketCookies {
 		return 0
 	}
 	return tcp.Cookie(int(s.fd))
@@ -204,7 +204,7 @@ func (s *pollSocket) recoverPanic() {
 	if reason := recover(); reason != nil {
 		s.loop.engine.logPanic(reason)
 		if s.conn != nil {
-			s.conn.Violate(cause.Internal)
+			s.conn.Fail(cause.Internal)
 		}
 		s.end()
 	}

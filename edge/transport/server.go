@@ -19,9 +19,9 @@ type Deps struct {
 	Recorder Recorder
 	Ready    func() error // cheap check for /ws/health; may return admission.RefuseSaturated
 	Logger   *slog.Logger
-	Placer   Placer       // if nil, all sessions are local
-	Relay    relay.Dialer // if nil, clients are never relayed
-	Streams  sse.Others   // if nil, event stream commands are not forwarded to other nodes
+	Placer   Placer        // if nil, all sessions are local
+	Relay    relay.Dialer  // if nil, clients are never relayed
+	Streams  sse.Forwarder // if nil, event stream commands are not forwarded to other nodes
 	// Evacuating reports whether the node is moving its clients to other nodes. While it
 	// returns true, relay requests are rejected, and the entry nodes serve those clients
 	// themselves. If Evacuating is nil, the node is never evacuating.
@@ -59,7 +59,7 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	}
 	common := s.engine.common()
 	common.events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
-		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Others: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
+		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Forwarder: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
 	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
 		Evacuating: d.Evacuating, LogPanic: common.logPanic, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
 	return s, nil

@@ -82,7 +82,7 @@ func (w *world) splitBrokers(_ context.Context, f *fault.Fault) error {
 			others = append(others, b.spec.Name)
 		}
 	}
-	w.driver.Tell(event.Event{Kind: event.Note, Text: one[0] + " is cut off from the other NATS servers"})
+	w.driver.RecordEvent(event.Event{Kind: event.Note, Text: one[0] + " is cut off from the other NATS servers"})
 	w.network.Break(f.ID, one, others, Toxic{Cut: true})
 	w.network.Break(f.ID, others, one, Toxic{Cut: true})
 	return nil
@@ -105,7 +105,7 @@ func (w *world) moveStreams(ctx context.Context, _ *fault.Fault) error {
 		if err != nil {
 			return err
 		}
-		w.driver.Tell(event.Event{Kind: event.Note, Text: fmt.Sprintf("requested that %s step down as leader of %s: %s", info.Cluster.Leader, info.Config.Name, answer.Data)})
+		w.driver.RecordEvent(event.Event{Kind: event.Note, Text: fmt.Sprintf("requested that %s step down as leader of %s: %s", info.Cluster.Leader, info.Config.Name, answer.Data)})
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	trace := report.NewTrace(file, t.Name())
 	healed, late := false, 0 // publications stored after the faults
 	wanted := 2 * len(gaps.ledgers)
-	r := p.play(t, text, gaps.take, trace.Take, func(e *event.Event) {
+	r := p.play(t, text, gaps.take, trace.Observe, func(e *event.Event) {
 		switch e.Kind {
 		case event.HealedAll:
 			healed = true

@@ -107,7 +107,7 @@ func (n *Network) between(from, to string) (Toxic, <-chan struct{}) {
 
 // fits reports whether an endpoint belongs to a group.
 func fits(group []string, end string) bool {
-	return slices.ContainsFunc(group, func(word string) bool { return scenario.Fits(word, end) })
+	return slices.ContainsFunc(group, func(word string) bool { return scenario.MatchesHost(word, end) })
 }
 
 // errCut is returned by Dial and Listen after Close.

@@ -60,7 +60,7 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 	defer w.network.Close()
 	defer w.web.CloseIdleConnections()
 	w.driver = driver.New(ctx, driver.Config{Tier: w, Scenario: s, Seed: seed, Log: log, Verbs: w.verbs(), Transport: newTransport(), Attempts: 20,
-		LookEvery: 250 * time.Millisecond, CountEvery: 5 * time.Second, RestartAfter: restartAfter, Settled: p.Settled})
+		ReadyInterval: 250 * time.Millisecond, MetricsInterval: 5 * time.Second, RestartAfter: restartAfter, Settled: p.Settled})
 	defer func() {
 		for _, b := range w.brokers {
 			b.process.Kill()

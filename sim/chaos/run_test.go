@@ -26,7 +26,7 @@ func (p Programs) play(t *testing.T, text string, sinks ...func(*event.Event)) *
 	now := func() time.Duration { return time.Since(began) }
 	checks, figures := check.All(s), report.NewCollector(s, scenario.S3, 1)
 	figures.Around(checks.Broken)
-	log := event.NewLog(now, append([]func(*event.Event){checks.Take, figures.Take}, sinks...)...)
+	log := event.NewLog(now, append([]func(*event.Event){checks.Observe, figures.Observe}, sinks...)...)
 	if err := p.Run(t.Context(), s, 1, config.Default(), log); err != nil {
 		t.Fatalf("the run is void: %v", err)
 	}
@@ -113,5 +113,5 @@ func (f *forgetter) take(e *event.Event) {
 			return
 		}
 	}
-	f.checks.Take(e)
+	f.checks.Observe(e)
 }

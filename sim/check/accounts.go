@@ -22,7 +22,7 @@ func newAccounts(s *runState, v *verdict) Checker {
 	return &accounts{runState: s, verdict: v, inconsistent: make(map[string]event.Event)}
 }
 
-func (c *accounts) Take(e *event.Event) {
+func (c *accounts) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.Accounts:
 		c.checkCounters(e)
@@ -93,7 +93,7 @@ func (c *accounts) settle() {
 // Finish implements Checker.
 func (c *accounts) Finish(time.Duration) {
 	for _, node := range sortedKeys(c.inconsistent) {
-		if e := c.inconsistent[node]; c.Settled.Yes && e.At >= c.Settled.At {
+		if e := c.inconsistent[node]; c.Settled.Happened && e.At >= c.Settled.At {
 			c.violate("%s reports %d opened, %d closed and %d open connections at the end of the run; expected opened = closed + open", node, e.N, e.Seq, e.Size)
 		}
 	}

@@ -35,7 +35,7 @@ func newAdmin(s *runState, v *verdict) Checker {
 	return &admin{runState: s, verdict: v, pending: make(map[string]adminRequest), creators: make(map[uint64]string)}
 }
 
-func (c *admin) Take(e *event.Event) {
+func (c *admin) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.AdminInvoked:
 		c.pending[e.ID] = adminRequest{e.Text, c.newest}

@@ -18,7 +18,7 @@ func BenchmarkTake(b *testing.B) {
 	add := func(e event.Event) {
 		step++
 		e.At, e.Step = now, step
-		set.Take(&e)
+		set.Observe(&e)
 	}
 	var names, rooms []string
 	for c := range clients {

@@ -51,7 +51,7 @@ func hangUp(t float64, node string) event.Event {
 }
 
 func degraded(t float64, node string, yes bool) event.Event {
-	return at(t, event.Event{Kind: event.DegradedTold, Client: "c0", Node: node, OK: yes})
+	return at(t, event.Event{Kind: event.DegradedNotified, Client: "c0", Node: node, OK: yes})
 }
 
 func headless(t float64, id string) event.Event {

@@ -13,9 +13,9 @@ import (
 
 // A Checker verifies one invariant.
 type Checker interface {
-	// Take checks an event after it has been applied to the shared run state. It must not
+	// Observe checks an event after it has been applied to the shared run state. It must not
 	// retain e.
-	Take(e *event.Event)
+	Observe(e *event.Event)
 	// Finish is called when the run ends. It checks the conditions whose deadlines expired
 	// by the given time.
 	Finish(at time.Duration)
@@ -110,21 +110,21 @@ func newRunState(s *scenario.Scenario, t Times) *runState {
 	return st
 }
 
-// Take passes an event to every checker.
-func (s *Set) Take(e *event.Event) {
+// Observe passes an event to every checker.
+func (s *Set) Observe(e *event.Event) {
 	if e.At > s.runState.Now {
 		for _, c := range s.clocked {
 			c.Advance(e.At)
 		}
 	}
 	s.runState.step = e.Step
-	s.runState.State.Take(e)
+	s.runState.State.Observe(e)
 	s.runState.trackJournalFaults(e)
 	s.runState.audited = s.runState.audited || e.Kind == event.Accounts && e.Node == "journal" && e.Size == 0
 	s.runState.ledger.observe(e)
 	s.runState.journal.observe(e)
 	for _, c := range s.checkers {
-		c.Take(e)
+		c.Observe(e)
 	}
 }
 
@@ -159,7 +159,7 @@ func (s *Set) Broken() bool {
 // disturbed reports whether an unplanned fault affected the node within the given duration,
 // or the node started, stopped, paused or resumed in that time.
 func (s *runState) disturbed(node string, since time.Duration) bool {
-	return s.Faults.Felt(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
+	return s.Faults.Affecting(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
 }
 
 // natsHangs is how long after a cut a surviving NATS connection may still deliver old
@@ -170,7 +170,7 @@ const natsHangs = 30 * time.Second
 // NATS. A client that came from another node may have seen them already, and a channel
 // without history cannot filter duplicates.
 func (s *runState) mayReceiveStale(client string) bool {
-	return s.Faults.Felt(s.Client(client).Node, "", natsHangs)&event.Unplanned != 0
+	return s.Faults.Affecting(s.Client(client).Node, "", natsHangs)&event.Unplanned != 0
 }
 
 // journalEventsLost reports whether journal events may have been lost within the given
@@ -194,7 +194,7 @@ func (s *runState) trackJournalFaults(e *event.Event) {
 	}
 	s.journalFault = slices.ContainsFunc(s.Faults.Spans(), func(f *event.Span) bool {
 		return f.On && event.ClassOf(f.Code)&(event.ByNATS|event.ByNetwork) != 0 &&
-			slices.ContainsFunc(s.Nodes, func(n *event.Node) bool { return f.Hits(n.ID, "") })
+			slices.ContainsFunc(s.Nodes, func(n *event.Node) bool { return f.Affects(n.ID, "") })
 	})
 	s.hadJournalFault = s.hadJournalFault || s.journalFault
 }

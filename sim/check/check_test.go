@@ -22,7 +22,7 @@ func at(seconds float64, e event.Event) event.Event {
 // judge plays a story.
 func judge(s *scenario.Scenario, all ...story) []report.Check {
 	set := All(s)
-	log := event.NewLog(func() time.Duration { return 1 }, set.Take)
+	log := event.NewLog(func() time.Duration { return 1 }, set.Observe)
 	end := time.Duration(0)
 	for _, events := range all {
 		for _, e := range events {

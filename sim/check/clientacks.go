@@ -48,7 +48,7 @@ func (c *clientAcks) expectedReader(p *posted) *reader {
 	for _, r := range c.ledger.all() {
 		who := c.Client(r.client)
 		if r.channel == p.channel && r.at.epoch != "" && r.subscribed && r.since < p.sent && c.gaps[[2]string{r.client, r.channel}] < p.sent &&
-			!c.hostile[r.client] && !who.Cut.Yes && c.Now-who.Since >= lateness {
+			!c.hostile[r.client] && !who.Cut.Happened && c.Now-who.Since >= lateness {
 			return r
 		}
 	}

@@ -21,7 +21,7 @@ func newCodes(s *runState, v *verdict) Checker {
 	return &codes{runState: s, verdict: v, stopped: make(map[string]event.Event)}
 }
 
-func (c *codes) Take(e *event.Event) {
+func (c *codes) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.AdminInvoked:
 		c.kicked = c.kicked || strings.Contains(e.Text, "kick")

@@ -20,7 +20,7 @@ type converges struct {
 
 func newConverges(s *runState, v *verdict) Checker { return &converges{runState: s, verdict: v} }
 
-func (c *converges) Take(e *event.Event) {
+func (c *converges) Observe(e *event.Event) {
 	if e.Kind == event.RingSeen && e.Seq > c.newest {
 		c.newest, c.since, c.done = e.Seq, e.At, false
 	}
@@ -28,7 +28,7 @@ func (c *converges) Take(e *event.Event) {
 
 // Advance implements clocked.
 func (c *converges) Advance(at time.Duration) {
-	if !c.Settled.Yes && c.Healed.Yes {
+	if !c.Settled.Happened && c.Healed.Happened {
 		c.checkLeader(at)
 		c.checkRing(at)
 	}
@@ -54,14 +54,14 @@ func (c *converges) checkLeader(at time.Duration) {
 		return // an empty Leader means that the tier does not report leaders
 	}
 	switch {
-	case !c.Vacant.Yes && !c.led:
+	case !c.Vacant.Happened && !c.led:
 		c.led = true
 		c.countChecks(1)
-	case c.Vacant.Yes && !c.vacant:
+	case c.Vacant.Happened && !c.vacant:
 		c.countChecks(1)
 		c.violate("the cluster has had no leader since %.3fs; the last leader was %s in term %d", c.Vacant.At.Seconds(), c.Leader, c.Term)
 	}
-	c.vacant = c.Vacant.Yes
+	c.vacant = c.Vacant.Happened
 }
 
 // Finish implements Checker.

@@ -30,8 +30,8 @@ func newDelivering(s *runState, v *verdict) Checker {
 	return &delivering{runState: s, verdict: v, notices: make(map[string]healthNotice)}
 }
 
-func (c *delivering) Take(e *event.Event) {
-	if e.Kind == event.DegradedTold {
+func (c *delivering) Observe(e *event.Event) {
+	if e.Kind == event.DegradedNotified {
 		c.notices[e.Client] = healthNotice{e.OK, e.Node, e.At}
 	}
 	if e.Kind != event.FaultBegan || event.ClassOf(e.Fault) != event.ByNATS || strings.Contains(e.ID, ".") {
@@ -53,11 +53,11 @@ func (c *delivering) Advance(at time.Duration) {
 			continue // the outage ended before the deadline
 		}
 		for _, n := range c.Nodes {
-			if !n.Up || n.Paused || n.Changed > cut.Began || !cut.Hits(n.ID, "") {
+			if !n.Up || n.Paused || n.Changed > cut.Began || !cut.Affects(n.ID, "") {
 				continue
 			}
 			c.countChecks(1)
-			if !n.Red {
+			if !n.NotReady {
 				c.violate("%s still reports ready %s after %q began", n.ID, redWithin, cut.Text)
 			}
 			c.checkClients(n.ID, cut)
@@ -69,12 +69,12 @@ func (c *delivering) Advance(at time.Duration) {
 // the NATS outage.
 func (c *delivering) checkClients(node string, cut *event.Span) {
 	dead := c.times.detectionLimit() + redWithin // how long a dead network path can go undetected
-	if c.Faults.Felt("", "", dead)&event.ByNetwork != 0 {
+	if c.Faults.Affecting("", "", dead)&event.ByNetwork != 0 {
 		return // a relayed connection can be affected by a network fault on any node
 	}
 	for _, name := range sortedKeys(c.Clients()) {
 		who := c.Client(name)
-		if who.Node != node || !who.Online || who.Since > cut.Began || who.Cut.Yes || c.hostile[name] {
+		if who.Node != node || !who.Online || who.Since > cut.Began || who.Cut.Happened || c.hostile[name] {
 			continue
 		}
 		last := c.notices[name]

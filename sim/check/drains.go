@@ -22,7 +22,7 @@ type draining struct {
 
 func newDrains(s *runState, v *verdict) Checker { return &drains{runState: s, verdict: v} }
 
-func (c *drains) Take(e *event.Event) {
+func (c *drains) Observe(e *event.Event) {
 	switch {
 	case e.Kind == event.FaultBegan && (e.Fault == "F80" || e.Fault == "F82") && e.Node != "":
 		c.begun = append(c.begun, draining{e.ID, e.Fault, e.Node, e.At})
@@ -48,7 +48,7 @@ func (c *drains) Advance(at time.Duration) {
 func (c *drains) checkDrain(d draining, limit time.Duration) {
 	n := c.Node(d.node)
 	before := n.Changed < d.began // the node has not started, stopped or paused since the drain began
-	if c.Settled.Yes || before && (!n.Up || c.disturbed(d.node, 0)) {
+	if c.Settled.Happened || before && (!n.Up || c.disturbed(d.node, 0)) {
 		return
 	}
 	c.countChecks(1)

@@ -30,8 +30,8 @@ func newEvictions(s *runState, v *verdict) Checker {
 	return &evictions{s, v, make(map[eviction]bool), make(map[string]time.Duration)}
 }
 
-func (c *evictions) Take(e *event.Event) {
-	if e.Kind != event.NodeEvicted || c.reported[eviction{e.Session, e.N}] || c.Settled.Yes {
+func (c *evictions) Observe(e *event.Event) {
+	if e.Kind != event.NodeEvicted || c.reported[eviction{e.Session, e.N}] || c.Settled.Happened {
 		return
 	}
 	c.reported[eviction{e.Session, e.N}] = true

@@ -14,7 +14,7 @@ type silent struct {
 
 func newSilent(s *runState, v *verdict) Checker { return &silent{s, v} }
 
-func (c *silent) Take(e *event.Event) {
+func (c *silent) Observe(e *event.Event) {
 	l := c.ledger
 	if l.leapt != nil && !c.hostile[l.leapt.client] {
 		c.violate("%s on %s skipped from seq %d to %d without a gap notification and missed %s at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
@@ -49,7 +49,7 @@ type needless struct {
 
 func newNeedless(s *runState, v *verdict) Checker { return &needless{runState: s, verdict: v} }
 
-func (c *needless) Take(e *event.Event) {
+func (c *needless) Observe(e *event.Event) {
 	c.purged = c.purged || e.Kind == event.FaultBegan && e.Fault == purgeStream
 	if e.Epoch == "" || c.purged || c.hostile[e.Client] || e.Kind != event.Gap && (e.Kind != event.Subscribed || !e.OK) {
 		return

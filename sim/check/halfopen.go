@@ -14,7 +14,7 @@ type halfOpen struct {
 
 func newHalfOpen(s *runState, v *verdict) Checker { return &halfOpen{s, v} }
 
-func (c *halfOpen) Take(e *event.Event) {
+func (c *halfOpen) Observe(e *event.Event) {
 	switch {
 	case e.Kind == event.JournalClosed && c.journal.closed != nil:
 		c.checkConnection(c.journal.closed, "closed", c.violate)
@@ -39,7 +39,7 @@ func (c *halfOpen) checkConnection(a *account, did string, record func(string, .
 	c.countChecks(1)
 	limit := c.times.detectionLimit() + c.times.Close + sweeps
 	heard := !c.journalEventsLost(c.Now - a.opened) // otherwise the events of a later generation may be missing
-	if c.Healed.Yes {
+	if c.Healed.Happened {
 		since = max(since, c.Healed.At)
 	}
 	if after := c.Now - since; after > limit && !c.disturbed(a.node, after) && heard {

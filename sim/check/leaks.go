@@ -11,7 +11,7 @@ type leaks struct{ *verdict }
 
 func newLeaks(_ *runState, v *verdict) Checker { return &leaks{v} }
 
-func (c *leaks) Take(e *event.Event) {
+func (c *leaks) Observe(e *event.Event) {
 	if e.Kind != event.Left {
 		return
 	}

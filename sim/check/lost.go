@@ -21,7 +21,7 @@ func newLost(s *runState, v *verdict) Checker {
 	return &lost{runState: s, verdict: v, acks: newClientAcks(s)}
 }
 
-func (c *lost) Take(e *event.Event) {
+func (c *lost) Observe(e *event.Event) {
 	c.acks.observe(e)
 	l := c.ledger
 	switch e.Kind {
@@ -39,7 +39,7 @@ func (c *lost) Take(e *event.Event) {
 	case event.ClientEnded:
 		// A client detects a dead network path only after the ping interval and pong
 		// timeout have passed.
-		if c.Faults.Felt("", "", c.times.detectionLimit()+reconnectWithin)&event.Unplanned == 0 && !c.Settled.Yes {
+		if c.Faults.Affecting("", "", c.times.detectionLimit()+reconnectWithin)&event.Unplanned == 0 && !c.Settled.Happened {
 			for _, channel := range sortedKeys(c.ledger.left) {
 				c.checkCaughtUp(c.ledger.left[channel])
 			}
@@ -51,7 +51,7 @@ func (c *lost) Take(e *event.Event) {
 
 // Finish implements Checker.
 func (c *lost) Finish(at time.Duration) {
-	if c.Healed.Yes && at-c.Healed.At >= c.scenario.Settle && c.scenario.Settle > 0 {
+	if c.Healed.Happened && at-c.Healed.At >= c.scenario.Settle && c.scenario.Settle > 0 {
 		c.settle()
 	}
 }
@@ -59,7 +59,7 @@ func (c *lost) Finish(at time.Duration) {
 // settle checks for publications that are missing at the end of a channel, provided that
 // clients have had time to catch up.
 func (c *lost) settle() {
-	if c.done || c.Faults.Felt("", "", c.times.reconnectLimit()-1)&event.Unplanned != 0 {
+	if c.done || c.Faults.Affecting("", "", c.times.reconnectLimit()-1)&event.Unplanned != 0 {
 		return
 	}
 	c.done = true
@@ -75,7 +75,7 @@ func (c *lost) settle() {
 // skips disconnected readers, which may still resume.
 func (c *lost) checkCaughtUp(r *reader) {
 	who := c.Client(r.client)
-	if c.hostile[r.client] || !r.subscribed || who.Cut.Yes || c.Now-who.Since < lateness {
+	if c.hostile[r.client] || !r.subscribed || who.Cut.Happened || c.Now-who.Since < lateness {
 		return
 	}
 	due, ok := c.ledger.due(r, c.Now-lateness)

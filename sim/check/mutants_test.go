@@ -46,7 +46,7 @@ func record(t *testing.T) (*scenario.Scenario, []event.Event) {
 func broken(s *scenario.Scenario, log []event.Event) (ids []string) {
 	set := check.All(s)
 	for i := range log {
-		set.Take(&log[i])
+		set.Observe(&log[i])
 	}
 	for _, c := range set.Finish(log[len(log)-1].At) {
 		if c.Count > 0 {

@@ -14,7 +14,7 @@ type order struct {
 
 func newOrder(s *runState, v *verdict) Checker { return &order{s, v} }
 
-func (c *order) Take(e *event.Event) {
+func (c *order) Observe(e *event.Event) {
 	if e.Kind != event.Delivered && e.Kind != event.Acked {
 		return
 	}
@@ -50,7 +50,7 @@ type duplicates struct {
 
 func newDuplicates(s *runState, v *verdict) Checker { return &duplicates{s, v} }
 
-func (c *duplicates) Take(e *event.Event) {
+func (c *duplicates) Observe(e *event.Event) {
 	h := &c.ledger.delivery
 	if e.Kind != event.Delivered || !h.known && e.Seq > 0 || c.hostile[e.Client] {
 		return

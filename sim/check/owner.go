@@ -27,7 +27,7 @@ func newOwner(s *runState, v *verdict) Checker {
 	return &owner{runState: s, verdict: v, taken: make(map[string]takeover)}
 }
 
-func (c *owner) Take(e *event.Event) {
+func (c *owner) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.Connected:
 		if t, known := c.taken[e.Session]; !known || t.by != e.Client {

@@ -15,17 +15,17 @@ type panics struct {
 
 func newPanics(s *runState, v *verdict) Checker { return &panics{s, v} }
 
-func (c *panics) Take(e *event.Event) {
+func (c *panics) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.NodePanicked:
 		c.countChecks(1)
 		c.violate("%s panicked: %s", e.Node, e.Text)
 	case event.NodeStopped:
-		if c.Settled.Yes {
+		if c.Settled.Happened {
 			return // the simulator is shutting down all nodes
 		}
 		c.countChecks(1)
-		if !e.OK && c.Faults.Felt(e.Node, "", time.Minute)&event.Unplanned == 0 {
+		if !e.OK && c.Faults.Affecting(e.Node, "", time.Minute)&event.Unplanned == 0 {
 			c.violate("%s exited with an error: %s", e.Node, e.Text)
 		}
 	}

@@ -36,7 +36,7 @@ func newPlanned(s *runState, v *verdict) Checker {
 		sockets: make(map[string]int), since: make(map[string]time.Duration)}
 }
 
-func (c *planned) Take(e *event.Event) {
+func (c *planned) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.Dialed:
 		c.sockets[e.Client]++
@@ -60,7 +60,7 @@ func (c *planned) Take(e *event.Event) {
 // excused reports whether a disconnect of the client is acceptable, for example because of
 // a recent unplanned fault.
 func (c *planned) excused(client string) bool {
-	return c.Settled.Yes || c.hostile[client] || c.Faults.Felt("", "", c.after)&event.Unplanned != 0
+	return c.Settled.Happened || c.hostile[client] || c.Faults.Affecting("", "", c.after)&event.Unplanned != 0
 }
 
 // Advance implements clocked.

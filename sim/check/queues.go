@@ -11,7 +11,7 @@ type queues struct{ *verdict }
 
 func newQueues(_ *runState, v *verdict) Checker { return &queues{v} }
 
-func (c *queues) Take(e *event.Event) {
+func (c *queues) Observe(e *event.Event) {
 	if e.Kind != event.Queue {
 		return
 	}

@@ -23,12 +23,12 @@ func newReadiness(s *runState, v *verdict) Checker {
 
 func (c *readiness) all() {
 	for _, n := range c.Nodes {
-		if !n.Up || max(n.Changed, n.RedAt) > c.Healed.At && c.Now-max(n.Changed, n.RedAt) < c.within {
+		if !n.Up || max(n.Changed, n.ReadinessChanged) > c.Healed.At && c.Now-max(n.Changed, n.ReadinessChanged) < c.within {
 			continue
 		}
 		c.countChecks(1)
-		if n.Red {
-			c.violate("%s has not been ready since %.3fs, although the last fault ended at %.3fs", n.ID, n.RedAt.Seconds(), c.Healed.At.Seconds())
+		if n.NotReady {
+			c.violate("%s has not been ready since %.3fs, although the last fault ended at %.3fs", n.ID, n.ReadinessChanged.Seconds(), c.Healed.At.Seconds())
 		}
 	}
 }

@@ -22,8 +22,8 @@ func newReconnects(s *runState, v *verdict) Checker {
 	return c
 }
 
-func (c *reconnects) Take(e *event.Event) {
-	c.once.Take(e)
+func (c *reconnects) Observe(e *event.Event) {
+	c.once.Observe(e)
 	if e.Kind == event.Settled {
 		c.checkOnline(reconnectWithin) // also check clients that disconnected after the last fault
 	}
@@ -51,7 +51,7 @@ func (c *reconnects) checkOnline(least time.Duration) {
 	clients := c.Clients()
 	for _, name := range sortedKeys(clients) {
 		who := clients[name]
-		if !who.Met || who.Ended || c.hostile[name] {
+		if !who.EverConnected || who.Ended || c.hostile[name] {
 			continue
 		}
 		since := max(who.Changed, c.Healed.At)

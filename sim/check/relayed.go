@@ -16,7 +16,7 @@ type relayed struct {
 
 func newRelayed(s *runState, v *verdict) Checker { return &relayed{runState: s, verdict: v} }
 
-func (c *relayed) Take(e *event.Event) {
+func (c *relayed) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.FaultBegan, event.FaultEnded, event.NodeStarted, event.NodeStopped, event.NodeCrashed, event.RingSeen:
 		c.changed = e.At

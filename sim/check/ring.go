@@ -22,7 +22,7 @@ func newRing(s *runState, v *verdict) Checker {
 	return &ring{s, v, make(map[string]uint64), make(map[uint64]ringHash), make(map[uint64]string)}
 }
 
-func (c *ring) Take(e *event.Event) {
+func (c *ring) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.NodeStarted:
 		delete(c.versions, e.Node) // a restarted node begins with the version on its disk

@@ -16,9 +16,9 @@ type once struct {
 	done    bool
 }
 
-// Take implements Checker.
-func (o *once) Take(e *event.Event) {
-	if s := o.verdict.runState; e.Kind == event.Settled && !o.done && s.Healed.Yes {
+// Observe implements Checker.
+func (o *once) Observe(e *event.Event) {
+	if s := o.verdict.runState; e.Kind == event.Settled && !o.done && s.Healed.Happened {
 		o.done = true
 		o.verdict.early = e.At < s.Healed.At+o.within
 		o.check()
@@ -31,7 +31,7 @@ func (o *once) Finish(at time.Duration) { o.Advance(at) }
 
 // Advance implements clocked.
 func (o *once) Advance(at time.Duration) {
-	if s := o.verdict.runState; !o.done && s.Healed.Yes && at > s.Healed.At+o.within {
+	if s := o.verdict.runState; !o.done && s.Healed.Happened && at > s.Healed.At+o.within {
 		o.done = true
 		o.check()
 	}

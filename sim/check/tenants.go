@@ -18,7 +18,7 @@ func newTenants(s *runState, v *verdict) Checker {
 	return &tenants{s, v, make(map[string]string)}
 }
 
-func (c *tenants) Take(e *event.Event) {
+func (c *tenants) Observe(e *event.Event) {
 	tenant, _, _ := strings.Cut(e.Channel, "/")
 	switch e.Kind {
 	case event.Subscribed:

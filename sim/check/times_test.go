@@ -33,7 +33,7 @@ func TestTimes(t *testing.T) {
 	} {
 		breaches := func(s *scenario.Scenario, times Times) uint64 {
 			set := Of(s, times)
-			log := event.NewLog(nil, set.Take)
+			log := event.NewLog(nil, set.Observe)
 			end := time.Duration(0)
 			for _, e := range append(calm(), c.story...) {
 				log.Add(e)

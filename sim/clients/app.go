@@ -93,7 +93,7 @@ func (a *app) write(ctx context.Context, writer int, targets []Target, rate floa
 		if pad := a.plan.Size - len(data); pad > 0 {
 			data = append(data, " "+strings.Repeat("x", pad)...)
 		}
-		a.cfg.Tell(event.Event{Kind: event.Published, Client: a.name, Channel: to.FullName(), ID: id})
+		a.cfg.RecordEvent(event.Event{Kind: event.Published, Client: a.name, Channel: to.FullName(), ID: id})
 		if to.History {
 			a.store(ctx, to, id, data)
 			continue
@@ -121,7 +121,7 @@ func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 		cancel()
 		if err == nil {
 			e.Kind, e.Seq, e.Epoch = event.Acked, ack.Sequence, a.epoch(ack)
-			a.cfg.Tell(e)
+			a.cfg.RecordEvent(e)
 			return
 		}
 		if ctx.Err() != nil && deadline.IsZero() {
@@ -129,7 +129,7 @@ func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 		}
 		if !deadline.IsZero() && time.Now().After(deadline) {
 			e.Kind, e.Text = event.Unknown, err.Error()
-			a.cfg.Tell(e)
+			a.cfg.RecordEvent(e)
 			return
 		}
 		if !errors.Is(err, context.DeadlineExceeded) { // failed immediately: no connection or no leader

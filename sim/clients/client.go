@@ -23,7 +23,7 @@ type sdkClient struct {
 	// Immutable after connect.
 	cfg   *Config
 	name  string // "c17"
-	crowd *scenario.Crowd
+	crowd *scenario.ClientGroup
 	sdk   *client.Client
 	stop  context.CancelFunc // stops publish; nil if the client does not publish
 
@@ -97,7 +97,7 @@ func (v *sdkClient) fullName(channel string) string {
 
 func (v *sdkClient) recordEvent(e event.Event) {
 	e.Client = v.name
-	v.cfg.Tell(e)
+	v.cfg.RecordEvent(e)
 }
 
 func (v *sdkClient) subscribe(ctx context.Context, channel string) error {
@@ -210,7 +210,7 @@ func (v *sdkClient) recordGap(_ context.Context, g client.Gap) error {
 // recordDegraded records a degraded notification from the current node. During a move, this
 // may be the new node even though recordMove has not run yet.
 func (v *sdkClient) recordDegraded(_ context.Context, d client.Degraded) {
-	v.recordEvent(event.Event{Kind: event.DegradedTold, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
+	v.recordEvent(event.Event{Kind: event.DegradedNotified, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
 }
 
 func (v *sdkClient) dial(ctx context.Context, _, address string) (net.Conn, error) {

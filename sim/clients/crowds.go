@@ -10,11 +10,11 @@ import (
 
 // Tenant returns the tenant of a crowd, which must point into s.Clients. Crowds alternate
 // between two tenants.
-func Tenant(s *scenario.Scenario, crowd *scenario.Crowd) string {
+func Tenant(s *scenario.Scenario, crowd *scenario.ClientGroup) string {
 	return [...]string{"acme", "bolt"}[index(s, crowd)%2]
 }
 
-func index(s *scenario.Scenario, crowd *scenario.Crowd) int {
+func index(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
 	for i := range s.Clients {
 		if crowd == &s.Clients[i] {
 			return i
@@ -25,7 +25,7 @@ func index(s *scenario.Scenario, crowd *scenario.Crowd) int {
 
 // Channels returns the channels of a crowd, which must point into s.Clients. Both tenants
 // use the same channel names.
-func Channels(s *scenario.Scenario, crowd *scenario.Crowd) []string {
+func Channels(s *scenario.Scenario, crowd *scenario.ClientGroup) []string {
 	names := make([]string, max(crowd.Channels, 1))
 	for i := range names {
 		names[i] = fmt.Sprintf("%s.%d-%d", class(crowd), index(s, crowd)/2, i)
@@ -57,7 +57,7 @@ func Targets(s *scenario.Scenario, app scenario.App) (all []Target) {
 }
 
 // class returns the prefix of a crowd's channel names.
-func class(crowd *scenario.Crowd) string {
+func class(crowd *scenario.ClientGroup) string {
 	switch {
 	case !crowd.History:
 		return "sim.fire"
@@ -75,7 +75,7 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 		kept = own[i]
 	}
 	kept.Class, kept.Replicas = config.History, replicas
-	rules := []config.ChannelRule{rule(kept, &scenario.Crowd{History: true}), rule(config.ChannelRule{}, &scenario.Crowd{})}
+	rules := []config.ChannelRule{rule(kept, &scenario.ClientGroup{History: true}), rule(config.ChannelRule{}, &scenario.ClientGroup{})}
 	for i := range s.Clients {
 		crowd := &s.Clients[i]
 		if !crowd.History || crowd.Keep == 0 {
@@ -92,7 +92,7 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 
 // rule returns a copy of r that matches a crowd's channels and allows subscribing and
 // publishing.
-func rule(r config.ChannelRule, crowd *scenario.Crowd) config.ChannelRule {
+func rule(r config.ChannelRule, crowd *scenario.ClientGroup) config.ChannelRule {
 	r.Pattern = class(crowd) + ".>"
 	r.Subscribe, r.Publish, r.PublishTo = config.Allow, config.Allow, config.ToChannel
 	return r

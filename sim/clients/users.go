@@ -24,8 +24,8 @@ const Balancer = "front.sim:80"
 type Config struct {
 	Scenario *scenario.Scenario
 	Seed     uint64
-	// Tell records an event at the current time.
-	Tell func(event.Event)
+	// RecordEvent records an event at the current time.
+	RecordEvent func(event.Event)
 	// Dial connects the named client and returns the node that it reached.
 	Dial func(ctx context.Context, client, address string) (conn net.Conn, node string, err error)
 	// NATS connects the named app. The connection must survive server restarts.
@@ -58,7 +58,7 @@ type Users struct {
 // slot is one client number in a crowd.
 type slot struct {
 	number int
-	crowd  *scenario.Crowd
+	crowd  *scenario.ClientGroup
 	now    *sdkClient // owned by Connect, then replaceClients, then Close; nil if hostile
 }
 
@@ -130,7 +130,7 @@ func (u *Users) replaceClients(ctx context.Context, p *slot) {
 		cancel()
 		next, err := u.cfg.connect(ctx, p)
 		if p.now = next; err != nil && ctx.Err() == nil {
-			u.cfg.Tell(event.Event{Kind: event.Note, Client: p.name(), Text: err.Error()})
+			u.cfg.RecordEvent(event.Event{Kind: event.Note, Client: p.name(), Text: err.Error()})
 		}
 	}
 }

@@ -47,9 +47,9 @@ type Config struct {
 	Token string
 	// Attempts limits the attempts per admin operation. 0 uses the adminclient default.
 	Attempts int
-	// LookEvery is the interval between readiness checks. MetricsInterval is the interval
+	// ReadyInterval is the interval between readiness checks. MetricsInterval is the interval
 	// between metrics scrapes.
-	LookEvery, CountEvery time.Duration
+	ReadyInterval, MetricsInterval time.Duration
 	// RestartAfter is the delay before restarting a node that exited unexpectedly. If it is
 	// 0, the node stays down.
 	RestartAfter time.Duration
@@ -105,7 +105,7 @@ func New(ctx context.Context, cfg Config) *Driver {
 		random: rand.New(rand.NewPCG(cfg.Seed, balancerRandStream))}
 	d.ctx, d.stop = context.WithCancel(ctx)
 	d.verbs = d.allVerbs(cfg.Verbs)
-	d.users = clients.New(clients.Config{Scenario: cfg.Scenario, Seed: cfg.Seed, Tell: d.Tell, Dial: d.dial, NATS: cfg.Tier.NATS})
+	d.users = clients.New(clients.Config{Scenario: cfg.Scenario, Seed: cfg.Seed, RecordEvent: d.RecordEvent, Dial: d.dial, NATS: cfg.Tier.NATS})
 	return d
 }
 
@@ -115,7 +115,7 @@ func (d *Driver) Open() error {
 	if d.nats, err = d.cfg.Tier.NATS("ops"); err != nil {
 		return err
 	}
-	if _, err := d.nats.Subscribe("hw.event.*.session.*", func(m *nats.Msg) { d.Tell(clients.SessionEvent(m.Data)) }); err != nil {
+	if _, err := d.nats.Subscribe("hw.event.*.session.*", func(m *nats.Msg) { d.RecordEvent(clients.SessionEvent(m.Data)) }); err != nil {
 		return err
 	}
 	d.loops.Go(d.healthLoop)
@@ -161,8 +161,8 @@ func (d *Driver) Close(end func(Process) error) error {
 	return nil
 }
 
-// Tell records an event at the current time.
-func (d *Driver) Tell(e event.Event) {
+// RecordEvent records an event at the current time.
+func (d *Driver) RecordEvent(e event.Event) {
 	d.eventMu.Lock()
 	defer d.eventMu.Unlock()
 	e.At = max(time.Since(d.began), 1)
@@ -170,7 +170,7 @@ func (d *Driver) Tell(e event.Event) {
 }
 
 // Add implements event.Sink for package fault.
-func (d *Driver) Add(e event.Event) { d.Tell(e) }
+func (d *Driver) Add(e event.Event) { d.RecordEvent(e) }
 
 // Number allocates the next node number, starting at 1.
 func (d *Driver) Number() int {
@@ -224,9 +224,9 @@ func (d *Driver) HitClients(f *fault.Fault) (names []string) {
 // Play connects the clients and apps and runs the scenario's faults. It then disconnects
 // the workload and records the nodes' final connection counts.
 func (d *Driver) Play() error {
-	ctx, cancel := context.WithTimeout(d.ctx, Patience)
+	ctx, cancel := context.WithTimeout(d.ctx, ReadyTimeout)
 	defer cancel()
-	ticks.Sleep(ctx, d.cfg.LookEvery) // wait for a readiness check
+	ticks.Sleep(ctx, d.cfg.ReadyInterval) // wait for a readiness check
 	err := context.Cause(ctx)
 	if err == nil {
 		err = d.users.Connect(ctx)
@@ -238,7 +238,7 @@ func (d *Driver) Play() error {
 		d.start = time.Now()
 		err = fault.Drive(d.ctx, fault.NewSchedule(d.cfg.Scenario, d.cfg.Seed), d, d)
 	}
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), Patience)
+	leaving, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), ReadyTimeout)
 	defer cancel()
 	err = errors.Join(err, d.users.Close(leaving))
 	if d.ctx.Err() == nil {

@@ -41,9 +41,9 @@ func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 // awaitRemoved retries the removal of a dead node until the cluster has evicted it. It
 // reports whether the removal succeeded.
 func (d *Driver) awaitRemoved(ctx context.Context, n *Node) bool {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, ReadyTimeout)
 	defer cancel()
-	return ticks.Await(ctx, d.cfg.LookEvery, func() bool {
+	return ticks.Await(ctx, d.cfg.ReadyInterval, func() bool {
 		_, err := d.Admin().RemoveNode(ctx, n.ID, false)
 		return err == nil
 	}) == nil
@@ -52,7 +52,7 @@ func (d *Driver) awaitRemoved(ctx context.Context, n *Node) bool {
 func (d *Driver) saveBackup(ctx context.Context, f *fault.Fault) error {
 	var backup bytes.Buffer
 	if err := d.Admin().Snapshot(ctx, &backup); err != nil {
-		d.Tell(event.Event{Kind: event.Note, Text: "no backup was saved: " + err.Error()})
+		d.RecordEvent(event.Event{Kind: event.Note, Text: "no backup was saved: " + err.Error()})
 		return nil
 	}
 	d.backups[f.ID] = backup.Bytes()
@@ -66,7 +66,7 @@ func (d *Driver) restoreBackup(ctx context.Context, f *fault.Fault) error {
 	}
 	delete(d.backups, f.ID)
 	if _, err := d.Admin().Restore(ctx, bytes.NewReader(backup)); err != nil {
-		d.Tell(event.Event{Kind: event.Note, Text: "the backup was not restored: " + err.Error()})
+		d.RecordEvent(event.Event{Kind: event.Note, Text: "the backup was not restored: " + err.Error()})
 	}
 	return nil
 }

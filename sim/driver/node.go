@@ -88,7 +88,7 @@ func (d *Driver) Launch(n *Node) error {
 	}
 	n.up, n.paused, n.run = true, false, nil
 	n.starts++
-	d.Tell(event.Event{Kind: event.NodeStarted, Node: n.ID, N: n.starts})
+	d.RecordEvent(event.Event{Kind: event.NodeStarted, Node: n.ID, N: n.starts})
 	n.mu.Unlock()
 
 	p, err := n.Machine.Start() // unlocked, because waiting for a mutex stops virtual time
@@ -113,7 +113,7 @@ func (d *Driver) awaitExit(n *Node, r *run) {
 	if !r.crashed {
 		n.up = false
 		ok, text := r.process.Result()
-		d.Tell(event.Event{Kind: event.NodeStopped, Node: n.ID, OK: ok, Text: text})
+		d.RecordEvent(event.Event{Kind: event.NodeStopped, Node: n.ID, OK: ok, Text: text})
 	}
 	n.mu.Unlock()
 	close(r.over)
@@ -160,12 +160,12 @@ func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	return !r.crashed, nil
 }
 
-// Patience is the timeout for the cluster to form or for a node to become ready.
-const Patience = 2 * time.Minute
+// ReadyTimeout is the timeout for the cluster to form or for a node to become ready.
+const ReadyTimeout = 2 * time.Minute
 
 // AwaitReady waits until a launched node is ready.
 func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
-	for deadline := time.Now().Add(Patience); ; {
+	for deadline := time.Now().Add(ReadyTimeout); ; {
 		why := "it is down or paused"
 		if p := n.activeProcess(); p != nil {
 			why = p.Ready()
@@ -195,5 +195,5 @@ func (d *Driver) serve(ctx context.Context, n *Node) error {
 }
 
 func (d *Driver) recordNote(n *Node, text string) {
-	d.Tell(event.Event{Kind: event.Note, Node: n.ID, Text: text})
+	d.RecordEvent(event.Event{Kind: event.Note, Node: n.ID, Text: text})
 }

@@ -93,7 +93,7 @@ func (d *Driver) crashNode(n *Node, power bool, disk string) error {
 		return nil
 	}
 	n.up, n.paused, n.run.crashed = false, false, true
-	d.Tell(event.Event{Kind: event.NodeCrashed, Node: n.ID})
+	d.RecordEvent(event.Event{Kind: event.NodeCrashed, Node: n.ID})
 	n.mu.Unlock()
 	return n.Machine.Crash(power, disk)
 }
@@ -107,7 +107,7 @@ func (d *Driver) pauseNodes(_ context.Context, f *fault.Fault) error {
 		if !n.up || n.paused || n.run == nil {
 			return nil
 		}
-		d.Tell(event.Event{Kind: event.NodePaused, Node: n.ID})
+		d.RecordEvent(event.Event{Kind: event.NodePaused, Node: n.ID})
 		n.paused = true
 		return n.Machine.Pause()
 	})
@@ -120,7 +120,7 @@ func (d *Driver) resumeNodes(_ context.Context, f *fault.Fault) error {
 		if !n.up || !n.paused {
 			return nil
 		}
-		d.Tell(event.Event{Kind: event.NodeResumed, Node: n.ID})
+		d.RecordEvent(event.Event{Kind: event.NodeResumed, Node: n.ID})
 		n.paused = false
 		return n.Machine.Resume()
 	})
@@ -152,7 +152,7 @@ func (d *Driver) endTwins(id string) error {
 		default:
 		}
 		errs = append(errs, twin.Kill())
-		d.Tell(event.Event{Kind: event.Note, Text: "the second process: " + end})
+		d.RecordEvent(event.Event{Kind: event.Note, Text: "the second process: " + end})
 	}
 	delete(d.twins, id)
 	return errors.Join(errs...)
@@ -258,7 +258,7 @@ func (d *Driver) operateEach(f *fault.Fault, what string, ask func(c *adminclien
 // or failed request is recorded as an event and does not fail the run.
 func (d *Driver) operate(f *fault.Fault, what string, ask func(c *adminclient.Client) (*api.Outcome, error)) {
 	id := f.ID + " " + what
-	d.Tell(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})
+	d.RecordEvent(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})
 	outcome, err := ask(d.Admin())
-	d.Tell(clients.AdminAnswer(id, outcome, err))
+	d.RecordEvent(clients.AdminAnswer(id, outcome, err))
 }

@@ -42,7 +42,7 @@ func (d *Driver) healthLoop() {
 			default:
 				group.Go(func() { // a slow node must not delay the others
 					whys[i] = processes[i].Ready()
-					if n%int(d.cfg.CountEvery/d.cfg.LookEvery) == 0 {
+					if n%int(d.cfg.MetricsInterval/d.cfg.ReadyInterval) == 0 {
 						_, _ = d.recordMetrics(node) // retried at the next interval
 					}
 				})
@@ -59,14 +59,14 @@ func (d *Driver) healthLoop() {
 				ready = append(ready, nodes[i])
 			}
 			if was, known := before[p]; !known || was != is {
-				d.Tell(event.Event{Kind: event.Ready, Node: nodes[i].ID, OK: is, Text: whys[i]})
+				d.RecordEvent(event.Event{Kind: event.Ready, Node: nodes[i].ID, OK: is, Text: whys[i]})
 				before[p] = is
 			}
 		}
 		d.mu.Lock()
 		d.ready = ready
 		d.mu.Unlock()
-		if !ticks.Sleep(d.ctx, d.cfg.LookEvery) {
+		if !ticks.Sleep(d.ctx, d.cfg.ReadyInterval) {
 			return
 		}
 	}
@@ -88,7 +88,7 @@ func (d *Driver) recordMetrics(n *Node) (open int64, err error) {
 	defer answer.Body.Close()
 	events, open, err := clients.ReadMetrics(answer.Body, n.ID, n.Config)
 	for _, e := range events {
-		d.Tell(e)
+		d.RecordEvent(e)
 	}
 	return open, err
 }
@@ -104,17 +104,17 @@ func (d *Driver) recordFinalCounts() {
 		if n.activeProcess() == nil {
 			continue
 		}
-		noticed := n.Config.Edge.PingInterval + n.Config.Edge.PongTimeout + d.cfg.LookEvery
+		noticed := n.Config.Edge.PingInterval + n.Config.Edge.PongTimeout + d.cfg.ReadyInterval
 		open, err := int64(1), error(nil)
-		for deadline := time.Now().Add(max(closeGrace, noticed)); open > 0 && time.Now().Before(deadline) && ticks.Sleep(d.ctx, d.cfg.LookEvery); {
+		for deadline := time.Now().Add(max(closeGrace, noticed)); open > 0 && time.Now().Before(deadline) && ticks.Sleep(d.ctx, d.cfg.ReadyInterval); {
 			open, err = d.recordMetrics(n)
 		}
 		if err == nil {
-			d.Tell(event.Event{Kind: event.Left, Node: n.ID, Text: "connections of " + n.ID, N: open})
+			d.RecordEvent(event.Event{Kind: event.Left, Node: n.ID, Text: "connections of " + n.ID, N: open})
 		}
 	}
 	for _, e := range clients.Audit(d.ctx, d.Admin(), closeGrace) {
-		d.Tell(e)
+		d.RecordEvent(e)
 	}
 }
 
@@ -156,11 +156,11 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 			continue
 		}
 		from = update.GetModifyIndex()
-		d.Tell(event.Event{Kind: event.RingSeen, Node: n.ID, Seq: state.GetVersion(), ID: fmt.Sprintf("%016x", state.GetRingHash())})
+		d.RecordEvent(event.Event{Kind: event.RingSeen, Node: n.ID, Seq: state.GetVersion(), ID: fmt.Sprintf("%016x", state.GetRingHash())})
 		for _, other := range state.GetNodes() {
 			if other.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && down[other.GetId()] < other.GetIncarnation() {
 				down[other.GetId()] = other.GetIncarnation()
-				d.Tell(event.Event{Kind: event.NodeEvicted, Node: n.ID, Session: other.GetId(), N: int64(other.GetIncarnation())})
+				d.RecordEvent(event.Event{Kind: event.NodeEvicted, Node: n.ID, Session: other.GetId(), N: int64(other.GetIncarnation())})
 			}
 		}
 	}
@@ -181,7 +181,7 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 				return err
 			}
 			if change.Leader == "" {
-				d.Tell(event.Event{Kind: event.LeaderLost, Node: n.ID})
+				d.RecordEvent(event.Event{Kind: event.LeaderLost, Node: n.ID})
 			}
 		default:
 			return nil
@@ -195,7 +195,7 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 			d.mu.Lock()
 			d.leader = n.ID
 			d.mu.Unlock()
-			d.Tell(event.Event{Kind: event.LeaderSeen, Node: n.ID, Seq: term})
+			d.RecordEvent(event.Event{Kind: event.LeaderSeen, Node: n.ID, Seq: term})
 		}
 		last = e.ID // set only on success, so a failed event is redelivered
 		return nil
@@ -243,5 +243,5 @@ func (d *Driver) ReadLog(id string, line []byte) {
 	case fields.Level == "INFO" || fields.Level == "DEBUG":
 		return
 	}
-	d.Tell(e)
+	d.RecordEvent(e)
 }

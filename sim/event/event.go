@@ -48,7 +48,7 @@ const (
 	Unsubscribed
 	Delivered // publication ID arrived on Channel; Epoch and Seq are zero without history
 	Gap       // publications on Channel up to Epoch and Seq were reported lost; ID and N are the previous position, if known
-	DegradedTold
+	DegradedNotified
 	// ClientEnded indicates that the application closed the client.
 	ClientEnded
 

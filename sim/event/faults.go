@@ -28,9 +28,9 @@ type Span struct {
 // everyone is the range that includes all clients.
 var everyone = [2]int{0, 1 << 62}
 
-// Hits reports whether the fault may affect the given node or client. A fault without
+// Affects reports whether the fault may affect the given node or client. A fault without
 // targets affects everything. If both arguments are empty, the result is true.
-func (s *Span) Hits(node, client string) bool {
+func (s *Span) Affects(node, client string) bool {
 	if len(s.nodes) == 0 && len(s.clients) == 0 || node == "" && client == "" {
 		return true
 	}
@@ -109,11 +109,11 @@ func (s *Span) end(at time.Duration) {
 	}
 }
 
-// Felt returns the classes of the faults that may affect the given node or client. It
+// Affecting returns the classes of the faults that may affect the given node or client. It
 // considers active faults and faults that ended within the duration after.
-func (f *Faults) Felt(node, client string, after time.Duration) (c Class) {
+func (f *Faults) Affecting(node, client string, after time.Duration) (c Class) {
 	for _, s := range f.spans {
-		if (s.On || f.now-s.Ended <= after) && s.Hits(node, client) {
+		if (s.On || f.now-s.Ended <= after) && s.Affects(node, client) {
 			c |= ClassOf(s.Code)
 		}
 	}

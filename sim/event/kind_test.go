@@ -9,8 +9,8 @@ func TestKinds(t *testing.T) {
 	}
 	names := make(map[string]Kind)
 	for _, k := range Kinds() {
-		if other, ok := names[k.String()]; ok || k.String() == "" || k.Means() == "" {
-			t.Errorf("kind %d: got name %q, meaning %q; want both, and no name of %d", k, k, k.Means(), other)
+		if other, ok := names[k.String()]; ok || k.String() == "" || k.Description() == "" {
+			t.Errorf("kind %d: got name %q, meaning %q; want both, and no name of %d", k, k, k.Description(), other)
 		}
 		names[k.String()] = k
 	}

@@ -22,36 +22,36 @@ type State struct {
 
 // Moment records whether and when something happened.
 type Moment struct {
-	At  time.Duration
-	Yes bool
+	At       time.Duration
+	Happened bool
 }
 
 // Node is the observed state of a cluster node.
 type Node struct {
-	ID          string
-	Up          bool
-	Paused      bool
-	Incarnation int64
-	Changed     time.Duration // when Up or Paused last changed
-	Version     uint64        // current ring version; 0 before the first ring
-	Red         bool          // the node reports that it is not ready
-	RedAt       time.Duration // when the node's readiness last changed
+	ID               string
+	Up               bool
+	Paused           bool
+	Incarnation      int64
+	Changed          time.Duration // when Up or Paused last changed
+	Version          uint64        // current ring version; 0 before the first ring
+	NotReady         bool          // the node reports that it is not ready
+	ReadinessChanged time.Duration // when the node's readiness last changed
 }
 
 // Client is the state of a client as its application sees it.
 type Client struct {
-	Name       string
-	Node       string // current or most recent home node
-	Entry      string // the node that accepted the socket
-	Session    string
-	Generation int64
-	Online     bool
-	Ended      bool          // the application has closed the client
-	Met        bool          // the client has connected at least once
-	Changed    time.Duration // when Online last changed
-	Since      time.Duration // when the client connected to its current node
-	Cut        Moment        // the last socket closed and has not been replaced
-	dialed     string        // destination of the most recently opened socket
+	Name          string
+	Node          string // current or most recent home node
+	Entry         string // the node that accepted the socket
+	Session       string
+	Generation    int64
+	Online        bool
+	Ended         bool          // the application has closed the client
+	EverConnected bool          // the client has connected at least once
+	Changed       time.Duration // when Online last changed
+	Since         time.Duration // when the client connected to its current node
+	Cut           Moment        // the last socket closed and has not been replaced
+	dialed        string        // destination of the most recently opened socket
 }
 
 // NewState returns the state before the first event.
@@ -94,8 +94,8 @@ func (s *State) Behind(version uint64) (ids []string) {
 	return ids
 }
 
-// Take applies an event to the state.
-func (s *State) Take(e *Event) {
+// Observe applies an event to the state.
+func (s *State) Observe(e *Event) {
 	s.Now = e.At
 	s.Faults.observe(e)
 	switch e.Kind {
@@ -127,7 +127,7 @@ func (s *State) Take(e *Event) {
 
 // vacate marks the leadership as vacant if the event's node was the leader.
 func (s *State) vacate(e *Event) {
-	if e.Node == s.Leader && !s.Vacant.Yes {
+	if e.Node == s.Leader && !s.Vacant.Happened {
 		s.Vacant = Moment{e.At, true}
 	}
 }
@@ -135,16 +135,16 @@ func (s *State) vacate(e *Event) {
 func (n *Node) observe(e *Event) {
 	switch e.Kind {
 	case NodeStarted:
-		*n = Node{ID: n.ID, Up: true, Incarnation: e.N, Changed: e.At, RedAt: e.At}
+		*n = Node{ID: n.ID, Up: true, Incarnation: e.N, Changed: e.At, ReadinessChanged: e.At}
 	case NodeCrashed, NodeStopped:
-		n.Up, n.Paused, n.Red, n.Changed, n.RedAt = false, false, false, e.At, e.At
+		n.Up, n.Paused, n.NotReady, n.Changed, n.ReadinessChanged = false, false, false, e.At, e.At
 	case NodePaused, NodeResumed:
 		n.Paused, n.Changed = e.Kind == NodePaused, e.At
 	case RingSeen:
 		n.Version = e.Seq
 	case Ready:
-		if n.Red == e.OK {
-			n.Red, n.RedAt = !e.OK, e.At
+		if n.NotReady == e.OK {
+			n.NotReady, n.ReadinessChanged = !e.OK, e.At
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (c *Client) observe(e *Event) {
 		c.dialed = e.Node
 	case Connected:
 		c.Node, c.Entry, c.Session, c.Generation = e.Node, c.dialed, e.Session, e.N
-		c.Online, c.Met, c.Ended, c.Cut, c.Since = true, true, false, Moment{}, e.At
+		c.Online, c.EverConnected, c.Ended, c.Cut, c.Since = true, true, false, Moment{}, e.At
 	case Moved:
 		c.Node, c.Entry, c.Since = e.Node, c.dialed, e.At
 		if e.Session != "" {
@@ -168,7 +168,7 @@ func (c *Client) observe(e *Event) {
 		c.Cut = Moment{}
 	case Disconnected:
 		c.Online = false
-		if !c.Cut.Yes {
+		if !c.Cut.Happened {
 			c.Cut = Moment{e.At, true}
 		}
 	case SocketClosed:
@@ -178,7 +178,7 @@ func (c *Client) observe(e *Event) {
 			c.dialed = c.Entry
 		}
 		// After a move, ignore the closure of the socket to the previous node.
-		if !c.Cut.Yes && (e.Node == "" || e.Node == c.Node) {
+		if !c.Cut.Happened && (e.Node == "" || e.Node == c.Node) {
 			c.Cut = Moment{e.At, true}
 		}
 	case ClientEnded:

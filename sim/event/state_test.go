@@ -25,13 +25,13 @@ func TestFelt(t *testing.T) {
 		{"F80", "restart n2", "n2", "", Planned},
 	} {
 		s := NewState()
-		s.Take(&Event{At: 1, Kind: FaultBegan, ID: "f1", Fault: c.code, Text: c.text})
-		if got := s.Faults.Felt(c.node, c.client, time.Minute); got != c.want {
+		s.Observe(&Event{At: 1, Kind: FaultBegan, ID: "f1", Fault: c.code, Text: c.text})
+		if got := s.Faults.Affecting(c.node, c.client, time.Minute); got != c.want {
 			t.Errorf("%s: at %q by %q: got classes %b, want %b", c.text, c.node, c.client, got, c.want)
 		}
-		s.Take(&Event{At: time.Second, Kind: FaultEnded, ID: "f1"})
-		s.Take(&Event{At: 2 * time.Minute, Kind: Note})
-		if got := s.Faults.Felt(c.node, c.client, time.Minute); got != 0 {
+		s.Observe(&Event{At: time.Second, Kind: FaultEnded, ID: "f1"})
+		s.Observe(&Event{At: 2 * time.Minute, Kind: Note})
+		if got := s.Faults.Affecting(c.node, c.client, time.Minute); got != 0 {
 			t.Errorf("%s: got classes %b two minutes later, want none", c.text, got)
 		}
 	}
@@ -56,13 +56,13 @@ func TestClient(t *testing.T) {
 		{Kind: SocketClosed, Client: "c1", Node: "n1"},
 	} {
 		e.At = time.Duration(i + 1)
-		s.Take(&e)
+		s.Observe(&e)
 	}
-	if c := s.Client("c1"); !c.Online || c.Cut.Yes || c.Node != "n2" || s.Online != 1 {
+	if c := s.Client("c1"); !c.Online || c.Cut.Happened || c.Node != "n2" || s.Online != 1 {
 		t.Errorf("after a move: got %+v and %d online, want it online at n2, uncut", c, s.Online)
 	}
-	s.Take(&Event{At: 8, Kind: SocketClosed, Client: "c1", Node: "n2"})
-	s.Take(&Event{At: 9, Kind: Disconnected, Client: "c1", Node: "n2"})
+	s.Observe(&Event{At: 8, Kind: SocketClosed, Client: "c1", Node: "n2"})
+	s.Observe(&Event{At: 9, Kind: Disconnected, Client: "c1", Node: "n2"})
 	if c := s.Client("c1"); c.Online || c.Cut.At != 8 || c.Changed != 9 || s.Online != 0 {
 		t.Errorf("after a loss: got %+v and %d online, want it cut at 8 and told at 9", c, s.Online)
 	}

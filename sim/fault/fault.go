@@ -65,7 +65,7 @@ func (d *driver) disabledNodes() map[string]bool {
 	hurt := map[string]bool{}
 	for _, r := range d.active {
 		for _, id := range r.fault.Nodes {
-			hurt[id] = hurt[id] || r.verb.Hurts
+			hurt[id] = hurt[id] || r.verb.DisablesNode
 		}
 	}
 	return hurt

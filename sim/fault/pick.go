@@ -36,7 +36,7 @@ type picker struct {
 // percentage never disables a majority of the voters.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
-		found, err := p.pick(word, nodes, verb.Hurts, careful)
+		found, err := p.pick(word, nodes, verb.DisablesNode, careful)
 		if err != nil {
 			return nil, nil, err
 		}

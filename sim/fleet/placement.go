@@ -63,7 +63,7 @@ func (f *fleet) propose(c *clusterv1.Command) *clusterv1.Result {
 // must is like propose, but panics if the command is rejected.
 func (f *fleet) must(c *clusterv1.Command) {
 	if r := f.propose(c); r.GetCode() > clusterv1.Code_CODE_UNCHANGED {
-		panic("fleet: the ring rejected " + ring.Subject(c) + ": " + r.GetMessage())
+		panic("fleet: the ring rejected " + ring.TargetNode(c) + ": " + r.GetMessage())
 	}
 }
 

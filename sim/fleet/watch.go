@@ -55,9 +55,9 @@ func (f *fleet) watchTick() {
 	if state.GetFrozen() {
 		frozen = state.GetFrozenReason()
 	}
-	for _, e := range w.detector.Tick(epoch.Add(f.now), health.Situation{
-		Standing: health.Standing{Connected: f.now >= f.natsEnd, Leading: true, LeadingSince: epoch.Add(w.began)},
-		Record:   state.GetNodes(), Policy: w.policy, Frozen: frozen,
+	for _, e := range w.detector.Tick(epoch.Add(f.now), health.TickInput{
+		VoterStatus: health.VoterStatus{Connected: f.now >= f.natsEnd, Leading: true, LeadingSince: epoch.Add(w.began)},
+		Record:      state.GetNodes(), Policy: w.policy, Frozen: frozen,
 	}) {
 		f.applyEffect(e)
 	}
@@ -85,7 +85,7 @@ func (f *fleet) beat() {
 			continue
 		}
 		n.beats++
-		w.detector.Beat(epoch.Add(f.now), &clusterv1.Heartbeat{
+		w.detector.RecordHeartbeat(epoch.Add(f.now), &clusterv1.Heartbeat{
 			Node: n.id, Incarnation: n.incarnation, Seq: n.beats, Ready: true, Sessions: uint32(n.total), RttUs: f.echoesOf(n)})
 	}
 	f.events.plan(f.now+heartbeat, f.beat)
@@ -107,7 +107,7 @@ func (f *fleet) echoesOf(n *node) []uint32 {
 // applyEffect performs an action requested by the detector, as cluster/detector does.
 func (f *fleet) applyEffect(e health.Effect) {
 	switch e := e.(type) {
-	case health.Ask:
+	case health.ProbeRequest:
 		f.probe(e)
 	case health.Confirm:
 		f.events.plan(f.now+f.cfg.Costs.Vote, func() { f.vote(e) })
@@ -128,7 +128,7 @@ func (f *fleet) applyEffect(e health.Effect) {
 
 // probe simulates a direct probe of a node. If only the process is down, the probe is
 // refused immediately. If the machine is down or paused, the probe times out.
-func (f *fleet) probe(e health.Ask) {
+func (f *fleet) probe(e health.ProbeRequest) {
 	n := f.nodes[f.byID[e.Node]]
 	reachable, refused := n.responds(f.now), n.machine && !n.up
 	takes := f.cfg.Costs.ProbeTimeout
@@ -137,7 +137,7 @@ func (f *fleet) probe(e health.Ask) {
 	}
 	f.events.plan(f.now+takes, func() {
 		if d := f.watch.detector; d != nil {
-			d.Probed(epoch.Add(f.now), health.Probe{By: "leader", Node: e.Node, Incarnation: e.Incarnation, Reachable: reachable, Refused: refused, Asked: true})
+			d.RecordProbe(epoch.Add(f.now), health.Probe{By: "leader", Node: e.Node, Incarnation: e.Incarnation, Reachable: reachable, Refused: refused, Requested: true})
 		}
 	})
 }
@@ -149,7 +149,7 @@ func (f *fleet) vote(e health.Confirm) {
 		return
 	}
 	n, now := f.nodes[f.byID[e.Node]], epoch.Add(f.now)
-	outcome := health.Unsure
+	outcome := health.Inconclusive
 	switch {
 	case n.responds(f.now) && n.incarnation >= e.Incarnation:
 		outcome = health.Alive
@@ -159,5 +159,5 @@ func (f *fleet) vote(e health.Confirm) {
 		f.ledger.evictions++
 		n.evicted = n.up
 	}
-	d.Outcome(now, e.Node, e.Incarnation, outcome)
+	d.RecordOutcome(now, e.Node, e.Incarnation, outcome)
 }

@@ -14,7 +14,7 @@ import (
 // publications a second to some 12 readers each.
 func BenchmarkRun(b *testing.B) {
 	s := &scenario.Scenario{Name: "bench", Nodes: 3, Length: 5 * time.Minute, Tiers: []scenario.Tier{scenario.S0},
-		Clients: []scenario.Crowd{{Count: 60, Kind: "sdk", Channels: 10, Each: 2, History: true}},
+		Clients: []scenario.ClientGroup{{Count: 60, Kind: "sdk", Channels: 10, Each: 2, History: true}},
 		Apps:    []scenario.App{{Rate: 10, Size: 100}},
 		Steps:   []scenario.Step{{At: time.Minute, Verb: "crash", Target: []string{"random"}, For: 20 * time.Second, Chance: 1}}}
 	b.ReportAllocs()

@@ -21,7 +21,7 @@ import (
 type client struct {
 	w      *world
 	name   string // for example "c17"
-	crowd  *scenario.Crowd
+	crowd  *scenario.ClientGroup
 	tenant string
 	host   *host
 	life   *life
@@ -78,7 +78,7 @@ type socketState struct {
 
 func newSocketState() socketState { return socketState{phases: make(map[*subscription]phase)} }
 
-func (w *world) newClient(crowd *scenario.Crowd) *client {
+func (w *world) newClient(crowd *scenario.ClientGroup) *client {
 	i := len(w.clients)
 	c := &client{w: w, name: fmt.Sprintf("c%d", i), crowd: crowd, tenant: clients.Tenant(w.scenario, crowd), life: new(life), rng: w.random(1<<32 + uint64(i)),
 		machine: machine.Machine{CanRenew: true, MaxRejections: sdk.DefaultMaxRejections}}

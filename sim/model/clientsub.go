@@ -244,5 +244,5 @@ func (c *client) publication(s *socket, p *clientv1.Publication) {
 // emitHealth notifies the application of the current node's degraded status.
 func (c *client) emitHealth() {
 	h := c.current.link.health
-	c.emit(event.Event{Kind: event.DegradedTold, Node: c.node, OK: h.GetOn(), Text: h.GetReason()})
+	c.emit(event.Event{Kind: event.DegradedNotified, Node: c.node, OK: h.GetOn(), Text: h.GetReason()})
 }

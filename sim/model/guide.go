@@ -23,17 +23,17 @@ func (n *member) guideGuests() {
 
 func (n *member) guideStep() {
 	n.guide.awake = false
-	var guests []home.Guest[*actors.Conn]
+	var guests []home.RelayedClient[*actors.Conn]
 	for _, s := range n.sockets {
 		if s.home == n && s.entry != n && !s.ended && s.conn != nil {
-			guests = append(guests, home.Guest[*actors.Conn]{Conn: s.conn, Entry: s.entry.id})
+			guests = append(guests, home.RelayedClient[*actors.Conn]{Conn: s.conn, Entry: s.entry.id})
 		}
 	}
 	if len(guests) == 0 {
 		return
 	}
 	n.guideGuests()
-	for _, due := range n.guide.rules.Look(n.w.time(), n.view, n.id, n.loads.Of, guests) {
+	for _, due := range n.guide.rules.Step(n.w.time(), n.view, n.id, n.loads.Of, guests) {
 		m := &clientv1.Move{Url: "ws://" + n.id, Node: n.id, WithinMs: uint32(n.w.cfg.Cluster.MoveWithin.Milliseconds()), Reason: "rebalance"}
 		if due.Must {
 			m.Reason = "drain"

@@ -24,7 +24,7 @@ type journal struct {
 
 // account is the journal's record of one connection.
 type account struct {
-	ports.Speaker
+	ports.SessionRef
 	key         string
 	node        string
 	incarnation uint64 // incarnation of the node that owns the connection
@@ -55,14 +55,14 @@ var _ ports.Journal = nodeJournal{}
 const journalTimeout = time.Second
 
 // Open implements ports.Journal.
-func (d nodeJournal) Open(o ports.Opening, done func(error)) ports.Account {
+func (d nodeJournal) Open(o ports.OpenRecord, done func(error)) ports.JournalHandle {
 	if o.Restores != nil {
 		d.restore(o.Restores.(*account))
 		done(nil)
 		return o.Restores
 	}
 	d.next++
-	a := &account{Speaker: o.Speaker, key: fmt.Sprintf("%08d", d.next), node: d.n.id, incarnation: d.n.start}
+	a := &account{SessionRef: o.SessionRef, key: fmt.Sprintf("%08d", d.next), node: d.n.id, incarnation: d.n.start}
 	answered := false
 	answer := func() {
 		if !answered {
@@ -112,7 +112,7 @@ func (j *journal) write(a *account) {
 }
 
 // Closed implements ports.Journal.
-func (d nodeJournal) Closed(of ports.Account, c ports.Closing) (trace string) {
+func (d nodeJournal) Closed(of ports.JournalHandle, c ports.CloseRecord) (trace string) {
 	a := of.(*account)
 	if a.over = c.Code.String(); a.written {
 		d.close(a, a.over)

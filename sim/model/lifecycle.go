@@ -112,7 +112,7 @@ func (n *member) rejoinAfterEviction() {
 	n.w.after(rejoin, n.life, func() {
 		n.start++
 		n.register()
-		n.w.after(home.RestoreAfter, n.life, n.system.RestoreAccounts)
+		n.w.after(home.RestoreAfter, n.life, n.system.RestoreJournal)
 	})
 }
 
@@ -150,7 +150,7 @@ func (n *member) checkHealth() {
 		n.poll()
 	}
 	before := ill.now.Reason
-	ill.now = ill.now.Look(n.w.time(), n.canaryOK(), n.evicted())
+	ill.now = ill.now.Update(n.w.time(), n.canaryOK(), n.evicted())
 	if !n.canaryOK() || n.evicted() {
 		n.startEvacuation()
 	}

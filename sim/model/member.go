@@ -90,7 +90,7 @@ func (n *member) launch() error {
 	n.system, err = actors.NewSystem(a, actors.Deps{
 		Broker: broker{n, n.fabric.Fabric()}, Authenticator: acceptAll{}, Resumer: resumer{n}, Encoder: w.frames, Recorder: n.counts,
 		Clock: clock{w}, Random: rand.NewChaCha8([32]byte{byte(w.seed), byte(w.seed >> 8), byte(w.seed >> 16), byte(n.number), byte(n.lives)}),
-		Jitter: n.rng, Logger: newLogger(n), Home: n.ownsSession, RejectsResume: n.rejectsResume, Fence: fence{n}, Journal: w.journal.forNode(n), Dispatch: n.dispatch, Beside: w.first,
+		Jitter: n.rng, Logger: newLogger(n), IsHome: n.ownsSession, RejectsResume: n.rejectsResume, Fence: fence{n}, Journal: w.journal.forNode(n), Dispatch: n.dispatch, ShareWith: w.first,
 	})
 	if err != nil {
 		return err
@@ -272,9 +272,9 @@ func (f fence) Takeover(to string, t ports.Takeover) {
 		return
 	}
 	f.link.sendTo(other, func() {
-		other.system.Fenced(t)
+		other.system.HandleTakeover(t)
 		if back := other.link; back != nil {
-			back.sendTo(f.member, func() { f.system.Heard(to, t) })
+			back.sendTo(f.member, func() { f.system.ConfirmTakeover(to, t) })
 		}
 	})
 }
@@ -283,8 +283,8 @@ func (f fence) Takeover(to string, t ports.Takeover) {
 // edge/sessions/registry.
 const knownTimeout = 500 * time.Millisecond
 
-// Knows implements ports.Fence.
-func (f fence) Knows(node, tenant, session string, ifSilent bool, done func(bool)) {
+// CheckSession implements ports.Fence.
+func (f fence) CheckSession(node, tenant, session string, ifSilent bool, done func(bool)) {
 	answered := false
 	answer := func(known bool) {
 		if !answered {
@@ -298,7 +298,7 @@ func (f fence) Knows(node, tenant, session string, ifSilent bool, done func(bool
 		return
 	}
 	f.link.sendTo(other, func() {
-		known := other.system.Knows(tenant, session)
+		known := other.system.HasRecentSession(tenant, session)
 		if back := other.link; back != nil {
 			back.sendTo(f.member, func() { answer(known) })
 		}

@@ -31,7 +31,7 @@ func rehearse(t *testing.T, s *scenario.Scenario, seed uint64, m mutant) *report
 	run := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 		return play(ctx, s, seed, cfg, log, m)
 	}
-	r := sim.Rehearsal{Run: run, Scenario: s, Seed: seed, Config: config.Default()}
+	r := sim.Simulation{Run: run, Scenario: s, Seed: seed, Config: config.Default()}
 	result := r.Do(t.Context()).Result
 	if result.Void != "" {
 		t.Fatalf("seed %d: void: %s", seed, result.Void)
@@ -178,7 +178,7 @@ func TestHostile(t *testing.T) {
 	for _, kind := range []string{"no-backoff", "slow-reader", "never-pong", "twin-session"} {
 		t.Run(kind, func(t *testing.T) {
 			s := parse(t, small+"at 20s crash random for 15s\nlength 80s\nsettle 40s\n")
-			s.Clients = append(s.Clients, scenario.Crowd{Count: 6, Kind: kind, Channels: 2, Each: 2, History: true})
+			s.Clients = append(s.Clients, scenario.ClientGroup{Count: 6, Kind: kind, Channels: 2, Each: 2, History: true})
 			for seed := range seeds(3) {
 				clean(t, rehearse(t, s, seed, mutant{}))
 			}

@@ -23,7 +23,7 @@ type mover struct {
 
 // wake schedules a step of the mover if the ring has a drain or rebalance in progress.
 func (m *mover) wake(n *member) {
-	if m.awake || !home.Works(n.view.State) {
+	if m.awake || !home.HasMoves(n.view.State) {
 		return
 	}
 	if m.awake = true; m.rules == nil {
@@ -52,7 +52,7 @@ type station struct {
 	*member
 }
 
-var _ home.Station[*actors.Conn] = station{}
+var _ home.MoverHost[*actors.Conn] = station{}
 
 // Relayed implements home.Station.
 func (s station) Relayed() (count int) {

@@ -67,7 +67,7 @@ func (n *network) path(from, to *host) *netPath {
 
 func (n *network) build(from, to string) *netPath {
 	w := &netPath{latency: innerLatency, jitter: innerLatency / 5}
-	if scenario.Fits("clients", from) || scenario.Fits("clients", to) {
+	if scenario.MatchesHost("clients", from) || scenario.MatchesHost("clients", to) {
 		w.latency, w.jitter = clientLatency, clientLatency/5
 	}
 	for _, l := range n.links {

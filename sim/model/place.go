@@ -41,8 +41,8 @@ func (r resumer) Open(text string) (ports.ResumeState, error) {
 	}
 	t := r.w.tokens[n-1]
 	if r.w.now > t.expires {
-		word := home.WordOf(r.view, t.Node, r.id, epoch.Add(r.began), r.w.time(), r.w.cfg.Auth.ResumeWindow)
-		t.Stale, t.Ask = word != home.Lately, word == home.Ask
+		word := home.ClassifyOldToken(r.view, t.Node, r.id, epoch.Add(r.began), r.w.time(), r.w.cfg.Auth.ResumeWindow)
+		t.Stale, t.CheckIssuer = word != home.TokenValid, word == home.TokenAskIssuer
 	}
 	return t.ResumeState, nil
 }
@@ -59,9 +59,9 @@ func (n *member) place(tenant, resumeToken string) *member {
 			s.ID, s.Node = state.Session, state.Node
 		}
 	}
-	entry := home.Entry{Self: n.id, Own: n.system.Stats().Sessions, Has: s.Node == n.id && n.system.HasSession(s.Tenant, s.ID)}
+	entry := home.Entry{Self: n.id, Own: n.system.Stats().Sessions, HasSession: s.Node == n.id && n.system.HasSession(s.Tenant, s.ID)}
 	if n.w.cfg.Cluster.Placement != "redirect" {
-		entry.Draw = n.rng.Float64()
+		entry.Random = n.rng.Float64()
 	}
 	return n.peer(n.loads.Place(n.view, entry, s))
 }

@@ -136,7 +136,7 @@ func (s *stream) end(then time.Duration) uint64 {
 }
 
 // read serves a direct get from the state that the stream had at the given time.
-func (s *stream) read(q streams.Query, then time.Duration) (a streams.Answer) {
+func (s *stream) read(q streams.Query, then time.Duration) (a streams.Response) {
 	if len(q.MultiLast) > 0 {
 		return s.lasts(q.MultiLast, then)
 	}
@@ -177,7 +177,7 @@ func (s *stream) from(q streams.Query, then time.Duration) (seqs []uint64) {
 
 func (m *stored) isThere(then time.Duration) bool { return m.Seq > 0 && (m.gone == 0 || m.gone > then) }
 
-func (s *stream) lasts(subjects []string, then time.Duration) (a streams.Answer) {
+func (s *stream) lasts(subjects []string, then time.Duration) (a streams.Response) {
 	for _, subject := range subjects {
 		seqs := s.from(streams.Query{NextFor: subject}, then)
 		if len(seqs) > 0 {

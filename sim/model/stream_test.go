@@ -65,7 +65,7 @@ func (j *jetStream) add(subject, id, data string) (m streams.Message, again bool
 	return m, false
 }
 
-func (j *jetStream) read(q streams.Query) streams.Answer {
+func (j *jetStream) read(q streams.Query) streams.Response {
 	j.t.Helper()
 	question, err := json.Marshal(q)
 	if err != nil {
@@ -80,7 +80,7 @@ func (j *jetStream) read(q streams.Query) streams.Answer {
 	if err := j.nc.PublishRequest("$JS.API.DIRECT.GET.S", inbox, question); err != nil {
 		j.t.Fatal(err)
 	}
-	var reply streams.Reply
+	var reply streams.ResponseBuilder
 	for {
 		m, err := answers.NextMsg(testkit.Patience)
 		if err != nil {
@@ -93,7 +93,7 @@ func (j *jetStream) read(q streams.Query) streams.Answer {
 }
 
 // textOf is what the fabric goes by of an answer.
-func textOf(a streams.Answer) string {
+func textOf(a streams.Response) string {
 	var b strings.Builder
 	for _, m := range a.Messages {
 		fmt.Fprintf(&b, "%d %s %s, ", m.Seq, m.Subject, m.Data)

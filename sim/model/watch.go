@@ -70,7 +70,7 @@ func (n *member) probes(other *member) bool {
 // ring, so that the sender can catch up.
 func (n *member) handleHeartbeat(from *member, b *clusterv1.Heartbeat) {
 	if n.detector != nil {
-		n.detector.Beat(n.w.time(), b)
+		n.detector.RecordHeartbeat(n.w.time(), b)
 	}
 	if n.w.group.leader == n && n.link != nil {
 		view := n.w.group.view
@@ -94,7 +94,7 @@ func (n *member) tickDetector() {
 		n.detector = health.NewDetector(now)
 	}
 	state := n.view.State
-	s := health.Situation{Standing: health.Standing{Connected: n.link != nil, Leading: g.leader == n, LeadingSince: epoch.Add(g.since)},
+	s := health.TickInput{VoterStatus: health.VoterStatus{Connected: n.link != nil, Leading: g.leader == n, LeadingSince: epoch.Add(g.since)},
 		Record: state.GetNodes(), Policy: health.PolicyOf(state.GetHealth())}
 	if state.GetFrozen() {
 		s.Frozen = state.GetFrozenReason()
@@ -106,7 +106,7 @@ func (n *member) tickDetector() {
 
 func (n *member) carryOut(e health.Effect) {
 	switch e := e.(type) {
-	case health.Ask:
+	case health.ProbeRequest:
 		n.probeSuspect(e)
 	case health.Confirm:
 		n.w.after(voteTime, n.life, func() { n.confirm(e) })
@@ -125,7 +125,7 @@ func (n *member) carryOut(e health.Effect) {
 
 // probeSuspect probes a node whose heartbeat is late. If the machine is up but the process
 // is not, the probe is refused immediately.
-func (n *member) probeSuspect(e health.Ask) {
+func (n *member) probeSuspect(e health.ProbeRequest) {
 	const timeout = 500 * time.Millisecond
 	other := n.w.named(e.Node)
 	reachable := n.probes(other)
@@ -136,7 +136,7 @@ func (n *member) probeSuspect(e health.Ask) {
 	}
 	n.w.after(takes, n.life, func() {
 		if n.detector != nil {
-			n.detector.Probed(n.w.time(), health.Probe{By: n.id, Node: e.Node, Incarnation: e.Incarnation, Reachable: reachable, Refused: refused, Asked: true})
+			n.detector.RecordProbe(n.w.time(), health.Probe{By: n.id, Node: e.Node, Incarnation: e.Incarnation, Reachable: reachable, Refused: refused, Requested: true})
 		}
 	})
 }
@@ -149,7 +149,7 @@ func (n *member) confirm(e health.Confirm) {
 	for _, v := range g.voters {
 		switch {
 		case !v.awake() || v != n && !(v.connected() && n.connected()): // this voter does not respond
-		case v.probes(suspect) && suspect.start >= e.Incarnation, v.detector != nil && v.detector.Hears(now, e.Node, e.Incarnation):
+		case v.probes(suspect) && suspect.start >= e.Incarnation, v.detector != nil && v.detector.HasFreshHeartbeat(now, e.Node, e.Incarnation):
 			up++
 		default:
 			down++
@@ -157,7 +157,7 @@ func (n *member) confirm(e health.Confirm) {
 	}
 	outcome := func(o health.Outcome) {
 		if n.detector != nil {
-			n.detector.Outcome(n.w.time(), e.Node, e.Incarnation, o)
+			n.detector.RecordOutcome(n.w.time(), e.Node, e.Incarnation, o)
 		}
 	}
 	switch {
@@ -167,7 +167,7 @@ func (n *member) confirm(e health.Confirm) {
 		outcome(health.Alive)
 		return
 	case 2*down <= len(g.voters) || !n.detector.MayEvict(now, e.Node, e.Incarnation) || g.leader != n:
-		outcome(health.Unsure)
+		outcome(health.Inconclusive)
 		return
 	}
 	c := &clusterv1.Command{Automatic: true, Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
@@ -175,7 +175,7 @@ func (n *member) confirm(e health.Confirm) {
 		Reason: fmt.Sprintf("%d of %d voters cannot reach the node; %s", down, len(g.voters), e.Why)}}}
 	g.propose(n, c, func(r *clusterv1.Result, err error) {
 		if err != nil || !ring.IsDone(r) {
-			outcome(health.Unsure)
+			outcome(health.Inconclusive)
 			return
 		}
 		outcome(health.Dead)
@@ -191,7 +191,7 @@ func (n *member) broadcastLoads() {
 	loads := &clusterv1.Loads{Term: n.w.group.term, Nodes: health.PolicyOf(n.view.State.GetHealth()).Loads(n.detector.Fleet(n.w.time()))}
 	for _, other := range n.w.nodes {
 		if other.up {
-			n.link.sendTo(other, func() { other.loads.Take(loads) })
+			n.link.sendTo(other, func() { other.loads.Update(loads) })
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (w wire) Interest(subject string, on bool) {
 func (w wire) RoundTrip(back func()) { w.sendToServer(func(l *link) { l.sendToNode(back) }) }
 
 // Read implements fabric.Wire.
-func (w wire) Read(name string, q streams.Query, answer func(streams.Answer)) {
+func (w wire) Read(name string, q streams.Query, answer func(streams.Response)) {
 	b := w.w.bus
 	w.sendToServer(func(l *link) {
 		s := b.named(name)
@@ -65,14 +65,14 @@ func (w wire) Read(name string, q streams.Query, answer func(streams.Answer)) {
 	})
 }
 
-// Look implements fabric.Wire.
-func (w wire) Look(name, renew string, answer func(history.StreamLook, bool)) {
+// StreamInfo implements fabric.Wire.
+func (w wire) StreamInfo(name, renew string, answer func(history.StreamInfo, bool)) {
 	w.sendToServer(func(l *link) {
 		s := w.w.bus.named(name)
 		if renew != "" && renew == s.epoch() {
 			s.epochs++
 		}
-		look := history.StreamLook{Epoch: s.epoch(), Created: s.created, FirstSeq: s.firstSeq(), LastSeq: s.last,
+		look := history.StreamInfo{Epoch: s.epoch(), Created: s.created, FirstSeq: s.firstSeq(), LastSeq: s.last,
 			MaxAge: s.age, MaxMessages: int64(s.keeps)}
 		l.sendToNode(func() { answer(look, true) })
 	})

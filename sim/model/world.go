@@ -71,7 +71,7 @@ func newWorld(s *scenario.Scenario, seed uint64, cfg config.Config, log *event.L
 	if w.cfg, err = nodeConfig(s, cfg); err != nil {
 		return nil, err
 	}
-	w.actorsConfig, w.fabricConfig = node.Rooms(w.cfg)
+	w.actorsConfig, w.fabricConfig = node.SimulatorConfigs(w.cfg)
 	w.fabricConfig.NodeID = "n0"
 	w.network = newNetwork(&w.loop, s.Links, w.random(2))
 	w.bus = newBus(w)

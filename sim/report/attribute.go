@@ -35,7 +35,7 @@ func (c *Collector) attribute(e *event.Event) string {
 	if node == "" {
 		node = c.state.Client(e.Client).Node
 	}
-	felt := c.state.Faults.Felt(node, e.Client, aftermath)
+	felt := c.state.Faults.Affecting(node, e.Client, aftermath)
 	switch {
 	case int(row.Code) != e.Code:
 		return Unknown

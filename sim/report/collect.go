@@ -82,8 +82,8 @@ func NewCollector(s *scenario.Scenario, tier scenario.Tier, seed uint64) *Collec
 // Collector must come after the checkers in the log's list of sinks.
 func (c *Collector) Around(broken func() bool) { c.tail.broken = broken }
 
-// Take records an event.
-func (c *Collector) Take(e *event.Event) {
+// Observe records an event.
+func (c *Collector) Observe(e *event.Event) {
 	c.advance(e.At - c.state.Now)
 	c.events++
 	c.counts[e.Kind]++
@@ -103,7 +103,7 @@ func (c *Collector) Take(e *event.Event) {
 			c.skipped[text]++
 		}
 	}
-	c.state.Take(e)
+	c.state.Observe(e)
 	c.converge(e)
 	c.timeline.observe(e, c.state)
 }
@@ -117,7 +117,7 @@ func (c *Collector) advance(d time.Duration) {
 	c.online += float64(c.state.Online) * d.Seconds()
 	c.timeline.advance(c.state.Now, d, c.state.Online)
 	for _, n := range c.state.Nodes {
-		if n.Up && n.Red {
+		if n.Up && n.NotReady {
 			c.red += d
 		}
 	}
@@ -151,7 +151,7 @@ func verb(e *event.Event) string {
 
 func (c *Collector) connect(e *event.Event) {
 	client := c.state.Client(e.Client)
-	if !client.Met || client.Online || client.Ended {
+	if !client.EverConnected || client.Online || client.Ended {
 		return
 	}
 	c.reconnect.Add(e.At-client.Changed, 1)

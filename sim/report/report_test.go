@@ -148,9 +148,9 @@ func TestFigures(t *testing.T) {
 func TestSkipped(t *testing.T) {
 	c := report.NewCollector(&scenario.Scenario{Name: "idle"}, scenario.S1, 1)
 	for range 2 {
-		c.Take(&event.Event{Kind: event.Note, Text: event.Skipped + "crash random: no node is left"})
+		c.Observe(&event.Event{Kind: event.Note, Text: event.Skipped + "crash random: no node is left"})
 	}
-	c.Take(&event.Event{Kind: event.Note, Text: "else"})
+	c.Observe(&event.Event{Kind: event.Note, Text: "else"})
 	want := []report.Skipped{{Text: "crash random: no node is left", Count: 2}}
 	if r := c.Result(nil, time.Minute, time.Second); !reflect.DeepEqual(r.Skipped, want) {
 		t.Errorf("got %+v, want %+v", r.Skipped, want)
@@ -183,7 +183,7 @@ func TestTrace(t *testing.T) {
 		{Kind: event.FaultBegan, ID: "f1", Fault: "F20", Node: "n2", Text: "crash n2", N: 5},
 	} {
 		e.At, e.Step = time.Duration(i)*1500*time.Millisecond, uint64(i+1)
-		trace.Take(&e)
+		trace.Observe(&e)
 	}
 	if err := trace.Flush(); err != nil {
 		t.Fatal(err)

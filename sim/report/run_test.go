@@ -18,11 +18,11 @@ import (
 func run(t *testing.T, seed uint64, loss bool) *report.Result {
 	t.Helper()
 	s := &scenario.Scenario{Name: "made-up", File: "scenarios/made-up.sim", Tiers: []scenario.Tier{scenario.S1}, Settle: time.Minute,
-		Clients: []scenario.Crowd{{Count: 40, Kind: "sdk"}},
+		Clients: []scenario.ClientGroup{{Count: 40, Kind: "sdk"}},
 		Budgets: []scenario.Budget{{Figure: "reconnect.p99", Limit: 2, Text: "reconnect.p99 <= 2s"}, {Figure: "gaps", Limit: 0, Text: "gaps <= 0"}}}
 	set, collector := check.All(s), report.NewCollector(s, scenario.S1, seed)
 	collector.Around(set.Broken)
-	log := event.NewLog(nil, set.Take, collector.Take)
+	log := event.NewLog(nil, set.Observe, collector.Observe)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	now := time.Duration(0)
 	add := func(e event.Event) { e.At = now; log.Add(e) }
@@ -74,7 +74,7 @@ func run(t *testing.T, seed uint64, loss bool) *report.Result {
 	degraded := func(on bool) {
 		for c := range 40 {
 			if c%3 != 0 { // the others are on n1
-				add(event.Event{Kind: event.DegradedTold, Client: fmt.Sprintf("c%d", c), Node: "n3", OK: on})
+				add(event.Event{Kind: event.DegradedNotified, Client: fmt.Sprintf("c%d", c), Node: "n3", OK: on})
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func state(n *event.Node) string {
 		return ""
 	case n.Paused:
 		return "paused"
-	case n.Red:
+	case n.NotReady:
 		return "red"
 	}
 	return "up"

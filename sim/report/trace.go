@@ -82,13 +82,13 @@ func NewTrace(w io.Writer, title string) *Trace {
 	t := &Trace{w: bufio.NewWriterSize(w, 1<<16)}
 	fmt.Fprintf(t.w, "# %s\n# Columns: seconds since the start, step, kind, client@node, details. Event kinds:\n", title)
 	for _, k := range event.Kinds() {
-		fmt.Fprintf(t.w, "#   %-9s %s\n", k, k.Means())
+		fmt.Fprintf(t.w, "#   %-9s %s\n", k, k.Description())
 	}
 	return t
 }
 
-// Take writes one event.
-func (t *Trace) Take(e *event.Event) {
+// Observe writes one event.
+func (t *Trace) Observe(e *event.Event) {
 	if t.err == nil {
 		_, t.err = fmt.Fprintln(t.w, LineOf(e))
 	}

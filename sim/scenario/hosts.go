@@ -8,7 +8,7 @@ import (
 // Joins reports whether l applies to the traffic between hosts a and b, in either
 // direction.
 func (l Link) Joins(a, b string) bool {
-	return Fits(l.From, a) && Fits(l.To, b) || Fits(l.From, b) && Fits(l.To, a)
+	return MatchesHost(l.From, a) && MatchesHost(l.To, b) || MatchesHost(l.From, b) && MatchesHost(l.To, a)
 }
 
 // Lossy reports whether any link loses segments even when no fault is active.
@@ -16,10 +16,10 @@ func (s *Scenario) Lossy() bool {
 	return slices.ContainsFunc(s.Links, func(l Link) bool { return l.Loss > 0 })
 }
 
-// Fits reports whether a host pattern such as "node*" matches a host. Clients are named c0,
+// MatchesHost reports whether a host pattern such as "node*" matches a host. Clients are named c0,
 // c1 and so on, and nodes n1, n2 and so on. NATS servers are named nats, or nats1, nats2
 // and so on.
-func Fits(word, host string) bool {
+func MatchesHost(word, host string) bool {
 	switch word {
 	case "*", host:
 		return true

@@ -16,7 +16,7 @@ func TestFits(t *testing.T) {
 		"n1":      {"n1"},
 	} {
 		for _, host := range hosts {
-			if got := Fits(word, host); got != slices.Contains(want, host) {
+			if got := MatchesHost(word, host); got != slices.Contains(want, host) {
 				t.Errorf("Fits(%q, %q) = %v", word, host, got)
 			}
 		}

@@ -187,7 +187,7 @@ func (p *parser) nodes() {
 
 func (p *parser) clients() {
 	begin, before := p.line, len(p.errors)
-	crowd := Crowd{Count: p.count("the number of clients", 1, 100000)}
+	crowd := ClientGroup{Count: p.count("the number of clients", 1, 100000)}
 	found := p.args(clientsArgs)
 	crowd.Kind = found.get(clientsArgs, "kind")
 	crowd.Channels = int(found.number(clientsArgs, "channels"))

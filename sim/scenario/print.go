@@ -95,7 +95,7 @@ func lasting(d time.Duration) string {
 	return textfile.Duration(d)
 }
 
-func (c Crowd) words() []string {
+func (c ClientGroup) words() []string {
 	words := []string{fmt.Sprint(c.Count), "kind=" + c.Kind, fmt.Sprint("channels=", c.Channels), fmt.Sprint("each=", c.Each)}
 	if c.History {
 		words = append(words, "history")

@@ -26,7 +26,7 @@ type Scenario struct {
 	// Embedded runs a NATS server inside each node. Only tier S3 supports it.
 	Embedded bool
 
-	Clients []Crowd
+	Clients []ClientGroup
 	Apps    []App
 	Links   []Link
 
@@ -41,8 +41,8 @@ type Scenario struct {
 	Budgets []Budget
 }
 
-// Crowd is a group of clients with the same behavior.
-type Crowd struct {
+// ClientGroup is a group of clients with the same behavior.
+type ClientGroup struct {
 	Count    int
 	Kind     string        // a name from Kinds
 	Channels int           // number of channels that the group uses

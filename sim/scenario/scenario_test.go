@@ -118,7 +118,7 @@ length 10m
 	for what, both := range map[string][2]any{
 		"zones":     {s.Zones, []string{"a", "b"}},
 		"voters":    {s.VoterCount(), 3},
-		"crowd":     {s.Clients[0], Crowd{Count: 300, Kind: "sdk", Channels: 20, Each: 2, History: true, Publish: 0.2, Session: 10 * time.Minute}},
+		"crowd":     {s.Clients[0], ClientGroup{Count: 300, Kind: "sdk", Channels: 20, Each: 2, History: true, Publish: 0.2, Session: 10 * time.Minute}},
 		"link":      {s.Links[0], Link{From: "client*", To: "nats", Latency: 40 * time.Millisecond, Loss: 0.001, Bandwidth: 65536}},
 		"set":       {s.Set["edge.trusted"], "a, b"},
 		"cut":       {s.Steps[0], Step{Line: 7, At: 2 * time.Minute, Jitter: 10 * time.Second, Verb: "cut", Target: []string{"leader"}, Other: []string{"others", "nats"}, OneWay: true, For: 40 * time.Second, Chance: 0.5}},

@@ -37,7 +37,7 @@ func has(s *Scenario, verb string) bool {
 
 // needsBoth fails with a crash and a cut, and at least 10 clients of kind sdk.
 func needsBoth(s *Scenario) bool {
-	return has(s, "crash") && has(s, "cut") && slices.ContainsFunc(s.Clients, func(c Crowd) bool { return c.Kind == "sdk" && c.Count >= 10 })
+	return has(s, "crash") && has(s, "cut") && slices.ContainsFunc(s.Clients, func(c ClientGroup) bool { return c.Kind == "sdk" && c.Count >= 10 })
 }
 
 func TestShrink(t *testing.T) {

@@ -35,8 +35,8 @@ type Verb struct {
 	// Slow indicates that World.Begin may block while nodes stop or sessions move. A verb
 	// cannot be both Slow and Lasts.
 	Slow bool
-	// Hurts indicates that a targeted node may be unable to vote while the fault is active.
-	Hurts bool
+	// DisablesNode indicates that a targeted node may be unable to vote while the fault is active.
+	DisablesNode bool
 	// Planned indicates deliberate work by an operator. Under guarantee P4, such work must
 	// not disconnect clients.
 	Planned bool
@@ -57,13 +57,13 @@ var (
 // Verbs lists all verbs in documentation order.
 var Verbs = []Verb{
 	{Name: "crash", Code: "F20", Codes: map[string]string{"disk=unsynced-lost": "F21", "disk=empty": "F28", "disk=old": "F29"},
-		Scope: Nodes, Tiers: allTiers, Lasts: true, Hurts: true, Swarm: "crash random for 20s",
+		Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "crash random for 20s",
 		Args: []Arg{
 			{Name: "disk", Kind: Word, Words: []string{"kept", "unsynced-lost", "empty", "old"}, Default: "kept", Doc: "state of the disk at restart"},
 			{Name: "power", Doc: "the machine also loses power, so peers see timeouts instead of closed connections"},
 		},
 		Doc: "Kills a node and restarts it when the fault ends."},
-	{Name: "pause", Code: "F22", Scope: Nodes, Tiers: allTiers, Lasts: true, Hurts: true, Swarm: "pause random for 4s",
+	{Name: "pause", Code: "F22", Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "pause random for 4s",
 		Doc: "Suspends a node's process and resumes it when the fault ends."},
 	{Name: "twin", Code: "F30", Scope: Nodes, Tiers: socketTiers, Lasts: true,
 		Doc: "Starts a second process with a node's ID and a copy of its disk."},
@@ -74,15 +74,15 @@ var Verbs = []Verb{
 		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "1.5s", Doc: "delay added to each round trip"}},
 		Doc:  "Switches a node to a different release that reports slow client ping times."},
 
-	{Name: "cut", Code: "F3", Codes: map[string]string{"->": "F4"}, Scope: Neighbour, Tiers: allTiers, Lasts: true, Hurts: true, Swarm: "cut random <-> others for 20s",
+	{Name: "cut", Code: "F3", Codes: map[string]string{"->": "F4"}, Scope: Neighbour, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "cut random <-> others for 20s",
 		Doc: "Silently drops all traffic between two sides. Connections stay open."},
-	{Name: "flap", Code: "F13", Scope: Neighbour, Tiers: allTiers, Lasts: true, Hurts: true, As: "cut", Swarm: "flap random <-> others for 30s",
+	{Name: "flap", Code: "F13", Scope: Neighbour, Tiers: allTiers, Lasts: true, DisablesNode: true, As: "cut", Swarm: "flap random <-> others for 30s",
 		Args: []Arg{
 			{Name: "down", Kind: Duration, Min: 0.01, Max: 600, Default: "2s", Doc: "mean duration of a cut"},
 			{Name: "up", Kind: Duration, Min: 0.01, Max: 600, Default: "3s", Doc: "mean time between cuts"},
 		},
 		Doc: "Repeatedly cuts and restores the network between two sides."},
-	{Name: "swizzle-clog", Code: "F14", Scope: Nodes, Tiers: allTiers, Lasts: true, Hurts: true, As: "cut", Swarm: "swizzle-clog random for 20s",
+	{Name: "swizzle-clog", Code: "F14", Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, As: "cut", Swarm: "swizzle-clog random for 20s",
 		Args: []Arg{{Name: "step", Kind: Duration, Min: 0.01, Max: 60, Default: "1s", Doc: "interval between nodes"}},
 		Doc:  "Cuts off nodes one at a time and reconnects them in a different order."},
 	{Name: "slow-link", Code: "F1", Scope: Neighbour, Tiers: allTiers, Lasts: true, Swarm: "slow-link random for 1m latency=150ms jitter=100ms",
@@ -127,7 +127,7 @@ var Verbs = []Verb{
 
 	{Name: "drain", Code: "F82", Scope: Nodes, Tiers: allTiers, Lasts: true, Planned: true,
 		Doc: "Moves a node's sessions to other nodes. The node accepts no new sessions until the step ends."},
-	{Name: "restart", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, Hurts: true, Planned: true, Swarm: "restart random",
+	{Name: "restart", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, DisablesNode: true, Planned: true, Swarm: "restart random",
 		Doc: "Drains a node, stops it as SIGTERM would, and starts it again."},
 	{Name: "deploy", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, Planned: true, As: "restart",
 		Args: []Arg{
@@ -137,9 +137,9 @@ var Verbs = []Verb{
 		Doc: "Restarts all nodes in batches."},
 	{Name: "join", Code: "F42", Scope: NewNode, Tiers: allTiers, Slow: true, Planned: true,
 		Doc: "Adds a new node."},
-	{Name: "leave", Code: "F42", Scope: Nodes, Tiers: allTiers, Slow: true, Hurts: true, Planned: true,
+	{Name: "leave", Code: "F42", Scope: Nodes, Tiers: allTiers, Slow: true, DisablesNode: true, Planned: true,
 		Doc: "Drains a node and removes it from the cluster."},
-	{Name: "replace", Code: "F28", Scope: Nodes, Tiers: []Tier{S1}, Slow: true, Hurts: true,
+	{Name: "replace", Code: "F28", Scope: Nodes, Tiers: []Tier{S1}, Slow: true, DisablesNode: true,
 		Doc: "Kills and removes a node, and then adds a node with the same name, an empty disk and a new join token."},
 	{Name: "restore", Code: "F83", Tiers: socketTiers, Lasts: true, Planned: true,
 		Doc: "Backs up the ring and restores the backup when the step ends."},

@@ -211,7 +211,7 @@ func (p *process) wait() error {
 	select {
 	case <-p.done:
 		return nil
-	case <-time.After(driver.Patience):
+	case <-time.After(driver.ReadyTimeout):
 		return errors.New("stack: timed out waiting for a node to exit")
 	}
 }

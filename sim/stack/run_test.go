@@ -42,7 +42,7 @@ func playHere(name string) error {
 	if s, err = s.On(scenario.S1); err != nil {
 		return err
 	}
-	r := sim.Rehearsal{Run: Run, Scenario: s, Seed: 1, Config: config.Default()}
+	r := sim.Simulation{Run: Run, Scenario: s, Seed: 1, Config: config.Default()}
 	return r.Do(context.Background()).Result.WriteJSON(os.Stdout)
 }
 

@@ -27,7 +27,7 @@ func BenchmarkRun(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			s := &scenario.Scenario{Name: "quiet", Nodes: 3, Length: length, Tiers: []scenario.Tier{scenario.S1},
-				Clients: []scenario.Crowd{{Count: c.clients, Kind: "sdk", Channels: 60, Each: 2, History: true}},
+				Clients: []scenario.ClientGroup{{Count: c.clients, Kind: "sdk", Channels: 60, Each: 2, History: true}},
 				Apps:    []scenario.App{{Rate: c.rate, Size: 100}}, Set: map[string]string{"cluster.leader_timeout": c.leader}}
 			for b.Loop() {
 				if err := Run(b.Context(), s, 1, config.Default(), event.NewLog(func() time.Duration { return 0 })); err != nil {

@@ -104,8 +104,8 @@ func (w *world) run(ctx context.Context, cfg config.Config, log *event.Log) (err
 		return err
 	}
 	w.driver = driver.New(ctx, driver.Config{Tier: w, Scenario: w.scenario, Seed: w.seed, Log: log, Verbs: w.verbs(), Token: adminToken,
-		Transport: &http.Transport{DialContext: w.net.Host("ops").DialContext, MaxIdleConnsPerHost: 2, DisableCompression: true},
-		LookEvery: time.Second, CountEvery: time.Minute, DeployPause: time.Second})
+		Transport:     &http.Transport{DialContext: w.net.Host("ops").DialContext, MaxIdleConnsPerHost: 2, DisableCompression: true},
+		ReadyInterval: time.Second, MetricsInterval: time.Minute, DeployPause: time.Second})
 	defer func() { err = errors.Join(err, w.driver.Close(endProcess)) }()
 	if err := w.driver.Open(); err != nil {
 		return err
@@ -152,7 +152,7 @@ func (w *world) skipJitter(ctx context.Context) error {
 	if w.scenario.Random != nil || slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Verb == "ragged" }) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, driver.Patience)
+	ctx, cancel := context.WithTimeout(ctx, driver.ReadyTimeout)
 	defer cancel()
 	_, err := w.driver.Admin().SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false}) // zero selects the default for the other fields
 	return err
@@ -170,7 +170,7 @@ func (w *world) newNode(number int) *driver.Node {
 
 // Join implements driver.Tier.
 func (w *world) Join(ctx context.Context, number int) (*driver.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, driver.Patience)
+	ctx, cancel := context.WithTimeout(ctx, driver.ReadyTimeout)
 	defer cancel()
 	token, err := w.driver.Admin().CreateToken(ctx, api.CreateToken{Uses: new(uint32), Voter: true, TTLSeconds: 3600})
 	if err != nil {

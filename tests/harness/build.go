@@ -40,8 +40,8 @@ func compilerFlags() []string {
 	return nil
 }
 
-// StoryBinary returns the path of the hawser binary under test, building it on first use.
-func StoryBinary(t testing.TB) string {
+// HawserBinary returns the path of the hawser binary under test, building it on first use.
+func HawserBinary(t testing.TB) string {
 	t.Helper()
 	if testkit.RaceEnabled {
 		return compiled(t, raceBuild)

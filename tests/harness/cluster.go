@@ -245,8 +245,8 @@ func (c *Cluster) Admin() *adminclient.Client {
 	return NewAdmin(c.T, adminclient.Config{URLs: urls, HTTP: Web, Attempts: 20})
 }
 
-// Ask returns an admin client that uses only this node and does not retry.
-func (n *Node) Ask() *adminclient.Client {
+// AdminClient returns an admin client that uses only this node and does not retry.
+func (n *Node) AdminClient() *adminclient.Client {
 	n.T.Helper()
 	return NewAdmin(n.T, adminclient.Config{URLs: []string{"http://" + n.Process.Admin}, HTTP: Web, Attempts: 1})
 }
@@ -266,7 +266,7 @@ var Stale = adminclient.Consistency("stale")
 
 // View returns the node's view of the ring, or nil if the node does not respond.
 func (n *Node) View(ctx context.Context) *ring.View {
-	update, err := n.Ask().RingUpdate(ctx, 0, 0)
+	update, err := n.AdminClient().RingUpdate(ctx, 0, 0)
 	if err != nil || update.GetState() == nil {
 		return nil
 	}

@@ -223,8 +223,8 @@ func (w *Crowd) SessionsByNode() map[string]int {
 	return count
 }
 
-// Forget clears the recorded state changes and resubscriptions of all listeners.
-func (w *Crowd) Forget() {
+// ResetEvents clears the recorded state changes and resubscriptions of all listeners.
+func (w *Crowd) ResetEvents() {
 	for _, l := range w.Listeners {
 		l.resetEvents()
 	}

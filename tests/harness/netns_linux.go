@@ -34,7 +34,7 @@ func StartMachines(t *testing.T, settings ...string) *Machines {
 	t.Helper()
 	needNamespaces(t)
 	v := &Machines{T: t, name: fmt.Sprintf("ht%d", os.Getpid()%1_000_000), Subnet: freeSubnet(t), dir: t.TempDir()}
-	v.environ = append(cleanEnviron(), "HAWSER="+StoryBinary(t), "DIR="+v.dir, "NAME="+v.name, "SUBNET="+v.Subnet,
+	v.environ = append(cleanEnviron(), "HAWSER="+HawserBinary(t), "DIR="+v.dir, "NAME="+v.name, "SUBNET="+v.Subnet,
 		"SETTINGS="+strings.Join(settings, "\n"))
 	t.Cleanup(func() {
 		out, err := v.command(context.WithoutCancel(t.Context()), "down").CombinedOutput()
@@ -115,7 +115,7 @@ func (v *Machines) Nodes() map[string]api.Node {
 
 // NodesAt returns the node list from node n, queried from inside its namespace.
 func (v *Machines) NodesAt(n int) map[string]api.Node {
-	return v.decode(v.command(v.T.Context(), "exec", fmt.Sprint(n), StoryBinary(v.T), "node", "ls", "-o", "json", "--timeout", "5s",
+	return v.decode(v.command(v.T.Context(), "exec", fmt.Sprint(n), HawserBinary(v.T), "node", "ls", "-o", "json", "--timeout", "5s",
 		"--admin", fmt.Sprintf("https://%s.%d:8090", v.Subnet, n), "--ca", filepath.Join(v.dir, "pki", "ca.crt"),
 		"--token-file", filepath.Join(v.dir, "secrets", "admin.token")))
 }

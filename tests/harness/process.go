@@ -57,8 +57,8 @@ type Process struct {
 	NATS        string // URL
 
 	// Owned by awaitExit until exited is closed.
-	Code int
-	Told bool // the test has checked the exit code
+	Code        int
+	ExitChecked bool // the test has checked the exit code
 }
 
 // Start starts a node and waits until it is ready. The node is stopped when the test ends.
@@ -87,7 +87,7 @@ func Launch(t *testing.T, s Setup) *Process {
 	case s.Plain:
 		s.Binary = loadBinary(t)
 	default:
-		s.Binary = StoryBinary(t)
+		s.Binary = HawserBinary(t)
 	}
 	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors, exited: make(chan struct{})}
 	h.Configure(s.Config)
@@ -115,7 +115,7 @@ func Launch(t *testing.T, s Setup) *Process {
 // Run runs a hawser subcommand to completion.
 func Run(t *testing.T, environ []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	return RunBinary(t, StoryBinary(t), environ, args...)
+	return RunBinary(t, HawserBinary(t), environ, args...)
 }
 
 // RunBinary is like Run, but uses the given binary.
@@ -202,7 +202,7 @@ func signal(t testing.TB, p *os.Process, s os.Signal) {
 func (h *Process) Exit() int {
 	h.T.Helper()
 	testkit.Eventually(h.T, "hawser exits", h.Gone)
-	h.Told = true
+	h.ExitChecked = true
 	return h.Code
 }
 
@@ -232,7 +232,7 @@ func (h *Process) finish() {
 		}
 	}
 	<-h.exited
-	if !h.Told && h.Code != 0 {
+	if !h.ExitChecked && h.Code != 0 {
 		h.T.Errorf("exit code %d, want 0", h.Code)
 	}
 	for _, complaint := range h.Log.Complaints(h.errors) {
@@ -399,9 +399,9 @@ func (j *Log) Complaints(allowed []string) (all []string) {
 	return all
 }
 
-// WantCalm fails the test for each WARN or ERROR record, and for any output that is not a
+// WantCleanLog fails the test for each WARN or ERROR record, and for any output that is not a
 // JSON log record.
-func (h *Process) WantCalm(what string) {
+func (h *Process) WantCleanLog(what string) {
 	h.T.Helper()
 	for _, line := range h.Log.lines() {
 		var fields struct{ Level string }

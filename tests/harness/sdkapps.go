@@ -137,8 +137,8 @@ func (a *SDKApp) Least(channel string) uint64 {
 	return n
 }
 
-// Said returns the last number that the program published, or 0 if it is still publishing.
-func (a *SDKApp) Said() uint64 {
+// LastPublished returns the last number that the program published, or 0 if it is still publishing.
+func (a *SDKApp) LastPublished() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.last
@@ -151,8 +151,8 @@ func (a *SDKApp) Refusals() []uint64 {
 	return slices.Clone(a.refused)
 }
 
-// Forgive excludes the given numbers from the loss check.
-func (a *SDKApp) Forgive(channel string, numbers []uint64) {
+// IgnoreMissing excludes the given numbers from the loss check.
+func (a *SDKApp) IgnoreMissing(channel string, numbers []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, heard := range a.received {

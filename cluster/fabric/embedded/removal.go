@@ -15,22 +15,22 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// StayError explains why a server cannot be removed from the JetStream cluster yet.
-type StayError struct {
+// RemovalBlockedError explains why a server cannot be removed from the JetStream cluster yet.
+type RemovalBlockedError struct {
 	Reason string
-	// Loses is true if removing the server would lose publications that no other running
+	// LosesData is true if removing the server would lose publications that no other running
 	// server has. The removal is blocked until another server has them or the operator
 	// abandons them.
-	Loses bool
-	// Soon is true if the removal is in progress or is waiting for a leader election.
-	Soon bool
+	LosesData bool
+	// InProgress is true if the removal is in progress or is waiting for a leader election.
+	InProgress bool
 }
 
 // Error implements the error interface.
-func (e *StayError) Error() string { return e.Reason }
+func (e *RemovalBlockedError) Error() string { return e.Reason }
 
-// Expulsion holds the options for removing a server from the JetStream cluster.
-type Expulsion struct {
+// RemovalOptions holds the options for removing a server from the JetStream cluster.
+type RemovalOptions struct {
 	// Abandon allows the loss of data that only this server has.
 	Abandon bool
 	// DryRun only checks whether the server can be removed.
@@ -42,10 +42,10 @@ type Expulsion struct {
 	Peer string
 }
 
-// Expel removes a former node's server from the JetStream cluster and from every stream.
+// RemoveServer removes a former node's server from the JetStream cluster and from every stream.
 // user is a connection in the account that owns the streams. See the method of the same
 // name on fabric.Fabric for details.
-func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Expulsion) error {
+func (e *Server) RemoveServer(ctx context.Context, user *nats.Conn, node string, how RemovalOptions) error {
 	group, peer := e.Group([]string{node}), cmp.Or(how.Peer, PeerID(node))
 	if group == nil {
 		return nil
@@ -56,7 +56,7 @@ func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Ex
 	}
 	e.removalMu.Lock()
 	defer e.removalMu.Unlock()
-	x := &removal{Expulsion: how, node: node, peer: peer, up: target.Up, group: group, server: e, user: user}
+	x := &removal{RemovalOptions: how, node: node, peer: peer, up: target.Up, group: group, server: e, user: user}
 	var err error
 	if x.system, err = e.connectSystem(); err != nil {
 		return fmt.Errorf("fabric: cannot connect to the embedded NATS server: %w", err)
@@ -72,7 +72,7 @@ func (e *Server) Expel(ctx context.Context, user *nats.Conn, node string, how Ex
 
 // A removal is one attempt to remove a server.
 type removal struct {
-	Expulsion
+	RemovalOptions
 	node   string
 	peer   string
 	up     bool
@@ -123,7 +123,7 @@ func (x *removal) run(ctx context.Context) error {
 		if err := x.requestLeader(ctx, apiServerEvacuate, map[string]string{"peer": x.node, "peer_id": x.peer}); err != nil {
 			return err
 		}
-		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server on %s is moving its replicas of these streams to other servers: %s", x.node, strings.Join(held, ", "))}
+		return &RemovalBlockedError{InProgress: true, Reason: fmt.Sprintf("the NATS server on %s is moving its replicas of these streams to other servers: %s", x.node, strings.Join(held, ", "))}
 	}
 	if x.Prepare {
 		return nil
@@ -132,7 +132,7 @@ func (x *removal) run(ctx context.Context) error {
 		if err := x.requestLeader(ctx, apiMetaStepDown, nil); err != nil {
 			return err
 		}
-		return &StayError{Soon: true, Reason: fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node)}
+		return &RemovalBlockedError{InProgress: true, Reason: fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node)}
 	}
 	return x.requestLeader(ctx, apiServerRemove, map[string]string{"peer": x.node, "peer_id": x.peer})
 }
@@ -141,7 +141,7 @@ func (x *removal) run(ctx context.Context) error {
 func (x *removal) checkSafe(streams []listedStream) error {
 	left := len(x.group.Servers) - 1
 	if x.up && x.group.Up()-1 < left/2+1 {
-		return &StayError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start them, or first remove any that are permanently lost",
+		return &RemovalBlockedError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start them, or first remove any that are permanently lost",
 			x.node, x.group.Up()-1, left)}
 	}
 	if x.Abandon || x.up { // a running server moves its replicas away first
@@ -156,7 +156,7 @@ func (x *removal) checkSafe(streams []listedStream) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return &StayError{Loses: true, Reason: fmt.Sprintf("the NATS server on %s has publications that no running server has, in these streams: %s; start %[1]s or another server with a replica",
+	return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("the NATS server on %s has publications that no running server has, in these streams: %s; start %[1]s or another server with a replica",
 		x.node, strings.Join(lost, ", "))}
 }
 
@@ -167,11 +167,11 @@ func (x *removal) checkSafe(streams []listedStream) error {
 func (x *removal) forceElection(ctx context.Context) error {
 	all, up := len(x.group.Servers), x.group.Up()
 	if up >= x.group.Quorum {
-		return &StayError{Soon: true, Reason: "the NATS servers are electing a leader"}
+		return &RemovalBlockedError{InProgress: true, Reason: "the NATS servers are electing a leader"}
 	}
 	enough := all - all/2
 	if up < enough && !x.Abandon {
-		return &StayError{Loses: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the others may have publications that exist nowhere else; start more servers", up, all)}
+		return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the others may have publications that exist nowhere else; start more servers", up, all)}
 	}
 	if x.DryRun || x.Prepare {
 		return nil
@@ -189,7 +189,7 @@ func (x *removal) forceElection(ctx context.Context) error {
 			return fmt.Errorf("fabric: cannot force a NATS leader election: %w", err)
 		}
 	}
-	return &StayError{Soon: true, Reason: fmt.Sprintf("%d of %d NATS servers are electing a leader without the offline servers", up, all)}
+	return &RemovalBlockedError{InProgress: true, Reason: fmt.Sprintf("%d of %d NATS servers are electing a leader without the offline servers", up, all)}
 }
 
 // requestLeader sends a request to the JetStream leader.

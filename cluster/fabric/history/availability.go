@@ -39,10 +39,10 @@ func (h *History) Faults(isUp func(server string) (up, known bool)) (all []Fault
 
 func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
 	state, age := s.Report(), s.age()
-	copies := state.Copies.WithLiveness(isUp)
+	copies := state.Replicas.WithLiveness(isUp)
 	_, heard := isUp(copies.Leader)
 	external := len(copies.Replicas) > 1 && !heard // external servers send no heartbeats, so they must be polled
-	if state.Err == nil && (copies.IsWorse(state.Copies, age) || external && age >= streams.BrokenCheck) {
+	if state.Err == nil && (copies.IsWorse(state.Replicas, age) || external && age >= streams.BrokenCheck) {
 		s.ScheduleCheck()
 	}
 	if up, all := copies.Up(), len(copies.Replicas); all > 0 && 2*up <= all {

@@ -165,7 +165,7 @@ func (f *fetch) cursor() uint64 {
 	return f.from
 }
 
-func (f *fetch) handleResponse(a streams.Answer) {
+func (f *fetch) handleResponse(a streams.Response) {
 	page := a.Messages
 	if a.Err == nil && len(f.messages) > 0 {
 		if len(page) == 0 || page[0].Seq != f.cursor() {

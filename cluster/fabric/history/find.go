@@ -83,7 +83,7 @@ func (q *findQuery) read() {
 	}, q.handleResponse)
 }
 
-func (q *findQuery) handleResponse(a streams.Answer) {
+func (q *findQuery) handleResponse(a streams.Response) {
 	if a.Err != nil || len(a.Messages) == 0 {
 		q.complete(StoredPublication{}, a.Err)
 		return

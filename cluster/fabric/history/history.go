@@ -153,7 +153,7 @@ type StreamState struct {
 	Bytes    uint64
 	FirstSeq uint64
 	LastSeq  uint64
-	Copies   streams.Copies
+	Replicas streams.ReplicaSet
 	Err      error // why the stream is unusable, or nil
 }
 
@@ -165,8 +165,8 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 	}
 	for _, s := range h.All() {
 		state := s.Report()
-		found, age := state.Copies, s.age()
-		if state.Copies = found.WithLiveness(isUp); state.Err == nil && state.Copies.IsWorse(found, age) {
+		found, age := state.Replicas, s.age()
+		if state.Replicas = found.WithLiveness(isUp); state.Err == nil && state.Replicas.IsWorse(found, age) {
 			s.wake()
 		}
 		all = append(all, state)

@@ -92,10 +92,10 @@ func (q *lastBatcher) send(batch []lastRequest, epoch string, err *status.Error)
 	if q.knownSubject != "" && !asked[q.knownSubject] {
 		request.MultiLast = append(request.MultiLast, q.knownSubject)
 	}
-	q.reader.get(q.stream, request, func(a streams.Answer) { q.handleResponse(batch, epoch, a) })
+	q.reader.get(q.stream, request, func(a streams.Response) { q.handleResponse(batch, epoch, a) })
 }
 
-func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a streams.Answer) {
+func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a streams.Response) {
 	if now, _ := q.stream.Current(); a.Err == nil && now != epoch {
 		a.Err = status.ErrNoStream // the epoch has changed, so retry
 	}

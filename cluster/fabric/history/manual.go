@@ -13,14 +13,14 @@ import (
 // Responses may arrive later or not at all.
 type Wire interface {
 	// Read performs a direct get.
-	Read(stream string, q streams.Query, answer func(streams.Answer))
-	// Look requests the state of a stream. If renew is not empty and equals the stream's
+	Read(stream string, q streams.Query, answer func(streams.Response))
+	// StreamInfo requests the state of a stream. If renew is not empty and equals the stream's
 	// epoch, the stream has lost its latest messages and must be given a new epoch.
-	Look(stream, renew string, answer func(StreamLook, bool))
+	StreamInfo(stream, renew string, answer func(StreamInfo, bool))
 }
 
-// StreamLook is the state of a simulated stream.
-type StreamLook struct {
+// StreamInfo is the state of a simulated stream.
+type StreamInfo struct {
 	Epoch             string
 	Created           time.Time
 	FirstSeq, LastSeq uint64
@@ -124,7 +124,7 @@ func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	if !m.history.Link.IsConnected() {
 		return l.due
 	}
-	m.wire.Look(l.stream.Name, renew, func(s StreamLook, ok bool) {
+	m.wire.StreamInfo(l.stream.Name, renew, func(s StreamInfo, ok bool) {
 		switch {
 		case l.due.IsZero() || l.number != number: // the check has already timed out
 		case !ok:
@@ -150,7 +150,7 @@ func (m *Manual) finishCheck(l *manualChecker, v CheckResult, err error) {
 func (m *Manual) read(g *get) error {
 	r := m.history.Reader
 	id := g.id
-	m.wire.Read(g.stream.Name, g.request, func(a streams.Answer) {
+	m.wire.Read(g.stream.Name, g.request, func(a streams.Response) {
 		r.Do(func() {
 			if r.inFlight[id] == nil {
 				return // the request has already timed out

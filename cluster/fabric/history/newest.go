@@ -53,7 +53,7 @@ func (p *page) findNewest() {
 // thousand messages and return only a few.
 func (p *page) countBeyond() {
 	request := streams.Query{Seq: p.query.before, NextFor: p.query.subject, Batch: 1}
-	p.reader.get(p.stream, request, func(a streams.Answer) {
+	p.reader.get(p.stream, request, func(a streams.Response) {
 		if a.Err != nil || len(a.Messages) == 0 {
 			p.retryStep(cmp.Or(a.Err, status.ErrReadBroken), p.findNewest)
 			return
@@ -68,10 +68,10 @@ func (p *page) countBeyond() {
 func (p *page) probe(seq uint64) {
 	p.span.probes++
 	request := streams.Query{Seq: seq, NextFor: p.query.subject, Batch: 1}
-	p.reader.get(p.stream, request, func(a streams.Answer) { p.handleProbe(seq, a) })
+	p.reader.get(p.stream, request, func(a streams.Response) { p.handleProbe(seq, a) })
 }
 
-func (p *page) handleProbe(seq uint64, a streams.Answer) {
+func (p *page) handleProbe(seq uint64, a streams.Response) {
 	if a.Err != nil {
 		p.retryStep(a.Err, func() { p.probe(seq) })
 		return

@@ -181,7 +181,7 @@ func (p *page) read() {
 // handleResponse processes one read response. Every response after the first must start
 // with the last message of the previous one, which proves that nothing was removed in
 // between.
-func (p *page) handleResponse(a streams.Answer) {
+func (p *page) handleResponse(a streams.Response) {
 	messages := a.Messages
 	switch {
 	case a.Err != nil:
@@ -202,7 +202,7 @@ func (p *page) handleResponse(a streams.Answer) {
 // proveNoGap determines whether messages after since are missing, when there is no message
 // at since itself. A negative result is retried, because a lagging replica briefly looks
 // like a stream that has lost its latest messages.
-func (p *page) proveNoGap(a streams.Answer) {
+func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
 	p.reader.proveNoGap(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
 		switch {

@@ -62,13 +62,13 @@ func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, posi
 		done(true, nil)
 	default:
 		next := streams.Query{Seq: position + 1, Batch: 1}
-		r.get(s, next, func(a streams.Answer) { done(isFarFromExpiry(a, v.maxAge, r.Now())) })
+		r.get(s, next, func(a streams.Response) { done(isFarFromExpiry(a, v.maxAge, r.Now())) })
 	}
 }
 
 // isFarFromExpiry reports whether the first message in a, which may belong to any channel,
 // is more than maxClockSkew away from expiring.
-func isFarFromExpiry(a streams.Answer, maxAge time.Duration, now time.Time) (bool, *status.Error) {
+func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (bool, *status.Error) {
 	if a.Err == nil && len(a.Messages) == 0 {
 		a.Err = status.ErrReadBroken // the replica lags or the message was just removed, so retry
 	}
@@ -83,7 +83,7 @@ func isFarFromExpiry(a streams.Answer, maxAge time.Duration, now time.Time) (boo
 // different message now has that sequence number. It is true if the message is unchanged or
 // has been removed. Compare must be called on readLoop, and calls done there.
 func (r *Reader) Compare(s *Stream, subject string, seq uint64, time string, done func(same bool, err *status.Error)) {
-	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Answer) {
+	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Response) {
 		other := len(a.Messages) > 0 && a.Messages[0].Seq == seq && a.Messages[0].Time != time
 		done(!other, a.Err)
 	})

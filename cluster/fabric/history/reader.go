@@ -72,8 +72,8 @@ type get struct {
 	due     time.Time
 	ended   bool
 
-	reply streams.Reply
-	done  func(streams.Answer)
+	reply streams.ResponseBuilder
+	done  func(streams.Response)
 }
 
 func newReader(cfg Config, l *bus.Link) *Reader {
@@ -218,14 +218,14 @@ func (r *Reader) parseHeaders(h nats.Header) (*clientv1.Sender, map[string]strin
 }
 
 // get queues a direct get. done is called on readLoop.
-func (r *Reader) get(s *Stream, request streams.Query, done func(streams.Answer)) {
+func (r *Reader) get(s *Stream, request streams.Query, done func(streams.Response)) {
 	r.getWithParser(s, request, r.parseHeaders, done)
 }
 
 // getWithParser is like get, but uses a custom function to parse the headers of each
 // message.
-func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Answer)) {
-	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.Reply{Headers: headers}})
+func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Response)) {
+	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.ResponseBuilder{Headers: headers}})
 }
 
 // sendQueued sends as many queued requests as the rate limit allows.
@@ -241,7 +241,7 @@ func (r *Reader) sendQueued(now time.Time) {
 func (r *Reader) start(g *get, now time.Time) {
 	r.Gets.Add(1)
 	if !r.link.IsConnected() {
-		r.finish(g, streams.Answer{Err: status.ErrDown})
+		r.finish(g, streams.Response{Err: status.ErrDown})
 		return
 	}
 	r.next++
@@ -249,7 +249,7 @@ func (r *Reader) start(g *get, now time.Time) {
 	r.inFlight[g.id] = g
 	r.started = append(r.started, g)
 	if err := r.request(g); err != nil {
-		r.finish(g, streams.Answer{Err: status.OfPublish(err)})
+		r.finish(g, streams.Response{Err: status.OfPublish(err)})
 	}
 }
 
@@ -274,13 +274,13 @@ func (r *Reader) handleReply(m *nats.Msg) {
 	}
 }
 
-func (r *Reader) finish(g *get, a streams.Answer) {
+func (r *Reader) finish(g *get, a streams.Response) {
 	if g.ended {
 		return
 	}
 	g.ended = true
 	delete(r.inFlight, g.id)
-	g.reply = streams.Reply{}
+	g.reply = streams.ResponseBuilder{}
 	if a.Err != nil {
 		r.Failures.Add(1)
 	}
@@ -296,7 +296,7 @@ func (r *Reader) expire(now time.Time) {
 		g := r.started[0]
 		r.started[0] = nil
 		r.started = r.started[1:]
-		r.finish(g, streams.Answer{Err: status.ErrReadTimeout})
+		r.finish(g, streams.Response{Err: status.ErrReadTimeout})
 	}
 }
 
@@ -305,7 +305,7 @@ func (r *Reader) failAll(why *status.Error) {
 	all := append(r.started, r.queue...)
 	r.started, r.queue = nil, nil
 	for _, g := range all {
-		r.finish(g, streams.Answer{Err: why})
+		r.finish(g, streams.Response{Err: why})
 	}
 }
 

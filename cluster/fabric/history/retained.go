@@ -71,7 +71,7 @@ func (q *retainedQuery) start() {
 	})
 }
 
-func (q *retainedQuery) handleOldest(a streams.Answer) {
+func (q *retainedQuery) handleOldest(a streams.Response) {
 	if a.Err == nil && len(a.Messages) > 0 {
 		oldest := a.Messages[0]
 		q.retained.Messages, q.retained.FirstSeq, q.retained.FirstTime = a.Pending+1, oldest.Seq, storedAt(oldest.Time)

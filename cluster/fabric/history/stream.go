@@ -47,7 +47,7 @@ type Stream struct {
 	info         jetstream.StreamState // as of the last successful check
 	checkedAt    time.Time             // time of the last successful check
 	scheduledAt  time.Time             // when ScheduleCheck last triggered a check
-	replicas     streams.Copies        // as of the last successful check
+	replicas     streams.ReplicaSet    // as of the last successful check
 	maxMessages  int64                 // message limit per channel, as of the last successful check
 	problem      error                 // error from the last check, or nil
 	failingSince time.Time             // when checks started failing, excluding time without NATS
@@ -64,7 +64,7 @@ type CheckResult struct {
 	epoch       string
 	created     time.Time
 	State       jetstream.StreamState
-	replicas    streams.Copies
+	replicas    streams.ReplicaSet
 	maxAge      time.Duration
 	maxMessages int64 // per channel
 }
@@ -428,7 +428,7 @@ func (s *Stream) Report() StreamState {
 	defer s.mu.Unlock()
 	r := StreamState{
 		Pattern: s.Class.Pattern, Stream: s.Name, Epoch: s.epoch,
-		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Copies: s.replicas,
+		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Replicas: s.replicas,
 	}
 	switch {
 	case s.problem != nil:

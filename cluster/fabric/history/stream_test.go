@@ -226,18 +226,18 @@ func TestStreamWithoutLeaderIsNotBelieved(t *testing.T) {
 // lags, which is no proof of a loss.
 func TestProofByAgeNeedsTheMessage(t *testing.T) {
 	now := time.Now()
-	stored := func(age time.Duration) streams.Answer {
-		return streams.Answer{Messages: []streams.Message{{Time: now.Add(-age).Format(time.RFC3339Nano)}}}
+	stored := func(age time.Duration) streams.Response {
+		return streams.Response{Messages: []streams.Message{{Time: now.Add(-age).Format(time.RFC3339Nano)}}}
 	}
 	for name, c := range map[string]struct {
-		answer streams.Answer
+		answer streams.Response
 		proven bool
 		err    *status.Error
 	}{
 		"young":     {stored(time.Minute), true, nil},
 		"old":       {stored(time.Hour), false, nil},
-		"none":      {streams.Answer{}, false, status.ErrReadBroken},
-		"no answer": {streams.Answer{Err: status.ErrReadTimeout}, false, status.ErrReadTimeout},
+		"none":      {streams.Response{}, false, status.ErrReadBroken},
+		"no answer": {streams.Response{Err: status.ErrReadTimeout}, false, status.ErrReadTimeout},
 	} {
 		if proven, err := isFarFromExpiry(c.answer, time.Hour, now); proven != c.proven || err != c.err {
 			t.Errorf("%s: got %v, %v, want %v, %v", name, proven, err, c.proven, c.err)

@@ -108,7 +108,7 @@ func (w *sweep) readPage() {
 	w.reader.get(w.stream, request, w.handleResponse)
 }
 
-func (w *sweep) handleResponse(a streams.Answer) {
+func (w *sweep) handleResponse(a streams.Response) {
 	page := a.Messages
 	if a.Err == nil && w.started {
 		if len(page) == 0 || page[0].Seq != w.cursor {

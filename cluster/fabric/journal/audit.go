@@ -13,9 +13,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Account summarizes one segment of the journal, as found by Audit.
-type Account struct {
-	Chapter
+// SegmentReport summarizes one segment of the journal, as found by Audit.
+type SegmentReport struct {
+	Segment
 	State     string            // open, fenced or sealed
 	Opened    uint64            // connections opened, according to the last batch
 	Closed    uint64            // connections closed, according to the last batch
@@ -31,34 +31,34 @@ type Account struct {
 const maxFaults = 10
 
 // Open returns the number of connections that are still open.
-func (a *Account) Open() uint64 { return a.Opened - a.Closed - a.Forgotten }
+func (a *SegmentReport) Open() uint64 { return a.Opened - a.Closed - a.Forgotten }
 
 // Audit reads the entire stream and verifies that each connection was opened once and
 // closed at most once. It blocks until it has finished. It returns an error if a read
 // fails, or an error with code 503 if too many scans are already running.
-func (j *Journal) Audit(ctx context.Context) ([]*Account, error) {
-	books, amended := make(map[Chapter]*auditor), make(map[Chapter][]string)
+func (j *Journal) Audit(ctx context.Context) ([]*SegmentReport, error) {
+	books, amended := make(map[Segment]*auditor), make(map[Segment][]string)
 	err := j.scanAll(ctx, func(b *storedBatch) error {
-		c := Chapter{b.batch.GetNode(), b.batch.GetIncarnation()}
+		c := Segment{b.batch.GetNode(), b.batch.GetIncarnation()}
 		if books[c] == nil {
 			books[c] = newAuditor(c, b.batch)
 		}
 		books[c].addBatch(b.batch)
 		for prior, r := range amendments(b.batch) {
-			amended[prior.Chapter] = append(amended[prior.Chapter], amendedCause(r))
+			amended[prior.Segment] = append(amended[prior.Segment], amendedCause(r))
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	var all []*Account
+	var all []*SegmentReport
 	for _, b := range books {
 		b.finish()
-		b.amendCauses(amended[b.Chapter])
-		all = append(all, &b.Account)
+		b.amendCauses(amended[b.Segment])
+		all = append(all, &b.SegmentReport)
 	}
-	slices.SortFunc(all, func(a, b *Account) int {
+	slices.SortFunc(all, func(a, b *SegmentReport) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Incarnation, b.Incarnation))
 	})
 	return all, nil
@@ -90,7 +90,7 @@ func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*
 
 // An auditor verifies one segment, record by record.
 type auditor struct {
-	Account
+	SegmentReport
 	baseOpened uint64 // connections opened in batches that are no longer retained
 	baseClosed uint64 // connections closed in those batches
 	next       uint64 // expected number of the next batch
@@ -99,8 +99,8 @@ type auditor struct {
 	closedBits []uint64 // bitmap of closed connections
 }
 
-func newAuditor(c Chapter, first *clusterv1.JournalBatch) *auditor {
-	b := &auditor{Account: Account{Chapter: c, Causes: make(map[string]uint64), First: time.UnixMilli(first.GetTimeMs())}, next: first.GetNumber()}
+func newAuditor(c Segment, first *clusterv1.JournalBatch) *auditor {
+	b := &auditor{SegmentReport: SegmentReport{Segment: c, Causes: make(map[string]uint64), First: time.UnixMilli(first.GetTimeMs())}, next: first.GetNumber()}
 	b.Trimmed = first.GetNumber() > 1
 	var opens, closes uint64
 	for _, r := range first.GetRecords() {
@@ -191,9 +191,9 @@ func stateName(s clusterv1.JournalState) string {
 	return "open"
 }
 
-// Happening is one journal record of a session, together with its segment and its writer.
-type Happening struct {
-	Chapter
+// SessionRecord is one journal record of a session, together with its segment and its writer.
+type SessionRecord struct {
+	Segment
 	Writer string // differs from Node if another node closed the connection as lost
 	Record *clusterv1.JournalRecord
 	Break  cause.Break // why the TCP connection failed; close records only
@@ -207,16 +207,16 @@ type Happening struct {
 // are kept.
 const maxSessionRecords = 1000
 
-// Autopsy returns the journal records of a session in chronological order. more is true if
+// SessionHistory returns the journal records of a session in chronological order. more is true if
 // older records were omitted. It blocks and fails in the same way as Audit.
-func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []Happening, more bool, err error) {
+func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (found []SessionRecord, more bool, err error) {
 	breaks := make(map[connKey]cause.Break) // only for this session's connections
 	amended := make(map[connKey]*clusterv1.JournalRecord)
 	err = j.scanAll(ctx, func(b *storedBatch) error {
-		chapter := Chapter{b.batch.GetNode(), b.batch.GetIncarnation()}
+		chapter := Segment{b.batch.GetNode(), b.batch.GetIncarnation()}
 		for _, r := range b.batch.GetRecords() {
 			if r.GetTenant() == tenant && r.GetSession() == session {
-				found = append(found, Happening{Chapter: chapter, Writer: b.batch.GetWriter(), Record: r})
+				found = append(found, SessionRecord{Segment: chapter, Writer: b.batch.GetWriter(), Record: r})
 				c := connKey{chapter, r.GetConn()}
 				breaks[c] = max(breaks[c], cause.BreakNone) // a break may precede its close record
 			}
@@ -239,12 +239,12 @@ func (j *Journal) Autopsy(ctx context.Context, tenant, session string) (found []
 	})
 	for i, h := range found {
 		if h.Record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
-			found[i].Break = breaks[connKey{h.Chapter, h.Record.GetConn()}]
+			found[i].Break = breaks[connKey{h.Segment, h.Record.GetConn()}]
 		}
 	}
 	found = amendHistory(found, amended)
 	// Nodes write concurrently, so stream order is not chronological.
-	slices.SortStableFunc(found, func(a, b Happening) int {
+	slices.SortStableFunc(found, func(a, b SessionRecord) int {
 		return cmp.Compare(a.Record.GetTimeMs(), b.Record.GetTimeMs())
 	})
 	if len(found) > maxSessionRecords {

@@ -5,11 +5,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Explain records why a TCP connection failed, if that becomes known after its close was
+// RecordBreak records why a TCP connection failed, if that becomes known after its close was
 // recorded. It does not block. The information is dropped and counted in Stats.Unexplained
 // if the connection belongs to an earlier segment, its open record is still queued, or
 // Config.Queue is exceeded.
-func (j *Journal) Explain(t *Ticket, how cause.Break) {
+func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 	j.mu.Lock()
 	ok := t.segment != nil && t.segment == j.current && len(j.breaks) < j.cfg.Queue
 	if ok {

@@ -17,13 +17,13 @@ func TestExplain(t *testing.T) {
 	for _, session := range []string{"broken", "behind", "whole"} {
 		tickets[session] = connect(t, j, session)
 	}
-	j.Explain(tickets["behind"], cause.BreakUnread) // as where many records wait before the close
+	j.RecordBreak(tickets["behind"], cause.BreakUnread) // as where many records wait before the close
 	for session, ticket := range tickets {
-		j.Shut(ticket, closeRecord(session, cause.Kicked))
+		j.RecordClose(ticket, closeRecord(session, cause.Kicked))
 	}
-	j.Explain(tickets["broken"], cause.BreakUnread)
+	j.RecordBreak(tickets["broken"], cause.BreakUnread)
 	told := func(session string) (how []cause.Break) {
-		found, _, err := j.Autopsy(t.Context(), "acme", session)
+		found, _, err := j.SessionHistory(t.Context(), "acme", session)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +46,7 @@ func TestExplain(t *testing.T) {
 		t.Errorf("the audit: got %v, %v, want one account without faults", all, err)
 	}
 	j.Begin(2)
-	j.Explain(tickets["whole"], cause.BreakUnread)
+	j.RecordBreak(tickets["whole"], cause.BreakUnread)
 	if n := j.Stats().Unexplained; n != 1 {
 		t.Errorf("%d breaks of an earlier chapter were dropped, want 1", n)
 	}

@@ -18,10 +18,10 @@ type holds struct {
 	since   uint64               // stream sequence number from which all of written is recorded
 }
 
-// Hold records that this node has subscribed to a channel for its clients, or has
+// RecordSubscription records that this node has subscribed to a channel for its clients, or has
 // unsubscribed from it. It needs to be called only for channels that webhooks report on. It
 // does not block.
-func (j *Journal) Hold(tenant, channel string, follows bool) {
+func (j *Journal) RecordSubscription(tenant, channel string, follows bool) {
 	key := holdKey{tenant, channel}
 	j.mu.Lock()
 	if !follows && !j.holds.current[key] {

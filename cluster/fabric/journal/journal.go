@@ -147,7 +147,7 @@ type Journal struct {
 	skipWait    bool                       // the stream is failing, so connections do not wait; never set with Require
 	problem     error                      // why the stream is unusable, or nil
 	leaderless  streams.Leaderless         // when the stream lost its leader
-	replicas    streams.Copies             // as of the last successful check
+	replicas    streams.ReplicaSet         // as of the last successful check
 	checkedAt   time.Time                  // time of the last successful check
 }
 
@@ -264,14 +264,14 @@ func (j *Journal) Begin(incarnation uint64) {
 	wake(j.kick)
 }
 
-// Open records a new connection. r is its open record, which the journal numbers. The
+// RecordOpen records a new connection. r is its open record, which the journal numbers. The
 // returned ticket is used to record the close. It is nil if the connection is not recorded.
 //
 // done is called exactly once, on any goroutine and possibly before Open returns, and must
 // not block. A nil error means that the connection may proceed, because the record has been
 // written or the wait has timed out. If Config.Require is set and the record cannot be
 // written in time, done receives a *status.Error with code 503.
-func (j *Journal) Open(r *clusterv1.JournalRecord, done func(error)) *Ticket {
+func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	t := &Ticket{done: done, network: losses.NetworkOfText(r.GetRemote())}
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_OPEN
 	j.mu.Lock()
@@ -311,12 +311,12 @@ func (j *Journal) errorIfRequired(why *status.Error) error {
 	return nil
 }
 
-// Shut records the end of a connection. r is its close record, which the journal numbers.
+// RecordClose records the end of a connection. r is its close record, which the journal numbers.
 // It must be called once for each non-nil ticket, and does not block. Close records are
 // never rejected, because their number is bounded by the open records.
-func (j *Journal) Shut(t *Ticket, r *clusterv1.JournalRecord) {
+func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_CLOSE
-	if losses.Counts(cause.Code(r.GetCause())) {
+	if losses.IsLoss(cause.Code(r.GetCause())) {
 		r.Network = uint64(t.network)
 	}
 	j.count.closed.Add(1)

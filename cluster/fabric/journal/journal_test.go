@@ -100,7 +100,7 @@ func closeRecord(session string, code cause.Code) *clusterv1.JournalRecord {
 func connect(t *testing.T, j *Journal, session string) *Ticket {
 	t.Helper()
 	done := make(chan error, 2)
-	ticket := j.Open(openRecord(session), func(err error) { done <- err })
+	ticket := j.RecordOpen(openRecord(session), func(err error) { done <- err })
 	if err := natstest.Take(t, "answer of the journal for "+session, done); err != nil {
 		t.Fatalf("open %s: %v", session, err)
 	}
@@ -113,7 +113,7 @@ func connect(t *testing.T, j *Journal, session string) *Ticket {
 	return ticket
 }
 
-func audit(t *testing.T, j *Journal) []*Account {
+func audit(t *testing.T, j *Journal) []*SegmentReport {
 	t.Helper()
 	accounts, err := j.Audit(t.Context())
 	if err != nil {
@@ -124,12 +124,12 @@ func audit(t *testing.T, j *Journal) []*Account {
 
 // wantAccount waits until one chapter has these sums, of which nothing may ever be wrong.
 // The account of a connection that did not have to wait for the stream is written later.
-func wantAccount(t *testing.T, j *Journal, c Chapter, state string, opened, closed int, causes map[string]uint64) {
+func wantAccount(t *testing.T, j *Journal, c Segment, state string, opened, closed int, causes map[string]uint64) {
 	t.Helper()
-	var got *Account
+	var got *SegmentReport
 	holds := func() bool {
 		all := audit(t, j)
-		i := slices.IndexFunc(all, func(a *Account) bool { return a.Chapter == c })
+		i := slices.IndexFunc(all, func(a *SegmentReport) bool { return a.Segment == c })
 		if i < 0 {
 			return false
 		}
@@ -155,7 +155,7 @@ func TestJournalAddsUp(t *testing.T) {
 	var answers sync.WaitGroup
 	for i := range tickets {
 		answers.Add(1)
-		tickets[i] = j.Open(openRecord(fmt.Sprint(i)), func(err error) {
+		tickets[i] = j.RecordOpen(openRecord(fmt.Sprint(i)), func(err error) {
 			if err != nil {
 				t.Errorf("open %d: %v", i, err)
 			}
@@ -163,21 +163,21 @@ func TestJournalAddsUp(t *testing.T) {
 		})
 	}
 	answers.Wait()
-	wantAccount(t, j, Chapter{"n1", 1}, "open", 600, 0, nil)
+	wantAccount(t, j, Segment{"n1", 1}, "open", 600, 0, nil)
 	for i, ticket := range tickets[:400] {
-		j.Shut(ticket, closeRecord(fmt.Sprint(i), cause.ClientClosed))
+		j.RecordClose(ticket, closeRecord(fmt.Sprint(i), cause.ClientClosed))
 	}
 	natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 && j.Stats().Records == 1000 })
-	wantAccount(t, j, Chapter{"n1", 1}, "open", 600, 400, map[string]uint64{"client_closed": 400})
+	wantAccount(t, j, Segment{"n1", 1}, "open", 600, 400, map[string]uint64{"client_closed": 400})
 	if s := j.Stats(); s.Batches >= 1000 || s.Opened != 600 || s.Closed != 400 {
 		t.Errorf("got %+v, want batches", s)
 	}
 	for i, ticket := range tickets[400:] {
-		j.Shut(ticket, closeRecord(fmt.Sprint(400+i), cause.Shutdown))
+		j.RecordClose(ticket, closeRecord(fmt.Sprint(400+i), cause.Shutdown))
 	}
 	_, reader := accountNode(t, j.link.Connection.ConnectedUrl(), "n2", nil)
 	closeJournal(t, j)
-	wantAccount(t, reader, Chapter{"n1", 1}, "sealed", 600, 600, map[string]uint64{"client_closed": 400, "shutdown": 200})
+	wantAccount(t, reader, Segment{"n1", 1}, "sealed", 600, 600, map[string]uint64{"client_closed": 400, "shutdown": 200})
 }
 
 // TestSealOfTheDead: survivors close what a killed node left open, once,
@@ -189,14 +189,14 @@ func TestSealOfTheDead(t *testing.T) {
 	_, b := accountNode(t, url, "n3", nil)
 	dead.Begin(7)
 	for i := range 2500 { // more than one batch of closings
-		ticket := dead.Open(openRecord(fmt.Sprint(i)), func(error) {})
+		ticket := dead.RecordOpen(openRecord(fmt.Sprint(i)), func(error) {})
 		if i%5 == 0 {
-			dead.Shut(ticket, closeRecord(fmt.Sprint(i), cause.PeerLost))
+			dead.RecordClose(ticket, closeRecord(fmt.Sprint(i), cause.PeerLost))
 		}
 	}
 	natstest.Eventually(t, "all is written", func() bool { return dead.Stats().Records == 3000 })
 	die(dead)
-	chapter := Chapter{"n1", 7}
+	chapter := Segment{"n1", 7}
 	if open, err := a.Unsealed(t.Context()); err != nil || len(open) != 1 || open[0] != chapter {
 		t.Fatalf("unsealed: got %v, %v, want %v", open, err, chapter)
 	}
@@ -241,23 +241,23 @@ func testZombie(t *testing.T, sealer string) {
 	}
 	zombie.Begin(1)
 	old := connect(t, zombie, "old")
-	if n, err := survivor.Seal(t.Context(), Chapter{"n1", 1}); n != 1 || err != nil {
+	if n, err := survivor.Seal(t.Context(), Segment{"n1", 1}); n != 1 || err != nil {
 		t.Fatalf("seal: got %d, %v, want 1 closed", n, err)
 	}
 	done := make(chan error, 2)
-	fresh := zombie.Open(openRecord("fresh"), func(err error) { done <- err })
+	fresh := zombie.RecordOpen(openRecord("fresh"), func(err error) { done <- err })
 	if got := natstest.Take(t, "fence", fenced); got != 1 {
 		t.Errorf("fenced incarnation %d, want 1", got)
 	}
-	zombie.Shut(old, closeRecord("old", cause.Shutdown)) // too late for its chapter: it becomes a correction
+	zombie.RecordClose(old, closeRecord("old", cause.Shutdown)) // too late for its chapter: it becomes a correction
 	zombie.Begin(2)
 	if err := natstest.Take(t, "answer", done); err != nil {
 		t.Fatalf("open after the fence: %v", err)
 	}
-	zombie.Shut(fresh, closeRecord("fresh", cause.ClientClosed))
+	zombie.RecordClose(fresh, closeRecord("fresh", cause.ClientClosed))
 	natstest.Eventually(t, "all is written", func() bool { return zombie.Stats().Pending == 0 })
-	wantAccount(t, survivor, Chapter{"n1", 1}, "sealed", 1, 1, map[string]uint64{"shutdown": 1})
-	wantAccount(t, survivor, Chapter{"n1", 2}, "open", 1, 1, map[string]uint64{"client_closed": 1})
+	wantAccount(t, survivor, Segment{"n1", 1}, "sealed", 1, 1, map[string]uint64{"shutdown": 1})
+	wantAccount(t, survivor, Segment{"n1", 2}, "open", 1, 1, map[string]uint64{"client_closed": 1})
 	if zombie.Stats().Fenced != 1 {
 		t.Errorf("got %d closings fenced, want 1", zombie.Stats().Fenced)
 	}
@@ -276,13 +276,13 @@ func TestSealBesideAWriter(t *testing.T) {
 	writing.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			answered := make(chan error, 2)
-			ticket := busy.Open(openRecord(fmt.Sprint(i)), func(err error) { answered <- err })
-			busy.Shut(ticket, closeRecord(fmt.Sprint(i), cause.ClientGone))
+			ticket := busy.RecordOpen(openRecord(fmt.Sprint(i)), func(err error) { answered <- err })
+			busy.RecordClose(ticket, closeRecord(fmt.Sprint(i), cause.ClientGone))
 			<-answered
 		}
 	})
 	natstest.Eventually(t, "it writes", func() bool { return busy.Stats().Batches > 5 })
-	if _, err := survivor.Seal(t.Context(), Chapter{"n1", 1}); err != nil {
+	if _, err := survivor.Seal(t.Context(), Segment{"n1", 1}); err != nil {
 		t.Errorf("seal: %v", err)
 	}
 	stop()
@@ -313,12 +313,12 @@ func TestJournalWithoutNATS(t *testing.T) {
 			natstest.StopServer(s)
 			natstest.Eventually(t, "the link is down", func() bool { return !j.link.IsConnected() })
 			answers := make(chan error, 8)
-			second := j.Open(openRecord("second"), func(err error) { answers <- err })
+			second := j.RecordOpen(openRecord("second"), func(err error) { answers <- err })
 			if err := natstest.Take(t, "answer", answers); (err != nil) != require {
 				t.Errorf("without NATS: got %v", err)
 			}
-			j.Open(openRecord("third"), func(err error) { answers <- err })
-			if over := j.Open(openRecord("fourth"), func(err error) { answers <- err }); over != nil {
+			j.RecordOpen(openRecord("third"), func(err error) { answers <- err })
+			if over := j.RecordOpen(openRecord("fourth"), func(err error) { answers <- err }); over != nil {
 				t.Error("a third one in the queue got a ticket")
 			}
 			for range 2 {
@@ -326,8 +326,8 @@ func TestJournalWithoutNATS(t *testing.T) {
 					t.Errorf("without NATS: got %v", err)
 				}
 			}
-			j.Shut(first, closeRecord("first", cause.ClientGone))
-			j.Shut(second, closeRecord("second", cause.ClientGone))
+			j.RecordClose(first, closeRecord("first", cause.ClientGone))
+			j.RecordClose(second, closeRecord("second", cause.ClientGone))
 			var again int
 			if _, err := fmt.Sscan(port, &again); err != nil {
 				t.Fatal(err)
@@ -335,7 +335,7 @@ func TestJournalWithoutNATS(t *testing.T) {
 			natstest.RunServer(t, again, func(o *server.Options) { o.JetStream, o.StoreDir = true, dir })
 			t.Cleanup(end) // before that server stops
 			natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
-			wantAccount(t, j, Chapter{"n1", 1}, "open", 3, 2, nil)
+			wantAccount(t, j, Segment{"n1", 1}, "open", 3, 2, nil)
 			if s := j.Stats(); s.Unrecorded != 1 || s.Late != before+2 {
 				t.Errorf("got %d unrecorded and %d late, want 1 and 2", s.Unrecorded, s.Late-before)
 			}
@@ -367,14 +367,14 @@ func TestJournalWithoutLeader(t *testing.T) {
 			}
 			answers := make(chan error, 4)
 			answer := func(err error) { answers <- err }
-			j.Open(openRecord("second"), answer)
+			j.RecordOpen(openRecord("second"), answer)
 			natstest.Eventually(t, "the stream takes nothing", func() bool { return j.Stats().Retries > 0 })
 			if !require {
 				if err := natstest.Take(t, "answer", answers); err != nil {
 					t.Errorf("without a leader: got %v", err)
 				}
 			}
-			j.Open(openRecord("third"), answer)
+			j.RecordOpen(openRecord("third"), answer)
 			if got := len(answers); (got == 0) != require {
 				t.Errorf("got %d answers at once", got)
 			}
@@ -384,7 +384,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 			if late, want := j.Stats().Late-before, map[bool]uint64{false: 2}[require]; late != want {
 				t.Errorf("got %d that went on without their record, want %d", late, want)
 			}
-			j.Open(openRecord("fourth"), answer)
+			j.RecordOpen(openRecord("fourth"), answer)
 			natstest.Eventually(t, "it is written", func() bool { return j.Stats().Pending == 0 })
 			if s := j.Stats(); s.Late > before+2 || s.Waiting > 0 {
 				t.Errorf("once it is written again: got %d late and %d that wait", s.Late-before, s.Waiting)
@@ -478,12 +478,12 @@ func TestAutopsyAndEvents(t *testing.T) {
 	moved := openRecord("s")
 	moved.Generation, moved.Resumed, moved.From = 2, true, "n1"
 	done := make(chan error, 2)
-	ticket := second.Open(moved, func(err error) { done <- err })
+	ticket := second.RecordOpen(moved, func(err error) { done <- err })
 	natstest.Take(t, "answer", done)
-	if _, err := second.Seal(t.Context(), Chapter{"n1", 1}); err != nil {
+	if _, err := second.Seal(t.Context(), Segment{"n1", 1}); err != nil {
 		t.Fatal(err)
 	}
-	second.Shut(ticket, closeRecord("s", cause.Kicked))
+	second.RecordClose(ticket, closeRecord("s", cause.Kicked))
 	got := map[string]int{}
 	for range 6 {
 		e := natstest.Take(t, "event", events)
@@ -494,7 +494,7 @@ func TestAutopsyAndEvents(t *testing.T) {
 			t.Errorf("event %q: got %d of it, want 1; all: %v", want, got[want], got)
 		}
 	}
-	found, more, err := second.Autopsy(t.Context(), "acme", "s")
+	found, more, err := second.SessionHistory(t.Context(), "acme", "s")
 	if err != nil || more || len(found) != 4 {
 		t.Fatalf("autopsy: got %v, %v, %v, want 4 records", found, more, err)
 	}

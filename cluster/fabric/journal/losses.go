@@ -48,7 +48,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 	err = j.scanLimited(ctx, q, func(b *storedBatch) error {
 		next = Cursor{seq: b.seq + 1}
 		for prior, r := range amendments(b.batch) {
-			if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN || !losses.Counts(cause.Code(r.GetCause())) {
+			if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN || !losses.IsLoss(cause.Code(r.GetCause())) {
 				survived[prior] = true
 			}
 		}
@@ -60,16 +60,16 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 			}
 		}
 		for _, r := range b.batch.GetRecords() {
-			if r.GetKind() != clusterv1.JournalKind_JOURNAL_KIND_CLOSE || !losses.Counts(cause.Code(r.GetCause())) {
+			if r.GetKind() != clusterv1.JournalKind_JOURNAL_KIND_CLOSE || !losses.IsLoss(cause.Code(r.GetCause())) {
 				continue
 			}
 			total++
 			if len(lost) == 2*losses.MaxLosses {
 				lost, keys = append(lost[:0], lost[losses.MaxLosses:]...), append(keys[:0], keys[losses.MaxLosses:]...)
 			}
-			keys = append(keys, connKey{Chapter{b.batch.GetNode(), b.batch.GetIncarnation()}, r.GetConn()})
+			keys = append(keys, connKey{Segment{b.batch.GetNode(), b.batch.GetIncarnation()}, r.GetConn()})
 			lost = append(lost, losses.Loss{Node: b.batch.GetNode(), Network: losses.Network(r.GetNetwork()), Code: cause.Code(r.GetCause()),
-				End: cause.EndNumber(r.GetEnd()), Time: time.UnixMilli(r.GetTimeMs()), Lived: time.Duration(r.GetLivedMs()) * time.Millisecond})
+				End: cause.EndNumber(r.GetEnd()), Time: time.UnixMilli(r.GetTimeMs()), Lifetime: time.Duration(r.GetLivedMs()) * time.Millisecond})
 		}
 		return nil
 	})

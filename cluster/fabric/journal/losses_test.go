@@ -22,14 +22,14 @@ func TestLosses(t *testing.T) {
 	shut := func(session string, code cause.Code, end cause.End) {
 		r := closeRecord(session, code)
 		r.End, r.LivedMs = uint32(end), 5000
-		j.Shut(connect(t, j, session), r)
+		j.RecordClose(connect(t, j, session), r)
 	}
 	shut("lost", cause.PeerLost, cause.EndReset)
 	shut("closed", cause.ClientClosed, cause.EndClose)
 	shut("replaced", cause.Replaced, cause.EndClose)
 	connect(t, dead, "dead")
 	die(dead)
-	if n, err := j.Seal(t.Context(), Chapter{"n2", 1}); n != 1 || err != nil {
+	if n, err := j.Seal(t.Context(), Segment{"n2", 1}); n != 1 || err != nil {
 		t.Fatalf("seal: got %d, %v, want 1 closed", n, err)
 	}
 	natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
@@ -39,7 +39,7 @@ func TestLosses(t *testing.T) {
 			t.Fatalf("got %d of %d losses, %v", len(lost), total, err)
 		}
 		for _, l := range lost {
-			all = append(all, fmt.Sprint(l.Node, " ", l.End, " ", l.Network == losses.NetworkOfText("192.0.2.0"), " ", l.Lived >= 5*time.Second))
+			all = append(all, fmt.Sprint(l.Node, " ", l.End, " ", l.Network == losses.NetworkOfText("192.0.2.0"), " ", l.Lifetime >= 5*time.Second))
 		}
 		slices.Sort(all)
 		return all, next

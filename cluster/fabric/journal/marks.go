@@ -25,9 +25,9 @@ const (
 	MaxMarksBytes = 4 << 20
 )
 
-// ErrOvertaken is returned by Marks.Save if another node has saved the mark since it was
+// ErrMarkConflict is returned by Marks.Save if another node has saved the mark since it was
 // loaded.
-var ErrOvertaken = errors.New("the position was saved concurrently by another node")
+var ErrMarkConflict = errors.New("the position was saved concurrently by another node")
 
 // Marks stores the positions of the journal's readers. It keeps the latest value for each
 // reader in a separate stream, which is created when it is first needed. Its methods are
@@ -44,9 +44,9 @@ type Marks struct {
 	loop      sync.WaitGroup
 
 	mu        sync.Mutex
-	replicas  streams.Copies // as of the last successful check; guarded by mu
-	checkedAt time.Time      // time of the last successful check; guarded by mu
-	err       error          // why the stream is unusable, or nil; guarded by mu
+	replicas  streams.ReplicaSet // as of the last successful check; guarded by mu
+	checkedAt time.Time          // time of the last successful check; guarded by mu
+	err       error              // why the stream is unusable, or nil; guarded by mu
 }
 
 // OpenMarks opens the store for the positions of the journal's readers. Close it before
@@ -61,9 +61,9 @@ func (j *Journal) OpenMarks() *Marks {
 	return m
 }
 
-// Need starts maintaining the marks stream, which the leader node then creates. It does not
+// EnsureStream starts maintaining the marks stream, which the leader node then creates. It does not
 // block.
-func (m *Marks) Need() { m.need.Do(func() { close(m.needed) }) }
+func (m *Marks) EnsureStream() { m.need.Do(func() { close(m.needed) }) }
 
 // Close stops checkLoop and waits for it to exit.
 func (m *Marks) Close() {
@@ -114,11 +114,11 @@ func (m *Marks) checkStream(ctx context.Context) (next time.Duration, err error)
 
 // State returns the stream's name and replicas, and an error if the stream is unusable. The
 // name is empty if the stream has not been needed yet.
-func (m *Marks) State() (stream string, copies streams.Copies, err error) {
+func (m *Marks) State() (stream string, copies streams.ReplicaSet, err error) {
 	select {
 	case <-m.needed:
 	default:
-		return "", streams.Copies{}, nil
+		return "", streams.ReplicaSet{}, nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -160,7 +160,7 @@ func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uin
 	case err == nil:
 		return ack.Sequence, nil
 	case isWrongLast(err):
-		return 0, ErrOvertaken
+		return 0, ErrMarkConflict
 	}
 	return 0, fmt.Errorf("journal: stream %s: %w", m.stream, streams.ExplainError(err))
 }

@@ -23,8 +23,8 @@ func TestMarks(t *testing.T) {
 	if stream, _, err := marks.State(); stream != "" || err != nil {
 		t.Errorf("before a reader needs it: stream %q, %v", stream, err)
 	}
-	marks.Need()
-	theirs.Need()
+	marks.EnsureStream()
+	theirs.EnsureStream()
 	natstest.Eventually(t, "the marks have a stream", func() bool { _, _, err := marks.State(); return err == nil })
 	if text, number, err := marks.Load(t.Context(), "app"); text != nil || number != 0 || err != nil {
 		t.Fatalf("a mark from before the first: %q, %d, %v", text, number, err)
@@ -43,7 +43,7 @@ func TestMarks(t *testing.T) {
 	if _, err := theirs.Save(t.Context(), "app", []byte("theirs"), seen); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := marks.Save(t.Context(), "app", []byte("four"), number); !errors.Is(err, ErrOvertaken) {
+	if _, err := marks.Save(t.Context(), "app", []byte("four"), number); !errors.Is(err, ErrMarkConflict) {
 		t.Errorf("save over the mark of another node: %v, want ErrOvertaken", err)
 	}
 }
@@ -51,7 +51,7 @@ func TestMarks(t *testing.T) {
 // TestHold: the chapter of each start has the channels that the node follows.
 func TestHold(t *testing.T) {
 	_, j := accountNode(t, journalServer(t).ClientURL(), "n1", nil)
-	j.Hold("acme", "early", true)
+	j.RecordSubscription("acme", "early", true)
 	j.Begin(1)
 	followed := func(incarnation uint64) string {
 		names := map[string]bool{}
@@ -69,14 +69,14 @@ func TestHold(t *testing.T) {
 		return strings.Join(slices.Sorted(maps.Keys(names)), " ")
 	}
 	natstest.Eventually(t, "what began before is there", func() bool { return followed(1) == "early" })
-	j.Hold("acme", "room", true)
+	j.RecordSubscription("acme", "room", true)
 	natstest.Eventually(t, "a channel is added", func() bool { return followed(1) == "early room" })
-	j.Hold("acme", "early", false)
+	j.RecordSubscription("acme", "early", false)
 	natstest.Eventually(t, "a channel is taken out", func() bool { return followed(1) == "room" })
 	j.Begin(2)
 	natstest.Eventually(t, "the next chapter has what is left", func() bool { return followed(2) == "room" })
 	j.refreshHolds(10, 100)
-	j.Hold("acme", "other", true)
+	j.RecordSubscription("acme", "other", true)
 	natstest.Eventually(t, "all is there after a refresh", func() bool { return followed(2) == "other room" })
 	if accounts := audit(t, j); len(accounts) != 2 || len(accounts[0].Faults)+len(accounts[1].Faults) > 0 {
 		t.Errorf("the accounts are not right any more: %+v", accounts)
@@ -93,7 +93,7 @@ func TestFollow(t *testing.T) {
 	b.Begin(1)
 	first := connect(t, a, "s1")
 	connect(t, b, "s2")
-	a.Shut(first, closeRecord("s1", cause.ClientClosed))
+	a.RecordClose(first, closeRecord("s1", cause.ClientClosed))
 	natstest.Eventually(t, "all is written", func() bool { return a.Stats().Pending == 0 })
 	read := func(from uint64) (sessions []string, last uint64) {
 		if err := b.Follow(t.Context(), from, func(seq uint64, m *clusterv1.JournalBatch) error {

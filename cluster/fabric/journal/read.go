@@ -132,8 +132,8 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 }
 
 // readPage reads one page with a direct get, and retries if the read fails.
-func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Answer, error) {
-	var a streams.Answer
+func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Response, error) {
+	var a streams.Response
 	for try := range pageTries {
 		reply := inbox + "." + strconv.Itoa(page*pageTries+try)
 		if a = j.getPage(ctx, sub, reply, q); a.Err == nil {
@@ -154,7 +154,7 @@ func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox st
 
 // getPage requests one page. NATS may route the request to an unresponsive replica, so the
 // request is repeated until a response starts. The first response to start is used.
-func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply string, request streams.Query) streams.Answer {
+func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply string, request streams.Query) streams.Response {
 	question, err := json.Marshal(request)
 	if err != nil {
 		panic("fabric: cannot encode direct get request: " + err.Error()) // encoding strings and numbers cannot fail
@@ -164,7 +164,7 @@ func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply str
 	var m *nats.Msg
 	for sent := 1; m == nil; sent++ {
 		if err := j.link.Connection.PublishRequest(j.prefix+"DIRECT.GET."+j.stream, reply+"-"+strconv.Itoa(sent), question); err != nil {
-			return streams.Answer{Err: status.OfPublish(err)}
+			return streams.Response{Err: status.OfPublish(err)}
 		}
 		wait := hedgeDelay
 		if sent == maxHedges {
@@ -177,7 +177,7 @@ func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply str
 			return failedPage(err)
 		}
 	}
-	var r streams.Reply
+	var r streams.ResponseBuilder
 	for chosen := m.Subject; ; {
 		if a, whole := r.Add(m); whole {
 			return a
@@ -199,16 +199,16 @@ func nextMessage(ctx context.Context, sub *nats.Subscription, wanted func(subjec
 	}
 }
 
-func failedPage(err error) streams.Answer {
+func failedPage(err error) streams.Response {
 	if errors.Is(err, nats.ErrNoResponders) {
-		return streams.Answer{Err: status.ErrNoStream}
+		return streams.Response{Err: status.ErrNoStream}
 	}
-	return streams.Answer{Err: status.ErrReadTimeout}
+	return streams.Response{Err: status.ErrReadTimeout}
 }
 
 // parseSegment extracts the node and the incarnation from a segment's subject.
-func (j *Journal) parseSegment(subject string) (Chapter, bool) {
+func (j *Journal) parseSegment(subject string) (Segment, bool) {
 	node, number, ok := strings.Cut(strings.TrimPrefix(subject, j.subject), ".")
 	incarnation, err := strconv.ParseUint(number, 10, 64)
-	return Chapter{Node: node, Incarnation: incarnation}, ok && err == nil && strings.HasPrefix(subject, j.subject)
+	return Segment{Node: node, Incarnation: incarnation}, ok && err == nil && strings.HasPrefix(subject, j.subject)
 }

@@ -64,7 +64,7 @@ func (j *Journal) takeCorrections() []*clusterv1.JournalRecord {
 
 // connKey identifies a connection in the journal.
 type connKey struct {
-	Chapter
+	Segment
 	number uint64
 }
 
@@ -74,7 +74,7 @@ func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Journal
 	return func(yield func(connKey, *clusterv1.JournalRecord) bool) {
 		for _, records := range [][]*clusterv1.JournalRecord{b.GetRecords(), b.GetCorrections()} {
 			for _, r := range records {
-				if r.GetPriorConn() != 0 && !yield(connKey{Chapter{b.GetNode(), r.GetPriorIncarnation()}, r.GetPriorConn()}, r) {
+				if r.GetPriorConn() != 0 && !yield(connKey{Segment{b.GetNode(), r.GetPriorIncarnation()}, r.GetPriorConn()}, r) {
 					return
 				}
 			}
@@ -86,14 +86,14 @@ func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Journal
 // connection appears as a single connection. Its node_lost record and its second open
 // record are omitted, and its close record gets the segment and number of the first open
 // record.
-func amendHistory(found []Happening, amended map[connKey]*clusterv1.JournalRecord) []Happening {
+func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalRecord) []SessionRecord {
 	first := make(map[connKey]connKey)
 	kept := found[:0]
 	for _, h := range found {
 		r := h.Record
-		key := connKey{h.Chapter, r.GetConn()}
+		key := connKey{h.Segment, r.GetConn()}
 		if r.GetPriorConn() != 0 {
-			prior := connKey{Chapter{h.Node, r.GetPriorIncarnation()}, r.GetPriorConn()}
+			prior := connKey{Segment{h.Node, r.GetPriorIncarnation()}, r.GetPriorConn()}
 			if earlier, again := first[prior]; again {
 				prior = earlier
 			}
@@ -108,7 +108,7 @@ func amendHistory(found []Happening, amended map[connKey]*clusterv1.JournalRecor
 			h.Record, h.Writer, h.Corrected = a, h.Node, true
 		}
 		if original, restored := first[key]; restored {
-			h.Chapter, h.Record.Conn = original.Chapter, original.number
+			h.Segment, h.Record.Conn = original.Segment, original.number
 		}
 		kept = append(kept, h)
 	}
@@ -119,7 +119,7 @@ func amendHistory(found []Happening, amended map[connKey]*clusterv1.JournalRecor
 const restoredCause = "restored"
 
 // amendCauses replaces node_lost in the cause counts with the causes from the amendments.
-func (a *Account) amendCauses(amended []string) {
+func (a *SegmentReport) amendCauses(amended []string) {
 	lost := cause.NodeLost.String()
 	for _, name := range amended[:min(uint64(len(amended)), a.Causes[lost])] {
 		a.Causes[name]++

@@ -19,8 +19,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Chapter identifies the segment of the journal that belongs to one incarnation of a node.
-type Chapter struct {
+// Segment identifies the segment of the journal that belongs to one incarnation of a node.
+type Segment struct {
 	Node        string
 	Incarnation uint64
 }
@@ -40,12 +40,12 @@ const sealTries = 20
 // sealCache caches the segments that are known to be sealed. Sealing is permanent.
 type sealCache struct {
 	mu    sync.Mutex
-	known map[Chapter]bool // only segments that are still in the stream; guarded by mu
+	known map[Segment]bool // only segments that are still in the stream; guarded by mu
 }
 
 // Unsealed returns the segments that this node does not know to be sealed, in sorted order.
 // It requests the list of segments from the stream's leader.
-func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
+func (j *Journal) Unsealed(ctx context.Context) ([]Segment, error) {
 	// A request that is lost with its connection never gets a response. Without a timeout
 	// it would block until ctx is done.
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
@@ -61,8 +61,8 @@ func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
 	if !streams.IsFromLeader(info.Cluster) {
 		return nil, fmt.Errorf("journal: stream %s has no leader", j.stream)
 	}
-	var open []Chapter
-	there := make(map[Chapter]bool)
+	var open []Segment
+	there := make(map[Segment]bool)
 	j.seals.mu.Lock()
 	defer j.seals.mu.Unlock()
 	for subject := range info.State.Subjects {
@@ -76,17 +76,17 @@ func (j *Journal) Unsealed(ctx context.Context) ([]Chapter, error) {
 		}
 	}
 	j.seals.known = there
-	slices.SortFunc(open, func(a, b Chapter) int {
+	slices.SortFunc(open, func(a, b Segment) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Incarnation, b.Incarnation))
 	})
 	return open, nil
 }
 
-func (j *Journal) markSealed(c Chapter) {
+func (j *Journal) markSealed(c Segment) {
 	j.seals.mu.Lock()
 	defer j.seals.mu.Unlock()
 	if j.seals.known == nil {
-		j.seals.known = make(map[Chapter]bool)
+		j.seals.known = make(map[Segment]bool)
 	}
 	j.seals.known[c] = true
 }
@@ -98,7 +98,7 @@ func (j *Journal) markSealed(c Chapter) {
 //
 // Seal blocks until it has finished, ctx is done, or it has conflicted with other writers
 // too often. Partial progress is kept, and another call continues from there.
-func (j *Journal) Seal(ctx context.Context, c Chapter) (closed int, err error) {
+func (j *Journal) Seal(ctx context.Context, c Segment) (closed int, err error) {
 	for range sealTries {
 		n, err := j.sealOnce(ctx, c)
 		closed += n
@@ -112,7 +112,7 @@ func (j *Journal) Seal(ctx context.Context, c Chapter) (closed int, err error) {
 // sealOnce makes one attempt to seal a segment. It writes the fence first, because that is
 // quick, and then the close records. It returns errConflict if another node writes in
 // between.
-func (j *Journal) sealOnce(ctx context.Context, c Chapter) (closed int, err error) {
+func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	last, err := j.lastBatch(ctx, subject)
 	switch {
@@ -182,7 +182,7 @@ func (j *Journal) findOpenRecords(ctx context.Context, subject string, through u
 
 // closeAll appends close records for the connections in left after the batch last, and
 // seals the segment.
-func (j *Journal) closeAll(ctx context.Context, c Chapter, last *storedBatch, left []*clusterv1.JournalRecord) (closed int, err error) {
+func (j *Journal) closeAll(ctx context.Context, c Segment, last *storedBatch, left []*clusterv1.JournalRecord) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	for {
 		part := firstBatch(left)

@@ -40,7 +40,7 @@ type Stats struct {
 	Usable        bool   // the stream is writable
 	Err           error  // why the stream is not usable, or nil
 	Stream        string
-	Copies        streams.Copies // the stream's replicas
+	Replicas      streams.ReplicaSet // the stream's replicas
 }
 
 // Stats returns the current statistics.
@@ -55,8 +55,8 @@ func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	s.Pending, s.Usable, s.Err = len(j.queue)+j.inFlight, j.problem == nil, j.problem
-	s.Stream, s.Copies = j.stream, j.replicas.WithLiveness(j.isUp)
-	if s.Usable && s.Copies.IsWorse(j.replicas, time.Since(j.checkedAt)) {
+	s.Stream, s.Replicas = j.stream, j.replicas.WithLiveness(j.isUp)
+	if s.Usable && s.Replicas.IsWorse(j.replicas, time.Since(j.checkedAt)) {
 		wake(j.checkKick)
 	}
 	for _, w := range j.waiting {

@@ -49,7 +49,7 @@ func (j *Journal) setProblem(err error) {
 }
 
 // setReplicas records the state of the stream's replicas.
-func (j *Journal) setReplicas(c streams.Copies) {
+func (j *Journal) setReplicas(c streams.ReplicaSet) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.replicas, j.checkedAt = c, time.Now()
@@ -68,12 +68,12 @@ func (j *Journal) Ready() error {
 
 // checkStream reads the stream's state and returns its replicas. On the leader node, it
 // also creates or updates the stream.
-func (j *Journal) checkStream(ctx context.Context) (streams.Copies, error) {
+func (j *Journal) checkStream(ctx context.Context) (streams.ReplicaSet, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
 	info, err := j.keeper.Reconcile(ctx, time.Now())
 	if err != nil {
-		return streams.Copies{}, err
+		return streams.ReplicaSet{}, err
 	}
 	j.refreshHolds(info.State.FirstSeq, info.State.LastSeq)
 	return j.keeper.ReplicaSetAt(info, time.Now()), nil

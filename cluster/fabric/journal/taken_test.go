@@ -22,7 +22,7 @@ func TestTakenChapter(t *testing.T) {
 	fenced := make(chan uint64, 1)
 	_, j := accountNode(t, url, "n1", func(c *Config) { c.OnFenced = func(incarnation uint64) { fenced <- incarnation } })
 	j.Begin(1)
-	j.Open(openRecord("new"), func(error) {})
+	j.RecordOpen(openRecord("new"), func(error) {})
 	natstest.Take(t, "fence", fenced)
 	if !j.IsTaken(1) || earlier.IsTaken(10) {
 		t.Errorf("IsTaken: got %v for the new process and %v for the earlier one, want true and false", j.IsTaken(1), earlier.IsTaken(10))
@@ -32,5 +32,5 @@ func TestTakenChapter(t *testing.T) {
 	}
 	j.Begin(11)
 	natstest.Eventually(t, "the connection is written", func() bool { return j.Stats().Pending == 0 })
-	wantAccount(t, j, Chapter{"n1", 11}, "open", 1, 0, map[string]uint64{})
+	wantAccount(t, j, Segment{"n1", 11}, "open", 1, 0, map[string]uint64{})
 }

@@ -48,16 +48,16 @@ type Query struct {
 	MaxBytes  int        `json:"max_bytes,omitempty"` // 0 means no limit; the first message is always returned
 }
 
-// Answer is the complete response to a Query, or the error that prevented it.
-type Answer struct {
+// Response is the complete response to a Query, or the error that prevented it.
+type Response struct {
 	Messages []Message // in sequence order; empty if none matched
 	Pending  uint64    // number of matching messages that were not returned
 	UpTo     uint64    // for MultiLast, the stream's last sequence number; 0 if nothing matched
 	Err      *status.Error
 }
 
-// Reply assembles the response to a Query from its individual NATS messages.
-type Reply struct {
+// ResponseBuilder assembles the response to a Query from its individual NATS messages.
+type ResponseBuilder struct {
 	Headers func(nats.Header) (*clientv1.Sender, map[string]string) // parses the sender and tags; may be nil
 
 	messages []Message
@@ -67,7 +67,7 @@ type Reply struct {
 
 // Add processes the next NATS message of the response. If it was the last one, Add returns
 // the complete response and true.
-func (r *Reply) Add(m *nats.Msg) (a Answer, whole bool) {
+func (r *ResponseBuilder) Add(m *nats.Msg) (a Response, whole bool) {
 	p, ok := ReadMessage(m)
 	if !ok {
 		return r.finish(m), true
@@ -79,31 +79,31 @@ func (r *Reply) Add(m *nats.Msg) (a Answer, whole bool) {
 	r.broken = r.broken || p.Prev != r.last // here Prev is the previous message of the response
 	r.last = p.Seq
 	r.messages = append(r.messages, p)
-	return Answer{}, false
+	return Response{}, false
 }
 
 // finish processes the status message that ends a response. ADR-31 defines the status
 // codes.
-func (r *Reply) finish(m *nats.Msg) Answer {
+func (r *ResponseBuilder) finish(m *nats.Msg) Response {
 	switch m.Header.Get("Status") {
 	case "204":
 		last, ok := serverNumber(m.Header, HeaderLast)
 		if r.broken || !ok || last != r.last {
-			return Answer{Err: status.ErrReadBroken}
+			return Response{Err: status.ErrReadBroken}
 		}
-		a := Answer{Messages: r.messages}
+		a := Response{Messages: r.messages}
 		a.Pending, _ = serverNumber(m.Header, headerPending)
 		a.UpTo, _ = serverNumber(m.Header, headerUpTo)
 		return a
 	case "404":
 		if len(r.messages) > 0 {
-			return Answer{Err: status.ErrReadBroken}
+			return Response{Err: status.ErrReadBroken}
 		}
-		return Answer{}
+		return Response{}
 	case "503":
-		return Answer{Err: status.ErrNoStream}
+		return Response{Err: status.ErrNoStream}
 	}
-	return Answer{Err: status.ErrReadBroken}
+	return Response{Err: status.ErrReadBroken}
 }
 
 // Headers that a stream adds to republished messages and direct get responses. See JSStream

@@ -122,7 +122,7 @@ func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstr
 
 // ReplicaSetAt returns the state of the replicas according to info, which was fetched at
 // time now.
-func (k *Keeper) ReplicaSetAt(info *jetstream.StreamInfo, now time.Time) Copies {
+func (k *Keeper) ReplicaSetAt(info *jetstream.StreamInfo, now time.Time) ReplicaSet {
 	return ReplicaSetOf(info, k.rate.Next(info.State, now))
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Copies describes the replicas of a stream.
-type Copies struct {
+// ReplicaSet describes the replicas of a stream.
+type ReplicaSet struct {
 	Leader   string // name of the leader's server, or "" if there is none
 	Want     int    // configured number of replicas
 	Replicas []Replica
@@ -17,10 +17,10 @@ type Copies struct {
 
 // Replica describes one server's replica of a stream.
 type Replica struct {
-	Server string // empty for a standalone NATS server
-	Up     bool
-	Lag    uint64 // number of operations behind the leader
-	Whole  bool   // online and caught up, apart from the latest writes
+	Server  string // empty for a standalone NATS server
+	Up      bool
+	Lag     uint64 // number of operations behind the leader
+	Current bool   // online and caught up, apart from the latest writes
 }
 
 // RateMeter measures a stream's message rate between checks. The rate is needed to
@@ -41,32 +41,32 @@ func (f *RateMeter) Next(state jetstream.StreamState, now time.Time) (perSecond 
 
 // ReplicaSetOf returns the replicas listed in stream info from the leader. A replica counts
 // as current if it is online and lags by at most late operations.
-func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) Copies {
-	c := Copies{Want: max(1, info.Config.Replicas)}
+func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) ReplicaSet {
+	c := ReplicaSet{Want: max(1, info.Config.Replicas)}
 	if info.Cluster == nil {
-		c.Replicas = []Replica{{Up: true, Whole: true}}
+		c.Replicas = []Replica{{Up: true, Current: true}}
 		return c
 	}
 	c.Leader = info.Cluster.Leader
 	if c.Leader != "" {
-		c.Replicas = append(c.Replicas, Replica{Server: c.Leader, Up: true, Whole: true})
+		c.Replicas = append(c.Replicas, Replica{Server: c.Leader, Up: true, Current: true})
 	}
 	for _, r := range info.Cluster.Replicas {
 		if r.Name != c.Leader {
-			c.Replicas = append(c.Replicas, Replica{Server: r.Name, Up: !r.Offline, Lag: r.Lag, Whole: !r.Offline && (r.Current || r.Lag > 0 && r.Lag <= late)})
+			c.Replicas = append(c.Replicas, Replica{Server: r.Name, Up: !r.Offline, Lag: r.Lag, Current: !r.Offline && (r.Current || r.Lag > 0 && r.Lag <= late)})
 		}
 	}
 	return c
 }
 
 // Missing returns the number of replicas that are offline, lagging or absent.
-func (c Copies) Missing() int { return max(c.Want, len(c.Replicas)) - c.countCurrent() }
+func (c ReplicaSet) Missing() int { return max(c.Want, len(c.Replicas)) - c.countCurrent() }
 
 // Spare returns the number of replicas that can fail before the stream loses its quorum.
-func (c Copies) Spare() int { return max(0, c.countCurrent()-(max(c.Want, len(c.Replicas))/2+1)) }
+func (c ReplicaSet) Spare() int { return max(0, c.countCurrent()-(max(c.Want, len(c.Replicas))/2+1)) }
 
 // Up returns the number of replicas whose server is up.
-func (c Copies) Up() (n int) {
+func (c ReplicaSet) Up() (n int) {
 	for _, r := range c.Replicas {
 		if r.Up {
 			n++
@@ -75,9 +75,9 @@ func (c Copies) Up() (n int) {
 	return n
 }
 
-func (c Copies) countCurrent() (n int) {
+func (c ReplicaSet) countCurrent() (n int) {
 	for _, r := range c.Replicas {
-		if r.Whole {
+		if r.Current {
 			n++
 		}
 	}
@@ -87,7 +87,7 @@ func (c Copies) countCurrent() (n int) {
 // IsWorse reports whether the stream should be checked again. That is the case if c is
 // missing more replicas than the last check found, and the age of that check is at least
 // BrokenCheck. NATS may have placed a replica on another server since then.
-func (c Copies) IsWorse(found Copies, age time.Duration) bool {
+func (c ReplicaSet) IsWorse(found ReplicaSet, age time.Duration) bool {
 	return c.Missing() > found.Missing() && age >= BrokenCheck
 }
 
@@ -100,7 +100,7 @@ const (
 )
 
 // NextCheck returns the time until the next check of a working stream.
-func (c Copies) NextCheck() time.Duration {
+func (c ReplicaSet) NextCheck() time.Duration {
 	switch {
 	case c.Missing() == 0:
 		return CheckEvery
@@ -112,11 +112,11 @@ func (c Copies) NextCheck() time.Duration {
 
 // WithLiveness returns a copy of c in which replicas are marked as down if isUp reports
 // that their server is down.
-func (c Copies) WithLiveness(isUp func(server string) (up, known bool)) Copies {
+func (c ReplicaSet) WithLiveness(isUp func(server string) (up, known bool)) ReplicaSet {
 	c.Replicas = slices.Clone(c.Replicas)
 	for i := range c.Replicas {
 		if up, known := isUp(c.Replicas[i].Server); known && !up {
-			c.Replicas[i].Up, c.Replicas[i].Whole = false, false
+			c.Replicas[i].Up, c.Replicas[i].Current = false, false
 		}
 	}
 	return c

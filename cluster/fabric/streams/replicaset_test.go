@@ -53,9 +53,9 @@ func TestSpareCopies(t *testing.T) {
 		want, whole, broken int
 		spare, missing      int
 	}{{1, 1, 0, 0, 0}, {3, 3, 0, 1, 0}, {3, 2, 1, 0, 1}, {3, 2, 0, 0, 1}, {5, 5, 0, 2, 0}, {2, 2, 0, 0, 0}, {3, 0, 3, 0, 3}} {
-		copies := Copies{Want: c.want}
+		copies := ReplicaSet{Want: c.want}
 		for i := range c.whole + c.broken {
-			copies.Replicas = append(copies.Replicas, Replica{Whole: i < c.whole})
+			copies.Replicas = append(copies.Replicas, Replica{Current: i < c.whole})
 		}
 		if copies.Spare() != c.spare || copies.Missing() != c.missing {
 			t.Errorf("%d of %d whole: got spare %d, missing %d, want %d and %d", c.whole, c.want, copies.Spare(), copies.Missing(), c.spare, c.missing)
@@ -65,12 +65,12 @@ func TestSpareCopies(t *testing.T) {
 
 // TestIsWorse: a server with a copy has gone since the last look.
 func TestIsWorse(t *testing.T) {
-	three := Copies{Leader: "a", Want: 3, Replicas: []Replica{{"a", true, 0, true}, {"b", true, 0, true}, {"c", true, 0, true}}}
-	without := func(gone string) Copies {
+	three := ReplicaSet{Leader: "a", Want: 3, Replicas: []Replica{{"a", true, 0, true}, {"b", true, 0, true}, {"c", true, 0, true}}}
+	without := func(gone string) ReplicaSet {
 		return three.WithLiveness(func(server string) (up, known bool) { return server != gone, true })
 	}
 	for name, c := range map[string]struct {
-		seen Copies
+		seen ReplicaSet
 		ago  time.Duration
 		want bool
 	}{

@@ -99,7 +99,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.method = unknownMethod
 	}
 	carrier := trace.Extract(r.Header.Values)
-	defer func() { s.recorder.Called(x.method, max(x.status, http.StatusOK), time.Since(began), carrier) }()
+	defer func() {
+		s.recorder.AppCallCompleted(x.method, max(x.status, http.StatusOK), time.Since(began), carrier)
+	}()
 	if !known {
 		x.status = http.StatusNotFound
 		s.serveWithoutSlot(w, r, func() { s.rejectUnknownMethod(x, r) })

@@ -404,7 +404,7 @@ func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 		return failed(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		s.cluster.Forget(ctx, tenant, q.GetUser(), q.GetSession()) // before Kick, because a client may reconnect immediately
+		s.cluster.InvalidateApprovals(ctx, tenant, q.GetUser(), q.GetSession()) // before Kick, because a client may reconnect immediately
 		done := &appv1.DisconnectResponse{}
 		if q.GetSession() != "" {
 			had, err := s.cluster.Kick(ctx, tenant, q.GetSession())

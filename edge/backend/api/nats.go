@@ -12,14 +12,14 @@ import (
 	"hawser/proto/trace"
 )
 
-// Answer serves an API request that arrived over NATS for the given tenant. Such requests
+// ServeNATS serves an API request that arrived over NATS for the given tenant. Such requests
 // are authorized by NATS permissions instead of an API key. carrier is the request's trace
 // context, or "". reply is called exactly once, on any goroutine.
-func (s *Server) Answer(tenant, method, carrier string, data []byte, reply func([]byte)) {
+func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply func([]byte)) {
 	began := time.Now()
 	c := &caller{method: method, source: "NATS", key: &Key{Name: "nats", Tenant: tenant, Scopes: Scopes}}
 	fail := func(err error) {
-		s.recorder.Called(c.method, int(statusOf(err).GetCode()), time.Since(began), carrier)
+		s.recorder.AppCallCompleted(c.method, int(statusOf(err).GetCode()), time.Since(began), carrier)
 		reply(encodeNATSError(err))
 	}
 	request, known := s.requests[method]
@@ -44,7 +44,7 @@ func (s *Server) Answer(tenant, method, carrier string, data []byte, reply func(
 			fail(err)
 			return
 		}
-		s.recorder.Called(method, http.StatusOK, time.Since(began), carrier)
+		s.recorder.AppCallCompleted(method, http.StatusOK, time.Since(began), carrier)
 		reply(codec.AppendMessage(nil, done))
 	})
 }

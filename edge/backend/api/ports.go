@@ -34,9 +34,9 @@ type Cluster interface {
 	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
 	// given ID. It queries all nodes and returns an error if any node does not respond.
 	Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)
-	// Forget discards the cached approvals for a user, or for the user of a session, so
+	// InvalidateApprovals discards the cached approvals for a user, or for the user of a session, so
 	// that the backend has to approve the next request again.
-	Forget(ctx context.Context, tenant, user, session string)
+	InvalidateApprovals(ctx context.Context, tenant, user, session string)
 	// Kick ends a session. had is false if the session was not found on any node.
 	Kick(ctx context.Context, tenant, session string) (had bool, err error)
 	// Change subscribes, unsubscribes or refreshes one session, or the sessions of a user
@@ -56,10 +56,10 @@ type Cluster interface {
 
 // Recorder updates metrics. Its methods are cheap and safe for concurrent use.
 type Recorder interface {
-	// Called records a completed call. method is one of Methods, or "unknown". code is 200
+	// AppCallCompleted records a completed call. method is one of Methods, or "unknown". code is 200
 	// or an error code from proto/PROTOCOL.md. trace is the traceparent that the caller
 	// sent, and has not been validated.
-	Called(method string, code int, took time.Duration, trace string)
+	AppCallCompleted(method string, code int, took time.Duration, trace string)
 	// AppPublished counts a publication that the Broker accepted.
 	AppPublished()
 	// AppItemFailed counts a failed item of a broadcast, batch or count.

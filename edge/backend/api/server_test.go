@@ -96,7 +96,7 @@ func (c *cluster) Sessions(_ context.Context, _, user, after string) (*appv1.Ses
 	return new(appv1.SessionsResponse), nil
 }
 
-func (c *cluster) Forget(_ context.Context, tenant, user, session string) {
+func (c *cluster) InvalidateApprovals(_ context.Context, tenant, user, session string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.kicked = append(c.kicked, "first ask about "+tenant+" "+user+session)
@@ -133,7 +133,7 @@ func (c *cluster) Channels(_ context.Context, q *clusterv1.ChannelsAsk) (*cluste
 	return &clusterv1.ChannelsAnswer{Channels: []*clusterv1.ChannelsAnswer_Channel{{Channel: q.GetPattern() + q.GetAfter(), Subscribers: q.GetLimit()}}}, nil
 }
 
-func (c *cluster) Called(method string, code int, _ time.Duration, _ string) {
+func (c *cluster) AppCallCompleted(method string, code int, _ time.Duration, _ string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls = append(c.calls, method+" "+http.StatusText(code))
@@ -465,7 +465,7 @@ func TestNATS(t *testing.T) {
 		{"presense", `{}`, `{"error":"unknown method presense; did you mean presence?","code":404}`},
 	} {
 		got := make(chan string, 1)
-		s.Answer("demo", call.method, "", []byte(call.body), func(text []byte) { got <- string(text) })
+		s.ServeNATS("demo", call.method, "", []byte(call.body), func(text []byte) { got <- string(text) })
 		if text := <-got; text != call.want {
 			t.Errorf("%s %s: got %s, want %s", call.method, call.body, text, call.want)
 		}
@@ -547,6 +547,6 @@ func newKey(t *testing.T, tenant string) (bearer string, k Key) {
 
 func askByNATS(s *Server, tenant, method, carrier, body string) <-chan string {
 	got := make(chan string, 1)
-	s.Answer(tenant, method, carrier, []byte(body), func(text []byte) { got <- string(text) })
+	s.ServeNATS(tenant, method, carrier, []byte(body), func(text []byte) { got <- string(text) })
 	return got
 }

@@ -17,10 +17,10 @@ var _ ports.Decider = (*Client)(nil)
 
 // Recorder records metrics for hook requests. Package edge/observe/metrics implements it.
 type Recorder interface {
-	// Asked records a completed request that was not served from the cache.
-	Asked(hook string, o Outcome, took time.Duration)
-	// Kept records a request that was served from the cache.
-	Kept(hook string)
+	// HookCompleted records a completed request that was not served from the cache.
+	HookCompleted(hook string, o Outcome, took time.Duration)
+	// HookCacheHit records a request that was served from the cache.
+	HookCacheHit(hook string)
 	// HookFailed is called after HookCompleted if the request failed. approved is true if
 	// the request was approved anyway because of an outage.
 	HookFailed(reason Reason, approved bool)
@@ -93,11 +93,11 @@ func (c *Client) Close() {
 	}
 }
 
-// Trouble returns a recent failure if any hook is currently failing, and nil otherwise.
-func (c *Client) Trouble(now time.Time) error { return c.health.recentFailure(now) }
+// RecentFailure returns a recent failure if any hook is currently failing, and nil otherwise.
+func (c *Client) RecentFailure(now time.Time) error { return c.health.recentFailure(now) }
 
 // Connect implements ports.Decider.
-func (c *Client) Connect(l ports.Login, done func(ports.Identity, error)) {
+func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
 	token := l.Identity
 	// Without a token, only the backend can identify the client, so an outage must not
 	// approve the request.
@@ -125,7 +125,7 @@ func (c *Client) Connect(l ports.Login, done func(ports.Identity, error)) {
 }
 
 // Decide implements ports.Decider.
-func (c *Client) Decide(q ports.Question, done func(data []byte, err error)) {
+func (c *Client) Decide(q ports.DecisionRequest, done func(data []byte, err error)) {
 	r := &request{trace: q.Trace, tenant: q.Tenant, requester: requester{tenant: q.Tenant, user: q.User}, session: q.Session, optional: !q.Required}
 	private := c.privateClaims(q.Session)
 	if q.Subscribe {
@@ -156,7 +156,7 @@ func (c *Client) sendRPC(call ports.Call) {
 			AppClaims: c.privateClaims(call.Session)},
 		done: func(d decision, err error) {
 			answer, _ := d.(*appv1.RpcAnswer)
-			call.Answer(ports.Answer{Data: answer.GetData(), Err: err})
+			call.Respond(ports.Response{Data: answer.GetData(), Err: err})
 		}})
 }
 
@@ -167,6 +167,6 @@ func (c *Client) privateClaims(session string) []byte {
 	return c.cfg.Claims(session)
 }
 
-// Forget removes the cached decisions for a user or a session. If user is "" and the
+// Invalidate removes the cached decisions for a user or a session. If user is "" and the
 // session is not known to be anonymous, it removes all of the tenant's cached approvals.
-func (c *Client) Forget(tenant, user, session string) { c.cache.invalidate(tenant, user, session) }
+func (c *Client) Invalidate(tenant, user, session string) { c.cache.invalidate(tenant, user, session) }

@@ -28,8 +28,8 @@ type Config struct {
 	// grpcs for gRPC, or nats for requests over the node's NATS connection. The hook's name
 	// is appended to an HTTP URL, unless the path contains {hook}.
 	URL string
-	// Ask sends the requests if URL has the scheme nats.
-	Ask Ask
+	// RequestNATS sends the requests if URL has the scheme nats.
+	RequestNATS NATSRequestFunc
 	// Claims returns a session's backend-only claims as a JSON object, or nil if the
 	// session has none. The function may be nil.
 	Claims func(session string) []byte

@@ -35,13 +35,13 @@ type counted struct {
 	reason   Reason
 }
 
-func (c *counted) Asked(_ string, o Outcome, _ time.Duration) {
+func (c *counted) HookCompleted(_ string, o Outcome, _ time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.outcomes[o]++
 }
 
-func (c *counted) Kept(string) {
+func (c *counted) HookCacheHit(string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.kept++
@@ -90,7 +90,7 @@ func asking(t *testing.T, handler http.Handler, change func(*Config)) (*Client, 
 	return c, r
 }
 
-func login(c *Client, l ports.Login) (ports.Identity, error) {
+func login(c *Client, l ports.LoginRequest) (ports.Identity, error) {
 	type answer struct {
 		id  ports.Identity
 		err error
@@ -101,7 +101,7 @@ func login(c *Client, l ports.Login) (ports.Identity, error) {
 	return a.id, a.err
 }
 
-func decide(c *Client, q ports.Question) ([]byte, error) {
+func decide(c *Client, q ports.DecisionRequest) ([]byte, error) {
 	type answer struct {
 		data []byte
 		err  error
@@ -154,20 +154,20 @@ func application(t *testing.T) http.Handler {
 
 func TestHTTP(t *testing.T) {
 	c, r := asking(t, application(t), nil)
-	id, err := login(c, ports.Login{Tenant: "demo", Handshake: ports.Handshake{Header: map[string]string{"Cookie": "sid=1", "traceparent": "not in hooks.headers"}}})
+	id, err := login(c, ports.LoginRequest{Tenant: "demo", Handshake: ports.Handshake{Header: map[string]string{"Cookie": "sid=1", "traceparent": "not in hooks.headers"}}})
 	if err != nil || id.User != "ann" || string(id.Claims) != `{"name": "Ann"}` || time.Until(id.Expires) > time.Minute || id.Subscribe[0] != "room.*" {
 		t.Errorf("connect: got %+v, %v", id, err)
 	}
-	if _, err := login(c, ports.Login{Tenant: "demo"}); codeOf(err) != 401 {
+	if _, err := login(c, ports.LoginRequest{Tenant: "demo"}); codeOf(err) != 401 {
 		t.Errorf("without a cookie: got %v, want code 401", err)
 	}
-	if _, err := decide(c, ports.Question{Subscribe: true, Channel: "doc"}); err != nil {
+	if _, err := decide(c, ports.DecisionRequest{Subscribe: true, Channel: "doc"}); err != nil {
 		t.Errorf("subscribe: %v", err)
 	}
-	if _, err := decide(c, ports.Question{Subscribe: true, Channel: "secret"}); codeOf(err) != 402 || err.Error() != "pay first" {
+	if _, err := decide(c, ports.DecisionRequest{Subscribe: true, Channel: "secret"}); codeOf(err) != 402 || err.Error() != "pay first" {
 		t.Errorf("subscribe to a secret: got %v, want code 402", err)
 	}
-	if data, err := decide(c, ports.Question{Channel: "doc", Data: []byte("1")}); err != nil || string(data) != `{"checked": true}` {
+	if data, err := decide(c, ports.DecisionRequest{Channel: "doc", Data: []byte("1")}); err != nil || string(data) != `{"checked": true}` {
 		t.Errorf("publish: got %s, %v", data, err)
 	}
 	if r.outcomes[Allowed] != 3 || r.outcomes[Refused] != 2 || r.outage != nil {
@@ -183,7 +183,7 @@ func TestNothing(t *testing.T) {
 			w.WriteHeader(http.StatusCreated)
 			_, _ = io.WriteString(w, nothing)
 		}), nil)
-		if data, err := decide(c, ports.Question{Channel: "doc", Data: []byte("1")}); err != nil || data != nil {
+		if data, err := decide(c, ports.DecisionRequest{Channel: "doc", Data: []byte("1")}); err != nil || data != nil {
 			t.Errorf("%s: got %s, %v (outage %v), want what the client sent", nothing, data, err, r.outage)
 		}
 	}
@@ -195,7 +195,7 @@ func TestTrace(t *testing.T) {
 	got := make(chan string, 1)
 	c, _ := asking(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got <- r.Header.Get("traceparent") }), nil)
 	for _, want := range []string{trace, ""} {
-		if _, err := decide(c, ports.Question{Trace: want}); err != nil {
+		if _, err := decide(c, ports.DecisionRequest{Trace: want}); err != nil {
 			t.Error(err)
 		}
 		if text := <-got; text != want {
@@ -214,7 +214,7 @@ func TestIdleConnectionEnds(t *testing.T) {
 		}
 	}), nil)
 	for range 3 {
-		if _, err := decide(c, ports.Question{Subscribe: true}); err != nil {
+		if _, err := decide(c, ports.DecisionRequest{Subscribe: true}); err != nil {
 			t.Errorf("got %v, outage %v", err, r.outage)
 		}
 	}
@@ -237,11 +237,11 @@ func TestTLS(t *testing.T) {
 			cfg.URL = scheme + strings.TrimPrefix(s.URL, "https")
 			cfg.tls = &tls.Config{RootCAs: s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs}
 		})
-		if _, err := decide(c, ports.Question{Subscribe: true}); err != nil {
+		if _, err := decide(c, ports.DecisionRequest{Subscribe: true}); err != nil {
 			t.Errorf("%s: got %v, outage %v", scheme, err, r.outage)
 		}
 		untrusting, r := asking(t, mux, func(cfg *Config) { cfg.URL, cfg.AllowOutage = scheme+strings.TrimPrefix(s.URL, "https"), true })
-		if _, err := decide(untrusting, ports.Question{Subscribe: true}); codeOf(err) != 503 || r.reason != Invalid {
+		if _, err := decide(untrusting, ports.DecisionRequest{Subscribe: true}); codeOf(err) != 503 || r.reason != Invalid {
 			t.Errorf("%s with an untrusted certificate: got %v, reason %q", scheme, err, r.reason)
 		}
 	}
@@ -264,16 +264,16 @@ func TestGRPC(t *testing.T) {
 	c, r := asking(t, mux, func(cfg *Config) {
 		cfg.URL = "grpc" + strings.TrimSuffix(strings.TrimPrefix(cfg.URL, "http"), "/hooks/")
 	})
-	if id, err := login(c, ports.Login{Identity: ports.Identity{User: "ann"}}); err != nil || id.User != "ann!" {
+	if id, err := login(c, ports.LoginRequest{Identity: ports.Identity{User: "ann"}}); err != nil || id.User != "ann!" {
 		t.Errorf("connect: got %+v, %v (outage %v)", id, err, r.outage)
 	}
-	if _, err := login(c, ports.Login{Identity: ports.Identity{User: "eve"}}); codeOf(err) != 403 || err.Error() != "not eve" {
+	if _, err := login(c, ports.LoginRequest{Identity: ports.Identity{User: "eve"}}); codeOf(err) != 403 || err.Error() != "not eve" {
 		t.Errorf("eve: got %v, want code 403", err)
 	}
-	if _, err := decide(c, ports.Question{Channel: "doc"}); codeOf(err) != 413 {
+	if _, err := decide(c, ports.DecisionRequest{Channel: "doc"}); codeOf(err) != 413 {
 		t.Errorf("publish: got %v, want code 413", err)
 	}
-	if _, err := decide(c, ports.Question{Subscribe: true}); codeOf(err) != 503 || r.outage == nil {
+	if _, err := decide(c, ports.DecisionRequest{Subscribe: true}); codeOf(err) != 503 || r.outage == nil {
 		t.Errorf("a method that the server does not have: got %v, outage %v", err, r.outage)
 	}
 }
@@ -297,23 +297,23 @@ func service(subject, _ string, data []byte, done func([]byte, error)) {
 // TestNATS: a service on NATS gives the same results, and its error headers refuse.
 func TestNATS(t *testing.T) {
 	c, r := asking(t, nil, func(cfg *Config) {
-		cfg.URL, cfg.Ask, cfg.Methods = "nats://shop.hooks", service, []string{"cart.*"}
+		cfg.URL, cfg.RequestNATS, cfg.Methods = "nats://shop.hooks", service, []string{"cart.*"}
 	})
-	if id, err := login(c, ports.Login{Tenant: "demo"}); err != nil || id.User != "ann" || len(id.Channels) != 1 {
+	if id, err := login(c, ports.LoginRequest{Tenant: "demo"}); err != nil || id.User != "ann" || len(id.Channels) != 1 {
 		t.Errorf("connect: got %+v, %v", id, err)
 	}
-	if _, err := decide(c, ports.Question{Subscribe: true, Channel: "doc"}); err != nil {
+	if _, err := decide(c, ports.DecisionRequest{Subscribe: true, Channel: "doc"}); err != nil {
 		t.Errorf("subscribe: %v", err)
 	}
-	if _, err := decide(c, ports.Question{Subscribe: true, Channel: "secret"}); codeOf(err) != 403 || err.Error() != "not yours" {
+	if _, err := decide(c, ports.DecisionRequest{Subscribe: true, Channel: "secret"}); codeOf(err) != 403 || err.Error() != "not yours" {
 		t.Errorf("subscribe to a secret: got %v, want code 403", err)
 	}
-	if _, err := decide(c, ports.Question{Channel: "doc"}); codeOf(err) != 503 || r.outage == nil || !strings.Contains(r.outage.Error(), "publish hook: NATS service error 503") {
+	if _, err := decide(c, ports.DecisionRequest{Channel: "doc"}); codeOf(err) != 503 || r.outage == nil || !strings.Contains(r.outage.Error(), "publish hook: NATS service error 503") {
 		t.Errorf("without a service: got %v, outage %v", err, r.outage)
 	}
 	for method, want := range map[string]string{"cart.add": `{"items":1}`, "cart.drop": "<nil>"} {
 		got := make(chan string, 1)
-		handled := c.Call(ports.Call{Tenant: "demo", Method: method, User: "ann", Session: "s", Data: []byte(`{"n":1}`), Answer: func(a ports.Answer) {
+		handled := c.Call(ports.Call{Tenant: "demo", Method: method, User: "ann", Session: "s", Data: []byte(`{"n":1}`), Respond: func(a ports.Response) {
 			if a.Err != nil {
 				a.Data = []byte("<nil>")
 			}
@@ -349,21 +349,21 @@ func TestAppClaims(t *testing.T) {
 	})
 	ann := ports.Identity{User: "ann", Private: []byte(`{"role":"admin"}`)}
 	for _, refresh := range []bool{false, true} {
-		if id, err := login(c, ports.Login{Identity: ann, Refresh: refresh}); err != nil || string(id.Private) != string(ann.Private) {
+		if id, err := login(c, ports.LoginRequest{Identity: ann, Refresh: refresh}); err != nil || string(id.Private) != string(ann.Private) {
 			t.Errorf("connect: got %+v, %v", id, err)
 		}
 	}
-	for _, q := range []ports.Question{{Session: "s"}, {Session: "s", Subscribe: true}, {Session: "s", Subscribe: true}} {
+	for _, q := range []ports.DecisionRequest{{Session: "s"}, {Session: "s", Subscribe: true}, {Session: "s", Subscribe: true}} {
 		if _, err := decide(c, q); err != nil {
 			t.Error(err)
 		}
 	}
 	role = "guest"
-	if _, err := decide(c, ports.Question{Session: "s", Subscribe: true}); err != nil {
+	if _, err := decide(c, ports.DecisionRequest{Session: "s", Subscribe: true}); err != nil {
 		t.Error(err)
 	}
 	answered := make(chan error, 1)
-	c.sendRPC(ports.Call{Tenant: "demo", Method: "cart.add", User: "ann", Session: "s", Answer: func(a ports.Answer) { answered <- a.Err }})
+	c.sendRPC(ports.Call{Tenant: "demo", Method: "cart.add", User: "ann", Session: "s", Respond: func(a ports.Response) { answered <- a.Err }})
 	if err := <-answered; err != nil {
 		t.Error(err)
 	}
@@ -387,8 +387,8 @@ func TestCache(t *testing.T) {
 			_, _ = io.WriteString(w, `{"error":{"code":402},"cache_ms":60000}`)
 		}
 	}), nil)
-	cookie := func(value string) ports.Login {
-		return ports.Login{Tenant: "demo", Handshake: ports.Handshake{Header: map[string]string{"Cookie": value}}}
+	cookie := func(value string) ports.LoginRequest {
+		return ports.LoginRequest{Tenant: "demo", Handshake: ports.Handshake{Header: map[string]string{"Cookie": value}}}
 	}
 	steps := []struct {
 		what  string
@@ -405,20 +405,20 @@ func TestCache(t *testing.T) {
 		}, 1},
 		{"another cookie", func() error { _, err := login(c, cookie("b")); return err }, 2},
 		{"subscribe", func() error {
-			_, err := decide(c, ports.Question{Subscribe: true, Tenant: "demo", User: "ann", Session: "1", Channel: "doc"})
+			_, err := decide(c, ports.DecisionRequest{Subscribe: true, Tenant: "demo", User: "ann", Session: "1", Channel: "doc"})
 			return err
 		}, 3},
 		{"another session of the user", func() error {
-			_, err := decide(c, ports.Question{Subscribe: true, Tenant: "demo", User: "ann", Session: "2", Channel: "doc"})
+			_, err := decide(c, ports.DecisionRequest{Subscribe: true, Tenant: "demo", User: "ann", Session: "2", Channel: "doc"})
 			return err
 		}, 3},
-		{"forgotten", func() error { c.Forget("demo", "ann", ""); _, err := login(c, cookie("a")); return err }, 4},
+		{"forgotten", func() error { c.Invalidate("demo", "ann", ""); _, err := login(c, cookie("a")); return err }, 4},
 		{"not allowed", func() error {
-			_, err := decide(c, ports.Question{Subscribe: true, Tenant: "demo", User: "ann", Channel: "fickle"})
+			_, err := decide(c, ports.DecisionRequest{Subscribe: true, Tenant: "demo", User: "ann", Channel: "fickle"})
 			return err
 		}, 5},
 		{"not allowed again", func() error {
-			_, err := decide(c, ports.Question{Subscribe: true, Tenant: "demo", User: "ann", Channel: "fickle"})
+			_, err := decide(c, ports.DecisionRequest{Subscribe: true, Tenant: "demo", User: "ann", Channel: "fickle"})
 			return err
 		}, 6},
 	}

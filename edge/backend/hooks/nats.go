@@ -11,15 +11,15 @@ import (
 	"hawser/proto/trace"
 )
 
-// Ask sends a request over the node's NATS connection and calls done exactly once. If the
+// NATSRequestFunc sends a request over the node's NATS connection and calls done exactly once. If the
 // service responded with a Nats-Service-Error-Code or Nats-Service-Error header, the error
 // is a ports.StatusError. If no service responded, the error is a *Failure.
-type Ask func(subject, trace string, data []byte, done func([]byte, error))
+type NATSRequestFunc func(subject, trace string, data []byte, done func([]byte, error))
 
 // natsCaller sends hook requests to SUBJECT.connect, SUBJECT.subscribe and so on. The JSON
 // body is the same as for HTTP.
 type natsCaller struct {
-	request Ask
+	request NATSRequestFunc
 	subject string
 }
 

@@ -67,7 +67,7 @@ func (c *Client) submit(r *request) {
 	cached, slot := c.cache.find(r, time.Now())
 	if cached != nil {
 		defer c.running.Done()
-		c.recorder.Kept(r.hook)
+		c.recorder.HookCacheHit(r.hook)
 		r.deliver(cached)
 		return
 	}
@@ -197,11 +197,11 @@ func (c *Client) record(r *request, res result, approved bool, took time.Duratio
 		if res.decision.GetError() != nil {
 			outcome = Refused
 		}
-		c.recorder.Asked(r.hook, outcome, took)
+		c.recorder.HookCompleted(r.hook, outcome, took)
 		c.health.recordSuccess(r.hook)
 		return
 	}
-	c.recorder.Asked(r.hook, Failed, took)
+	c.recorder.HookCompleted(r.hook, Failed, took)
 	c.recorder.HookFailed(res.failure.Reason, approved)
 	if res.failure == errOwnQueueFull { // caused by one client, so the operator has nothing to fix
 		return

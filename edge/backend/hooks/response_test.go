@@ -34,11 +34,11 @@ func useGRPC(cfg *Config) {
 }
 
 func subscribe(c *Client, user, channel string) error {
-	_, err := decide(c, ports.Question{Tenant: "demo", User: user, Session: "of " + user, Subscribe: true, Channel: channel})
+	_, err := decide(c, ports.DecisionRequest{Tenant: "demo", User: user, Session: "of " + user, Subscribe: true, Channel: channel})
 	return err
 }
 
-var ann = ports.Login{Tenant: "demo", Identity: ports.Identity{User: "ann"}}
+var ann = ports.LoginRequest{Tenant: "demo", Identity: ports.Identity{User: "ann"}}
 
 // TestOnlyUnavailabilityIsAnOutage lists what a client gets with hooks.outage: allow. The code 0
 // means that it is admitted.
@@ -74,14 +74,14 @@ func TestOnlyUnavailabilityIsAnOutage(t *testing.T) {
 	} {
 		c, r := asking(t, respond(test.status, test.body), allowOutage)
 		_, connected := login(c, ann)
-		_, published := decide(c, ports.Question{Tenant: "demo", User: "ann", Channel: "doc"})
+		_, published := decide(c, ports.DecisionRequest{Tenant: "demo", User: "ann", Channel: "doc"})
 		for hook, err := range map[string]error{"connect": connected, "subscribe": subscribe(c, "ann", "doc"), "publish": published} {
 			if reason, text := r.lastFailure(); codeOf(err) != test.code || reason != test.reason {
 				t.Errorf("%s, %d %.50q: got %v and the failure %q (%s), want code %d and %q", hook, test.status, test.body, err, reason, text, test.code, test.reason)
 			}
 		}
-		if failing := c.Trouble(time.Now()) != nil; failing != (test.reason != "") {
-			t.Errorf("%d %.50q: got the trouble %v", test.status, test.body, c.Trouble(time.Now()))
+		if failing := c.RecentFailure(time.Now()) != nil; failing != (test.reason != "") {
+			t.Errorf("%d %.50q: got the trouble %v", test.status, test.body, c.RecentFailure(time.Now()))
 		}
 	}
 }
@@ -92,14 +92,14 @@ func TestOutageApprovesOnlyWhatItMay(t *testing.T) {
 		t.Errorf("with hooks.outage: refuse: got %v, want code 503", err)
 	}
 	c, _ := asking(t, respond(503, ""), allowOutage)
-	if _, err := login(c, ports.Login{Tenant: "demo"}); codeOf(err) != 503 {
+	if _, err := login(c, ports.LoginRequest{Tenant: "demo"}); codeOf(err) != 503 {
 		t.Errorf("connect without a token: got %v, want code 503", err)
 	}
-	if _, err := decide(c, ports.Question{Tenant: "demo", User: "ann", Channel: "doc", Required: true}); codeOf(err) != 503 {
+	if _, err := decide(c, ports.DecisionRequest{Tenant: "demo", User: "ann", Channel: "doc", Required: true}); codeOf(err) != 503 {
 		t.Errorf("a publication for the hook alone: got %v, want code 503", err)
 	}
 	errs := make(chan error, 1)
-	c.sendRPC(ports.Call{Tenant: "demo", Method: "cart.add", User: "ann", Session: "s", Answer: func(a ports.Answer) { errs <- a.Err }})
+	c.sendRPC(ports.Call{Tenant: "demo", Method: "cart.add", User: "ann", Session: "s", Respond: func(a ports.Response) { errs <- a.Err }})
 	if err := <-errs; codeOf(err) != 503 {
 		t.Errorf("rpc: got %v, want code 503", err)
 	}
@@ -139,7 +139,7 @@ func TestNATSReplies(t *testing.T) {
 	} {
 		c, _ := asking(t, nil, func(cfg *Config) {
 			cfg.URL, cfg.AllowOutage = "nats://shop.hooks", true
-			cfg.Ask = func(_, _ string, _ []byte, done func([]byte, error)) { done([]byte(test.body), test.err) }
+			cfg.RequestNATS = func(_, _ string, _ []byte, done func([]byte, error)) { done([]byte(test.body), test.err) }
 		})
 		if err := subscribe(c, "ann", "doc"); codeOf(err) != test.code {
 			t.Errorf("%q, %v: got %v, want code %d", test.body, test.err, err, test.code)
@@ -151,7 +151,7 @@ func TestConnectDecisionValues(t *testing.T) {
 	var log bytes.Buffer
 	c, r := asking(t, respond(200, `{"user":17,"ok":true,"claims":{"a": "<"},"subscribe":["private.ann@example.org","news"],"publish":["a b"],"channels":["a.*","news"]}`),
 		func(cfg *Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
-	id, err := login(c, ports.Login{})
+	id, err := login(c, ports.LoginRequest{})
 	news := []string{"news"}
 	if err != nil || id.User != "17" || string(id.Claims) != `{"a": "<"}` || !slices.Equal(id.Subscribe, news) || len(id.Publish) > 0 || !slices.Equal(id.Channels, news) {
 		t.Errorf("got %+v, %v", id, err)
@@ -172,7 +172,7 @@ func TestHandshakeHeadersAreForwarded(t *testing.T) {
 	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received <- r })
 	for _, change := range []func(*Config){nil, useGRPC} {
 		c, _ := asking(t, handler, change)
-		_, _ = login(c, ports.Login{Handshake: ports.Handshake{Header: map[string]string{"cookie": "sid=1", "Host": "evil.example", "X-Forwarded-For": "127.0.0.1",
+		_, _ = login(c, ports.LoginRequest{Handshake: ports.Handshake{Header: map[string]string{"cookie": "sid=1", "Host": "evil.example", "X-Forwarded-For": "127.0.0.1",
 			"Content-Type": "text/html", "Origin": "https://shop.example", "X-Long": strings.Repeat("x", maxForwardedBytes), "X-Broken": "a\x00\xff"}}})
 		r := <-received
 		if r.Header.Get("Cookie") != "sid=1" || r.Host == "evil.example" || r.Header.Get("Content-Type") == "text/html" {
@@ -192,7 +192,7 @@ func TestOmittedHeaderIsLogged(t *testing.T) {
 		received := make(chan string, 1)
 		c, _ := asking(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received <- r.Header.Get("Cookie") }),
 			func(cfg *Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
-		_, _ = login(c, ports.Login{Handshake: ports.Handshake{Header: map[string]string{"Cookie": value}}})
+		_, _ = login(c, ports.LoginRequest{Handshake: ports.Handshake{Header: map[string]string{"Cookie": value}}})
 		if got := <-received; (got != value) != omitted || strings.Contains(log.String(), "header=Cookie") != omitted || strings.Contains(log.String(), "secret") {
 			t.Errorf("%.20q: the hook received %.20q, and the log has %q", value, got, &log)
 		}

@@ -18,22 +18,22 @@ func TestNobodyTakesAllRequests(t *testing.T) {
 		want int
 	}{
 		"one session": {func(c *Client, _ int) {
-			c.Decide(ports.Question{Tenant: "evil", User: "eve", Session: "s"}, func([]byte, error) {})
+			c.Decide(ports.DecisionRequest{Tenant: "evil", User: "eve", Session: "s"}, func([]byte, error) {})
 		}, maxPerSession},
 		"one user with rpc": {func(c *Client, i int) {
-			c.sendRPC(ports.Call{Tenant: "evil", Method: "a.b", User: "eve", Session: fmt.Sprint(i), Answer: func(ports.Answer) {}})
+			c.sendRPC(ports.Call{Tenant: "evil", Method: "a.b", User: "eve", Session: fmt.Sprint(i), Respond: func(ports.Response) {}})
 		}, 31},
 		"anonymous sessions": {func(c *Client, i int) {
-			c.Decide(ports.Question{Tenant: "evil", Session: fmt.Sprint(i)}, func([]byte, error) {})
+			c.Decide(ports.DecisionRequest{Tenant: "evil", Session: fmt.Sprint(i)}, func([]byte, error) {})
 		}, 125},
 		"one IPv6 network in many tenants": {func(c *Client, i int) {
-			c.Connect(ports.Login{Tenant: fmt.Sprint(i), Handshake: ports.Handshake{Remote: fmt.Sprintf("2001:db8::%x", i)}}, func(ports.Identity, error) {})
+			c.Connect(ports.LoginRequest{Tenant: fmt.Sprint(i), Handshake: ports.Handshake{Remote: fmt.Sprintf("2001:db8::%x", i)}}, func(ports.Identity, error) {})
 		}, 31},
 		"one tenant": {func(c *Client, i int) {
-			c.Decide(ports.Question{Tenant: "evil", User: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
+			c.Decide(ports.DecisionRequest{Tenant: "evil", User: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
 		}, 750},
 		"anonymous sessions in many tenants": {func(c *Client, i int) {
-			c.Decide(ports.Question{Tenant: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
+			c.Decide(ports.DecisionRequest{Tenant: fmt.Sprint(i), Session: fmt.Sprint(i)}, func([]byte, error) {})
 		}, 750},
 	} {
 		withModel(t, func(t *testing.T, start func(modelApp) *Client) {

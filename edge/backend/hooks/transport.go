@@ -28,7 +28,7 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 		return nil, nil, fmt.Errorf("hooks.url: %w", err)
 	}
 	if subject, ok := Subject(cfg.URL); ok {
-		return &natsCaller{cfg.Ask, subject}, nil, nil
+		return &natsCaller{cfg.RequestNATS, subject}, nil, nil
 	}
 	transport, err := outbound.New(outbound.Config{URL: cfg.URL, Proxy: http.ProxyFromEnvironment, TLS: cfg.tls})
 	if err != nil {

@@ -31,21 +31,21 @@ func (t *Table) authorize(c ports.Call, e *entry) error {
 }
 
 // succeed returns the final response for a successful call.
-func (c *call) succeed(data []byte, metadata []http.Header) ports.Answer {
+func (c *call) succeed(data []byte, metadata []http.Header) ports.Response {
 	if !c.route.Authenticates {
-		return ports.Answer{Data: data}
+		return ports.Response{Data: data}
 	}
 	user, err := readUser(metadata)
 	if err != nil {
 		return c.fail(err)
 	}
-	return ports.Answer{Data: data, Authenticated: true, User: user}
+	return ports.Response{Data: data, Authenticated: true, User: user}
 }
 
 // fail returns the final response for a failed call. If the route authenticates
 // connections, the response also closes the connection.
-func (c *call) fail(err error) ports.Answer {
-	answer := ports.Answer{Err: err}
+func (c *call) fail(err error) ports.Response {
+	answer := ports.Response{Err: err}
 	if !c.route.Authenticates {
 		return answer
 	}

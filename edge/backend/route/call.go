@@ -60,7 +60,7 @@ func (c *call) applyFlowControl(messages int, end bool) {
 
 // run calls the gRPC service and returns the final response. For a streaming RPC, it sends
 // the earlier messages to the client directly.
-func (c *call) run() ports.Answer {
+func (c *call) run() ports.Response {
 	data, metadata, err := c.invoke()
 	interrupted := context.Cause(c.ctx)
 	if c.streaming.Load() {
@@ -68,7 +68,7 @@ func (c *call) run() ports.Answer {
 	}
 	switch {
 	case interrupted == errEnded:
-		return ports.Answer{}
+		return ports.Response{}
 	case err != nil && interrupted != nil:
 		return c.fail(failureOf(interrupted))
 	case err != nil:

@@ -29,7 +29,7 @@ func TestFallback(t *testing.T) {
 		{"clock.now", false, false},
 		{"cart.add", true, true}, // rejected by the table
 	} {
-		call := ports.Call{Conn: t, Tenant: "demo", Method: tc.method, Unauthenticated: tc.unauthenticated, Answer: func(ports.Answer) {}}
+		call := ports.Call{Conn: t, Tenant: "demo", Method: tc.method, Unauthenticated: tc.unauthenticated, Respond: func(ports.Response) {}}
 		if got := table.Call(call); got != tc.handled {
 			t.Errorf("%+v: got handled %v", tc, got)
 		}

@@ -49,9 +49,9 @@ func envelope(message []byte) []byte {
 }
 
 // callAs begins a call with the given members, and returns its responses.
-func callAs(routes *Table, c ports.Call) <-chan ports.Answer {
-	answers := make(chan ports.Answer, 100)
-	c.Answer, c.Room = func(a ports.Answer) { answers <- a }, func(int) bool { return true }
+func callAs(routes *Table, c ports.Call) <-chan ports.Response {
+	answers := make(chan ports.Response, 100)
+	c.Respond, c.HasRoom = func(a ports.Response) { answers <- a }, func(int) bool { return true }
 	if !routes.Call(c) {
 		close(answers)
 	}
@@ -116,7 +116,7 @@ func TestStalledStreamHoldsNoWholeMessage(t *testing.T) {
 	answers := begin(t, routes, "shop.prices", `{}`, 1)
 	<-answers
 	testkit.Stays(t, 100*time.Millisecond, "the second message waits at the service", func() bool { return written.Load() <= 1 })
-	routes.Steer(t, 7, 2, false)
+	routes.ControlStream(t, 7, 2, false)
 	if second, third, end := <-answers, <-answers, <-answers; !second.More || !third.More || end.More || end.Err != nil {
 		t.Errorf("got the errors %v, %v and %v, want two messages and then the end without further credit", second.Err, third.Err, end.Err)
 	}
@@ -126,7 +126,7 @@ func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 	var route Route
 	routes, _ := table(t, startShop(t, "127.0.0.1:0"), func(r *Route) { r.Descriptors = built.descriptors; route = *r })
 	endless := ports.Call{User: "eve", Method: "shop.prices", Data: []byte(`{"item": "endless", "messages": 1}`), Stream: 1}
-	var streams []<-chan ports.Answer
+	var streams []<-chan ports.Response
 	for conn := range route.MaxInFlight {
 		endless.Conn = conn
 		if answers := callAs(routes, endless); (<-answers).More {

@@ -123,7 +123,7 @@ type counted struct {
 	looks   int
 }
 
-func (c *counted) Routed(code uint32, _ time.Duration, _ string) {
+func (c *counted) RouteCompleted(code uint32, _ time.Duration, _ string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.codes = append(c.codes, code)
@@ -158,17 +158,17 @@ func table(t *testing.T, s *shop, change func(*Route)) (*Table, *counted) {
 }
 
 // begin is a call of ann's, with its answers.
-func begin(t *testing.T, routes *Table, method, data string, stream int) <-chan ports.Answer {
+func begin(t *testing.T, routes *Table, method, data string, stream int) <-chan ports.Response {
 	t.Helper()
-	answers := make(chan ports.Answer, 1000)
+	answers := make(chan ports.Response, 1000)
 	if !routes.Call(ports.Call{Conn: t, ID: 7, Tenant: "demo", Session: "s1", User: "ann", Method: method, Data: []byte(data), Stream: stream,
-		Answer: func(a ports.Answer) { answers <- a }, Room: func(int) bool { return true }}) {
+		Respond: func(a ports.Response) { answers <- a }, HasRoom: func(int) bool { return true }}) {
 		t.Fatalf("%s has no route", method)
 	}
 	return answers
 }
 
-func ask(t *testing.T, routes *Table, method, data string) ports.Answer {
+func ask(t *testing.T, routes *Table, method, data string) ports.Response {
 	t.Helper()
 	return <-begin(t, routes, method, data, 0)
 }
@@ -281,7 +281,7 @@ func TestLimits(t *testing.T) {
 	if a := ask(t, routes, "shop.order", `{"item": "slow"}`); codeOf(a.Err) != 504 {
 		t.Errorf("slow: got %v, want code 504", a.Err)
 	}
-	streams := []<-chan ports.Answer{begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5), begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5)}
+	streams := []<-chan ports.Response{begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5), begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5)}
 	if a := ask(t, routes, "shop.order", `{}`); codeOf(a.Err) != 503 || !strings.Contains(a.Err.Error(), "in progress") {
 		t.Errorf("the third: got %v, want code 503", a.Err)
 	}
@@ -312,7 +312,7 @@ func TestStream(t *testing.T) {
 			if len(answers) > 0 {
 				t.Fatalf("got %d more than were allowed", len(answers))
 			}
-			routes.Steer(t, 7, 2, false)
+			routes.ControlStream(t, 7, 2, false)
 		}
 		if a, want := <-answers, fmt.Sprintf(`{"item":"tea","cents":"%d","padding":""}`, i); string(a.Data) != want || !a.More {
 			t.Fatalf("got %s, %v, want %s", a.Data, a.Err, want)
@@ -329,7 +329,7 @@ func TestStream(t *testing.T) {
 
 	answers = begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 9)
 	<-answers
-	routes.Steer(t, 7, 0, true)
+	routes.ControlStream(t, 7, 0, true)
 	if end := <-answers; end.More || end.Err != nil {
 		t.Errorf("ended by the client: got %+v", end)
 	}

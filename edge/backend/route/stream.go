@@ -45,7 +45,7 @@ func (c *call) forwardStream(procedure *client, request *connect.Request[raw], d
 		}
 		c.credit.Add(-1)
 		started = true
-		c.Answer(ports.Answer{Data: data, More: true})
+		c.Respond(ports.Response{Data: data, More: true})
 	}
 	if err := stream.Err(); err != nil {
 		if started && failureOf(err) == errUnavailable {
@@ -62,7 +62,7 @@ func (c *call) awaitRoom(bytes int) error {
 	for pause := firstPause; c.streamCtx.Err() == nil; pause = min(2*pause, maxPause) {
 		var again <-chan time.Time // nil while waiting for credit
 		if c.credit.Load() > 0 {
-			if c.Room(bytes) {
+			if c.HasRoom(bytes) {
 				return nil
 			}
 			again = time.After(pause)

@@ -20,9 +20,9 @@ var _ ports.Router = (*Table)(nil)
 
 // Recorder records metrics for routed calls. Package edge/observe/metrics implements it.
 type Recorder interface {
-	// Routed records a completed gRPC call. code is the error code that the client
+	// RouteCompleted records a completed gRPC call. code is the error code that the client
 	// received, or 0 on success.
-	Routed(code uint32, took time.Duration, trace string)
+	RouteCompleted(code uint32, took time.Duration, trace string)
 }
 
 // Deps holds the dependencies of a Table.
@@ -114,16 +114,16 @@ func (t *Table) Call(c ports.Call) bool {
 	running, err := t.beginCall(c)
 	switch {
 	case err != nil:
-		c.Answer(ports.Answer{Err: err})
+		c.Respond(ports.Response{Err: err})
 		return true
 	case running == nil:
 		return t.deps.Fallback != nil && t.deps.Fallback(c)
 	}
 	if err := running.route.limiter.Acquire(running.caller()); err != nil {
-		t.endCall(running, ports.Answer{Err: err})
+		t.endCall(running, ports.Response{Err: err})
 		return true
 	}
-	finish := func(last ports.Answer) {
+	finish := func(last ports.Response) {
 		running.route.limiter.Release(running.caller())
 		t.endCall(running, last)
 	}
@@ -166,7 +166,7 @@ func (t *Table) beginCall(c ports.Call) (*call, error) {
 }
 
 // endCall unregisters a call and sends its final response.
-func (t *Table) endCall(c *call, last ports.Answer) {
+func (t *Table) endCall(c *call, last ports.Response) {
 	t.mu.Lock()
 	if last.Authenticated && c.User == "" && last.User == "" && c.ctx.Err() == nil { // if ctx is canceled, the connection may already have been removed
 		t.accepted[c.Conn] = true
@@ -187,9 +187,9 @@ func (t *Table) endCall(c *call, last ports.Answer) {
 		if status, failed := errors.AsType[ports.StatusError](last.Err); failed {
 			code, _, _ = status.Status()
 		}
-		t.deps.Recorder.Routed(code, time.Since(c.began), c.Trace)
+		t.deps.Recorder.RouteCompleted(code, time.Since(c.began), c.Trace)
 	}
-	c.Answer(last)
+	c.Respond(last)
 }
 
 // release drops a reference to a backend, and stops the backend if that was the last
@@ -200,8 +200,8 @@ func (t *Table) release(b *backend) {
 	}
 }
 
-// Steer implements ports.Router.
-func (t *Table) Steer(conn any, id uint32, messages int, end bool) {
+// ControlStream implements ports.Router.
+func (t *Table) ControlStream(conn any, id uint32, messages int, end bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.calls[conn] {

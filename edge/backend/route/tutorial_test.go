@@ -86,7 +86,7 @@ func startNodeWithConfig(t *testing.T, settings string) (*node.Node, config.Conf
 			t.Error(err)
 		}
 	})
-	testkit.Eventually(t, "the node delivers", func() bool { return n.Delivers() == nil })
+	testkit.Eventually(t, "the node delivers", func() bool { return n.FullyReady() == nil })
 	return n, cfg
 }
 

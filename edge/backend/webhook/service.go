@@ -32,8 +32,8 @@ type Journal interface {
 	Follow(ctx context.Context, from uint64, fn func(number uint64, b *clusterv1.JournalBatch) error) error
 }
 
-// Marks stores one checkpoint for each receiver. All nodes share the store.
-type Marks interface {
+// CheckpointStore stores one checkpoint for each receiver. All nodes share the store.
+type CheckpointStore interface {
 	// Load returns a receiver's checkpoint and its revision number. The number is 0 if
 	// there is no checkpoint.
 	Load(ctx context.Context, receiver string) (text []byte, number uint64, err error)
@@ -42,9 +42,9 @@ type Marks interface {
 	Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error)
 }
 
-// ErrOvertaken is returned when a checkpoint cannot be saved because another node or an
+// ErrConflict is returned when a checkpoint cannot be saved because another node or an
 // operator has changed it.
-var ErrOvertaken = errors.New("the delivery progress was changed by another node")
+var ErrConflict = errors.New("the delivery progress was changed by another node")
 
 // Condition tracks a problem that lasts for some time. It logs one line when the problem
 // begins and another when it ends.
@@ -55,10 +55,10 @@ type Condition interface {
 
 // Deps holds the dependencies of a Service. All exported fields are required.
 type Deps struct {
-	Node    string      // ID of this node
-	Leads   func() bool // reports whether this node is the sender
-	Journal Journal
-	Marks   Marks
+	Node        string      // ID of this node
+	IsLeader    func() bool // reports whether this node is the sender
+	Journal     Journal
+	Checkpoints CheckpointStore
 	// Condition creates a Condition for a receiver. began is the message to log when the
 	// problem begins.
 	Condition func(began, receiver string) Condition
@@ -85,7 +85,7 @@ type sender struct {
 	receiver Receiver
 	node     string
 	journal  Journal
-	marks    Marks
+	marks    CheckpointStore
 	log      *slog.Logger
 	capacity int
 	tls      *tls.Config
@@ -122,7 +122,7 @@ func (s *Service) Reload(receivers []Receiver) {
 		if old != nil && reflect.DeepEqual(old.receiver, r) {
 			continue
 		}
-		next := &sender{receiver: r, node: s.deps.Node, journal: s.deps.Journal, marks: s.deps.Marks, log: s.deps.Logger,
+		next := &sender{receiver: r, node: s.deps.Node, journal: s.deps.Journal, marks: s.deps.Checkpoints, log: s.deps.Logger,
 			capacity: cmp.Or(s.deps.capacity, maxWaiting), tls: s.deps.tls, counts: new(counts)}
 		if old != nil {
 			next.counts, next.receiverDown, next.usersFailing, next.readFailing, next.saveFailing = old.counts, old.receiverDown, old.usersFailing, old.readFailing, old.saveFailing
@@ -140,7 +140,7 @@ func (s *Service) Reload(receivers []Receiver) {
 // desiredSenders returns the senders that should be running on this node now.
 func (s *Service) desiredSenders() map[string]*sender {
 	all := make(map[string]*sender)
-	if !s.deps.Leads() {
+	if !s.deps.IsLeader() {
 		return all
 	}
 	s.mu.Lock()
@@ -212,7 +212,7 @@ func (s *sender) run(ctx context.Context) {
 			s.saveFailing.Report(nil)
 			return
 		}
-		if !errors.Is(err, ErrOvertaken) {
+		if !errors.Is(err, ErrConflict) {
 			s.readFailing.Report(err)
 		}
 		delay := time.NewTimer(termRetryDelay)
@@ -286,7 +286,7 @@ func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
 	all := []Status{}
 	for _, r := range receivers {
 		status := Status{Name: r.Name, URL: r.redactedURL()}
-		text, number, err := s.deps.Marks.Load(ctx, r.Name)
+		text, number, err := s.deps.Checkpoints.Load(ctx, r.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -321,7 +321,7 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 		return 0, ErrUnknown
 	}
 	for range replayTries {
-		text, number, err := s.deps.Marks.Load(ctx, name)
+		text, number, err := s.deps.Checkpoints.Load(ctx, name)
 		if err != nil || number == 0 {
 			return 0, err
 		}
@@ -330,7 +330,7 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 			return 0, err
 		}
 		events = m.replay(time.Now().UTC())
-		if _, err = s.deps.Marks.Save(ctx, name, m.encode(), number); !errors.Is(err, ErrOvertaken) {
+		if _, err = s.deps.Checkpoints.Save(ctx, name, m.encode(), number); !errors.Is(err, ErrConflict) {
 			return events, err
 		}
 	}

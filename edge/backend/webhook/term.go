@@ -79,7 +79,7 @@ func (s *sender) serve(ctx context.Context) error {
 	loops.Wait()
 	t.posts.Wait()
 	timer.Stop()
-	if cause := context.Cause(ctx); !errors.Is(cause, ErrOvertaken) {
+	if cause := context.Cause(ctx); !errors.Is(cause, ErrConflict) {
 		last, done := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 		defer done()
 		_ = t.save(last) // on failure, the next term only repeats more events
@@ -323,7 +323,7 @@ func (t *term) saveLoop(ctx context.Context, end context.CancelCauseFunc) {
 		case <-t.due:
 		}
 		err := t.save(ctx)
-		if errors.Is(err, ErrOvertaken) {
+		if errors.Is(err, ErrConflict) {
 			end(err)
 			return
 		}
@@ -345,7 +345,7 @@ func (t *term) save(ctx context.Context) error {
 		}
 		_, now, err := t.marks.Load(ctx, t.receiver.Name)
 		if err == nil && now != number {
-			return ErrOvertaken
+			return ErrConflict
 		}
 		t.checkedAt = time.Now()
 		return err

@@ -76,7 +76,7 @@ func (w *world) Save(_ context.Context, name string, text []byte, number uint64)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.marks[name].number != number {
-		return 0, ErrOvertaken
+		return 0, ErrConflict
 	}
 	w.number++
 	w.marks[name] = savedMark{text, w.number}
@@ -125,7 +125,7 @@ func (w *world) start(t testing.TB, receivers ...Receiver) *node {
 	t.Helper()
 	n := new(node)
 	n.leads.Store(true)
-	n.Service = New(Deps{Node: "node-1", Leads: n.leads.Load, Journal: w, Marks: w, Logger: slog.New(slog.DiscardHandler),
+	n.Service = New(Deps{Node: "node-1", IsLeader: n.leads.Load, Journal: w, Checkpoints: w, Logger: slog.New(slog.DiscardHandler),
 		capacity: w.capacity, tls: w.tls, Condition: func(string, string) Condition { return quiet{} }}, receivers)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

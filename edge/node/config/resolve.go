@@ -16,7 +16,7 @@ import (
 func (c Config) Resolve() Config {
 	if c.Node.ID == "" {
 		host, _ := os.Hostname() // nodeID turns "" into "node"
-		c.Node.ID = cmp.Or(membership.KeptID(c.Node.DataDir), nodeID(host))
+		c.Node.ID = cmp.Or(membership.StoredID(c.Node.DataDir), nodeID(host))
 	}
 	if c.Edge.Shards == 0 {
 		c.Edge.Shards = runtime.GOMAXPROCS(0)

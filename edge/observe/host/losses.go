@@ -81,7 +81,7 @@ func (w *Losses) check(ctx context.Context, now time.Time) {
 	w.lost = slices.Clone(w.lost[max(0, len(w.lost)-losses.MaxLosses):])
 	seen, most := map[string]bool{}, 0
 	for _, g := range losses.Groups(w.lost) {
-		if g.Count < lossThreshold || !g.Telling() || len(seen) == maxLossGroups {
+		if g.Count < lossThreshold || !g.IsSignificant() || len(seen) == maxLossGroups {
 			continue
 		}
 		key := g.Key()

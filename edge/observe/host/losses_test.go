@@ -32,7 +32,7 @@ func TestLossWatch(t *testing.T) {
 	now := time.Now()
 	lose := func(n int, network string) {
 		for range n {
-			lost = append(lost, losses.Loss{Node: "node-2", Network: losses.NetworkOfText(network), Code: cause.PongTimeout, End: cause.EndUnacked, Time: now, Lived: time.Minute})
+			lost = append(lost, losses.Loss{Node: "node-2", Network: losses.NetworkOfText(network), Code: cause.PongTimeout, End: cause.EndUnacked, Time: now, Lifetime: time.Minute})
 		}
 	}
 	lose(lossThreshold-1, "203.0.113.1")

@@ -27,8 +27,8 @@ type GaugeSources struct {
 	Pending, Moved        func() int64 // number of sessions still to move, and already moved
 	Evacuation            func() Evacuation
 	Trips                 func() []rtt.Group
-	Alike                 func() int64 // size of the largest group of similar connection losses
-	Ready, Drains         func() error
+	LargestLossGroup      func() int64 // size of the largest group of similar connection losses
+	Ready, Draining       func() error
 	Degraded              func() string  // reason reported to clients; empty if not degraded
 	Clock                 func() float64 // seconds ahead of the cluster's median clock
 	Backend               string         // mechanism that detects how TCP connections end
@@ -46,7 +46,7 @@ func RegisterGauges(r prometheus.Registerer, s GaugeSources) {
 	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections from source to target. Each end is a node ID, clients or nats.", []string{"source", "target"}, nil)
 	w.trips = prometheus.NewDesc("hawser_edge_round_trip_seconds", "Round-trip time of pings to clients, in seconds, by release, tenant and client network.", []string{"release", "tenant", "network"}, nil)
 	w.gauge("node", "ready", "1 if the node is ready (/readyz succeeds), otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Ready() == nil) })
-	w.gauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Drains() != nil) })
+	w.gauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Draining() != nil) })
 	w.gauge("node", "degraded", "1 if the node is reporting to its clients that it cannot deliver messages, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Degraded() != "") })
 	w.gauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. Positive if this node is ahead, and NaN if unknown.", func(*scrape) float64 { return s.Clock() })
 	w.gauge("edge", "sockets", "Number of open client sockets, including sockets with a handshake in progress.", func(*scrape) float64 { return float64(s.Sockets()) })

@@ -33,6 +33,6 @@ func (w *gaugeCollector) addJournal() {
 	gauge("pending_records", "Number of records waiting to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Pending) })
 	gauge("waiting_connections", "Number of connections waiting for their open record to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Waiting) })
 	w.gauge("journal", "alike_losses", "Number of clients in the largest group that lost their connections in the same way in the last ten minutes, across all nodes. Only the leader reports it, and only for groups of at least 100.",
-		func(*scrape) float64 { return float64(w.sources.Alike()) })
+		func(*scrape) float64 { return float64(w.sources.LargestLossGroup()) })
 	gauge("usable", "1 if the session journal's JetStream stream is writable, otherwise 0.", func(s journal.Stats) float64 { return boolToFloat(s.Usable) })
 }

@@ -242,10 +242,10 @@ func (m *Metrics) initSeries() {
 // errorCodes lists the error codes defined in the "Errors" section of PROTOCOL.md.
 var errorCodes = [...]int{400, 401, 403, 404, 409, 413, 429, 500, 503, 504}
 
-// NameTraces makes the histograms attach sampled traces to their observations as exemplars.
+// EnableExemplars makes the histograms attach sampled traces to their observations as exemplars.
 // The node calls it if an OpenTelemetry collector is configured. It must be called before
 // any value is recorded.
-func (m *Metrics) NameTraces() { m.exemplars = true }
+func (m *Metrics) EnableExemplars() { m.exemplars = true }
 
 // factory creates metrics in the hawser namespace and registers them.
 type factory struct{ registerer prometheus.Registerer }
@@ -294,8 +294,8 @@ func (m *Metrics) Closed(c cause.Code, end cause.End, lived time.Duration, trace
 	m.observe(m.lifetime, lived, traceparent)
 }
 
-// Broke counts a failed client TCP connection by its cause.
-func (m *Metrics) Broke(how cause.Break) { m.tcpBreaks[how].Inc() }
+// RecordTCPBreak counts a failed client TCP connection by its cause.
+func (m *Metrics) RecordTCPBreak(how cause.Break) { m.tcpBreaks[how].Inc() }
 
 // Command implements ports.Recorder.
 func (m *Metrics) Command(kind string) { m.commands.WithLabelValues(kind).Inc() }
@@ -379,8 +379,8 @@ func (m *Metrics) RelayClosed(side transport.RelaySide) { m.relaysClosed[side].I
 // Relayed implements transport.Recorder.
 func (m *Metrics) Relayed(bytes int) { m.relayedBytes.Add(float64(bytes)) }
 
-// Called implements api.Recorder.
-func (m *Metrics) Called(method string, code int, took time.Duration, traceparent string) {
+// AppCallCompleted implements api.Recorder.
+func (m *Metrics) AppCallCompleted(method string, code int, took time.Duration, traceparent string) {
 	m.calls.WithLabelValues(method).Inc()
 	m.observe(m.callTime, took, traceparent)
 	if code >= 400 {
@@ -388,8 +388,8 @@ func (m *Metrics) Called(method string, code int, took time.Duration, traceparen
 	}
 }
 
-// Kept implements hooks.Recorder.
-func (m *Metrics) Kept(hook string) { m.hookCacheHits.WithLabelValues(hook).Inc() }
+// HookCacheHit implements hooks.Recorder.
+func (m *Metrics) HookCacheHit(hook string) { m.hookCacheHits.WithLabelValues(hook).Inc() }
 
 // HookFailed implements hooks.Recorder.
 func (m *Metrics) HookFailed(reason hooks.Reason, approved bool) {
@@ -399,8 +399,8 @@ func (m *Metrics) HookFailed(reason hooks.Reason, approved bool) {
 	}
 }
 
-// Asked implements hooks.Recorder.
-func (m *Metrics) Asked(hook string, o hooks.Outcome, took time.Duration) {
+// HookCompleted implements hooks.Recorder.
+func (m *Metrics) HookCompleted(hook string, o hooks.Outcome, took time.Duration) {
 	m.hooks.WithLabelValues(hook).Inc()
 	switch o {
 	case hooks.Refused:
@@ -416,8 +416,8 @@ func (m *Metrics) RouteRejected(limit route.Limit) {
 	m.routeRejected.WithLabelValues(string(limit)).Inc()
 }
 
-// Routed implements route.Recorder.
-func (m *Metrics) Routed(code uint32, took time.Duration, traceparent string) {
+// RouteCompleted implements route.Recorder.
+func (m *Metrics) RouteCompleted(code uint32, took time.Duration, traceparent string) {
 	m.routed.WithLabelValues(strconv.Itoa(int(code))).Inc()
 	m.observe(m.routeTime, took, traceparent)
 }

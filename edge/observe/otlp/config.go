@@ -37,8 +37,8 @@ type Exporter struct {
 	CAFile, CertFile, KeyFile string
 }
 
-// On reports whether at least one signal is exported.
-func (c Config) On() bool { return c.Metrics.URL != "" || c.Traces.URL != "" }
+// Enabled reports whether at least one signal is exported.
+func (c Config) Enabled() bool { return c.Metrics.URL != "" || c.Traces.URL != "" }
 
 // Attribute is an OpenTelemetry resource attribute that describes the process.
 type Attribute struct{ Key, Value string }

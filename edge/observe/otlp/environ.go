@@ -38,7 +38,7 @@ func ReadEnviron(environ []string) (c Config, notes []string) {
 	}
 	c = r.readAll()
 	r.warnUnsupported()
-	if !c.On() {
+	if !c.Enabled() {
 		c = Config{}
 	}
 	return c, r.notes

@@ -35,15 +35,15 @@ type untracedAccount struct{}
 // tracedAccount is the account for a connection whose client supplied a trace context.
 type tracedAccount struct {
 	parent  trace.Context
-	account ports.Account
+	account ports.JournalHandle
 }
 
 // Open implements ports.Journal.
-func (j *Journal) Open(o ports.Opening, done func(error)) ports.Account {
+func (j *Journal) Open(o ports.OpenRecord, done func(error)) ports.JournalHandle {
 	if o.Restores != nil {
 		return j.restore(o, done)
 	}
-	var account ports.Account
+	var account ports.JournalHandle
 	if j.next != nil {
 		account = j.next.Open(o, done)
 	} else {
@@ -60,7 +60,7 @@ func (j *Journal) Open(o ports.Opening, done func(error)) ports.Account {
 
 // restore forwards a request to restore an account to the wrapped journal. It returns the
 // existing account, so the connection still produces only one span.
-func (j *Journal) restore(o ports.Opening, done func(error)) ports.Account {
+func (j *Journal) restore(o ports.OpenRecord, done func(error)) ports.JournalHandle {
 	own := o.Restores
 	if s, ok := own.(*tracedAccount); ok {
 		o.Restores = s.account
@@ -74,7 +74,7 @@ func (j *Journal) restore(o ports.Opening, done func(error)) ports.Account {
 }
 
 // Closed implements ports.Journal.
-func (j *Journal) Closed(a ports.Account, c ports.Closing) (traceparent string) {
+func (j *Journal) Closed(a ports.JournalHandle, c ports.CloseRecord) (traceparent string) {
 	var parent trace.Context
 	if s, ok := a.(*tracedAccount); ok {
 		parent, a = s.parent, s.account
@@ -99,7 +99,7 @@ func (j *Journal) Closed(a ports.Account, c ports.Closing) (traceparent string) 
 // recordSpan queues the connection's span and returns its traceparent. It is separate from
 // Closed because its arguments escape to the heap, and unsampled connections should not
 // allocate.
-func (j *Journal) recordSpan(parent, spanCtx trace.Context, c ports.Closing, normal bool) (traceparent string) {
+func (j *Journal) recordSpan(parent, spanCtx trace.Context, c ports.CloseRecord, normal bool) (traceparent string) {
 	row, now := cause.Of(c.Code), time.Now()
 	span := newRecord(parent, spanCtx)
 	span.Name, span.Kind = "connection", otlpv1.Span_KIND_SERVER

@@ -26,8 +26,8 @@ func (r router) Call(c ports.Call) bool {
 	if s.telemetry == nil {
 		return r.Router.Call(c)
 	}
-	answer := c.Answer
-	c.Trace, c.Answer = s.carrier(), func(a ports.Answer) {
+	answer := c.Respond
+	c.Trace, c.Respond = s.carrier(), func(a ports.Response) {
 		if !a.More {
 			s.end(a.Err, stringAttr(keyTenant, c.Tenant), stringAttr("rpc.method", c.Method), stringAttr(keySession, c.Session))
 		}

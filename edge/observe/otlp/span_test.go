@@ -34,7 +34,7 @@ func (n *nextHop) Request(_, _, _, _, _, carrier string, _ []byte, done func([]b
 
 func (n *nextHop) Call(c ports.Call) bool {
 	n.carrier = c.Trace
-	c.Answer(ports.Answer{})
+	c.Respond(ports.Response{})
 	return true
 }
 
@@ -55,7 +55,7 @@ func TestTraceContextIsKept(t *testing.T) {
 			s.Broker(next).Request("demo", "a.b", "", "", "", carrier, nil, func([]byte, error) {})
 		},
 		"route": func(s *Telemetry, next *nextHop, carrier string) {
-			s.Router(next).Call(ports.Call{Trace: carrier, Answer: func(ports.Answer) {}})
+			s.Router(next).Call(ports.Call{Trace: carrier, Respond: func(ports.Response) {}})
 		},
 		"deliver": func(s *Telemetry, next *nextHop, carrier string) {
 			s.Deliver("demo", "chat", carrier, func(carrier string) { next.carrier = carrier })
@@ -90,7 +90,7 @@ func TestLostConnectionSpan(t *testing.T) {
 	for flags, joins := range map[string]bool{"-01": true, "-00": false} {
 		s, caller := newTracer(), trace.Parse(trace.Join(callerIDs+flags, callerState))
 		j := s.Journal(nil)
-		j.Closed(j.Open(ports.Opening{Trace: caller.Carrier()}, func(error) {}), ports.Closing{Code: cause.PeerLost})
+		j.Closed(j.Open(ports.OpenRecord{Trace: caller.Carrier()}, func(error) {}), ports.CloseRecord{Code: cause.PeerLost})
 		spans := s.nextBatch()
 		if len(spans) != 1 || bytes.Equal(spans[0].TraceId, caller.Trace[:]) != joins || (spans[0].TraceState == callerState) != joins || (spans[0].ParentSpanId != nil) != joins {
 			t.Errorf("flags %s: recorded %v, want one span; in the client's trace: %v", flags, spans, joins)

@@ -299,7 +299,7 @@ func BenchmarkJournal(b *testing.B) {
 			j := s.Journal(nil)
 			b.ReportAllocs()
 			for b.Loop() {
-				j.Closed(j.Open(ports.Opening{}, func(error) {}), ports.Closing{Speaker: ports.Speaker{Tenant: "demo", Session: "s-3f9c0a"}, Code: cause.PeerLost, Lived: time.Minute})
+				j.Closed(j.Open(ports.OpenRecord{}, func(error) {}), ports.CloseRecord{SessionRef: ports.SessionRef{Tenant: "demo", Session: "s-3f9c0a"}, Code: cause.PeerLost, Lived: time.Minute})
 				if lost {
 					proto.Marshal(s.nextBatch()[0])
 				}

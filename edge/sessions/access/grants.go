@@ -15,9 +15,9 @@ import (
 type Sealer interface {
 	// Grant returns a signed grant that contains the value since.
 	Grant(tenant, session, channel string, since int64) string
-	// Granted returns the since value in a grant. ok is false if the grant is not valid for
+	// VerifyGrant returns the since value in a grant. ok is false if the grant is not valid for
 	// the session and the channel.
-	Granted(tenant, session, channel, grant string) (since int64, ok bool)
+	VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool)
 }
 
 // Grants decides which sessions can resume, and which backend-initiated subscriptions a
@@ -53,7 +53,7 @@ func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 // Grant implements ports.Grants. The grant contains the time of an earlier revocation
 // instead of the current time, so clock skew cannot make it survive a later revocation. A
 // grant from an RPC login contains the bitwise complement of that time.
-func (g *Grants) Grant(s ports.Given) string {
+func (g *Grants) Grant(s ports.GrantScope) string {
 	_, since := g.revocationTimes(s)
 	if s.ByLogin {
 		since = ^since
@@ -62,8 +62,8 @@ func (g *Grants) Grant(s ports.Given) string {
 }
 
 // IsGranted implements ports.Grants.
-func (g *Grants) IsGranted(s ports.Given, grant string) bool {
-	since, ok := g.sealer.Granted(s.Tenant, s.Session, s.Channel, grant)
+func (g *Grants) IsGranted(s ports.GrantScope, grant string) bool {
+	since, ok := g.sealer.VerifyGrant(s.Tenant, s.Session, s.Channel, grant)
 	if since < 0 {
 		since, ok = ^since, ok && !s.ByLogin
 	}
@@ -73,7 +73,7 @@ func (g *Grants) IsGranted(s ports.Given, grant string) bool {
 
 // revocationTimes returns the time of the latest revocation or cutoff that applies to a
 // subscription, or 0 if there is none. It also returns the time to put in a new grant.
-func (g *Grants) revocationTimes(s ports.Given) (revoked, issued int64) {
+func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	l := g.revoked
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +111,7 @@ func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []
 // sessionFinder is the part of actors.System that extendRevocations needs.
 type sessionFinder interface {
 	Sessions(q actors.SessionQuery) (found []actors.SessionInfo, more bool)
-	AbsentSessions() []ports.Speaker
+	AbsentSessions() []ports.SessionRef
 }
 
 // extendRevocations extends the revocations that affect a session on this node. The session
@@ -204,7 +204,7 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 	if _, cutoff := g.revoked.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
 		// The session may have been revoked. It can resume only if this node or the issuing
 		// node still has a record of it, as is the case during a drain.
-		s.Stale, s.Ask, s.MustConfirm = true, s.Ask || !s.Stale, true
+		s.Stale, s.CheckIssuer, s.MustConfirm = true, s.CheckIssuer || !s.Stale, true
 	}
 	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {
 		g.trustedMs.Store(now.UnixMilli())

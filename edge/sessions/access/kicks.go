@@ -54,7 +54,7 @@ func (a *Lists) applyMissedKicks(blocks []*clusterv1.Block) {
 		return
 	}
 	for _, b := range a.Grants.kicked.merge(blocks, time.Now()) {
-		if a.System.Knows(b.GetTenant(), b.GetSession()) {
+		if a.System.HasRecentSession(b.GetTenant(), b.GetSession()) {
 			a.System.KickSession(b.GetTenant(), b.GetSession())
 		}
 	}

@@ -19,7 +19,7 @@ type plainSealer struct{}
 
 func (plainSealer) Grant(_, _, _ string, since int64) string { return fmt.Sprint(since) }
 
-func (plainSealer) Granted(_, _, _, grant string) (int64, bool) {
+func (plainSealer) VerifyGrant(_, _, _, grant string) (int64, bool) {
 	since, err := strconv.ParseInt(grant, 10, 64)
 	return since, err == nil
 }
@@ -33,11 +33,11 @@ func (r fixedResumer) Open(string) (ports.ResumeState, error) { return ports.Res
 // resumes reports whether a session would be resumed although no node knows it.
 func resumes(g *Grants, tenant, session string, issued time.Time) bool {
 	s, err := g.Guard(fixedResumer{Tenant: tenant, Session: session, Issued: issued}).Open("")
-	return err == nil && (!s.Stale || s.Ask && !s.MustConfirm)
+	return err == nil && (!s.Stale || s.CheckIssuer && !s.MustConfirm)
 }
 
-func given(tenant, user string) ports.Given {
-	return ports.Given{Tenant: tenant, User: user, Session: "of-" + user, Channel: "board"}
+func given(tenant, user string) ports.GrantScope {
+	return ports.GrantScope{Tenant: tenant, User: user, Session: "of-" + user, Channel: "board"}
 }
 
 // newSmallGrants returns lists for 100 entries of a tenant and 250 in all, loaded from dir.
@@ -60,7 +60,7 @@ func TestRevocationsSurviveOverflow(t *testing.T) {
 	for _, tenants := range []int{1, 4, 500} {
 		now, dir, random := time.Now(), t.TempDir(), rand.New(rand.NewPCG(uint64(tenants), 0))
 		g, other := newSmallGrants(t, dir, now), newSmallGrants(t, t.TempDir(), now)
-		revoked := make(map[ports.Given]string)
+		revoked := make(map[ports.GrantScope]string)
 		for i := range 1500 {
 			s := given(fmt.Sprint("t", random.IntN(tenants)), fmt.Sprint("u", random.IntN(400)))
 			if revoked[s] = g.Grant(s); !g.IsGranted(s, revoked[s]) {
@@ -132,7 +132,7 @@ func TestOldSessionCannotOutliveRevocation(t *testing.T) {
 	if resumes(g, "demo", eve.Session, now.Add(-time.Hour)) {
 		t.Error("the session can be resumed although its revocation was replaced")
 	}
-	if s, err := g.Guard(fixedResumer{Tenant: "demo", Session: ann.Session, Issued: now.Add(-time.Hour)}).Open(""); err != nil || !s.Ask {
+	if s, err := g.Guard(fixedResumer{Tenant: "demo", Session: ann.Session, Issued: now.Add(-time.Hour)}).Open(""); err != nil || !s.CheckIssuer {
 		t.Errorf("got %+v, %v, want the issuing node to be asked about an old session", s, err)
 	}
 	if !g.IsGranted(ann, valid) || !resumes(g, "demo", ann.Session, now) {
@@ -150,8 +150,8 @@ func (fakeSessions) Sessions(q actors.SessionQuery) ([]actors.SessionInfo, bool)
 	return nil, false
 }
 
-func (fakeSessions) AbsentSessions() []ports.Speaker {
-	return []ports.Speaker{{Tenant: "demo", User: "absent", Session: "s"}}
+func (fakeSessions) AbsentSessions() []ports.SessionRef {
+	return []ports.SessionRef{{Tenant: "demo", User: "absent", Session: "s"}}
 }
 
 // TestRevocationsAreExtended: a revocation stays active while its session is connected or

@@ -41,9 +41,9 @@ const (
 // session. A node that has crashed never responds.
 const knownTimeout = 500 * time.Millisecond
 
-// Knows implements ports.Fence. A request that exceeds the fabric's request limit is
+// CheckSession implements ports.Fence. A request that exceeds the fabric's request limit is
 // treated as unanswered.
-func (f *Fence) Knows(node, tenant, session string, ifSilent bool, done func(bool)) {
+func (f *Fence) CheckSession(node, tenant, session string, ifSilent bool, done func(bool)) {
 	f.Pending.Go(func() {
 		ctx, cancel := context.WithTimeout(f.Context, knownTimeout)
 		defer cancel()
@@ -75,7 +75,7 @@ func (f *Fence) serveKnown(s *actors.System) (stop func(), err error) {
 		if proto.Unmarshal(data, m) != nil {
 			return
 		}
-		if answer, err := proto.Marshal(&clusterv1.KnownAnswer{Known: s.Knows(m.GetTenant(), m.GetSession())}); err == nil {
+		if answer, err := proto.Marshal(&clusterv1.KnownAnswer{Known: s.HasRecentSession(m.GetTenant(), m.GetSession())}); err == nil {
 			reply(answer)
 		}
 	})
@@ -108,10 +108,10 @@ func (f *Fence) receiveTakeovers(s *actors.System) (stop func(), err error) {
 		}
 		t := ports.Takeover{Tenant: m.GetTenant(), Session: m.GetSession(), Generation: m.GetGeneration(), Since: m.GetSinceMs(), Node: m.GetNode()}
 		if m.GetHeard() {
-			s.Heard(m.GetFrom(), t)
+			s.ConfirmTakeover(m.GetFrom(), t)
 			return
 		}
-		s.Fenced(t)
+		s.HandleTakeover(t)
 		if from := m.GetFrom(); from != "" {
 			m.From, m.Heard = f.Node, true
 			f.sendTakeover(from, m)

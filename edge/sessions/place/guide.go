@@ -33,11 +33,11 @@ func (g *Guide) Run(ctx context.Context) {
 }
 
 func (g *Guide) step(v *ring.View, now time.Time) {
-	var guests []home.Guest[*actors.Conn]
+	var guests []home.RelayedClient[*actors.Conn]
 	for _, guest := range g.Guests() {
-		guests = append(guests, home.Guest[*actors.Conn](guest))
+		guests = append(guests, home.RelayedClient[*actors.Conn](guest))
 	}
-	for _, due := range g.rules.Look(now, v, g.Self, g.Loads.loadOf, guests) {
+	for _, due := range g.rules.Step(now, v, g.Self, g.Loads.loadOf, guests) {
 		m := &clientv1.Move{Url: v.Node(g.Self).GetPublicUrl(), Node: g.Self, WithinMs: uint32(g.Within().Milliseconds()), Reason: "rebalance"}
 		if due.Must {
 			m.Reason = "drain"

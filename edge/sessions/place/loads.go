@@ -28,7 +28,7 @@ func NewLoads(self string, own func() int) *Loads {
 func (l *Loads) Update(m *clusterv1.Loads) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reports.Take(m)
+	l.reports.Update(m)
 }
 
 // loadOf implements ring.Load.
@@ -56,7 +56,7 @@ func (l *Loads) reportedSessions(node string) int {
 // node.
 func (l *Loads) place(v *ring.View, s home.Session, draw float64) string {
 	entry := l.entry(s)
-	entry.Draw = draw
+	entry.Random = draw
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.reports.Place(v, entry, s)
@@ -69,9 +69,9 @@ func (l *Loads) lookup(v *ring.View, s home.Session) string {
 	entry := l.entry(s)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.reports.Where(v, entry, s)
+	return l.reports.Choose(v, entry, s)
 }
 
 func (l *Loads) entry(s home.Session) home.Entry {
-	return home.Entry{Self: l.self, Own: l.LocalSessions(), Has: s.Node == l.self && l.HasSession(s.Tenant, s.ID)}
+	return home.Entry{Self: l.self, Own: l.LocalSessions(), HasSession: s.Node == l.self && l.HasSession(s.Tenant, s.ID)}
 }

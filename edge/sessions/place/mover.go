@@ -59,7 +59,7 @@ func (m *Mover) Run(ctx context.Context) {
 		v := m.View()
 		m.step(ctx, v, now)
 		step := ticker.C
-		if !home.Works(v.State) {
+		if !home.HasMoves(v.State) {
 			step = nil
 		}
 		select {
@@ -118,7 +118,7 @@ type station struct {
 	*Mover
 }
 
-var _ home.Station[*actors.Conn] = station{}
+var _ home.MoverHost[*actors.Conn] = station{}
 
 // Relayed implements home.Station.
 func (s station) Relayed() int { return s.Tunnels() }

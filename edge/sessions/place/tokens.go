@@ -40,8 +40,8 @@ func (r Tokens) Open(token string) (ports.ResumeState, error) {
 		Issued: c.Expires.Add(-r.Window)}
 	var failed *auth.Error
 	if errors.As(err, &failed) && failed.Reason == auth.ReasonExpired {
-		word := home.WordOf(r.View(), c.Node, r.Self, r.Started, time.Now(), r.Window)
-		s.Stale, s.Ask = word != home.Lately, word == home.Ask
+		word := home.ClassifyOldToken(r.View(), c.Node, r.Self, r.Started, time.Now(), r.Window)
+		s.Stale, s.CheckIssuer = word != home.TokenValid, word == home.TokenAskIssuer
 		return s, nil
 	}
 	if r.Window == 0 && err == nil {

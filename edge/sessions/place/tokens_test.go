@@ -45,7 +45,7 @@ func TestStaleTokens(t *testing.T) {
 			Started: now.Add(-c.began)}
 		token := resumer.Issue(auth.ResumeClaims{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Expires: now.Add(-time.Minute)})
 		got, err := r.Open(token)
-		want := (ports.ResumeState{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Stale: c.stale, Ask: c.ask, Issued: got.Issued})
+		want := (ports.ResumeState{Session: "s", Tenant: "demo", Generation: 7, Node: c.issuer, Stale: c.stale, CheckIssuer: c.ask, Issued: got.Issued})
 		if err != nil || got != want || got.Issued.UnixMilli() != now.Add(-time.Minute-window).UnixMilli() {
 			t.Errorf("%s: got %+v, %v; want stale %v", name, got, err, c.stale)
 		}

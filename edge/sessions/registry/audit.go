@@ -25,7 +25,7 @@ func (r *Registry) Audit(ctx context.Context) (*api.Audit, error) {
 
 // auditOf sums up the journal accounts of all nodes. It uses the placement ring to
 // determine which nodes are alive.
-func auditOf(accounts []*journal.Account, view *ring.View) *api.Audit {
+func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 	a := &api.Audit{Causes: map[string]uint64{}, Accounts: []api.Account{}}
 	for _, one := range accounts {
 		_, lost := membership.IsLost(view.Node(one.Node), one.Incarnation)

@@ -33,7 +33,7 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 	if j == nil {
 		return nil, errNoJournal
 	}
-	found, more, err := j.Autopsy(ctx, tenant, session)
+	found, more, err := j.SessionHistory(ctx, tenant, session)
 	if err != nil {
 		return nil, journalError(err)
 	}
@@ -48,7 +48,7 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 	return a, nil
 }
 
-func entryOf(h journal.Happening) api.AutopsyEntry {
+func entryOf(h journal.SessionRecord) api.AutopsyEntry {
 	r := h.Record
 	e := api.AutopsyEntry{Time: time.UnixMilli(r.GetTimeMs()).UTC(), Node: h.Node, Incarnation: h.Incarnation, Conn: r.GetConn(),
 		Generation: r.GetGeneration(), From: r.GetFrom(), Remote: r.GetRemote(), Client: strings.TrimSpace(r.GetClientName() + " " + r.GetClientVersion())}
@@ -110,19 +110,19 @@ func closedText(e api.AutopsyEntry, row cause.Cause, end cause.End, tcp cause.Br
 }
 
 // verdict summarizes the history and the current state of a session.
-func verdict(found []journal.Happening) string {
-	open := map[journal.Chapter]map[uint64]bool{}
+func verdict(found []journal.SessionRecord) string {
+	open := map[journal.Segment]map[uint64]bool{}
 	connections, lost := 0, 0
 	for _, h := range found {
-		if open[h.Chapter] == nil {
-			open[h.Chapter] = map[uint64]bool{}
+		if open[h.Segment] == nil {
+			open[h.Segment] = map[uint64]bool{}
 		}
 		if h.Record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
 			connections++
-			open[h.Chapter][h.Record.GetConn()] = true
+			open[h.Segment][h.Record.GetConn()] = true
 			continue
 		}
-		delete(open[h.Chapter], h.Record.GetConn())
+		delete(open[h.Segment], h.Record.GetConn())
 		if cause.Code(h.Record.GetCause()) == cause.NodeLost {
 			lost++
 		}
@@ -137,7 +137,7 @@ func verdict(found []journal.Happening) string {
 }
 
 // describeLastClose describes how the session's last connection ended.
-func describeLastClose(found []journal.Happening) string {
+func describeLastClose(found []journal.SessionRecord) string {
 	for i := len(found) - 1; i >= 0; i-- {
 		if r := found[i].Record; r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
 			at, code := time.UnixMilli(r.GetTimeMs()).UTC().Format(time.RFC3339), cause.Code(r.GetCause())

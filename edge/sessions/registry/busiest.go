@@ -24,7 +24,7 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 	}
 	answer := new(clusterv1.BusiestAnswer)
 	for _, c := range r.System.Busiest(ask.GetTenant(), limit) {
-		answer.Channels = append(answer.Channels, &clusterv1.BusyChannel{Tenant: c.Tenant, Channel: c.Channel, Subscribers: uint64(c.Subscribers), Pace: c.Pace})
+		answer.Channels = append(answer.Channels, &clusterv1.BusyChannel{Tenant: c.Tenant, Channel: c.Channel, Subscribers: uint64(c.Subscribers), Pace: c.Rate})
 	}
 	return answer
 }

@@ -85,7 +85,7 @@ func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Ch
 func (r *Registry) readHistoryInfo(ctx context.Context, tenant, channel string) (*api.ChannelHistory, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	k, err := r.Fabric.Kept(ctx, tenant, channel)
+	k, err := r.Fabric.Retained(ctx, tenant, channel)
 	if err != nil {
 		return nil, err
 	}

@@ -13,17 +13,17 @@ import (
 func TestAuditNamesWhatIsWrong(t *testing.T) {
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{
 		{Id: "n1", Incarnation: 2, State: clusterv1.NodeState_NODE_STATE_ACTIVE}}})
-	live := &journal.Account{Chapter: journal.Chapter{Node: "n1", Incarnation: 2}, State: "open", Opened: 5, Closed: 2, Causes: map[string]uint64{"moved": 2}}
-	dead := &journal.Account{Chapter: journal.Chapter{Node: "n1", Incarnation: 1}, State: "open", Opened: 3, Closed: 1}
-	if a := auditOf([]*journal.Account{live}, view); !a.Exact || a.Open != 3 || a.Causes["moved"] != 2 {
+	live := &journal.SegmentReport{Segment: journal.Segment{Node: "n1", Incarnation: 2}, State: "open", Opened: 5, Closed: 2, Causes: map[string]uint64{"moved": 2}}
+	dead := &journal.SegmentReport{Segment: journal.Segment{Node: "n1", Incarnation: 1}, State: "open", Opened: 3, Closed: 1}
+	if a := auditOf([]*journal.SegmentReport{live}, view); !a.Exact || a.Open != 3 || a.Causes["moved"] != 2 {
 		t.Errorf("got %+v, want it exact with 3 open", a)
 	}
-	a := auditOf([]*journal.Account{dead, live}, view)
+	a := auditOf([]*journal.SegmentReport{dead, live}, view)
 	if a.Exact || len(a.Problems) != 1 || !strings.Contains(a.Problems[0], "n1/1 is lost") {
 		t.Errorf("got %+v, want the lost one named", a)
 	}
 	dead.State, dead.Closed, dead.Forgotten = "sealed", 2, 1
-	a = auditOf([]*journal.Account{dead, live}, view)
+	a = auditOf([]*journal.SegmentReport{dead, live}, view)
 	if a.Exact || a.Forgotten != 1 || !strings.Contains(a.Problems[0], "journal.age") {
 		t.Errorf("got %+v, want what was forgotten", a)
 	}
@@ -31,11 +31,11 @@ func TestAuditNamesWhatIsWrong(t *testing.T) {
 
 func TestAutopsyInWords(t *testing.T) {
 	const open, closed = clusterv1.JournalKind_JOURNAL_KIND_OPEN, clusterv1.JournalKind_JOURNAL_KIND_CLOSE
-	first, second := journal.Chapter{Node: "n1", Incarnation: 1}, journal.Chapter{Node: "n2", Incarnation: 1}
-	story := []journal.Happening{
-		{Chapter: first, Writer: "n1", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Remote: "192.0.2.1", ClientName: "app", ClientVersion: "2"}},
-		{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Resumed: true, From: "n1"}},
-		{Chapter: first, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.NodeLost)}},
+	first, second := journal.Segment{Node: "n1", Incarnation: 1}, journal.Segment{Node: "n2", Incarnation: 1}
+	story := []journal.SessionRecord{
+		{Segment: first, Writer: "n1", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Remote: "192.0.2.1", ClientName: "app", ClientVersion: "2"}},
+		{Segment: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: open, Conn: 1, Resumed: true, From: "n1"}},
+		{Segment: first, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.NodeLost)}},
 	}
 	for i, want := range []string{"opened on n1 from 192.0.2.1 with app 2", "moved from n1 to n2, connecting from an unknown address with an unnamed client",
 		"closed on n1: " + cause.Of(cause.NodeLost).Sentence + " Recorded by n2."} {
@@ -46,14 +46,14 @@ func TestAutopsyInWords(t *testing.T) {
 	if got, want := verdict(story), "2 connections, 1 lost in a node failure; the session is connected to n2."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := verdict([]journal.Happening{story[0], story[2]}); !strings.Contains(got, "it is unknown how the session ended: the cluster had lost contact with n1") {
+	if got := verdict([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is unknown how the session ended: the cluster had lost contact with n1") {
 		t.Errorf("got %q, want no claim about the end", got)
 	}
-	corrected := journal.Happening{Chapter: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}
+	corrected := journal.SessionRecord{Segment: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}
 	if got := entryOf(corrected).Text; !strings.Contains(got, "corrected the record") {
 		t.Errorf("got %q, want the correction", got)
 	}
-	story = append(story, journal.Happening{Chapter: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Kicked)}})
+	story = append(story, journal.SessionRecord{Segment: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Kicked)}})
 	if got := verdict(story); !strings.Contains(got, "the session ended at 1970-01-01T00:00:00Z: kicked.") {
 		t.Errorf("got %q, want its end", got)
 	}
@@ -71,7 +71,7 @@ func TestEndInWords(t *testing.T) {
 		{cause.Shutdown, cause.EndNode, cause.Of(cause.Shutdown).Sentence},
 		{cause.PongTimeout, cause.EndUnacked, cause.Of(cause.PongTimeout).Sentence + " " + cause.EndUnacked.Of().Sentence},
 	} {
-		e := entryOf(journal.Happening{Chapter: journal.Chapter{Node: "n1"}, Writer: "n1", Record: &clusterv1.JournalRecord{
+		e := entryOf(journal.SessionRecord{Segment: journal.Segment{Node: "n1"}, Writer: "n1", Record: &clusterv1.JournalRecord{
 			Kind: clusterv1.JournalKind_JOURNAL_KIND_CLOSE, Cause: uint32(c.code), End: uint32(c.end)}})
 		if want := "closed on n1: " + c.want; e.Text != want {
 			t.Errorf("got %q, want %q", e.Text, want)

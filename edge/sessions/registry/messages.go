@@ -20,7 +20,7 @@ const maxPreviewBytes = 4 << 10
 
 // Watch implements admin.Messages.
 func (r *Registry) Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error {
-	return fabricError(r.Fabric.Watch(ctx, tenant, channel, func(w fabric.Watched) {
+	return fabricError(r.Fabric.Watch(ctx, tenant, channel, func(w fabric.WatchedPublication) {
 		m := messageOf(w.Seq, w.From, w.Data)
 		at := w.Time.UTC()
 		m.Time, m.Omitted = &at, w.Omitted

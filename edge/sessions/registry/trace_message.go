@@ -16,14 +16,14 @@ const fateTopic = ".fate"
 // handleFate returns the delivery outcome of a publication on this node.
 func (r *Registry) handleFate(ask *clusterv1.FateAsk) *clusterv1.FateAnswer {
 	listeners, at := r.System.Listeners(ask.GetTenant(), ask.GetChannel())
-	fate := r.System.FateOf(ask.GetTenant(), ask.GetChannel(), ask.GetSeq())
+	fate := r.System.DeliveryStatsOf(ask.GetTenant(), ask.GetChannel(), ask.GetSeq())
 	return &clusterv1.FateAnswer{Subscribers: uint64(listeners), ReadSeq: at.GetSeq(), Known: fate.Known, Reached: uint32(fate.Reached), Missed: uint32(fate.Missed),
 		Filtered: uint32(fate.Filtered)}
 }
 
 // Message implements admin.Tracer.
 func (r *Registry) Message(ctx context.Context, tenant, channel string, seq uint64, id string) (*api.MessageTrace, error) {
-	stored, err := r.Fabric.Stored(ctx, tenant, channel, seq, id)
+	stored, err := r.Fabric.FindPublication(ctx, tenant, channel, seq, id)
 	switch {
 	case err != nil:
 		return nil, fabricError(err)

@@ -37,7 +37,7 @@ const (
 type TracePublisher struct {
 	// Immutable.
 	node   string
-	follow func([]ports.Follow)                        // actors.System.Follow
+	follow func([]ports.LiveTrace)                     // actors.System.Follow
 	send   func(id string, news *clusterv1.FollowNews) // must not block
 	wake   chan struct{}                               // capacity 1; never closed
 
@@ -47,7 +47,7 @@ type TracePublisher struct {
 
 // activeTrace is a trace of one user, session or channel.
 type activeTrace struct {
-	target  ports.Target
+	target  ports.TraceTarget
 	until   time.Time
 	events  []*clusterv1.Happening // at most maxBufferedEvents
 	omitted uint64
@@ -55,7 +55,7 @@ type activeTrace struct {
 
 // NewTracePublisher returns a publisher for the given node. follow sets the targets that
 // the actors report events for. send delivers a batch of events for a trace ID.
-func NewTracePublisher(node string, follow func([]ports.Follow), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
+func NewTracePublisher(node string, follow func([]ports.LiveTrace), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
 	return &TracePublisher{node: node, follow: follow, send: send, wake: make(chan struct{}, 1), traces: map[string]*activeTrace{}}
 }
 
@@ -75,7 +75,7 @@ func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *cluste
 	case len(t.traces) >= maxTraces:
 		return &clusterv1.FollowAnswer{Refused: fmt.Sprintf("the limit of %d concurrent traces has been reached", maxTraces)}
 	default:
-		t.traces[ask.GetId()] = &activeTrace{until: now.Add(traceLease), target: ports.Target{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Channel: ask.GetChannel()}}
+		t.traces[ask.GetId()] = &activeTrace{until: now.Add(traceLease), target: ports.TraceTarget{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Channel: ask.GetChannel()}}
 		t.updateTargets()
 		select {
 		case t.wake <- struct{}{}:
@@ -87,15 +87,15 @@ func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *cluste
 
 // updateTargets passes the current trace targets to the actors. The caller holds mu.
 func (t *TracePublisher) updateTargets() {
-	var all []ports.Follow
+	var all []ports.LiveTrace
 	for _, f := range t.traces {
-		all = append(all, ports.Follow{Target: f.target, Take: func(h ports.Happening) { t.recordEvent(f, h) }})
+		all = append(all, ports.LiveTrace{TraceTarget: f.target, Emit: func(h ports.TraceEvent) { t.recordEvent(f, h) }})
 	}
 	t.follow(all)
 }
 
 // recordEvent buffers an event for the next batch.
-func (t *TracePublisher) recordEvent(f *activeTrace, h ports.Happening) {
+func (t *TracePublisher) recordEvent(f *activeTrace, h ports.TraceEvent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if f.merge(h) {
@@ -106,18 +106,18 @@ func (t *TracePublisher) recordEvent(f *activeTrace, h ports.Happening) {
 		return
 	}
 	f.events = append(f.events, &clusterv1.Happening{TimeUs: time.Now().UnixMicro(), Session: h.Session, User: h.User, Channel: h.Channel,
-		What: h.What, Detail: h.Detail, Seq: h.Seq, Reached: uint32(h.Reached), Missed: uint32(h.Missed)})
+		What: h.Kind, Detail: h.Detail, Seq: h.Seq, Reached: uint32(h.Reached), Missed: uint32(h.Missed)})
 }
 
 // merge adds a delivery event to a recent event for the same publication from another
 // shard, and reports whether it found one. Publications without history have no offset to
 // match on, so their events are never merged.
-func (f *activeTrace) merge(h ports.Happening) bool {
+func (f *activeTrace) merge(h ports.TraceEvent) bool {
 	if h.Seq == 0 || h.Session != "" {
 		return false
 	}
 	for i := len(f.events) - 1; i >= max(0, len(f.events)-mergeWindow); i-- {
-		if last := f.events[i]; last.Seq == h.Seq && last.What == h.What && last.Session == "" {
+		if last := f.events[i]; last.Seq == h.Seq && last.What == h.Kind && last.Session == "" {
 			last.Reached += uint32(h.Reached)
 			last.Missed += uint32(h.Missed)
 			return true

@@ -11,8 +11,8 @@ import (
 
 // TestTracePublisher: what is followed is told within its limits, and ends by itself.
 func TestTracePublisher(t *testing.T) {
-	var followed []ports.Follow
-	teller, now := NewTracePublisher("n1", func(all []ports.Follow) { followed = all }, nil), time.Now()
+	var followed []ports.LiveTrace
+	teller, now := NewTracePublisher("n1", func(all []ports.LiveTrace) { followed = all }, nil), time.Now()
 	for i := range maxTraces {
 		if a := teller.Handle(&clusterv1.FollowAsk{Id: fmt.Sprint(i), Tenant: "acme", User: "ann"}, now); a.GetRefused() != "" {
 			t.Fatalf("the %dth is refused: %s", i, a.GetRefused())
@@ -28,9 +28,9 @@ func TestTracePublisher(t *testing.T) {
 		t.Fatalf("got %+v, want the one that was not stopped", followed)
 	}
 	for range maxBufferedEvents + 3 {
-		followed[0].Take(ports.Happening{What: "delivered"})
+		followed[0].Emit(ports.TraceEvent{Kind: "delivered"})
 	}
-	if followed[0].Take(ports.Happening{What: "delivered", Seq: 7, Reached: 2}); len(teller.traces["0"].events) != maxBufferedEvents {
+	if followed[0].Emit(ports.TraceEvent{Kind: "delivered", Seq: 7, Reached: 2}); len(teller.traces["0"].events) != maxBufferedEvents {
 		t.Error("more wait than there is room for")
 	}
 	news, left := teller.nextBatches(now)
@@ -38,7 +38,7 @@ func TestTracePublisher(t *testing.T) {
 		t.Errorf("got %d happenings, %d omitted, %d left", len(news["0"].GetHappenings()), news["0"].GetOmitted(), left)
 	}
 	for range 2 { // shards
-		followed[0].Take(ports.Happening{What: "delivered", Seq: 8, Reached: 2, Missed: 1})
+		followed[0].Emit(ports.TraceEvent{Kind: "delivered", Seq: 8, Reached: 2, Missed: 1})
 	}
 	if news, _ = teller.nextBatches(now); len(news["0"].GetHappenings()) != 1 || news["0"].GetHappenings()[0].GetReached() != 4 {
 		t.Errorf("got %v, want one delivery to 4", news)

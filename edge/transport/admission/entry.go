@@ -78,6 +78,6 @@ func (a *Admission) recordRefusal(refusal *Refusal, from func() netip.Addr) {
 	a.recorder.Refused(refusal)
 	a.recordShedding(refusal)
 	if a.log.Enabled(context.Background(), slog.LevelDebug) {
-		a.log.Debug("handshake refused", "remote", from(), "reason", refusal.Reason, "status", refusal.Status, "err", refusal.Sentence)
+		a.log.Debug("handshake refused", "remote", from(), "reason", refusal.Reason, "status", refusal.Status, "err", refusal.Message)
 	}
 }

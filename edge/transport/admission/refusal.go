@@ -20,7 +20,7 @@ import (
 type Refusal struct {
 	Status     int
 	Reason     string // metric label: [a-z_]
-	Sentence   string
+	Message    string
 	RetryAfter int        // Retry-After value in seconds; 0 omits the header
 	Close      cause.Code // close code for browsers; if 0, browsers get the HTTP response
 
@@ -30,7 +30,7 @@ type Refusal struct {
 
 // NewRefusal returns a Refusal. Only the values in Refusals are counted in metrics.
 func NewRefusal(status int, reason, sentence string, retryAfter int) *Refusal {
-	return &Refusal{Status: status, Reason: reason, Sentence: sentence, RetryAfter: retryAfter}
+	return &Refusal{Status: status, Reason: reason, Message: sentence, RetryAfter: retryAfter}
 }
 
 // withCloseCode sets the close code that reports r to browsers, and returns r.
@@ -50,7 +50,7 @@ func (r *Refusal) RedirectTo(url string) *Refusal {
 // withMessage returns a copy of r with a more specific message.
 func (r *Refusal) withMessage(sentence string) *Refusal {
 	c := *r
-	c.Sentence = sentence
+	c.Message = sentence
 	return &c
 }
 
@@ -87,7 +87,7 @@ var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, R
 	RefuseSubprotocol, RefuseMoved, RefuseNotReady, RefuseSaturated}
 
 // Error implements error.
-func (r *Refusal) Error() string { return r.Sentence }
+func (r *Refusal) Error() string { return r.Message }
 
 // response returns r as a complete HTTP/1.1 response. For a redirect, path is appended to
 // the URL.
@@ -118,7 +118,7 @@ func (r *Refusal) response(path string) []byte {
 // error message.
 func (r *Refusal) body() any {
 	return map[string]any{"error": map[string]any{
-		"code": r.Status, "reason": r.Reason, "message": r.Sentence, "temporary": r.RetryAfter > 0}}
+		"code": r.Status, "reason": r.Reason, "message": r.Message, "temporary": r.RetryAfter > 0}}
 }
 
 // delay returns how long the client should wait before retrying.
@@ -134,7 +134,7 @@ func (r *Refusal) delay() time.Duration {
 // to its original URL.
 func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
 	return message.DisconnectFrames(protocol, &clientv1.Disconnect{Code: uint32(r.Close), Reason: r.Reason, Reconnect: r.Close != cause.BadRequest,
-		RetryAfterMs: uint32(r.delay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Sentence)
+		RetryAfterMs: uint32(r.delay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Message)
 }
 
 // finalResponse returns the bytes to send to a refused client. request is nil if no request

@@ -30,9 +30,9 @@ type Config struct {
 	Port uint16
 	// Count is called for each failed socket, whether or not it was watched.
 	Count func(cause.Break)
-	// Tell is called for each failed socket that was passed to Watch. Both callbacks run on
+	// OnFailure is called for each failed socket that was passed to Watch. Both callbacks run on
 	// the probe's goroutine and must not block.
-	Tell func(account any, how cause.Break)
+	OnFailure func(account any, how cause.Break)
 }
 
 // Probe reports why connections on one port failed.
@@ -71,9 +71,9 @@ func (p *Probe) Close() {
 	p.loop.Wait()
 }
 
-// Lacks returns a human-readable description of the information that this kernel cannot
+// Limitations returns a human-readable description of the information that this kernel cannot
 // provide, or "" if there is none.
-func (p *Probe) Lacks() string { return p.kernel.limitations() }
+func (p *Probe) Limitations() string { return p.kernel.limitations() }
 
 // Lost returns the number of events and watched sockets that were dropped because a buffer
 // was full.
@@ -154,7 +154,7 @@ func (p *Probe) reportExpired(now time.Time) (more bool) {
 		for _, w := range broken {
 			p.cfg.Count(w.how)
 			if w.account != nil {
-				p.cfg.Tell(w.account, w.how)
+				p.cfg.OnFailure(w.account, w.how)
 			}
 		}
 	}

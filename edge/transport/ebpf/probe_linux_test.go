@@ -140,7 +140,7 @@ func TestProbe(t *testing.T) {
 				counted.Add(1)
 			}
 		},
-		Tell: func(account any, how cause.Break) {
+		OnFailure: func(account any, how cause.Break) {
 			if account == "ann" && how == cause.BreakReset {
 				told.Add(1)
 			}

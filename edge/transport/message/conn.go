@@ -18,9 +18,9 @@ type Conn interface {
 	// Ping and Pong deliver control frames. payload is valid only during the call.
 	Ping(payload []byte)
 	Pong(payload []byte)
-	// Violate reports that the client violated the protocol. The engine delivers no further
+	// Fail reports that the client violated the protocol. The engine delivers no further
 	// frames.
-	Violate(code cause.Code)
+	Fail(code cause.Code)
 	// SocketEnded reports that the socket has closed, and is always the last call. code is
 	// the client's close code. If the client sent no close frame, code is cause.PeerLost
 	// and end describes how the socket ended. socket is the kernel's SO_COOKIE value, or 0.

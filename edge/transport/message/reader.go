@@ -88,7 +88,7 @@ func (in *Reader) Feed(b []byte, h Host, conn Conn) bool {
 func (in *Reader) fail(conn Conn, code cause.Code) {
 	in.failed.Store(true)
 	in.rest = nil
-	conn.Violate(code)
+	conn.Fail(code)
 }
 
 // bufferPartial stores an incomplete frame. Memory use depends on the bytes received, never

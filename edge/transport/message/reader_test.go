@@ -16,7 +16,7 @@ func (c *counter) Message(bool, []byte)                      { c.messages++ }
 func (c *counter) Receive([]*clientv1.ClientMessage, int)    {}
 func (c *counter) Ping([]byte)                               {}
 func (c *counter) Pong([]byte)                               {}
-func (c *counter) Violate(cause.Code)                        {}
+func (c *counter) Fail(cause.Code)                           {}
 func (c *counter) SocketEnded(cause.Code, cause.End, uint64) {}
 func (c *counter) Outbox() *outbox.Outbox                    { return nil }
 func (c *counter) Closing() bool                             { return false }

@@ -26,9 +26,9 @@ var ErrNoStream = errors.New("sse: event stream not found")
 // errBusy is returned if the engine does not read a stream's commands within commandWait.
 var errBusy = errors.New("sse: event stream is not accepting commands")
 
-// Others forwards commands to event streams on other nodes. It is needed because a load
+// Forwarder forwards commands to event streams on other nodes. It is needed because a load
 // balancer may send each of a client's requests to a different node.
-type Others interface {
+type Forwarder interface {
 	// Command delivers commands to an event stream on the given node. It returns
 	// ErrNoStream if the node has no such stream.
 	Command(ctx context.Context, node, tenant, id string, commands []byte) error
@@ -59,7 +59,7 @@ type Config struct {
 type Deps struct {
 	Admission *admission.Admission
 	Engine    Engine
-	Others    Others // nil if there are no other nodes
+	Forwarder Forwarder // nil if there are no other nodes
 	Recorder  Recorder
 	Logger    *slog.Logger
 }
@@ -70,7 +70,7 @@ type Server struct {
 	config    Config
 	admission *admission.Admission
 	engine    Engine
-	others    Others
+	others    Forwarder
 	recorder  Recorder
 	log       *slog.Logger
 
@@ -82,7 +82,7 @@ type Server struct {
 
 // New returns a Server with no open event streams.
 func New(c Config, d Deps) *Server {
-	return &Server{config: c, admission: d.Admission, engine: d.Engine, others: d.Others, recorder: d.Recorder, log: d.Logger,
+	return &Server{config: c, admission: d.Admission, engine: d.Engine, others: d.Forwarder, recorder: d.Recorder, log: d.Logger,
 		secretWarning: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*streamConn)}
 }
 

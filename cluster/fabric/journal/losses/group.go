@@ -144,7 +144,7 @@ func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, s
 	for coarse := 0; ; coarse++ {
 		points, steps = make(map[point][]Loss), float64(max(1, finest>>coarse))
 		for _, l := range all {
-			p := point{kind: k, node: l.Node, duration: int(math.Round(steps * math.Log2(1+max(0, l.Lived.Seconds()))))}
+			p := point{kind: k, node: l.Node, duration: int(math.Round(steps * math.Log2(1+max(0, l.Lifetime.Seconds()))))}
 			if steps == 1 {
 				p.node = ""
 			}
@@ -236,8 +236,8 @@ func describe(k kind, of []Loss, byNetwork bool) Group {
 		if l.Time.After(g.To) {
 			g.To = l.Time
 		}
-		lived[i], ended[i] = l.Lived, l.Time.Sub(of[0].Time)
-		began[i] = ended[i] - l.Lived
+		lived[i], ended[i] = l.Lifetime, l.Time.Sub(of[0].Time)
+		began[i] = ended[i] - l.Lifetime
 		differ |= l.Network ^ of[0].Network
 	}
 	if byNetwork {
@@ -294,10 +294,10 @@ func (g Group) suggestsTimeout() bool {
 	return (g.End == cause.EndFIN || g.End == cause.EndReset) && g.Spread >= g.Longest-g.Shortest
 }
 
-// Telling reports whether the group is worth reporting. That is the case if its connections
+// IsSignificant reports whether the group is worth reporting. That is the case if its connections
 // share a network, a lifetime or an end time, or if they were on one node and were not
 // closed from the client's side.
-func (g Group) Telling() bool {
+func (g Group) IsSignificant() bool {
 	return g.Network.IsValid() || g.hasUniformLifetime() || g.isSimultaneous() || g.End != cause.EndFIN && g.End != cause.EndReset && g.Node() != ""
 }
 

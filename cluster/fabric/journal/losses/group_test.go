@@ -27,18 +27,18 @@ func plant(n int) (all []Loss) {
 		switch share := r.IntN(100); {
 		case share < 40: // a provider's NAT forgets connections after five minutes
 			l.Node, l.Network, l.End = anyNode(), address(100, 64, r.IntN(16)), cause.EndReset
-			l.Lived = 300*time.Second + time.Duration(r.NormFloat64()*float64(5*time.Second))
+			l.Lifetime = 300*time.Second + time.Duration(r.NormFloat64()*float64(5*time.Second))
 		case share < 55: // an office lost its line
 			l.Node, l.Network, l.End, l.Code = "node-2", address(203, 0, 113), cause.EndUnacked, cause.PongTimeout
-			l.Lived = anyTime()
+			l.Lifetime = anyTime()
 		case share < 75: // node-3 lost its network
 			l.Node, l.Network, l.End, l.Code = "node-3", anywhere(), cause.EndUnacked, cause.PongTimeout
-			l.Lived = anyTime()
+			l.Lifetime = anyTime()
 		case share < 97: // a balancer ends what is idle for a minute
 			l.Node, l.Network, l.End = anyNode(), anywhere(), cause.EndFIN
-			l.Lived = 60*time.Second + time.Duration(r.IntN(2000))*time.Millisecond
+			l.Lifetime = 60*time.Second + time.Duration(r.IntN(2000))*time.Millisecond
 		default:
-			l.Node, l.Network, l.End, l.Lived = anyNode(), anywhere(), cause.Ends[1+r.IntN(len(cause.Ends)-1)].End, anyTime()
+			l.Node, l.Network, l.End, l.Lifetime = anyNode(), anywhere(), cause.Ends[1+r.IntN(len(cause.Ends)-1)].End, anyTime()
 		}
 		all = append(all, l)
 	}
@@ -70,7 +70,7 @@ func TestGroups_Planted(t *testing.T) {
 func TestGroups_Few(t *testing.T) {
 	lost := func(n int, network string) (all []Loss) {
 		for range n {
-			all = append(all, Loss{Node: "n1", Network: NetworkOfText(network), Code: cause.PeerLost, End: cause.EndReset, Time: noon, Lived: -1})
+			all = append(all, Loss{Node: "n1", Network: NetworkOfText(network), Code: cause.PeerLost, End: cause.EndReset, Time: noon, Lifetime: -1})
 		}
 		return all
 	}
@@ -96,7 +96,7 @@ func TestGroups_Bounded(t *testing.T) {
 		var a [16]byte
 		a[0], a[4], a[5] = 0x20, byte(r.Uint32()), byte(r.Uint32())
 		all[i] = Loss{Node: fmt.Sprint(r.IntN(100)), Network: NetworkOf(netip.AddrFrom16(a)), Code: cause.PeerLost, End: cause.EndFIN,
-			Time: noon, Lived: time.Duration(r.ExpFloat64() * float64(time.Hour))}
+			Time: noon, Lifetime: time.Duration(r.ExpFloat64() * float64(time.Hour))}
 	}
 	points, _ := mergePoints(kind{}, all, true)
 	if len(points) > maxPoints {
@@ -114,7 +114,7 @@ func TestCounts(t *testing.T) {
 		want bool
 	}{{cause.PeerLost, true}, {cause.PongTimeout, true}, {cause.SlowConsumer, true}, {cause.NodeLost, true},
 		{cause.ClientGone, false}, {cause.NoStatus, false}, {cause.Moved, false}, {cause.Shutdown, false}, {cause.Kicked, false}} {
-		if got := Counts(c.code); got != c.want {
+		if got := IsLoss(c.code); got != c.want {
 			t.Errorf("%v: got %v, want %v", c.code, got, c.want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestTimeoutNeedsEvidence(t *testing.T) {
 	} {
 		var all []Loss
 		for i := range time.Duration(100) {
-			all = append(all, Loss{Node: "n1", Code: cause.PeerLost, End: c.end, Time: noon.Add(c.spread * i / 100), Lived: c.lived + i*time.Millisecond})
+			all = append(all, Loss{Node: "n1", Code: cause.PeerLost, End: c.end, Time: noon.Add(c.spread * i / 100), Lifetime: c.lived + i*time.Millisecond})
 		}
 		if got := Groups(all); len(got) != 1 || !strings.HasSuffix(got[0].String(), c.want) {
 			t.Errorf("%s: got %v, want the end %q", c.name, got, c.want)

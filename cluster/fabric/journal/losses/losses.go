@@ -19,16 +19,16 @@ import (
 
 // Loss describes one connection that ended unexpectedly.
 type Loss struct {
-	Node    string
-	Network Network
-	Code    cause.Code
-	End     cause.End
-	Time    time.Time     // when the connection ended
-	Lived   time.Duration // lifetime of the connection; negative if unknown
+	Node     string
+	Network  Network
+	Code     cause.Code
+	End      cause.End
+	Time     time.Time     // when the connection ended
+	Lifetime time.Duration // lifetime of the connection; negative if unknown
 }
 
-// Counts reports whether a connection that ended with the given cause is a loss.
-func Counts(code cause.Code) bool {
+// IsLoss reports whether a connection that ended with the given cause is a loss.
+func IsLoss(code cause.Code) bool {
 	row := cause.Of(code)
 	switch row.Code {
 	case cause.Moved, cause.Shutdown, cause.Kicked, cause.Replaced, cause.SessionLimit:

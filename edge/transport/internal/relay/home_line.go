@@ -107,7 +107,7 @@ func (k *lineSocket) recoverPanic() {
 	if reason := recover(); reason != nil {
 		k.home.deps.LogPanic(reason)
 		if k.conn != nil {
-			k.conn.Violate(cause.Internal)
+			k.conn.Fail(cause.Internal)
 		}
 		k.end()
 	}

@@ -132,10 +132,10 @@ func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg confi
 
 // readinessReporter is a server that can report whether it is ready to serve clients.
 type readinessReporter interface {
-	// Waits returns the reason why clients cannot be served yet, or nil.
-	Waits() error
-	// Delivers returns the reason why some component is not working yet, or nil.
-	Delivers() error
+	// StartupErr returns the reason why clients cannot be served yet, or nil.
+	StartupErr() error
+	// FullyReady returns the reason why some component is not working yet, or nil.
+	FullyReady() error
 }
 
 var (
@@ -153,13 +153,13 @@ func whenReady(greet func(server)) func(server) bool {
 	var ready time.Time
 	return func(n server) bool {
 		if w, ok := n.(readinessReporter); ok {
-			if w.Waits() != nil {
+			if w.StartupErr() != nil {
 				return false // the node logs the reason if startup is slow
 			}
 			if ready.IsZero() {
 				ready = time.Now()
 			}
-			if w.Delivers() != nil && time.Since(ready) < streamsWithin {
+			if w.FullyReady() != nil && time.Since(ready) < streamsWithin {
 				return false
 			}
 		}

@@ -98,11 +98,11 @@ func (f *fleet) Reload(cfg config.Config) error {
 // Started implements server.
 func (f *fleet) Started() <-chan struct{} { return f.started }
 
-// Waits implements readinessReporter.
-func (f *fleet) Waits() error { return f.firstError(readinessReporter.Waits) }
+// StartupErr implements readinessReporter.
+func (f *fleet) StartupErr() error { return f.firstError(readinessReporter.StartupErr) }
 
-// Delivers implements readinessReporter.
-func (f *fleet) Delivers() error { return f.firstError(readinessReporter.Delivers) }
+// FullyReady implements readinessReporter.
+func (f *fleet) FullyReady() error { return f.firstError(readinessReporter.FullyReady) }
 
 // firstError calls check on each node and returns the first error.
 func (f *fleet) firstError(check func(readinessReporter) error) error {

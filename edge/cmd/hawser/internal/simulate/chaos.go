@@ -70,7 +70,7 @@ func (f *chaosFlags) run(cmd *cobra.Command, name string) error {
 	}
 	ctx, cancel := f.engine.Interruptible(cmd.Context())
 	defer cancel()
-	one, err := playSeed(ctx, sim.Rehearsal{Run: play, Scenario: s, Seed: f.seed, Config: cfg}, batch{Replay: replay, Trace: f.trace})
+	one, err := playSeed(ctx, sim.Simulation{Run: play, Scenario: s, Seed: f.seed, Config: cfg}, batch{Replay: replay, Trace: f.trace})
 	if err != nil {
 		return err
 	}

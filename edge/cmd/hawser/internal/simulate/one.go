@@ -80,7 +80,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 	})
 	answers := json.NewEncoder(out)
 	for _, seed := range b.Seeds {
-		r := sim.Rehearsal{Run: e.tiers[b.Tier], Scenario: s, Seed: seed, Config: cfg, Hasty: b.Hasty}
+		r := sim.Simulation{Run: e.tiers[b.Tier], Scenario: s, Seed: seed, Config: cfg, FailFast: b.Hasty}
 		answer, err := playSeed(ctx, r, b)
 		if err != nil {
 			return err // the reader goroutine exits with the process
@@ -96,7 +96,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 	return nil
 }
 
-func playSeed(ctx context.Context, r sim.Rehearsal, b batch) (*seedResult, error) {
+func playSeed(ctx context.Context, r sim.Simulation, b batch) (*seedResult, error) {
 	if b.Trace != "" {
 		f, err := os.Create(b.Trace)
 		if err != nil {
