@@ -397,6 +397,7 @@ func TestRecoveryFitsOrIsRefused(t *testing.T) {
 // client plays an SDK: from where it stands, it gets exactly the next
 // publication, or is told that it cannot.
 func TestHistoryAgainstModel(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := testkit.Random(t)
 	for round := range 15 {
 		m := newHistoryModel(t, r)
@@ -598,6 +599,7 @@ func (m *historyModel) publication(k *reader, p *clientv1.Publication) {
 // own: a publisher, a broker that answers when it likes, and clients on two
 // shards that come and go, each of which lets a few publications happen.
 func TestHistoryUnderContention(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const clients, rounds = 6, 150
 	w := newWorld(t, func(c *Config) { c.HotMessages = 8 })
 	f := w.stream("news")

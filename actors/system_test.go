@@ -150,6 +150,7 @@ func (b blocker) Finish() {}
 // channel comes before subscribed or after unsubscribed, and in between
 // nothing is missing.
 func TestSubscriptionBoundaries(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const clients, rounds = 6, 200
 	w := newWorld(t, nil)
 	stop := make(chan struct{}) // closed when the clients are done

@@ -258,6 +258,7 @@ func TestFenceOrder(t *testing.T) {
 // order, or loses them. When all that is told again has arrived, one connection
 // is left for each session.
 func TestOneHomeAgainstModel(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := testkit.Random(t)
 	names := []string{"a", "b", "c", "d"}
 	for round := range 15 {

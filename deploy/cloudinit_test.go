@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"hawser/tests/testkit"
 )
 
 const userDataFile = "cloud-init/user-data.yml"
@@ -104,6 +106,7 @@ func TestUserDataStartsANode(t *testing.T) {
 // TestUserDataFindsItsFiles verifies that the cloud-init script is valid shell code and that
 // every file it installs is in the archive.
 func TestUserDataFindsItsFiles(t *testing.T) {
+	testkit.SkipIfShort(t)
 	u := loadUserData(t)
 	script := u.Runcmd[0][2]
 	installed := 0
@@ -138,6 +141,7 @@ func TestUserDataFindsItsFiles(t *testing.T) {
 // TestPack verifies that pack.sh builds an archive with the expected files. The test binary
 // stands in for the hawser binary.
 func TestPack(t *testing.T) {
+	testkit.SkipIfShort(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("this test is the binary, and the archive is for Linux")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
 
 const rulesFile, dashboardFile = "prometheus/hawser.rules.yml", "grafana/hawser.json"
@@ -162,6 +163,7 @@ func TestAlarmsAreExplained(t *testing.T) {
 
 // TestRulesByPrometheus validates the alert rules with promtool, if it is installed.
 func TestRulesByPrometheus(t *testing.T) {
+	testkit.SkipIfShort(t)
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("no promtool here")

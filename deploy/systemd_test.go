@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 const unitFile = "systemd/hawser.service"
@@ -79,6 +81,7 @@ func TestUnitFitsTheConfiguration(t *testing.T) {
 
 // TestUnitBySystemd validates the unit file with systemd-analyze, if it is installed.
 func TestUnitBySystemd(t *testing.T) {
+	testkit.SkipIfShort(t)
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("no systemd-analyze here")

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // programs holds stubs for the commands that cluster-3vm.sh runs with SSH=1. The ssh and scp
@@ -26,6 +28,7 @@ esac`,
 // TestVMsBySSH verifies that each VM receives its own certificate and node.env, and that the
 // CA's private key is never copied.
 func TestVMsBySSH(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	log := filepath.Join(dir, "log")
 	for name, script := range programs {

@@ -19,8 +19,8 @@ func TestMain(m *testing.M) {
 	// Stories mostly wait. Two at a time, go test's default on two cores, can pass its
 	// limit of 10 minutes on a busy machine. A -parallel of the caller replaces this.
 	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // a valid number
-	flag.Parse()
-	if run := flag.Lookup("test.run").Value; testkit.RaceEnabled && testing.Short() && run.String() == "" {
+	testkit.SkipPackageIfShort()
+	if run := flag.Lookup("test.run").Value; testkit.RaceEnabled && testkit.Sampled() && run.String() == "" {
 		_ = run.Set(sample) // a string takes any
 	}
 	os.Exit(harness.RunTests(m))

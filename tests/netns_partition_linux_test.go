@@ -26,7 +26,7 @@ import (
 // end the processes that it has started (see tie).
 func TestPartition(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
+	if testkit.Sampled() {
 		t.Skip("three processes for half a minute")
 	}
 	v := harness.StartMachines(t, "HAWSER_EDGE_PING_INTERVAL=2s", "HAWSER_EDGE_PONG_TIMEOUT=1s", "HAWSER_NATS_RPC_TIMEOUT=1s", "HAWSER_NODE_DRAIN_TIMEOUT=5s",

@@ -9,6 +9,7 @@ import (
 
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // FuzzSession feeds a session whatever the bytes say: commands, answers to
@@ -29,6 +30,7 @@ func FuzzSession(f *testing.F) {
 // TestSessionRandomWalk is the fuzz target on random bytes, for every run of
 // the tests.
 func TestSessionRandomWalk(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for range 2000 {
 		script := make([]byte, 50+rand.IntN(200))
 		for i := range script {

@@ -12,6 +12,7 @@ import (
 
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
+	"hawser/tests/testkit"
 )
 
 type auditLine struct {
@@ -128,6 +129,7 @@ func TestAuditRefusals(t *testing.T) {
 // TestAuditStrangers: a join without a good token writes one short line, as any
 // other refused request does, on the leader and on the node that passes it on.
 func TestAuditStrangers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	g := newRig(t, func(c *admin.Config, d *admin.Deps) {
 		auditTo(dir)(c, d)

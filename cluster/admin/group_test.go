@@ -65,6 +65,7 @@ func realVoter(t *testing.T) *rig {
 
 // TestRealVoter: what the fakes promise is what placement does.
 func TestRealVoter(t *testing.T) {
+	testkit.SkipIfShort(t)
 	g := realVoter(t)
 	joined := into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2")}))
 	created := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", nil))

@@ -229,7 +229,7 @@ func TestSimulateBounded(t *testing.T) {
 		t.Errorf("got %q, want the bound", refused.Message)
 	}
 	count := 100
-	if testing.Short() {
+	if testkit.Sampled() {
 		count = 10 // each builds a ring, which takes long with the race detector
 	}
 	many := make([]api.Change, count)

@@ -492,8 +492,9 @@ func TestHearsItselfLate(t *testing.T) {
 // TestRandomFaults: whatever happens to single nodes, one at a time, those
 // that live are not evicted for long, and those that died are.
 func TestRandomFaults(t *testing.T) {
+	testkit.SkipIfShort(t)
 	rounds := 15
-	if testing.Short() {
+	if testkit.Sampled() {
 		rounds = 2
 	}
 	inWorld(t, 7, 3, func(w *world) {

@@ -187,6 +187,7 @@ func isDown(v *ring.View, id string) bool {
 // detector the samples that it needs. A node that dies is out, and nobody else; a
 // node that is marked down learns it.
 func TestRealParts(t *testing.T) {
+	testkit.SkipIfShort(t)
 	nodes := startCluster(t)
 	testkit.Eventually(t, "each heartbeat has its round trips", func() bool {
 		for _, s := range nodes[0].Fleet() {

@@ -97,7 +97,7 @@ func inWorld(t *testing.T, n, voters int, story func(w *world)) {
 // the short ones run the same loops.
 func skipLong(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
+	if testkit.Sampled() {
 		t.Skip("many minutes of a cluster")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
+	"hawser/tests/testkit"
 )
 
 // unchecked opens a node that follows h.room on the lane, and no longer compares it with its
@@ -25,6 +26,7 @@ func unchecked(t *testing.T) (*Fabric, *bus.Lane) {
 // TestCheckAgain: a check may have seen the stream as it was before a reconnect, or a
 // replica that lags, or nothing. Another follows at once, not half a minute later.
 func TestCheckAgain(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, outcome := range map[string]struct {
 		overtaken bool
 		upTo      uint64 // of two messages

@@ -9,12 +9,14 @@ import (
 
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // Many holders come and go on few channels while NATS connections break. At
 // the end each channel that is still held gets a message once, and the others
 // are gone from the server.
 func TestChurn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	s := natstest.RunServer(t, -1, nil)

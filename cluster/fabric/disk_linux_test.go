@@ -16,6 +16,7 @@ import (
 
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/natstest"
+	"hawser/tests/testkit"
 )
 
 // smallDisk is a file system of its own, for as long as the test.
@@ -59,6 +60,7 @@ func empty(t *testing.T, ballast string) {
 // TestFullDisk: a server of its own says so, and goes on with the same stream
 // when there is space.
 func TestFullDisk(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	cfg := storedConfig(t)
 	cfg.Embedded.StoreDir = smallDisk(t)
@@ -86,6 +88,7 @@ func TestFullDisk(t *testing.T) {
 // TestFullDisks: with one disk full, three servers go on with two. With all of them
 // full clients hear why, and with space again all works without a restart.
 func TestFullDisks(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := &inside{t: t}
 	var nodes []*Fabric

@@ -103,6 +103,7 @@ func jetStream(t *testing.T, f *Fabric) nats.JetStreamContext {
 // TestSmallPartOfAClusterIsRed: of three embedded servers the last one cannot
 // deliver, though its own canary passes.
 func TestSmallPartOfAClusterIsRed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	name := clusterName()
 	var nodes []*Fabric

@@ -17,6 +17,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // externalConfig is a node at an external server.
@@ -30,6 +31,7 @@ func externalConfig(url string) Config {
 func port(s *server.Server) int { return s.Addr().(*net.TCPAddr).Port }
 
 func TestExternalDownAtOpen(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, -1, nil)
 	url, p := s.ClientURL(), port(s)
 	natstest.StopServer(s)
@@ -54,6 +56,7 @@ func TestExternalDownAtOpen(t *testing.T) {
 }
 
 func TestExternalRestart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, -1, nil)
 	url, p := s.ClientURL(), port(s)
 	got := newRecorder()
@@ -176,6 +179,7 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 // A subscription whose round trip is cut must become ready after the
 // reconnect, once, and receive each publication once.
 func TestSubscribePendingAtADisconnect(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, -1, nil)
 	cfg := externalConfig(s.ClientURL())
 	cfg.interestWait = natstest.Patience
@@ -221,6 +225,7 @@ func TestSubscribePendingAtADisconnect(t *testing.T) {
 
 // Nobody waits for good for a NATS that does not answer, or does not come back.
 func TestSubscribeWithoutAnAnswer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, gone := range map[string]bool{"silent": false, "gone": true} {
 		t.Run(name, func(t *testing.T) {
 			s := natstest.RunServer(t, -1, nil)
@@ -257,6 +262,7 @@ func TestSubscribeWithoutAnAnswer(t *testing.T) {
 
 // Holding what the server sends makes a half-open peer: connected, and silent.
 func TestReadyNamesAHalfOpenServer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, -1, nil)
 	cfg := externalConfig(s.ClientURL())
 	cfg.CanaryTimeout = 100 * time.Millisecond
@@ -298,6 +304,7 @@ func TestCloseWithAHalfOpenServer(t *testing.T) {
 }
 
 func TestWrongPasswordIsRetried(t *testing.T) {
+	testkit.SkipIfShort(t)
 	password := func(p string) func(*server.Options) {
 		return func(o *server.Options) { o.Username, o.Password = "hawser", p }
 	}

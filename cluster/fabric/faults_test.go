@@ -17,6 +17,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // loser drops as many of the next live messages as it is told to.
@@ -263,6 +264,7 @@ func TestRecreatedStreamHasAnotherEpoch(t *testing.T) {
 // epoch of the old one, and so found clients of the old one up to date. The
 // simulator found it (sim/model: a purge, and then a deploy).
 func TestRecreatedStreamWithoutListeners(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
 	eventuallyStored(t, f)
@@ -340,6 +342,7 @@ func rewind(t *testing.T, s *server.Server, dir, copied string) *server.Server {
 // A server that lost the end of its stream, as after a power failure, gives
 // numbers out twice. Connected clients are told, and old positions refused.
 func TestRewoundStream(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, again := range map[string][]string{
 		"shorter": {"a"},
@@ -400,6 +403,7 @@ func TestRewoundStream(t *testing.T) {
 // TestRewoundStreamThatGrewAsLong: what comes next seems to follow the last message, and
 // follows another one with its number.
 func TestRewoundStreamThatGrewAsLong(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir, copied := filepath.Join(t.TempDir(), "js"), filepath.Join(t.TempDir(), "copy")
 	ns := storedServer(t, -1, dir)
 	g := newGate()
@@ -445,6 +449,7 @@ func TestRewoundStreamThatGrewAsLong(t *testing.T) {
 // TestNoLossAfterARestart: a channel of which only the newest message is kept misses
 // nothing when NATS restarts, whatever its stream has removed since.
 func TestNoLossAfterARestart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	ns := storedServer(t, -1, dir)
 	f, s := external(t, ns, nil, 1)
@@ -465,6 +470,7 @@ func TestNoLossAfterARestart(t *testing.T) {
 
 // While NATS is away nothing is lost, and afterwards all of it comes.
 func TestServerRestartLosesNothing(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	ns := storedServer(t, -1, dir)
 	g := newGate()
@@ -553,6 +559,7 @@ func healLate(t *testing.T, limit, keeps, more int) (*story, *Fabric) {
 }
 
 func TestFetchesAreBounded(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := storedConfig(t)
 	cfg.PendingFetches, cfg.FetchRate = 2, 1
 	s := newStory(t)
@@ -608,6 +615,7 @@ func TestFetchesShareReads(t *testing.T) {
 
 // Followers answer resumes while the stream has no leader.
 func TestResumeWithoutAStreamLeader(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTrio(t)
 	cfg := externalConfig(c.urls())
 	cfg.Classes = history.Classes{historyClass("h.>")}

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // Config is a node with an embedded server and two classes: channels
@@ -329,6 +330,7 @@ func TestTooFarBehindIsNotRecovered(t *testing.T) {
 }
 
 func TestStreamIsMadeAndUpdated(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	ns := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() })
 	cfg := externalConfig(ns.ClientURL())

@@ -10,6 +10,7 @@ import (
 
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
+	"hawser/tests/testkit"
 )
 
 // heard is one call of a listener.
@@ -208,6 +209,7 @@ func TestListenEnds(t *testing.T) {
 
 // TestInternalSurvivesReconnect: listeners come back with NATS.
 func TestInternalSurvivesReconnect(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, server.RANDOM_PORT, nil)
 	cfg := testConfig()
 	cfg.URL = s.ClientURL()

@@ -469,6 +469,7 @@ func (m *model) verdict() (lost int) {
 // faults. Nothing may be missing, repeated or out of order; as the stream keeps
 // all, nothing may be told lost either, and every resume succeeds.
 func TestModel(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -490,6 +491,7 @@ func TestModel(t *testing.T) {
 // TestModelWithTrimming is the same with a stream that keeps next to nothing:
 // losses happen, and each is told.
 func TestModelWithTrimming(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -521,6 +523,7 @@ func (m *model) report(lost, unproven int) {
 
 // Three nodes with embedded servers form one NATS cluster; one of them may go.
 func TestHistoryInAClusterOfEmbeddedServers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	name, routes := clusterName(), []string(nil)
 	for range 3 {

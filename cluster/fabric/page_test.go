@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // leaf is the outcome of one History.
@@ -81,6 +82,7 @@ func TestHistoryPages(t *testing.T) {
 }
 
 func TestHistoryPageAfterTrim(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := storedConfig(t)
 	cfg.Classes[0].MaxMessages = 3
 	f := openFabric(t, cfg, newStory(t))

@@ -62,7 +62,7 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 // when servers come and go is nats-server's, and TestHalfOfTheServersGoOn has ours.
 func skipShort(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
+	if testkit.Sampled() {
 		t.Skip("servers come and go")
 	}
 }
@@ -150,6 +150,7 @@ func TestReplacedServersDoNotCount(t *testing.T) {
 // Of four servers two have gone for good, one after the other: half of them is
 // no majority, and yet has everything.
 func TestHalfOfTheServersGoOn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := &inside{t: t}
 	a, b := c.open("n1", nil), c.open("n2", nil)
@@ -228,6 +229,7 @@ func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 
 // The server of a node that waits at the door is none.
 func TestHeldServerDoesNotCount(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := &inside{t: t}
 	a, b := c.open("n1", nil), c.open("n2", nil)

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // onChannel runs fn on the goroutine that owns a channel, and waits for it.
@@ -49,6 +50,7 @@ func liveSubjectOf(l *tracker, name string) string {
 // loss is told, whoever joins gets the position that was reached, and it goes
 // on without a gap.
 func TestPositionOfALaggingReplicaIsRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, stale := range map[string]history.End{
 		"older message": {Seq: 1, UpTo: 2},
 		"none yet":      {UpTo: 2},

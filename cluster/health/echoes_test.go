@@ -3,6 +3,8 @@ package health
 import (
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // node measures its path as cluster/detector does, and a detector hears of it.
@@ -47,6 +49,7 @@ func (n *node) run(d time.Duration) (found time.Duration) {
 
 // TestEchoesCalm: few echoes are enough while nothing is wrong, and raise no alarm.
 func TestEchoesCalm(t *testing.T) {
+	testkit.SkipIfShort(t)
 	n := newNode(normal(t))
 	const hours = 6
 	if found := n.run(hours * time.Hour); found != 0 {

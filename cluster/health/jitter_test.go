@@ -54,7 +54,7 @@ func trained(l *link) (*Jitter, time.Time) {
 // TestJitterNoFalseAlarm runs a day without a fault.
 func TestJitterNoFalseAlarm(t *testing.T) {
 	day := 24 * time.Hour
-	if testing.Short() {
+	if testkit.Sampled() {
 		day = time.Hour
 	}
 	l := normal(t)

@@ -129,7 +129,7 @@ func (w *town) beat(c *crowd) *clusterv1.Heartbeat {
 // connections, and a far network that mostly comes by one node, nothing is said.
 func TestHealthyReleaseIsLeftAlone(t *testing.T) {
 	hours := 24
-	if testing.Short() {
+	if testkit.Sampled() {
 		hours = 2
 	}
 	w := newTown(t, "v1", "v1", "v1")

@@ -8,6 +8,7 @@ import (
 
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // viewOf is a cluster of active nodes n1, n2, … with these weights.
@@ -156,6 +157,7 @@ func (w *town) arrive(entry, before string, rng *rand.Rand) {
 // at once with their tokens. Shares are kept, and only what they make necessary is
 // passed on.
 func TestBlindBalancer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const clients = 12000
 	for name, c := range map[string]struct {
 		weights []int
@@ -212,6 +214,7 @@ func TestBlindBalancer(t *testing.T) {
 // TestLateCounts: all clients are cut and come back, while the cluster may still believe that
 // one node has all of its own. It serves those that reach it.
 func TestLateCounts(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const clients = 12000
 	for _, every := range []int{100, 150, 200, 400} {
 		for _, perTick := range []int{10, 20, 40} {

@@ -169,6 +169,7 @@ func carry(members []member, d decision) []member {
 // TestAutopilot grows a cluster from one to three voters with a standby, and
 // replaces one that dies.
 func TestAutopilot(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) {
 		cfg.Autopilot.Off = false
 		cfg.Autopilot.StableFor, cfg.Autopilot.DeadAfter = 100*time.Millisecond, 500*time.Millisecond

@@ -3,11 +3,14 @@ package placement
 import (
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // TestFirstElectionWaitsForNobody: with timeouts of a minute there is a leader as
 // soon as the voters are there, at the first start and at a restart of all.
 func TestFirstElectionWaitsForNobody(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, ids := range map[string][]string{"three": {"a", "b", "c"}, "one": {"a"}} {
 		t.Run(name, func(t *testing.T) {
 			var c *testCluster

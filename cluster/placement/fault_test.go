@@ -25,6 +25,7 @@ func three(t testing.TB, change func(*Config, *Deps)) (*testCluster, *Group) {
 // TestLeaderCutOff: a leader that is cut off answers nobody, what it was told
 // is unknown, and asking the next one with the same key does it once.
 func TestLeaderCutOff(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	c.do(setWeight("n1", 150))
 	var old *Group
@@ -76,6 +77,7 @@ func TestLeaderCutOff(t *testing.T) {
 // TestAlone: one voter of three that comes back alone serves the last ring,
 // and three that come back have a leader again.
 func TestAlone(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
 	const commands = 30
 	for i := range uint32(commands) {
@@ -111,6 +113,7 @@ func TestAlone(t *testing.T) {
 // TestManyCommittedLogs: raft 1.8.0 does not start when it has to replay more
 // than 128 batches.
 func TestManyCommittedLogs(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	g := c.bootstrap("n1")
 	c.register("n1")
@@ -141,6 +144,7 @@ func TestManyCommittedLogs(t *testing.T) {
 // TestFarBehind: a member that was away while the log was shortened gets a
 // snapshot.
 func TestFarBehind(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, _ := three(t, func(cfg *Config, _ *Deps) { cfg.TrailingLogs = 1 })
 	away := c.node("n1")
 	c.stop(away)
@@ -167,6 +171,7 @@ func TestFarBehind(t *testing.T) {
 
 // TestRestore puts a backup back: contents of then, counters of now.
 func TestRestore(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	c.do(setWeight("n1", 42))
 	leader := c.leader()
@@ -216,6 +221,7 @@ func TestRestore(t *testing.T) {
 }
 
 func TestTransfer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	leader := c.leader()
 	nodes := []string{"n1", "n2", "n3"}
@@ -244,6 +250,7 @@ func TestTransfer(t *testing.T) {
 // TestMembers adds, promotes, demotes and removes, and finds a member again
 // that came back with another address.
 func TestMembers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	var peers []Voter
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Peers = peers })
 	leader := c.bootstrap("n1")
@@ -309,6 +316,7 @@ func TestMembers(t *testing.T) {
 // TestWipedVoter: a voter that lost its disk bootstraps nothing; its cluster
 // fills it again.
 func TestWipedVoter(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
 	const wiped = "n1"
 	c.stop(c.node(wiped))

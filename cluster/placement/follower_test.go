@@ -192,6 +192,7 @@ func TestFollowerWait(t *testing.T) {
 
 // TestFollowerOfGroup: what a Group applies, a Follower takes.
 func TestFollowerOfGroup(t *testing.T) {
+	testkit.SkipIfShort(t)
 	f := openTestFollower(t, "", "")
 	c := newTestCluster(t, func(_ *Config, deps *Deps) {
 		deps.OnView = func(v *ring.View) { f.Offer(UpdateOf(v, "n1")) }

@@ -11,9 +11,11 @@ import (
 
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 func TestGroupOfOne(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	g := c.bootstrap("n1")
 	c.register("n1")
@@ -70,6 +72,7 @@ func TestNoPipeline(t *testing.T) {
 // TestCloseWhileRaftHangs: a node that is told to stop does, and says why its
 // log was not closed.
 func TestCloseWhileRaftHangs(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel() // it waits for stopTimeout
 	var hang atomic.Bool
 	hanging, release := make(chan struct{}), make(chan struct{})
@@ -103,6 +106,7 @@ func TestCloseWhileRaftHangs(t *testing.T) {
 // TestCloseDuringHeartbeat: the log stays open for a heartbeat that is being handled. raft
 // writes a new term there, and panics when it cannot.
 func TestCloseDuringHeartbeat(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel() // it waits for stopTimeout
 	c := newTestCluster(t, nil)
 	sender, g := c.start("n1"), c.start("n2")

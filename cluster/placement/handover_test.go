@@ -11,6 +11,7 @@ import (
 // TestHandOver checks that the only voter hands over to a node without a vote, although
 // autopilot wants one voter, and that it never gives a vote to a stopped node.
 func TestHandOver(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) {
 		cfg.Autopilot.Off, cfg.Autopilot.Interval, cfg.Autopilot.MaxSilence = false, time.Millisecond, 5*time.Second
 	})
@@ -42,6 +43,7 @@ func TestHandOver(t *testing.T) {
 // TestToleranceAfterRemoval checks that the tolerance falls with the removal of a voter, and
 // not only with autopilot's next report.
 func TestToleranceAfterRemoval(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Autopilot.MaxSilence = 5 * time.Second })
 	leader := c.bootstrap("n1", "n2", "n3")
 	testkit.Eventually(t, "one voter may fail", func() bool { leader = c.leader(); return leader.Autopilot().Tolerance == 1 })

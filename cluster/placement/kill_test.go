@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"hawser/tests/testkit"
 )
 
 // killEnv tells the test binary to be the process that is killed.
@@ -47,7 +49,7 @@ func writeUntilKilled(path string) {
 // there, whole and in order, and the commit index is never beyond it.
 func TestKill(t *testing.T) {
 	rounds := 12
-	if testing.Short() {
+	if testkit.Sampled() {
 		rounds = 3
 	}
 	path := filepath.Join(t.TempDir(), "raft.db")

@@ -65,6 +65,7 @@ type workload struct {
 // explained by one order. Commands whose outcome is unknown are asked again
 // with their key until one of the voters answers.
 func TestLinearizable(t *testing.T) {
+	testkit.SkipIfShort(t)
 	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	w := &workload{nodes: []string{"n1", "n2", "n3"}, start: time.Now()}

@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,6 +17,7 @@ import (
 // TestRecover: two of three are lost for good; the third goes on alone, and
 // the others come back empty.
 func TestRecover(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
 	c.do(setWeight("n1", 321))
 	if err := leader.Snapshot(testContext(t)); err != nil {

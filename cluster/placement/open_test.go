@@ -58,6 +58,7 @@ func TestConfig(t *testing.T) {
 
 // TestOpenRefuses: a directory in use, damaged, or of another cluster.
 func TestOpenRefuses(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cluster := ""
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.ClusterID = cluster })
 	g := c.bootstrap("n1")
@@ -131,6 +132,7 @@ func TestBootstrapDiffers(t *testing.T) {
 // TestStrangers: who does not begin like a voter of this cluster is turned
 // away, and costs only its connection.
 func TestStrangers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	g := c.bootstrap("n1")
 	for name, greeting := range map[string]string{

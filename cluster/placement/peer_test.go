@@ -5,12 +5,14 @@ import (
 
 	"hawser/cluster/peer"
 	"hawser/cluster/peer/peertest"
+	"hawser/tests/testkit"
 )
 
 var _ Layer = (*peer.Layer)(nil)
 
 // TestPeerPort has three voters agree over real peer ports with mutual TLS.
 func TestPeerPort(t *testing.T) {
+	testkit.SkipIfShort(t)
 	ca := peertest.NewCA(t)
 	ports := map[string]*peer.Port{}
 	for _, node := range []string{"n1", "n2", "n3"} {

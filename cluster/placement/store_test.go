@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftbench "github.com/hashicorp/raft/bench"
+
+	"hawser/tests/testkit"
 )
 
 func openTestStore(t testing.TB, path string) *store {
@@ -202,6 +204,7 @@ func TestStoreDamage(t *testing.T) {
 }
 
 func TestStoreLocked(t *testing.T) {
+	testkit.SkipIfShort(t)
 	path := filepath.Join(t.TempDir(), "raft.db")
 	openTestStore(t, path)
 	if _, err := openStore(path); !errors.Is(err, ErrLocked) {

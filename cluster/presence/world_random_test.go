@@ -15,6 +15,7 @@ import (
 // and the ring change; every client hears each join and leave once, and knows
 // in the end who is there.
 func TestRandom(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, loss := range []float64{0, 0.2} {
 		t.Run(fmt.Sprintf("loss %v", loss), func(t *testing.T) {
 			for range 10 {

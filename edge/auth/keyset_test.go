@@ -275,6 +275,7 @@ func (l *lockedBuffer) String() string {
 // TestNeverFetched: before the first good fetch tokens wait for it, and are
 // told 503 when it fails.
 func TestNeverFetched(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pair := newPair(t, ES256)
 	server := newKeyServer(t)
 	server.fail()

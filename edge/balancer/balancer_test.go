@@ -77,6 +77,7 @@ var states = []struct {
 }
 
 func TestAgentLine(t *testing.T) {
+	testkit.SkipIfShort(t)
 	status, address := open(t)
 	for _, tt := range states {
 		status.Store(&tt.status)

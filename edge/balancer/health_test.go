@@ -47,6 +47,7 @@ func TestCheck(t *testing.T) {
 
 // TestWatch: changes come by themselves, also after the time that other answers have.
 func TestWatch(t *testing.T) {
+	testkit.SkipIfShort(t)
 	status, address := openWithin(t, watchInterval/4)
 	ctx, cancel := context.WithCancel(testkit.Context(t))
 	defer cancel()

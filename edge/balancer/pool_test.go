@@ -68,6 +68,7 @@ func requestResource(stream *xdsStream, kind string) error {
 
 // TestChecksAreNotStarved fills the port with xDS clients and idle connections.
 func TestChecksAreNotStarved(t *testing.T) {
+	testkit.SkipIfShort(t)
 	address, drops := openCounting(t)
 	var streams []*xdsStream
 	for i := range xds.MaxClients + 1 {

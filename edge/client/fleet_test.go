@@ -20,6 +20,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
 
 // fleet is a hawser of several nodes with one history and one session: enough
@@ -216,6 +217,7 @@ func (f *fleet) disturb(cut bool) {
 // publish. With moves only, nothing but publications may be seen, and every
 // call is done exactly once. With cuts too, still each publication once.
 func TestMovesUnderLoad(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, cuts := range []bool{false, true} {
 		for seed := range uint64(10) {
 			t.Run(fmt.Sprintf("cuts=%v/seed=%d", cuts, seed), func(t *testing.T) {

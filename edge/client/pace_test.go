@@ -152,6 +152,7 @@ func TestManyChannelsOnAStrictServer(t *testing.T) {
 
 // TestSubscribeWaitsItsTurn: CommandTimeout counts from when the server was asked.
 func TestSubscribeWaitsItsTurn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.rate = limits{perSecond: 100, burst: 200}

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // listen serves f on a real socket.
@@ -68,6 +70,7 @@ func TestTLS(t *testing.T) {
 // server keeps cutting it. Each publication on "order" that a live connection
 // carried must come in order, each call must end, and nothing may leak.
 func TestStress(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, p := range []Protocol{Proto, JSON} {
 		t.Run(string(p), func(t *testing.T) { stress(t, p, rand.Uint64()) })
 	}

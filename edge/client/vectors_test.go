@@ -27,6 +27,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
 
 // object is a JSON object of a vector.
@@ -37,6 +38,7 @@ func (o object) text(key string) string { s, _ := o[key].(string); return s }
 // TestVectors runs the conversations of proto/vectors, which any client can
 // run, over both subprotocols. The README there says what the steps mean.
 func TestVectors(t *testing.T) {
+	testkit.SkipIfShort(t)
 	files, err := filepath.Glob("../../proto/vectors/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no vectors: %v", err)

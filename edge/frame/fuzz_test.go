@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"hawser/tests/testkit"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "replay TestGuardAgainstReference with this seed; 0 picks one")
@@ -76,7 +78,7 @@ func TestGuardAgainstReference(t *testing.T) {
 	t.Logf("replay: go test ./edge/frame -run TestGuardAgainstReference -seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	rounds := 5000
-	if testing.Short() {
+	if testkit.Sampled() {
 		rounds = 500
 	}
 	for range rounds {

@@ -35,6 +35,7 @@ func postToAPI(t *testing.T, n *Node, key, method, body string) string {
 
 // TestLargeCallsFitSmallQueues sends much more in one call than the queues to NATS hold.
 func TestLargeCallsFitSmallQueues(t *testing.T) {
+	testkit.SkipIfShort(t)
 	n := startDev(t, func(c *config.Config) {
 		c.NATS.PublishQueue, c.NATS.PublishQueueBytes, c.NATS.MaxRequests = 32, 64<<10, 32
 	})

@@ -19,6 +19,7 @@ import (
 // TestBlockHolds: a blocked user is kept out by every node, also after a restart and by a
 // node that comes later, until it is unblocked.
 func TestBlockHolds(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Auth.HMACSecret = "", devSecret
@@ -72,6 +73,7 @@ func TestBlockHolds(t *testing.T) {
 // was away, does not come back with the client, also when the node was restarted meanwhile.
 // Others do.
 func TestEndedWhileAway(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Auth.HMACSecret, cfg.Auth.ResumeSecret = "", devSecret, "a secret that outlives this one node"

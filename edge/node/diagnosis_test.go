@@ -13,6 +13,7 @@ import (
 )
 
 func TestRejectedClientsAreATrouble(t *testing.T) {
+	testkit.SkipIfShort(t)
 	n := startDev(t, func(c *config.Config) { c.Edge.Origins = []string{"https://app.example"} })
 	testkit.Eventually(t, "the node reports the rejected origin", func() bool {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addrs().Edge+"/ws/demo", nil)

@@ -19,11 +19,13 @@ import (
 
 	"hawser/edge/client"
 	"hawser/edge/node/config"
+	"hawser/tests/testkit"
 )
 
 // TestFullDisk: a node whose disk is full says so to balancers and clients, and
 // all works again once there is space, without a restart.
 func TestFullDisk(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=48m"); err != nil {
 		t.Skipf("a small disk takes root and CAP_SYS_ADMIN: mount: %v", err)

@@ -16,6 +16,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // TestHistoryFromStreamToClient has the real parts in one process: a stream in
@@ -23,6 +24,7 @@ import (
 // the reader is moved, disconnected, and its hot buffer taken away; it sees
 // each of them once, in order, and hears of no gap.
 func TestHistoryFromStreamToClient(t *testing.T) {
+	testkit.SkipIfShort(t)
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
 		c.Edge.HotBytes, c.Edge.HotTotalBytes = 2*config.KiB, 2*config.KiB

@@ -65,6 +65,7 @@ func startDev(t *testing.T, change func(*config.Config)) *Node {
 // TestLoginByCookie: a client without a token is known to the application by its
 // cookie, which then decides what it may follow and publish.
 func TestLoginByCookie(t *testing.T) {
+	testkit.SkipIfShort(t)
 	var bobs atomic.Int32
 	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q struct {

@@ -53,6 +53,7 @@ func connected(t *testing.T, n *Node, resumeToken string) (answer struct {
 // TestKickHolds: a kicked session stays so when the node starts again, and on a node
 // that comes into the ring afterwards.
 func TestKickHolds(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"

@@ -8,6 +8,7 @@ import (
 
 	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // start runs a node until the returned function, which waits for its end.
@@ -36,6 +37,7 @@ func start(t *testing.T, cfg config.Config) (*Node, func()) {
 // TestNewDisk: a node that comes back with an empty disk is a later start to the
 // others, though it can remember none, and is let in.
 func TestNewDisk(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"

@@ -13,12 +13,14 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/node/offline"
 	"hawser/proto/textfile"
+	"hawser/tests/testkit"
 )
 
 // TestClientCertificates: a certificate gives its role at each node, also where
 // a node has to vouch for it to the leader; and one that names a node is
 // believed only of the cluster's own authority.
 func TestClientCertificates(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir, other := t.TempDir(), t.TempDir()
 	makePKI(t, dir, "first", "second")
 	makePKI(t, other, "second")

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/membership"
 	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // until waits for a condition.
@@ -59,6 +60,7 @@ func memberConfig(t *testing.T, id string, join ...string) config.Config {
 // red and says why, and gets no place in the ring: neither a new one nor one that
 // was in it. The other one stays green.
 func TestWrongNATS(t *testing.T) {
+	testkit.SkipIfShort(t)
 	first, stop := start(t, memberConfig(t, "first"))
 	defer stop()
 	until(t, "a node alone is green", func() bool { return first.Ready() == nil && first.member.IsRegistered() })
@@ -115,6 +117,7 @@ func TestWrongNATS(t *testing.T) {
 // get into the ring before there is anybody to ask. At most one, the first, stays
 // green: nobody can say that it is the wrong one.
 func TestFoundedApart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	var doors [3]atomic.Pointer[Node] // to the admin endpoints, whose ports are known later
 	var join []string
 	for i := range doors {
@@ -149,6 +152,7 @@ func TestFoundedApart(t *testing.T) {
 
 // TestWitnessGone: a node whose only other one is gone is green after a restart.
 func TestWitnessGone(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := memberConfig(t, "first")
 	first, stop := start(t, cfg)
 	second := memberConfig(t, "second", "http://"+first.Addrs().Admin)

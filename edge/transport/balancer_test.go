@@ -13,6 +13,7 @@ import (
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
+	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
@@ -58,6 +59,7 @@ func (k keepsURLs) Attach(p actors.AttachParams, bind func(message.Conn)) {
 // TestProxiedClientKeepsURL checks that a client behind a proxy is not redirected, and that the
 // node to which it is relayed knows about the proxy.
 func TestProxiedClientKeepsURL(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, engine := range []string{"auto", "goroutine"} {
 		for _, placement := range []string{PlaceRelay, PlaceRedirect} {
 			t.Run(engine+"/"+placement, func(t *testing.T) {

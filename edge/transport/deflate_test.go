@@ -16,6 +16,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
@@ -66,7 +67,7 @@ func TestDeflate_Conformance(t *testing.T) {
 			if c.Skip != "" || !strings.HasPrefix(c.ID, "12.") && !strings.HasPrefix(c.ID, "13.") {
 				continue
 			}
-			if played++; !testing.Short() || played%5 == 0 {
+			if played++; !testkit.Sampled() || played%5 == 0 {
 				cases = append(cases, c)
 			}
 		}

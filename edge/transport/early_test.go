@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"hawser/edge/transport/admission"
+	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
 // TestEarlyData: a handshake that came as TLS early data may be a copy. It has no effect
 // until a message comes, which a copy cannot have.
 func TestEarlyData(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.PeekTimeout = 300 * time.Millisecond }})
 		early := func() *testClient {

@@ -11,6 +11,7 @@ import (
 
 // TestEndedBy ends a connection in each way that a client can see or do.
 func TestEndedBy(t *testing.T) {
+	testkit.SkipIfShort(t)
 	ways := []struct {
 		name string
 		code cause.Code

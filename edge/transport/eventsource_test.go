@@ -11,6 +11,7 @@ import (
 	"hawser/actors"
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
 
 const appOrigin = "https://app.example.org"
@@ -65,6 +66,7 @@ func TestEventSourcePermanentRefusals(t *testing.T) {
 // TestEventStreamLimits: a stream counts once. At a limit, open streams still accept commands,
 // an EventSource is told to reconnect, and other clients get the status.
 func TestEventStreamLimits(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, way string) {
 		for refusal, limits := range map[*admission.Refusal]admission.Limits{
 			admission.RefuseFull:  {MaxConns: 2},

@@ -9,6 +9,7 @@ import (
 
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/sse"
+	"hawser/tests/testkit"
 )
 
 const (
@@ -34,6 +35,7 @@ func (f forwardTo) Command(_ context.Context, _, tenant, name string, body []byt
 // TestEventStreamSecret: the URL of a stream does not let anyone else send commands, through
 // the stream's node or through another one.
 func TestEventStreamSecret(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, required := range []bool{false, true} {
 		configure := func(id string) func(*Config) {
 			return func(c *Config) { c.NodeID, c.RequireStreamSecret, c.MaxMessageBytes = id, required, 128 }

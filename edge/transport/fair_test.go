@@ -10,11 +10,13 @@ import (
 	"hawser/actors"
 	"hawser/edge/frame"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
 
 // Clients that send frames without pause, and within every rate, keep neither the
 // others nor their own deadlines waiting.
 func TestFlood_OthersGoOn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{
 			edge:   func(c *Config) { c.CloseTimeout = 100 * time.Millisecond },

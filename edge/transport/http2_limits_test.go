@@ -19,6 +19,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/h2"
 	"hawser/edge/transport/message"
+	"hawser/tests/testkit"
 )
 
 // TestHeaderLimit: the limit is the same in every version of HTTP, and the next request works.
@@ -37,6 +38,7 @@ func TestHeaderLimit(t *testing.T) {
 }
 
 func TestHeaderTimeout_HTTP2(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) { offerHTTP2(t, c); c.HeaderTimeout = time.Second }})
 	conn, err := tls.Dial("tcp", r.addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{h2.Protocol}})
 	if err != nil {
@@ -54,6 +56,7 @@ func TestHeaderTimeout_HTTP2(t *testing.T) {
 }
 
 func TestHeaderTimeout_HTTP3(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.HeaderTimeout = 2 * time.Second }})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -18,6 +18,7 @@ import (
 
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
+	"hawser/tests/testkit"
 )
 
 // overHTTP3 is another way to the goroutine engine.
@@ -201,6 +202,7 @@ func (c *quicClient) connect(r *rig, addr string) {
 // TestHTTP3_EarlyData: a client that comes back may send all at once. It begins when the
 // handshake is done, and so a copy of what it sent never does.
 func TestHTTP3_EarlyData(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.HeaderTimeout = time.Second }})
 	c := newQUICClient()
 	c.connect(r, r.secure)

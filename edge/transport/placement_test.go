@@ -22,6 +22,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
@@ -89,6 +90,7 @@ func split(b []byte) (pieces [][]byte) {
 // A first message that is wrong is judged by a session here, and closed with
 // the code that it deserves.
 func TestPeek_BadInput(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachPeek(t, rigOptions{edge: quickClose}, func(t *testing.T, p *pair) {
 		for _, test := range []struct {
 			name string
@@ -115,6 +117,7 @@ func TestPeek_BadInput(t *testing.T) {
 
 // A compressed connect is looked into within the limits of a message.
 func TestPeek_Compressed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachPeek(t, rigOptions{edge: func(c *Config) { c.Compression = true; quickClose(c) }}, func(t *testing.T, p *pair) {
 		dial := func(text string) *testClient {
 			conn, agreed, err := p.entry.offer("/ws/demo", codec.JSON, "permessage-deflate")
@@ -195,6 +198,7 @@ func TestPlacement_Accept(t *testing.T) {
 }
 
 func TestPlacement_Redirect(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachPeek(t, rigOptions{edge: func(c *Config) { c.Placement = PlaceRedirect; quickClose(c) }}, func(t *testing.T, p *pair) {
 		for _, protocol := range []codec.Protocol{codec.JSON, codec.Proto} {
 			conn, err := p.entry.raw("/ws/demo", protocol)
@@ -228,6 +232,7 @@ func TestPlacement_Redirect(t *testing.T) {
 }
 
 func TestPlaceRequest(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachPeek(t, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{"https://app.example.org"} }}, func(t *testing.T, p *pair) {
 		post := func(body string) string {
 			return fmt.Sprintf("POST /v1/place HTTP/1.1\nHost: x\nContent-Length: %d\n\n%s", len(body), body)

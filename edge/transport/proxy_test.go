@@ -14,6 +14,7 @@ import (
 	"hawser/actors"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
+	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
@@ -28,6 +29,7 @@ var proxyV4 = proxyHeader(203, 0, 113, 9)
 // Behind a trusted balancer, limits count clients and not the balancer; who
 // claims to be a client without being trusted gets nowhere.
 func TestProxyProtocol(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		request := strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n")
 		ask := func(t *testing.T, r *rig, prefix []byte) (*http.Response, net.Conn) {

@@ -17,6 +17,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // page is the handshake of a browser.
@@ -63,6 +64,7 @@ func (c *testClient) farewell() *clientv1.Disconnect {
 // told over the WebSocket; a program gets the HTTP answer as before. Neither
 // becomes a connection.
 func TestPageIsTold(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		for _, test := range []struct {
 			name    string
@@ -143,6 +145,7 @@ func TestSDKIsTold(t *testing.T) {
 // TestHeldRefusals: sockets that wait to be told why are few, do not count as
 // connections, and have an end.
 func TestHeldRefusals(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) {
 			c.HeaderTimeout = 2 * time.Second

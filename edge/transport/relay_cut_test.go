@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"hawser/cluster/peer"
+	"hawser/tests/testkit"
 )
 
 func TestRelay_CloseRelays(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{edge: quickClose})
 		c := p.relayed(t)

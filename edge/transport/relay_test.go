@@ -226,6 +226,7 @@ func (c *testClient) publication() *clientv1.Publication {
 
 // TestRelay_Conformance plays the case list on home, through the entry.
 func TestRelay_Conformance(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = carriedBytes }})
 		much := frame.Text
@@ -256,6 +257,7 @@ func (p *pair) echoing() (net.Conn, error) {
 // TestRelay_Hostile sends every hostile stream to home, before and after the
 // client was relayed.
 func TestRelay_Hostile(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{echo: true, edge: func(c *Config) { c.CloseTimeout = time.Second }})
 		for _, stream := range wsconform.Hostile(wsconform.Limits{}) {
@@ -275,6 +277,7 @@ func TestRelay_Hostile(t *testing.T) {
 
 // A relayed client that stops reading is seen by home, as slow.
 func TestRelay_SlowConsumer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{
 			edge:   func(c *Config) { c.CloseTimeout, c.RelayStall = 200*time.Millisecond, time.Hour }, // home must find out
@@ -303,6 +306,7 @@ func TestRelay_SlowConsumer(t *testing.T) {
 // A relayed client that takes nothing is cut by the entry, where home would wait
 // for it longer.
 func TestRelay_Stall(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{
 			edge:   func(c *Config) { c.RelayStall = 100 * time.Millisecond },
@@ -327,6 +331,7 @@ func TestRelay_Stall(t *testing.T) {
 func quickClose(c *Config) { c.CloseTimeout = 200 * time.Millisecond }
 
 func TestRelay_Ends(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{edge: quickClose})
 		for _, test := range []struct {
@@ -372,6 +377,7 @@ func TestRelay_Ends(t *testing.T) {
 
 // When home goes, its clients hear it at once, through the entry.
 func TestRelay_HomeGoes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{edge: quickClose})
 		c := p.relayed(t)
@@ -385,6 +391,7 @@ func TestRelay_HomeGoes(t *testing.T) {
 
 // When the entry goes, home counts the client out.
 func TestRelay_EntryGoes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{})
 		c := p.relayed(t)
@@ -413,6 +420,7 @@ func closeNow(t *testing.T, r *rig) {
 // What home does not take is served by the entry, with all that the client has
 // said already.
 func TestRelay_FallsBack(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		for _, test := range []struct {
 			name  string
@@ -455,6 +463,7 @@ func TestRelay_FallsBack(t *testing.T) {
 // A home that takes the stream and never answers costs RelayTimeout; a node
 // that stops meanwhile does not wait for it.
 func TestRelay_SilentHome(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		mute := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
 		sink(t, mute.Layer(peer.Relay))
@@ -478,6 +487,7 @@ func TestRelay_SilentHome(t *testing.T) {
 
 // A shared connection in which no answer comes gets no more clients.
 func TestRelay_SilentLine(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		mute := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
 		sink(t, agreeing{mute.Layer(peer.Relay)})
@@ -529,6 +539,7 @@ func sink(t *testing.T, l net.Listener) {
 // TestRelay_Crowd leaves nothing behind: newRig counts goroutines and
 // descriptors when all are gone.
 func TestRelay_Crowd(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const conns = 200
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{edge: func(c *Config) { c.Limits.AcceptRate = 0 }})

@@ -25,6 +25,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
@@ -180,6 +181,7 @@ func TestHealthSocket(t *testing.T) {
 
 // The Autobahn case list, over the real engine.
 func TestConformance(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = conformanceBytes }})
 		suite := wsconform.Suite{Dial: func() (net.Conn, error) { return r.raw("/ws/echo", codec.JSON) },
@@ -205,7 +207,7 @@ const carriedBytes = 1 << 20
 func conformCarried(t *testing.T, dial wsconform.Dial, much frame.Opcode) {
 	t.Helper()
 	suite := wsconform.Suite{Dial: dial, Limits: wsconform.Limits{MaxMessageBytes: carriedBytes}}
-	if testing.Short() {
+	if testkit.Sampled() {
 		suite.Run(t)
 		return
 	}
@@ -223,6 +225,7 @@ func conformCarried(t *testing.T, dial wsconform.Dial, much frame.Opcode) {
 
 // Every hostile stream gets its code, and the node serves on.
 func TestHostile(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.CloseTimeout = time.Second }})
 		neighbour := r.connected(t)
@@ -343,6 +346,7 @@ func TestRateLimit(t *testing.T) {
 // A client that stops reading is closed as slow; its neighbours on the same
 // channel get every message, in order.
 func TestSlowConsumer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{
 			edge:   func(c *Config) { c.CloseTimeout = 200 * time.Millisecond },
@@ -375,6 +379,7 @@ func TestSlowConsumer(t *testing.T) {
 // A client that stops reading a channel that may lose publications stays up,
 // and then reads the newest, in order; its neighbours get every one.
 func TestSlowConsumer_DropsOldest(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) {
 			c.OutboxBytes, c.Shards = 64<<10, 1
@@ -436,6 +441,7 @@ func TestFanOut_Coalesces(t *testing.T) {
 
 // A peer that vanished without a packet is found by the ping.
 func TestHalfOpen(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{
 			edge: func(c *Config) { c.CloseTimeout = 100 * time.Millisecond },

@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 func TestAPI(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, err := runBench(t, "api", "--conns", "4", "--duration", "50ms")
 	if err != nil {
@@ -26,6 +29,7 @@ func TestAPI(t *testing.T) {
 
 // A refused publication ends the measurement, and its reason is shown.
 func TestAPIRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	target, err := openHawserAPI(t.Context(), testProgram, apiOptions{})
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // clusterArgs run a small cluster without pauses.
@@ -17,9 +19,10 @@ func percent(v float64) bool { return v >= 0 && v <= 100 }
 func known(float64) bool     { return true } // noise of few clients
 
 func TestCluster(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	args := clusterArgs("--weights", "100,100,50")
-	if testing.Short() { // what follows starts nodes again, for the same clients
+	if testkit.Sampled() { // what follows starts nodes again, for the same clients
 		args = append(args, "--phases", "connect,deliver")
 	}
 	r, err := runBench(t, args...)
@@ -49,7 +52,7 @@ func TestCluster(t *testing.T) {
 		{"cluster kill", []figures{places, back, {"cut_percent": above}}},
 		{"cluster restart", []figures{places, {"cut_percent": percent, "moved_count": above}}},
 	}
-	if testing.Short() {
+	if testkit.Sampled() {
 		want = want[:2]
 	}
 	if len(r.Runs) != len(want) {

@@ -64,7 +64,7 @@ func above(v float64) bool { return v > 0 }
 // the race detector when the test has it.
 func startsMany(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
+	if testkit.Sampled() {
 		t.Skip("starts many processes")
 	}
 }
@@ -92,6 +92,7 @@ func TestSpawnedAgainstBareServer(t *testing.T) {
 }
 
 func TestBareServersInAllScenarios(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	t.Run("bare-gws", func(t *testing.T) { allScenarios(t, "bare-gws") })
 	if pollOffered {
@@ -125,6 +126,7 @@ func allScenarios(t *testing.T, name string) {
 }
 
 func TestAgainstARunningServer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	for name, args := range map[string][]string{
@@ -161,6 +163,7 @@ func TestAgainstARunningServer(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	refusing := testkit.RefusingAddress(t)
@@ -192,6 +195,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestInterrupted(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -207,6 +211,7 @@ func TestInterrupted(t *testing.T) {
 
 // A server that goes away under load is reported, not waited for.
 func TestServerGoesAway(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	target, err := childTarget(t.Context(), c)

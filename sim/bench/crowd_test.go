@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"hawser/sim/bench/server"
+	"hawser/tests/testkit"
 )
 
 func TestCrowd(t *testing.T) {
@@ -95,6 +96,7 @@ func (w when) Write(b []byte) (int, error) {
 
 // A client whose server has gone says so, and how many did not answer.
 func TestCrowdClientCountsTheSilent(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	target, err := childTarget(t.Context(), c)
@@ -136,6 +138,7 @@ func TestCrowdClientCountsTheSilent(t *testing.T) {
 }
 
 func TestCrowdFailures(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	o := goodOptions()
 	o.conns, o.servers = 5, 1

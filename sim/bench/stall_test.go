@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"hawser/sim/bench/server"
+	"hawser/tests/testkit"
 )
 
 func TestFanoutWithStalledReaders(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	r, err := runBench(t, append([]string{"fanout", "--conns", "20", "--duration", "100ms", "--bursts", "1,8", "--stall", "10%"}, urls(c)...)...)

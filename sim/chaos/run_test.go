@@ -18,7 +18,7 @@ import (
 // report's.
 func (p Programs) play(t *testing.T, text string, sinks ...func(*event.Event)) *report.Result {
 	t.Helper()
-	if testing.Short() || testkit.RaceEnabled {
+	if testkit.Sampled() || testkit.RaceEnabled {
 		t.Skip("real processes for a minute, which must be fast enough to be told from frozen ones")
 	}
 	s := parse(t, text)

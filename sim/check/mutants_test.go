@@ -12,6 +12,7 @@ import (
 	"hawser/sim/event"
 	"hawser/sim/model"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // lively has a bit of all that a log can have.
@@ -59,6 +60,7 @@ func broken(s *scenario.Scenario, log []event.Event) (ids []string) {
 // TestMutants: a log that is changed in one place, wherever that is, breaks the
 // invariant that it should.
 func TestMutants(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s, log := record(t)
 	if ids := broken(s, log); len(ids) > 0 {
 		t.Fatalf("the run as it was breaks %s", ids)

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // near wants got within a share of want.
@@ -55,6 +57,7 @@ func TestCrashHazard(t *testing.T) {
 // TestLostMachine: clients find out by silence, at any time from the pong timeout
 // to that and a ping interval.
 func TestLostMachine(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := calm(32_000, 8, 6*time.Hour)
 	c.Faults.CrashMTBF, c.Faults.MachineShare = 8*time.Hour, 1
 	lost := row(run(t, c).Causes, "machine_lost")

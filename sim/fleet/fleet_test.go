@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // small is a fleet that a test can afford, in which everything happens.
@@ -52,6 +54,7 @@ func row(rows []Row, name string) Row {
 
 // TestSameSeed wants the same bytes of the same seed, and others of another.
 func TestSameSeed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	print := func(seed uint64) string {
 		c := small()
 		c.Seed = seed
@@ -73,6 +76,7 @@ func TestSameSeed(t *testing.T) {
 // TestConservation: Run itself checks each step; what it reports must add up
 // as well.
 func TestConservation(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for seed := range uint64(3) {
 		c := small()
 		c.Seed = seed

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
 
 // TestReport_Forms: all three say that they are modelled, and JSON is read back
 // as it was.
 func TestReport_Forms(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := run(t, small())
 	var text, page, data bytes.Buffer
 	for _, write := range []func() error{func() error { return r.WriteText(&text) }, func() error { return r.WriteHTML(&page) }, func() error { return r.WriteJSON(&data) }} {

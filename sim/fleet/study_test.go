@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 func TestEstimate(t *testing.T) {
@@ -21,6 +23,7 @@ func TestEstimate(t *testing.T) {
 }
 
 func TestRunSeeds(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := calm(2_000, 4, time.Hour)
 	c.Seed, c.Faults.CrashMTBF = 5, 2*time.Hour
 	s, err := RunSeeds(c, 3)

@@ -13,6 +13,7 @@ import (
 	"hawser/sim/event"
 	"hawser/sim/report"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // parse reads a scenario for this tier.
@@ -57,6 +58,7 @@ app rate=5/s
 
 // TestSameSeed is what replays and shrinking stand on.
 func TestSameSeed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := parse(t, small+"random rate=6/m\nlength 90s\nsettle 20s\n")
 	digests := make(map[string]uint64)
 	for seed := range seeds(20) {
@@ -134,9 +136,9 @@ func stoppedAtOnce(r *report.Result) (most int) {
 	return most
 }
 
-// seeds is how many to play: with -short, for the race detector, a third.
+// seeds is how many to play: a third of them in a sampled run.
 func seeds(n uint64) uint64 {
-	if testing.Short() {
+	if testkit.Sampled() {
 		return (n + 2) / 3
 	}
 	return n
@@ -144,6 +146,7 @@ func seeds(n uint64) uint64 {
 
 // TestFaults plays each verb of this tier by itself.
 func TestFaults(t *testing.T) {
+	testkit.SkipIfShort(t)
 	steps := map[string]string{
 		"crash":    "crash random for 15s|crash random power for 15s|crash random disk=empty for 15s",
 		"cut":      "cut random <-> others for 20s|cut random -> others for 10s|cut random <-> clients for 20s|cut leader <-> others nats for 20s",
@@ -175,6 +178,7 @@ func TestFaults(t *testing.T) {
 
 // TestHostile: clients that break the rules hurt themselves only.
 func TestHostile(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, kind := range []string{"no-backoff", "slow-reader", "never-pong", "twin-session"} {
 		t.Run(kind, func(t *testing.T) {
 			s := parse(t, small+"at 20s crash random for 15s\nlength 80s\nsettle 40s\n")
@@ -188,6 +192,7 @@ func TestHostile(t *testing.T) {
 
 // TestMutants breaks one rule at a time: the checkers have to notice.
 func TestMutants(t *testing.T) {
+	testkit.SkipIfShort(t)
 	once := 0
 	for _, c := range []struct {
 		name   string

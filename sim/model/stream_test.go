@@ -105,6 +105,7 @@ func textOf(a streams.Response) string {
 // TestStreamIsLikeJetStream does the same at the simulator's stream and at a real one.
 // The simulated runs prove as much as the two have in common.
 func TestStreamIsLikeJetStream(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const keeps = 3
 	r := testkit.Random(t)
 	real := newJetStream(t, keeps)

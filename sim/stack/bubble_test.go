@@ -3,9 +3,12 @@ package stack
 import (
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 func TestInBubble(t *testing.T) {
+	testkit.SkipIfShort(t)
 	var passed time.Duration
 	real := time.Now()
 	if err := inBubble(func() {

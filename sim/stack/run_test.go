@@ -61,7 +61,8 @@ settle 25s
 // TestScenarios plays some of those that shake most parts. All of them, with
 // many seeds, are for hawser sim.
 func TestScenarios(t *testing.T) {
-	if testing.Short() {
+	testkit.SkipIfShort(t)
+	if testkit.Sampled() {
 		play(t, brief)
 		return
 	}
@@ -74,7 +75,7 @@ func TestScenarios(t *testing.T) {
 // hold.
 func play(t *testing.T, scenario string) *report.Result {
 	t.Helper()
-	if testing.Short() && scenario != brief {
+	if testkit.Sampled() && scenario != brief {
 		t.Skip("runs the same code as the scenario that TestScenarios has for the race detector")
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0])

@@ -7,4 +7,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
+func TestMain(m *testing.M) {
+	testkit.SkipPackageIfShort()
+	os.Exit(testkit.Run(m))
+}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // Release is a released version. Its nodes, commands, configurations, SDKs and data must
@@ -68,7 +70,7 @@ func (r *Release) checkOut() (string, error) {
 // test if the release is not in the Git history.
 func (r *Release) Build(t *testing.T) (tree, binary string) {
 	t.Helper()
-	if testing.Short() {
+	if testkit.Sampled() {
 		t.Skip("builds an earlier release")
 	}
 	git := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}")

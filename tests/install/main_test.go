@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // scratch holds what the tests share.
 var scratch string
 
 func TestMain(m *testing.M) {
+	testkit.SkipPackageIfShort()
 	var err error
 	if scratch, err = os.MkdirTemp("", "hawser-install-"); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"hawser/tests/testkit"
 )
 
 const (
@@ -30,6 +32,7 @@ var unable string
 // TestMain runs the tests as the first process of namespaces of its own, so that
 // everything that they start, mount and connect ends with them.
 func TestMain(m *testing.M) {
+	testkit.SkipPackageIfShort()
 	cgroup := os.Getenv(insideEnv)
 	if cgroup == "" {
 		if unable = missing(); unable == "" {

@@ -1,6 +1,8 @@
 package testkit
 
 import (
+	"flag"
+	"fmt"
 	"os"
 	"testing"
 )
@@ -18,3 +20,13 @@ func SkipIfShort(t testing.TB) {
 // It is true under -short and if HAWSER_TEST_SAMPLE is set. CI sets that variable when it
 // runs the race detector, because an earlier step has already run all cases.
 func Sampled() bool { return testing.Short() || os.Getenv("HAWSER_TEST_SAMPLE") != "" }
+
+// SkipPackageIfShort exits the test binary successfully under -short. Call it first in the
+// TestMain of a package whose tests all start processes.
+func SkipPackageIfShort() {
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("skipped by -short: all tests in this package start processes")
+		os.Exit(0)
+	}
+}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // The default Limits, which match hawser's defaults.
@@ -63,7 +65,7 @@ func (s Suite) Run(t *testing.T) Report {
 	t.Helper()
 	var cases []Case
 	for i, c := range Cases() {
-		if !testing.Short() || i%5 == 0 {
+		if !testkit.Sampled() || i%5 == 0 {
 			cases = append(cases, c)
 		}
 	}

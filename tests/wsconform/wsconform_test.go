@@ -19,14 +19,14 @@ import (
 func TestGuardedGWS(t *testing.T) {
 	s := serve(t, wsconform.Limits{}, guarded)
 	report := wsconform.Run(t, s.dial)
-	if got := report.Count(wsconform.OK); got != 301-3 && !testing.Short() {
+	if got := report.Count(wsconform.OK); got != 301-3 && !testkit.Sampled() {
 		t.Errorf("got %d OK, want all but the 3 informational ones of 301", got)
 	}
 }
 
 // TestGuardedGWSBig plays 9.* and 10.* at larger sizes.
 func TestGuardedGWSBig(t *testing.T) {
-	if testing.Short() {
+	if testkit.Sampled() {
 		t.Skip("moves 90 MB")
 	}
 	limits := wsconform.Limits{MaxMessageBytes: 1 << 20, MaxFragments: 16 << 10}
@@ -57,6 +57,7 @@ func TestGuardedGWSHostile(t *testing.T) {
 // TestSuiteHasTeeth plays the suite against servers with a known fault: it
 // must find exactly the cases that the fault breaks.
 func TestSuiteHasTeeth(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			s := serve(t, wsconform.Limits{}, f.server)
@@ -80,6 +81,7 @@ func TestSuiteHasTeeth(t *testing.T) {
 // TestDeflate plays the cases that compress against gws' own compression, and
 // against one that keeps a context, which no case may accept.
 func TestDeflate(t *testing.T) {
+	testkit.SkipIfShort(t)
 	play := func(t *testing.T, f fault) wsconform.Report {
 		s := serve(t, wsconform.Limits{}, f)
 		suite := wsconform.Suite{Dial: s.dial, Offer: s.offer, Patience: 10 * time.Second}

@@ -25,6 +25,7 @@ import (
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/tests/testkit"
 )
 
 // TestMain fails the package when goroutines are left after its tests.
@@ -298,6 +299,7 @@ func TestSealBesideAWriter(t *testing.T) {
 // TestJournalWithoutNATS: clients wait for as long as Wait, and then connect or
 // not as Require says; what they owe is written later.
 func TestJournalWithoutNATS(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, require := range []bool{false, true} {
 		t.Run(fmt.Sprintf("require=%v", require), func(t *testing.T) {
 			dir := t.TempDir()

@@ -109,6 +109,7 @@ func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 }
 
 func TestStreamsWithoutAKeyAreLimited(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := &cluster{}
 	s, url := serveKeys(t, Config{}, c)
 	s.conns.mu.Lock()

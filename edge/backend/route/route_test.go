@@ -348,6 +348,7 @@ func TestStream(t *testing.T) {
 // TestReload: a backend is judged by the routes that there are, and not by a mistake that
 // was mended.
 func TestReload(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := startShop(t, "127.0.0.1:0", "reflection")
 	var right Route
 	routes, counted := table(t, s, func(r *Route) { right, r.Service = *r, strings.Replace(r.Service, "Shop", "Shpo", 1) })
@@ -365,6 +366,7 @@ func TestReload(t *testing.T) {
 // TestRestart: a backend that was away is found again, and one that does not serve gets no
 // calls.
 func TestRestart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := startShop(t, testkit.Host(t)+":0", "reflection", "health")
 	routes, counted := table(t, s, nil)
 	works := func() bool { return ask(t, routes, "shop.order", `{"item": "tea"}`).Err == nil }

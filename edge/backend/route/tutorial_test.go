@@ -133,6 +133,7 @@ func TestTutorial(t *testing.T) {
 // TestClients: a stream reaches the SDK in order, however long it is, and leaving it ends it
 // at the service. A route may lead to NATS, and a service may end a connection.
 func TestClients(t *testing.T) {
+	testkit.SkipIfShort(t)
 	address := route.StartShop(t, "reflection")
 	n := startNode(t, `auth:
   hmac_secret: 0123456789abcdef0123456789abcdef

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 func as(tenant, user string, r *clusterv1.JournalRecord) *clusterv1.JournalRecord {
@@ -105,6 +106,7 @@ func checkOrder(t *testing.T, x *target) {
 // TestBacklogCatchesUp: the same node delivers a backlog in order while new events of its
 // user keep arriving.
 func TestBacklogCatchesUp(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	w, x := newWorld(), newTarget(t)
 	w.capacity, x.Batch = 200, 10

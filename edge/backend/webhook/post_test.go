@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // silenceable is a listener whose existing connections can be made to drop all data, as
@@ -40,6 +42,7 @@ func (c *silenceableConn) Read(b []byte) (int, error) {
 
 // TestSilentConnection: an HTTP/2 connection that has gone silent is replaced after a timeout.
 func TestSilentConnection(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	w, x := newWorld(), newTarget(t)
 	server := httptest.NewUnstartedServer(x)

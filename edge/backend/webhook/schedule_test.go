@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // simulation drives a queue with a simulated clock and receiver.
@@ -156,6 +158,7 @@ func TestNewEventIsTheNextProbe(t *testing.T) {
 // TestOutageIsProbedGently: a receiver that fails for everyone is reported as down, gets few
 // requests, and gets all events soon after it recovers.
 func TestOutageIsProbedGently(t *testing.T) {
+	testkit.SkipIfShort(t)
 	all := map[string]failure{"500": faults["500"].failure, "503": faults["503"].failure, "unreachable": {err: errors.New("refused"), unreachable: true}}
 	for name, fault := range all {
 		for _, shape := range []struct{ tenants, users, batch int }{{1, 0, 1}, {1, 500, 1}, {1, 500, 20}, {50, 500, 1}} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // TestSessionOfALostNode: the client of a node that died is back before the records of
@@ -137,6 +138,7 @@ func TestFaults(t *testing.T) {
 
 // TestGone: after 410 there is no request, until an operator wants one.
 func TestGone(t *testing.T) {
+	testkit.SkipIfShort(t)
 	w, x := newWorld(), newTarget(t)
 	var requests atomic.Int32
 	x.reply(func(w http.ResponseWriter, _ *http.Request, _ []message) bool {
@@ -184,6 +186,7 @@ func TestReload(t *testing.T) {
 // TestBadEvent: an event that the receiver refuses holds up its own session only. It is
 // given up in time, and a replay sends it.
 func TestBadEvent(t *testing.T) {
+	testkit.SkipIfShort(t)
 	w, x := newWorld(), newTarget(t)
 	x.Batch, x.GiveUp = 10, time.Second
 	x.reply(func(w http.ResponseWriter, _ *http.Request, all []message) bool {
@@ -218,6 +221,7 @@ func TestBadEvent(t *testing.T) {
 // TestTwoSenders: nodes that lead by turns, and at times both, send each event, those of
 // a session in order.
 func TestTwoSenders(t *testing.T) {
+	testkit.SkipIfShort(t)
 	w, x := newWorld(), newTarget(t)
 	nodes := []*node{w.begin(t, x.Receiver), w.start(t, x.Receiver)}
 	const sessions, rounds = 20, 15

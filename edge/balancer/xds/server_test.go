@@ -215,6 +215,7 @@ func TestCircuitBreakers(t *testing.T) {
 
 // TestUnready: a node that may have an old ring sends its clients away.
 func TestUnready(t *testing.T) {
+	testkit.SkipIfShort(t)
 	var unready atomic.Bool
 	s := NewServer(func() error {
 		if unready.Load() {

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // unpack returns the files of an npm package by name.
@@ -41,6 +43,7 @@ func unpack(t *testing.T, archive []byte) map[string][]byte {
 // TestPackage compares the package with the one that npm makes of this
 // directory, which package.json describes.
 func TestPackage(t *testing.T) {
+	testkit.SkipIfShort(t)
 	files := unpack(t, Package())
 	if !strings.Contains(string(files["package.json"]), `"version": "`+Version()+`"`) || !bytes.Equal(files["dist/hawser.min.js"], Module) {
 		t.Errorf("version %q: want that of package.json, and the module in dist", Version())

@@ -24,6 +24,7 @@ cluster: {move_within: 30s}
 // TestCluster drains and kills nodes of three under clients of the SDK, which
 // hear each publication once and in order.
 func TestCluster(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const clients, channels = 60, 3
 	python := find(t)

@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 // TestInstall installs the folder with pip, without any index.
 func TestInstall(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	if harness.MustRead(t, filepath.Join(room, "LICENSE")) != harness.MustRead(t, harness.FromRoot("LICENSE")) {
 		t.Error("LICENSE: want a copy of the one of the repository")
@@ -51,6 +53,7 @@ func TestInstall(t *testing.T) {
 // TestTypes checks the types in CI, where a checker is installed. Elsewhere it may
 // be of a version that finds more.
 func TestTypes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	find(t)
 	if os.Getenv("CI") != "true" {

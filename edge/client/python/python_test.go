@@ -141,6 +141,7 @@ func TestSDK(t *testing.T) {
 
 // TestNode runs the SDK, and its tutorial, against a node.
 func TestNode(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	find(t)
 	key := sha256.Sum256([]byte("a-key-of-the-tests"))

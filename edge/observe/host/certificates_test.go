@@ -16,7 +16,10 @@ import (
 
 // TestCertificateEnds: a warning a day from 30 days on, and one line when there is
 // a new one.
-func TestCertificateEnds(t *testing.T) { testkit.Bubble(t, testCertificateEnds) }
+func TestCertificateEnds(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testkit.Bubble(t, testCertificateEnds)
+}
 
 func testCertificateEnds(t *testing.T) {
 	const day = 24 * time.Hour

@@ -174,6 +174,7 @@ func TestMetrics(t *testing.T) {
 
 // TestSpans_Away keeps spans while the collector is away, up to the limit.
 func TestSpans_Away(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newCollector(t)
 	var away sync.Mutex // held while it is
 	away.Lock()
@@ -257,6 +258,7 @@ func TestReport_Query(t *testing.T) {
 
 // TestStop sends what is left, and gives up soon where the collector hangs.
 func TestStop(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newCollector(t)
 	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
 	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)

@@ -69,6 +69,7 @@ var ways = []way{
 
 // TestKernel breaks connections in each way, and finds it in the ring.
 func TestKernel(t *testing.T) {
+	testkit.SkipIfShort(t)
 	ln := listen(t)
 	k := load(t, ln, 1<<16)
 	seen := map[uint64]cause.Break{}
@@ -131,6 +132,7 @@ func TestRingFull(t *testing.T) {
 
 // TestProbe tells the account of a socket what broke it, and counts it.
 func TestProbe(t *testing.T) {
+	testkit.SkipIfShort(t)
 	ln := listen(t)
 	load(t, ln, uint32(os.Getpagesize())) // skips where it cannot
 	var told, counted atomic.Int32

@@ -7,9 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 func TestSpawnFailures(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	fails := func(program string, args ...string) Launcher {
 		return func(...string) (*exec.Cmd, error) { return exec.Command(program, args...), nil }

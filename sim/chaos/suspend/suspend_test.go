@@ -5,10 +5,13 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // TestProcess: a process that writes all the time stands still, until it may go on.
 func TestProcess(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := exec.Command("sh", "-c", "while :; do echo $((n += 1)); done")
 	out, err := c.StdoutPipe()
 	if err != nil {

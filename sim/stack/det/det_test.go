@@ -12,6 +12,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 func TestApplyRefuses(t *testing.T) {
@@ -49,6 +51,7 @@ func TestApplyRefuses(t *testing.T) {
 
 // TestToolchain fails when the Go that is in use needs other edits.
 func TestToolchain(t *testing.T) {
+	testkit.SkipIfShort(t)
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		t.Skipf("no go command: %v", err)
@@ -74,6 +77,7 @@ func TestToolchain(t *testing.T) {
 var replay = flag.Bool("replay", false, "build a program for exact replay, which compiles the standard library: 20 s of CPU")
 
 func TestReplay(t *testing.T) {
+	testkit.SkipIfShort(t)
 	if !*replay {
 		t.Skip("go test ./sim/stack/det -replay does it")
 	}

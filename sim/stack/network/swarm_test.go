@@ -13,6 +13,7 @@ import (
 // TestSwarm: whatever happens to links and machines that stay up, every byte
 // arrives once and in order after they are healed.
 func TestSwarm(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for seed := range uint64(50) {
 		testkit.Bubble(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/admintest"
 	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/tests/testkit"
 )
 
 // TestCertificates: what cert makes serves the admin endpoint, and --ca
@@ -118,6 +119,7 @@ func serveTLS(t *testing.T, dir string) string {
 
 // TestNobodyThere: the error says where nobody answered, and what to do.
 func TestNobodyThere(t *testing.T) {
+	testkit.SkipIfShort(t)
 	server := httptest.NewServer(http.NotFoundHandler())
 	url := server.URL
 	server.Close()

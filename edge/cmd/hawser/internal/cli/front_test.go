@@ -77,6 +77,7 @@ func TestFrontCheck(t *testing.T) {
 // TestFrontFollow writes the file again when the ring changes, and runs the command each
 // time until it has succeeded.
 func TestFrontFollow(t *testing.T) {
+	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	dir := t.TempDir()
 	out, ran := filepath.Join(dir, "envoy.yaml"), filepath.Join(dir, "ran")

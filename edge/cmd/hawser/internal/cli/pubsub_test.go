@@ -14,6 +14,7 @@ import (
 
 // TestPubAndSub: what one terminal publishes, another one prints.
 func TestPubAndSub(t *testing.T) {
+	testkit.SkipIfShort(t)
 	node := hawser.Start(t, nil, freePorts(t))
 	urls := banner(t, node, "WebSocket", "admin")
 	get(t, urls[1], http.StatusOK)

@@ -13,6 +13,7 @@ import (
 
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/commandtest"
+	"hawser/tests/testkit"
 )
 
 // freePorts makes dev listen where nothing else does, with a store of its own.
@@ -121,6 +122,7 @@ func TestTakenPort(t *testing.T) {
 // TestOfflineRaft looks at the log of a node that ran, and gives it a new
 // start alone.
 func TestOfflineRaft(t *testing.T) {
+	testkit.SkipIfShort(t)
 	args := freePorts(t)
 	_, dir, _ := strings.Cut(args[len(args)-1], "=")
 	for range 2 { // the second starts from what was recovered

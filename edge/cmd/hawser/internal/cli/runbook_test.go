@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/tests/testkit"
 )
 
 var (
@@ -20,6 +21,7 @@ var (
 // TestRunbookCommands parses every hawser command line in the runbook and in the operator's
 // procedures with the real commands.
 func TestRunbookCommands(t *testing.T) {
+	testkit.SkipIfShort(t)
 	deploy := filepath.Join("..", "..", "..", "..", "..", "deploy")
 	pages, err := filepath.Glob(filepath.Join(deploy, "manual", "operate", "*.md"))
 	if err != nil {

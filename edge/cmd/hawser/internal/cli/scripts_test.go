@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/edge/cmd/hawser/internal/commandtest"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the scripts in testdata and the command reference")
@@ -163,6 +164,7 @@ func mask(text string) string {
 // TestAdminScripts runs testdata/admin/*.txt, as TestScripts does, against a
 // cluster of n1, n2 and n3. "% leader n2" and "% tick" happen in between.
 func TestAdminScripts(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachScript(t, "testdata/admin/*.txt", func(t *testing.T, name string) replayer {
 		f := hawser.Cluster(t, func(c *admin.Config) {
 			if name == "access" {

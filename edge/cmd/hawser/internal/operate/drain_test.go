@@ -8,11 +8,13 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/commandtest"
+	"hawser/tests/testkit"
 )
 
 // TestDrainWait shows the progress of a drain, and ends when the node is
 // empty.
 func TestDrainWait(t *testing.T) {
+	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	ticked := make(chan struct{})
@@ -61,6 +63,7 @@ func TestDrainWaitRelayed(t *testing.T) {
 
 // TestDrainWaitCancelled: a drain that will not end does not keep anybody.
 func TestDrainWaitCancelled(t *testing.T) {
+	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	for _, end := range []struct{ verb, want string }{
 		{"undrain", "the drain of n3 was canceled; the node is active again"},

@@ -7,11 +7,13 @@ import (
 
 	"hawser/edge/cmd/hawser/internal/command"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/tests/testkit"
 )
 
 // TestClusterRestart: the leader is last, and each node is back before the next one
 // goes.
 func TestClusterRestart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	ticked := make(chan struct{})
@@ -43,6 +45,7 @@ func TestClusterRestart(t *testing.T) {
 // TestClusterRestartStops before anything is done while something is wrong, and
 // where a node cannot restart itself.
 func TestClusterRestartStops(t *testing.T) {
+	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	if r := f.Run("cluster", "restart", "n1", "n2", "--dry-run"); r.Code != command.ExitOK || !strings.Contains(r.Stdout, "nothing was restarted") {
 		t.Errorf("dry run: %+v", r)

@@ -13,6 +13,7 @@ import (
 	"hawser/sim/event"
 	"hawser/sim/report"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // asChild has this test binary be the command, in a child of a test.
@@ -42,6 +43,7 @@ func playBadly(ctx context.Context, _ *scenario.Scenario, seed uint64, _ config.
 // TestChildren wants the runs beside one that panics or hangs to come to their
 // ends, and each to have an answer.
 func TestChildren(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s, err := scenario.Parse("x.sim", []byte("scenario x"))
 	if err != nil {
 		t.Fatal(err)

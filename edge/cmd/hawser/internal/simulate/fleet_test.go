@@ -11,12 +11,14 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/commandtest"
 	"hawser/sim/fleet"
+	"hawser/tests/testkit"
 )
 
 // tiny is a fleet that takes no time.
 var tiny = []string{"sim", "fleet", "--conns", "2k", "--nodes", "4", "--days", "0.1", "--clients", "lab", "--crash-mtbf", "2h"}
 
 func TestSimFleet(t *testing.T) {
+	testkit.SkipIfShort(t)
 	first := run(tiny...)
 	if first.Code != command.ExitOK || !strings.HasPrefix(first.Stdout, "MODELLED") {
 		t.Fatalf("exit %d:\n%s%s", first.Code, first.Stdout, first.Stderr)
@@ -65,9 +67,9 @@ func TestSimFleet_Usage(t *testing.T) {
 	for want, args := range map[string][]string{
 		"must be on or off":               {"--moves", "maybe"},
 		"did you mean \"mobile\"?":        {"--clients", "mobil"},
-		"must be between 1 and 2000":                  {"--nodes", "0"},
-		"must be at most 396000":             {"--conns", "1M"},
-		"set it to at least 18":                {"--conns", "100k", "--clients", "web", "--accept-rate", "1"},
+		"must be between 1 and 2000":      {"--nodes", "0"},
+		"must be at most 396000":          {"--conns", "1M"},
+		"set it to at least 18":           {"--conns", "100k", "--clients", "web", "--accept-rate", "1"},
 		"want html, json, text":           {"-o", "pdf"},
 		"50000, 50k or 1.27M":             {"--conns", "many"},
 		"12h, 30d or 32w":                 {"--crash-mtbf", "3y"},
