@@ -15,7 +15,8 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// TestHAProxyWithFullNodes fills one node and then all nodes behind the generated file.
+// TestHAProxyWithFullNodes fills one node and then all nodes behind HAProxy, which runs
+// with the generated configuration.
 func TestHAProxyWithFullNodes(t *testing.T) {
 	t.Parallel()
 	program(t, "haproxy")
@@ -24,7 +25,7 @@ func TestHAProxyWithFullNodes(t *testing.T) {
 	f := haproxyFor(c)
 	through := f.dial().Through
 	var full []*harness.Node
-	occupy := func(n *harness.Node, sockets int) { // silent sockets count as connections
+	occupy := func(n *harness.Node, sockets int) { // idle sockets count as connections
 		for range sockets {
 			conn, err := net.Dial("tcp", n.Process.Edge)
 			if err != nil {
@@ -50,7 +51,8 @@ func TestHAProxyWithFullNodes(t *testing.T) {
 		t.Helper()
 		var toppedUp time.Time
 		testkit.Eventually(t, node+" has weight "+want, func() bool {
-			// A health check or a closing client may have held a place while its node was filled.
+			// A health check or a closing client may have occupied a slot while the node
+			// was being filled.
 			if time.Since(toppedUp) > 500*time.Millisecond {
 				toppedUp = time.Now()
 				for _, n := range full {

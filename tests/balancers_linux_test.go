@@ -18,11 +18,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fronted is a cluster with the ports that balancers need: the same on each node.
+// fronted is a cluster that listens on the ports that load balancers need. All nodes use
+// the same port numbers.
 type fronted struct {
 	*harness.Cluster
 	nats   *harness.NATSServer
-	config string // of the nodes, as hawser front reads it
+	config string // the nodes' configuration, for hawser front
 }
 
 func startFronted(t *testing.T, args ...string) *fronted {
@@ -44,7 +45,7 @@ func startFronted(t *testing.T, args ...string) *fronted {
 	return f
 }
 
-// admin is how commands find the cluster.
+// admin returns the flag that points a command at the cluster's admin endpoints.
 func (f *fronted) admin() string {
 	var all []string
 	for _, n := range f.Nodes {
@@ -53,7 +54,8 @@ func (f *fronted) admin() string {
 	return "--admin=" + strings.Join(all, ",")
 }
 
-// dial is for clients, who find the balancer in place of the cluster's own.
+// dial returns a dialer that connects clients to this load balancer instead of the test
+// cluster's built-in balancer.
 func (f *front) dial() *harness.RoundRobin {
 	f.t.Helper()
 	roots := x509.NewCertPool()
@@ -64,7 +66,7 @@ func (f *front) dial() *harness.RoundRobin {
 	return &harness.RoundRobin{Through: func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", f.listen) }}
 }
 
-// haproxyFor runs HAProxy with the file that hawser writes for the cluster.
+// haproxyFor runs HAProxy with the configuration that hawser generates for the cluster.
 func haproxyFor(c *fronted) *front {
 	t := c.T
 	t.Helper()
@@ -78,13 +80,14 @@ func haproxyFor(c *fronted) *front {
 	return f
 }
 
-// haproxyWeight is what HAProxy says of a node, such as "50 (initial 100)".
+// haproxyWeight returns the weight that HAProxy reports for a node, such as "50 (initial
+// 100)".
 func (f *front) haproxyWeight(node string) string {
 	f.t.Helper()
 	return f.askHAProxy("get weight nodes/" + node)
 }
 
-// askHAProxy returns the response to a command of HAProxy's runtime API.
+// askHAProxy sends a command to HAProxy's runtime API and returns the response.
 func (f *front) askHAProxy(command string) string {
 	f.t.Helper()
 	conn, err := net.Dial("unix", f.dir+"/haproxy.sock")
@@ -100,7 +103,7 @@ func (f *front) askHAProxy(command string) string {
 	return strings.TrimSpace(string(answer))
 }
 
-// nginxFor runs nginx with the file that hawser keeps true for the cluster.
+// nginxFor runs nginx with the configuration that hawser keeps up to date for the cluster.
 func nginxFor(c *fronted) *front {
 	t := c.T
 	t.Helper()
@@ -114,8 +117,8 @@ func nginxFor(c *fronted) *front {
 	return f
 }
 
-// placed counts the clients that nodes have looked for a place for, and those of them that
-// stayed at the node that they had reached.
+// placed returns the total number of client placements, and the number of placements that
+// kept the client on its entry node.
 func (f *fronted) placed() (all, here float64) {
 	for _, n := range f.Nodes {
 		for name, value := range n.Metrics() {
@@ -130,8 +133,9 @@ func (f *fronted) placed() (all, here float64) {
 	return all, here
 }
 
-// TestBalancers: clients come by HAProxy and by nginx. They are served by the node that they
-// reach. Both balancers follow the ring, and no client notices that nodes drain and restart.
+// TestBalancers verifies that clients that connect through HAProxy or nginx are served by
+// their entry node. Both load balancers must follow the placement ring, and no client may
+// notice when nodes drain and restart.
 func TestBalancers(t *testing.T) {
 	t.Parallel()
 	c := startFronted(t)

@@ -16,7 +16,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// firewall lets no WebSocket through: it answers the wish for one itself.
+// firewall blocks WebSockets by responding to upgrade requests itself.
 type firewall struct {
 	open    atomic.Bool
 	refused atomic.Int64
@@ -27,7 +27,7 @@ func (f *firewall) dial(ctx context.Context, network, address string) (net.Conn,
 	return f.guard(conn), err
 }
 
-// guard puts the firewall in front of a connection.
+// guard wraps conn so that its traffic passes through the firewall.
 func (f *firewall) guard(conn net.Conn) net.Conn {
 	if conn == nil {
 		return nil
@@ -40,7 +40,7 @@ type guarded struct {
 	firewall *firewall
 
 	mu     sync.Mutex
-	answer io.Reader // guarded by mu; nil: it passes
+	answer io.Reader // guarded by mu; nil if the request is allowed through
 }
 
 func (g *guarded) Write(p []byte) (int, error) {
@@ -64,8 +64,8 @@ func (g *guarded) Read(p []byte) (int, error) {
 	return g.Conn.Read(p)
 }
 
-// TestBlockedWebSockets: the SDK goes on by HTTP, with its session and what it has read,
-// and comes back to a WebSocket when one opens.
+// TestBlockedWebSockets verifies that the SDK falls back to HTTP without losing its session
+// or its channel positions. The SDK must return to a WebSocket when WebSockets work again.
 func TestBlockedWebSockets(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: `
@@ -100,7 +100,7 @@ channels:
 			break
 		}
 	}
-	if err := c.Publish(ctx, "price", []byte("3")); err != nil { // does not fit
+	if err := c.Publish(ctx, "price", []byte("3")); err != nil { // does not match the tag filter
 		t.Fatal(err)
 	}
 	if err := c.PublishTagged(ctx, "price", []byte("4"), map[string]string{"in": "eu"}); err != nil {
@@ -112,11 +112,11 @@ channels:
 	}
 }
 
-// TestRollingRestartByHTTP is TestRollingRestart for clients whose way lets no WebSocket
-// through: they move by HTTP, too.
+// TestRollingRestartByHTTP repeats TestRollingRestart with clients whose network blocks
+// WebSockets. These clients must also use HTTP when they move to another node.
 func TestRollingRestartByHTTP(t *testing.T) {
 	t.Parallel()
-	named := "--edge.origins=http://balancer" // else plain HTTP is for names of this machine only, as all may connect
+	named := "--edge.origins=http://balancer" // with anonymous access, plain HTTP otherwise accepts only local host names
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: append(slices.Clone(gently), named)})
 	harness.NeedFiles(t, 20_000)
 	f := new(firewall)

@@ -17,22 +17,24 @@ import (
 	"hawser/tests/testkit"
 )
 
-// breaking is one way to end a connection, and what the autopsy says of it.
+// breaking describes one way to end a connection and the expected result in the session's
+// autopsy.
 type breaking struct {
 	name    string
 	endedBy string
-	tcp     string // with eBPF
+	tcp     string // expected TCP failure when eBPF is enabled
 	do      func(b *breaker, c *harness.RawClient, session string)
 }
 
-// breaker is a test that breaks connections of a node.
+// breaker holds the state of a test that breaks a node's connections.
 type breaker struct {
 	*testing.T
 	node  *harness.Process
 	admin *adminclient.Client
 }
 
-// breakings has those first that leave TCP in order.
+// breakings lists the test cases, starting with the cases that close the TCP connection
+// cleanly.
 var breakings = []breaking{
 	{"the client closes", "client_fin", "", func(_ *breaker, c *harness.RawClient, _ string) { c.Conn.Close() }},
 	{"the client is killed", "client_fin", "", func(b *breaker, c *harness.RawClient, _ string) { killOwner(b.T, c.Conn) }},
@@ -58,7 +60,7 @@ var breakings = []breaking{
 	{"data is not acknowledged", "unacked", "unacked", func(b *breaker, c *harness.RawClient, _ string) {
 		b.node.OnSocket(b, c.Conn, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 500) })
 		testkit.Vanish(b, c.Conn)
-		c.Write(frame.Ping, nil) // which the node answers
+		c.Write(frame.Ping, nil) // the node responds with a pong
 	}},
 	{"probes have no answer", "keepalive", "keepalive", func(b *breaker, c *harness.RawClient, _ string) {
 		testkit.Vanish(b, c.Conn)
@@ -85,8 +87,8 @@ func (b *breaker) kick(session string) {
 	}
 }
 
-// TestBroken ends connections in nine ways, and finds each in the autopsy of its session,
-// with eBPF and without.
+// TestBroken ends connections in nine ways and verifies that each session's autopsy reports
+// the right cause. It runs with and without eBPF.
 func TestBroken(t *testing.T) {
 	t.Parallel()
 	for setting, backend := range map[string]string{"auto": "ebpf", "off": "tcp_info"} {
@@ -106,10 +108,10 @@ func TestBroken(t *testing.T) {
 				c, hello := harness.ConnectRaw(t, node, "")
 				t.Run(way.name, func(t *testing.T) {
 					way.do(&breaker{t, node, a}, c, hello.Connected.Session)
-					sessions[i] = hello.Connected.Session // it was not skipped
+					sessions[i] = hello.Connected.Session // not reached if the subtest is skipped
 				})
 			}
-			for i := len(breakings) - 1; i >= 0; i-- { // when the last ones are known, nothing is to come for the first
+			for i := len(breakings) - 1; i >= 0; i-- { // in reverse: once the last results are in, the earlier ones are final
 				if sessions[i] == "" {
 					continue
 				}
@@ -142,7 +144,7 @@ func TestBroken(t *testing.T) {
 	}
 }
 
-// breakMetrics are the figures that tell where a break was lost.
+// breakMetrics returns the metrics that help to locate a missing report of a TCP failure.
 func breakMetrics(node *harness.Process) (all map[string]float64) {
 	all = node.Metrics()
 	maps.DeleteFunc(all, func(name string, value float64) bool {

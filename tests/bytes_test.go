@@ -9,9 +9,9 @@ import (
 	"hawser/tests/harness"
 )
 
-// TestSensorReadings: where the channel's rule says bytes, clients of the JSON
-// form get readings of two bytes as bytes, also those that look like text or a
-// number: live, when they come back, and on a page.
+// TestSensorReadings verifies that JSON clients receive two-byte readings as bytes if the
+// channel rule has "data: bytes". This includes readings that look like text or numbers. It
+// checks live delivery, recovery and history pages.
 func TestSensorReadings(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: `
@@ -28,7 +28,7 @@ channels: [{pattern: 'sensor.>', subscribe: allow, class: history, data: bytes}]
 
 	nc := harness.ConnectApp(t, h.NATS)
 	readings := []struct{ sent, base64 string }{{"\x00\x01", "AAE="}, {"11", "MTE="}, {"hi", "aGk="}, {"\x9c\x40", "nEA="}}
-	var publications []string // as they stand in JSON
+	var publications []string // in their JSON encoding
 	var sent [][]byte
 	for i, r := range readings {
 		harness.Request(t, nc, "hw.pub.demo.sensor.a", r.sent)

@@ -13,8 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestCalmDev: a first start, a restart and Ctrl-C of hawser dev warn of nothing,
-// with one node and with three.
+// TestCalmDev verifies that hawser dev logs no warnings on its first start, on a restart or
+// on Ctrl-C. It runs with one node and with three.
 func TestCalmDev(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
@@ -33,7 +33,7 @@ func TestCalmDev(t *testing.T) {
 	}
 }
 
-// TestCalmEarlyStop: Ctrl-C during the start is no error either.
+// TestCalmEarlyStop verifies that pressing Ctrl-C during startup does not cause an error.
 func TestCalmEarlyStop(t *testing.T) {
 	t.Parallel()
 	h := harness.Launch(t, harness.Setup{Command: "dev", Config: "node: {log_format: json}\n"})
@@ -45,8 +45,8 @@ func TestCalmEarlyStop(t *testing.T) {
 	h.WantCleanLog("a start that was stopped")
 }
 
-// TestCalmCluster: three nodes with certificates and NATS inside found a cluster,
-// as the RUNBOOK sets one up, and all stop at once: nothing of it is a warning.
+// TestCalmCluster bootstraps three nodes with certificates and embedded NATS, following the
+// manual, and then stops them concurrently. It verifies that no warning is logged.
 func TestCalmCluster(t *testing.T) {
 	t.Parallel()
 	const count = 3

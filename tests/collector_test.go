@@ -13,7 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// collectorModules are those of one release.
+// collectorModules is the collector's go.mod file. All modules belong to the same Collector
+// release.
 const collectorModules = `module collector
 
 go 1.25.0
@@ -31,7 +32,7 @@ require (
 )
 `
 
-// buildCollector returns the program of testdata/collector.
+// buildCollector builds testdata/collector and returns the path of the binary.
 func buildCollector(t *testing.T) string {
 	t.Helper()
 	source, dir := harness.MustRead(t, filepath.Join("testdata", "collector", "main.go.txt")), t.TempDir()
@@ -50,8 +51,8 @@ func buildCollector(t *testing.T) string {
 	return filepath.Join(dir, "collector")
 }
 
-// TestCollector: an OpenTelemetry Collector gets all that /metrics shows, over HTTP, and the
-// span of a lost connection, over gRPC.
+// TestCollector verifies that an OpenTelemetry Collector receives every metric of /metrics
+// over HTTP, and the span of a lost connection over gRPC.
 func TestCollector(t *testing.T) {
 	if os.Getenv("HAWSER_TEST_COLLECTOR") == "" {
 		t.Skip("compiles some 500 packages: set HAWSER_TEST_COLLECTOR=1")
@@ -66,7 +67,7 @@ func TestCollector(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = c.Process.Kill() // it may have ended
+		_ = c.Process.Kill() // the process may already have exited
 		_ = c.Wait()
 		if t.Failed() {
 			t.Logf("the collector says:\n%.4000s", log.String())
@@ -95,7 +96,7 @@ func TestCollector(t *testing.T) {
 	}
 }
 
-// output is what a process writes.
+// output collects the output of a process.
 type output struct {
 	mu   sync.Mutex
 	text strings.Builder

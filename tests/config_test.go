@@ -15,9 +15,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestBadConfig: a node whose configuration cannot work refuses to start, with
-// exit code 78, which supervisors take for final, and a line that says what to
-// change.
+// TestBadConfig verifies that a node with an invalid configuration refuses to start and
+// prints what to change. The exit code must be 78, which supervisors treat as a permanent
+// failure.
 func TestBadConfig(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -50,8 +50,8 @@ func TestBadConfig(t *testing.T) {
 	}
 }
 
-// TestConfigCheck: the command says of a file what serve would, without a
-// node.
+// TestConfigCheck verifies that hawser config check reports the same problems as hawser
+// serve, without starting a node.
 func TestConfigCheck(t *testing.T) {
 	t.Parallel()
 	stdout, stderr, code := harness.Run(t, nil, "config", "default")
@@ -64,7 +64,7 @@ func TestConfigCheck(t *testing.T) {
 		code int
 	}{
 		{strings.Replace(stdout, `hmac_secret: ""`, `hmac_secret: "`+harness.Secret+`"`, 1), 0},
-		{stdout, 2}, // no client could connect
+		{stdout, 2}, // no client would be able to connect
 		{harness.OpenConfig + "nat: {}\n", 2},
 	} {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
@@ -76,7 +76,8 @@ func TestConfigCheck(t *testing.T) {
 	}
 }
 
-// TestTakenAddress: the error names the key to change.
+// TestTakenAddress verifies that the error for an address in use names the configuration
+// key to change.
 func TestTakenAddress(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -95,8 +96,9 @@ func TestTakenAddress(t *testing.T) {
 	}
 }
 
-// TestReload: HUP changes what can change under live connections, says what
-// cannot, and a broken file changes nothing.
+// TestReload verifies that SIGHUP applies the reloadable settings without closing
+// connections and logs the settings that need a restart. An invalid file must change
+// nothing.
 func TestReload(t *testing.T) {
 	t.Parallel()
 	const origin = "Origin: https://app.example.org"
@@ -131,8 +133,8 @@ func TestReload(t *testing.T) {
 	c.Alive()
 }
 
-// TestReloadOperators: HUP lets a new operator in and the old one out, under
-// a live connection.
+// TestReloadOperators verifies that SIGHUP replaces an operator's token without closing
+// client connections.
 func TestReloadOperators(t *testing.T) {
 	t.Parallel()
 	entry := func(name string) string {
@@ -165,7 +167,7 @@ func TestReloadOperators(t *testing.T) {
 	c.Alive()
 }
 
-// texts are the strings of a list in a log line.
+// texts returns the strings in a list attribute of a log line.
 func texts(list any) []string {
 	items, _ := list.([]any)
 	all := make([]string, len(items))

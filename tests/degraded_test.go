@@ -17,12 +17,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// toldWithin is the promise: clients hear of it within 5 s of the fault. The
-// race detector and a busy machine are given the rest.
+// toldWithin is the guaranteed time from a fault until clients are notified. The tests
+// allow extra time for the race detector and for busy machines.
 const toldWithin = 5 * time.Second
 
-// mixed is a node with both classes, and channels that are refused while the
-// node is degraded.
+// mixed configures a node with both channel classes, and with channels that are refused
+// while the node is degraded.
 const mixed = `
 auth: {allow_anonymous: true, resume_secret: "` + harness.Secret + `"}
 channels:
@@ -31,7 +31,7 @@ channels:
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history}
 `
 
-// listening is an SDK client that keeps what its node says of itself.
+// listening is an SDK client that records the degradation notices from its node.
 type listening struct {
 	t      *testing.T
 	client *client.Client
@@ -42,7 +42,7 @@ type listening struct {
 	gaps int
 }
 
-// listen connects and follows a channel with history.
+// listen connects a client and subscribes to a channel with history.
 func listen(t *testing.T, h *harness.Process, p client.Protocol, channel string) *listening {
 	t.Helper()
 	l := &listening{t: t, news: new(harness.Sink)}
@@ -66,7 +66,7 @@ func (l *listening) words() string {
 	return fmt.Sprint(l.told)
 }
 
-// last is what the node said last.
+// last returns the most recent degradation notice.
 func (l *listening) last() (d client.Degraded) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +76,7 @@ func (l *listening) last() (d client.Degraded) {
 	return d
 }
 
-// await waits until the node has said all of this, and nothing else.
+// await waits until the client has received exactly the notices in want.
 func (l *listening) await(what string, since time.Time, want ...client.Degraded) {
 	l.t.Helper()
 	testkit.Eventually(l.t, what, func() bool { return l.words() == fmt.Sprint(want) })
@@ -85,7 +85,7 @@ func (l *listening) await(what string, since time.Time, want ...client.Degraded)
 	l.checkConnected()
 }
 
-// checkConnected: it has never been anything else.
+// checkConnected verifies that the client has never lost its connection.
 func (l *listening) checkConnected() {
 	l.t.Helper()
 	if state, why := l.client.State(); state != client.Connected || why != nil {
@@ -98,7 +98,7 @@ var (
 	over   = client.Degraded{}
 )
 
-// fault is something that happens to NATS, and its end.
+// fault holds the functions that start and end a NATS failure.
 type fault struct {
 	begin, end func(n *harness.NATSServer)
 }
@@ -111,10 +111,12 @@ var faults = map[string]fault{
 	},
 }
 
-// TestDegraded: NATS is killed, or hangs. Clients keep their connections and
-// are told in time; no publication to a channel with history is answered
-// published unless it is there in the end; memory goes on answering; and all
-// of it is over when NATS is back.
+// TestDegraded kills or freezes NATS and verifies the following:
+//
+//   - Clients keep their connections and are notified in time.
+//   - Every acknowledged publication to a channel with history is stored.
+//   - History that is cached in memory remains available.
+//   - The node recovers when NATS returns.
 func TestDegraded(t *testing.T) {
 	t.Parallel()
 	for name, f := range faults {
@@ -147,7 +149,7 @@ func testDegraded(t *testing.T, f fault) {
 
 	f.begin(n)
 	began := time.Now()
-	// Until the fault is noticed, published must still be true.
+	// Acknowledgments must be accurate even before the node detects the fault.
 	early := publishAll(t, reader, "early", 5)
 	for _, l := range all {
 		l.await("degraded is told", began, onNATS)
@@ -182,7 +184,7 @@ func testDegraded(t *testing.T, f fault) {
 	h.CheckAccounts()
 }
 
-// checkPages reads all of a channel by pages, and returns the first position.
+// checkPages reads a channel's entire history page by page and returns the first position.
 func checkPages(t *testing.T, c *client.Client, want [][]byte) client.Position {
 	t.Helper()
 	var got [][]byte
@@ -204,8 +206,8 @@ func checkPages(t *testing.T, c *client.Client, want [][]byte) client.Position {
 	return first
 }
 
-// publishAll publishes side by side. The result waits for the answers, and
-// returns what was answered published.
+// publishAll publishes concurrently. The returned function waits for the responses and
+// returns the acknowledged payloads.
 func publishAll(t *testing.T, c *client.Client, name string, count int) func() [][]byte {
 	t.Helper()
 	type outcome struct {
@@ -222,7 +224,7 @@ func publishAll(t *testing.T, c *client.Client, name string, count int) func() [
 	return func() (stored [][]byte) {
 		t.Helper()
 		for range count {
-			o := <-outcomes // CommandTimeout bounds it
+			o := <-outcomes // CommandTimeout limits the wait
 			if o.err == nil {
 				stored = append(stored, o.data)
 				continue
@@ -236,7 +238,8 @@ func publishAll(t *testing.T, c *client.Client, name string, count int) func() [
 	}
 }
 
-// listenLate connects while the node is degraded, and waits for the news of it.
+// listenLate connects a client while the node is degraded and waits for the degradation
+// notice.
 func listenLate(t *testing.T, h *harness.Process) *listening {
 	t.Helper()
 	l := &listening{t: t}
@@ -249,8 +252,8 @@ func listenLate(t *testing.T, h *harness.Process) *listening {
 	return l
 }
 
-// checkMemory: what the node has in memory is answered without NATS, to a
-// reader of pages and to a client that comes back.
+// checkMemory verifies that the node serves history queries and recovery from its in-memory
+// cache while NATS is unavailable.
 func checkMemory(t *testing.T, h *harness.Process, reader *client.Client, first client.Position, want [][]byte) {
 	t.Helper()
 	page, err := reader.History(testkit.Context(t), "news", client.HistoryQuery{Since: &first})
@@ -268,7 +271,7 @@ func checkMemory(t *testing.T, h *harness.Process, reader *client.Client, first 
 	got.Want(t, want[1:]...)
 }
 
-// checkTruth: all that was answered published is in the stream.
+// checkTruth verifies that every acknowledged publication is in the JetStream stream.
 func checkTruth(t *testing.T, c *client.Client, want [][]byte) {
 	t.Helper()
 	kept := map[string]bool{}
@@ -287,9 +290,10 @@ func checkTruth(t *testing.T, c *client.Client, want [][]byte) {
 	}
 }
 
-// TestSmallPartOfNATS: of three nodes with embedded servers two hang. The third
-// has NATS to itself and its own canary passes; it is red and says so, until
-// the others are back. How often is left open: elections may take more than one.
+// TestSmallPartOfNATS freezes two of three nodes that have embedded NATS servers. The third
+// node's NATS probe still succeeds against its local server, but the node must report
+// itself as degraded until the other two return. The test does not count the notices,
+// because elections can cause more than one.
 func TestSmallPartOfNATS(t *testing.T) {
 	t.Parallel()
 	const count = 3
@@ -303,7 +307,7 @@ func TestSmallPartOfNATS(t *testing.T) {
 				others = append(others, "nats://"+route)
 			}
 		}
-		// Each is a hawser cluster of its own: the story is about NATS.
+		// Each node forms a separate hawser cluster, because the test is only about NATS.
 		nodes[i] = harness.Launch(t, harness.Setup{Config: mixed, Args: append(args, "--nats.routes="+strings.Join(others, ",")),
 			Errors: []string{"nats server", "nats error"}})
 	}
@@ -313,7 +317,7 @@ func TestSmallPartOfNATS(t *testing.T) {
 	for _, h := range nodes {
 		testkit.Eventually(t, "/readyz is green", h.Ready)
 	}
-	for _, h := range nodes { // while they make the streams they may be without a leader
+	for _, h := range nodes { // the streams may have no leader while they are being created
 		testkit.Eventually(t, "the streams are there", func() bool { return h.Metric("hawser_fabric_history_classes_usable") == 1 })
 	}
 	last, others := nodes[2], nodes[:2]
@@ -325,7 +329,7 @@ func TestSmallPartOfNATS(t *testing.T) {
 		}
 	}
 	freeze(syscall.SIGSTOP)
-	t.Cleanup(func() { freeze(syscall.SIGCONT) }) // they must be able to stop
+	t.Cleanup(func() { freeze(syscall.SIGCONT) }) // frozen processes cannot shut down
 	testkit.Eventually(t, "degraded is told, and /readyz red", func() bool { return l.last() == onNATS && !last.Ready() })
 	if err := l.client.Publish(testkit.Context(t), "news", []byte("1")); err == nil {
 		t.Error("a publication was answered published by a stream without a majority")
@@ -335,8 +339,9 @@ func TestSmallPartOfNATS(t *testing.T) {
 	l.checkConnected()
 }
 
-// awaitServers waits until h has heard the servers in those nodes: one that it
-// never heard it does not miss, until JetStream does after 20 s.
+// awaitServers waits until h has received a heartbeat from the NATS server in each of the
+// given nodes. If h has never seen a server, the loss of that server goes unnoticed until
+// JetStream detects it after 20 s.
 func awaitServers(t *testing.T, h *harness.Process, nodes ...string) {
 	t.Helper()
 	heard := harness.SubscribeApp(t, harness.ConnectApp(t, h.NATS), "_hw.server.*")

@@ -14,10 +14,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// devCluster is one process of hawser dev with three nodes.
+// devCluster is a hawser dev process that runs three nodes.
 type devCluster struct {
 	*harness.Process
-	nodes []devNode // sorted by id
+	nodes []devNode // sorted by ID
 }
 
 type devNode struct {
@@ -27,11 +27,12 @@ type devNode struct {
 	URL   string `json:"public_url"`
 }
 
-// startDev starts it and waits until all three are in the ring and ready.
+// startDev starts hawser dev and waits until all three nodes are in the placement ring and
+// ready.
 func startDev(t *testing.T, args ...string) *devCluster {
 	t.Helper()
-	// Its own NATS servers, one after the other, close their routes: what
-	// remains complains.
+	// The embedded NATS servers close their routes one at a time, so the remaining servers
+	// log errors.
 	d := &devCluster{Process: harness.Launch(t, harness.Setup{Command: "dev", Config: "node: {log_format: json}\n", Args: args, Errors: []string{"nats server"}})}
 	d.AwaitServing()
 	testkit.Eventually(t, "three nodes are active", func() bool {
@@ -47,13 +48,13 @@ func startDev(t *testing.T, args ...string) *devCluster {
 	return d
 }
 
-// run is the command at the admin endpoint of the cluster.
+// run runs a hawser command against the cluster's admin endpoint.
 func (d *devCluster) run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	return harness.Run(t, []string{"HAWSER_ADMIN=http://" + d.Admin}, args...)
 }
 
-// list is what hawser node ls says; nil while it fails.
+// list returns the nodes that hawser node ls reports, or nil if the command fails.
 func (d *devCluster) list(t *testing.T) []devNode {
 	t.Helper()
 	var all struct {
@@ -69,14 +70,14 @@ func (d *devCluster) list(t *testing.T) []devNode {
 	return all.Nodes
 }
 
-// TestDevCluster is the README's first command, and what its banner proposes:
-// three nodes in one process; a drain that an SDK client does not notice, with
-// publications all the while; Ctrl-C ends it.
+// TestDevCluster runs the README's first command, which starts three nodes in one process,
+// and follows the suggestions in its banner. It verifies that an SDK client does not notice
+// a drain while publications continue, and that Ctrl-C stops the process.
 func TestDevCluster(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
 	victim := d.nodes[1]
-	var left atomic.Int32 // times that the client was not connected
+	var left atomic.Int32 // number of times the client left the connected state
 	c := harness.DialSDK(t, nil, client.Config{URL: victim.URL + "/ws/demo", OnState: func(_ context.Context, change client.StateChange) {
 		if change.From == client.Connected {
 			left.Add(1)
@@ -109,8 +110,8 @@ func TestDevCluster(t *testing.T) {
 			t.Errorf("publication %d is %s: want each once, in order", i, data)
 		}
 	}
-	// On a busy machine a node may hear late of the drain and send the client
-	// back: another move, and still nothing to notice.
+	// On a busy machine, a node may learn about the drain late and send the client back.
+	// This causes an extra move, which the application must not notice either.
 	if n, s := left.Load(), c.Stats(); n != 0 || s.Gaps != 0 || s.Moves == 0 {
 		t.Errorf("the client noticed: left connected %d times, %+v", n, s)
 	}
@@ -120,7 +121,7 @@ func TestDevCluster(t *testing.T) {
 	}
 }
 
-// subscribeDev subscribes once the new cluster's streams have a leader.
+// subscribeDev subscribes as soon as the new cluster's JetStream streams have a leader.
 func subscribeDev(t *testing.T, c *client.Client) *harness.Sink {
 	t.Helper()
 	s := new(harness.Sink)

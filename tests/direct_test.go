@@ -10,8 +10,8 @@ import (
 
 const gone = `{"status":"gone"}`
 
-// TestDirect: an application reaches a user or a session outside of channels,
-// and learns whether there was one.
+// TestDirect verifies that a backend can send a direct message to a user or a session, and
+// that the response shows whether a recipient existed.
 func TestDirect(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: classes})

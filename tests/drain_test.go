@@ -14,7 +14,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fleet is many SDK clients behind a balancer, each with a subscription.
+// fleet is a group of SDK clients behind a load balancer. Each client has one subscription.
 type fleet struct {
 	t       *testing.T
 	clients []*client.Client
@@ -25,8 +25,8 @@ type fleet struct {
 	resubscribed int
 }
 
-// newFleet connects n clients, half of them with either protocol, to channel
-// news.
+// newFleet connects n clients and subscribes them to the channel "news". Half of the
+// clients use each protocol.
 func newFleet(t *testing.T, b *harness.Balancer, n int) *fleet {
 	t.Helper()
 	f := &fleet{t: t}
@@ -51,7 +51,7 @@ func newFleet(t *testing.T, b *harness.Balancer, n int) *fleet {
 	return f
 }
 
-// each runs do for all clients, some at a time.
+// each calls the do function for every client, with limited concurrency.
 func (f *fleet) each(do func(i int, c *client.Client) error) {
 	f.t.Helper()
 	const workers = 16
@@ -84,7 +84,7 @@ func (f *fleet) back() {
 	f.resubscribed++
 }
 
-// awaitLosses waits until each client has lost a connection once more.
+// awaitLosses waits until every client has lost one more connection.
 func (f *fleet) awaitLosses() []*client.DisconnectError {
 	f.t.Helper()
 	testkit.Eventually(f.t, "every client noticed", func() bool {
@@ -95,7 +95,7 @@ func (f *fleet) awaitLosses() []*client.DisconnectError {
 	return f.losses
 }
 
-// awaitBack waits until each client is subscribed again.
+// awaitBack waits until every client has resubscribed.
 func (f *fleet) awaitBack() {
 	f.t.Helper()
 	testkit.Eventually(f.t, "every client has resubscribed", func() bool {
@@ -105,15 +105,15 @@ func (f *fleet) awaitBack() {
 	})
 }
 
-// resumable keeps sessions over a restart.
+// resumable is a configuration that lets sessions survive a restart.
 const resumable = `
 auth: {allow_anonymous: true, resume_secret: "` + harness.Secret + `"}
 channels: [{pattern: '>', subscribe: allow}]
 `
 
-// TestTerm: TERM tells each of 500 clients to come back later, at the
-// configured pace, and ends with 0. They find the next process by themselves,
-// with their sessions and subscriptions.
+// TestTerm verifies that on SIGTERM a node asks 500 clients to reconnect later, at the
+// configured rate, and exits with code 0. The clients must reconnect to the next process
+// automatically and keep their sessions and subscriptions.
 func TestTerm(t *testing.T) {
 	t.Parallel()
 	const clients, rate = 500, 250
@@ -161,8 +161,8 @@ func TestTerm(t *testing.T) {
 	next.CheckAccounts()
 }
 
-// checkPace reads from the node's own log how long the drain took: a machine
-// may make it longer, and nothing may make it shorter.
+// checkPace reads the duration of the drain from the node's log. It checks only the lower
+// bound, because a slow machine can make the drain take longer.
 func checkPace(t *testing.T, h *harness.Process, clients, rate int) {
 	t.Helper()
 	begin, end := h.Log.Find("draining"), h.Log.Find("drained")
@@ -170,7 +170,7 @@ func checkPace(t *testing.T, h *harness.Process, clients, rate int) {
 		t.Fatalf("no draining and drained in the log:\n%s", h.Log)
 	}
 	took := timeOf(t, end).Sub(timeOf(t, begin))
-	least := time.Duration(clients) * time.Second / time.Duration(rate) * 9 / 10 // the first step is free
+	least := time.Duration(clients) * time.Second / time.Duration(rate) * 9 / 10 // the first batch is not delayed
 	t.Logf("%d connections drained in %v", clients, took)
 	if took < least {
 		t.Errorf("%d connections drained in %v: want at least %v at %d per second", clients, took, least, rate)
@@ -187,10 +187,10 @@ func timeOf(t *testing.T, line map[string]any) time.Time {
 	return at
 }
 
-// TestSecondTerm: a second TERM cuts the drain short.
+// TestSecondTerm verifies that a second SIGTERM cuts the drain short.
 func TestSecondTerm(t *testing.T) {
 	t.Parallel()
-	// At this rate the drain would take 24 s, four fifths of its timeout.
+	// At this rate, the drain would take 24 s, which is four fifths of its timeout.
 	h := harness.Start(t, harness.Setup{Args: []string{"--node.drain_rate=1"}})
 	var all []*harness.RawClient
 	for range 50 {
@@ -213,8 +213,7 @@ func TestSecondTerm(t *testing.T) {
 	}
 }
 
-// TestKill: clients of a node that dies without a word come back by
-// themselves.
+// TestKill verifies that clients reconnect automatically after their node is killed.
 func TestKill(t *testing.T) {
 	t.Parallel()
 	const clients = 50

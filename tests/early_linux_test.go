@@ -16,17 +16,18 @@ import (
 	"hawser/tests/testkit"
 )
 
-// handshake is a client's first request.
+// handshake is a client's WebSocket upgrade request.
 const handshake = "GET /ws/demo HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n" +
 	"Sec-WebSocket-Key: AQIDBAUGBwgJCgsMDQ4PEA==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n\r\n"
 
-// tlsClient is openssl, as Go sends no early data over TCP.
+// tlsClient is an openssl process. The tests use openssl because Go cannot send early data
+// over TCP.
 type tlsClient struct {
 	in  io.WriteCloser
 	out *harness.Log
 }
 
-// dialEarly resumes a session with a request as early data.
+// dialEarly resumes a TLS session and sends request as early data.
 func (f *front) dialEarly(request string) *tlsClient {
 	f.t.Helper()
 	session := f.dir + "/session"
@@ -37,14 +38,14 @@ func (f *front) dialEarly(request string) *tlsClient {
 	return f.openssl("-sess_in", session, "-early_data", f.write("request", request))
 }
 
-// recorder passes TLS connections on. It keeps what the client sends with its early data,
-// which is all that another could send again, and holds up what follows: once the server
-// has that, the early data counts as any other.
+// recorder is a proxy for TLS connections. It records the client's traffic through the
+// early data, which is all that an attacker could replay. It holds back the rest, because
+// the server treats early data as ordinary data once the handshake is complete.
 type recorder struct {
 	listen string
 
 	mu    sync.Mutex
-	first []byte        // guarded by mu; of the newest connection
+	first []byte        // guarded by mu; recorded from the newest connection
 	held  chan struct{} // guarded by mu; closed by release
 }
 
@@ -56,7 +57,7 @@ func record(t *testing.T, to string) *recorder {
 	}
 	t.Cleanup(func() { l.Close() })
 	r := &recorder{listen: l.Addr().String(), held: make(chan struct{})}
-	go func() { // until l is closed
+	go func() { // runs until l is closed
 		for {
 			client, err := l.Accept()
 			if err != nil {
@@ -79,7 +80,7 @@ func (r *recorder) carry(ctx context.Context, client net.Conn, to string) {
 	r.first = nil
 	held := r.held
 	r.mu.Unlock()
-	go func() { // until one side ends
+	go func() { // runs until either side closes
 		defer server.Close()
 		in := bufio.NewReader(client)
 		last := r.carryEarly(in, server)
@@ -88,16 +89,17 @@ func (r *recorder) carry(ctx context.Context, client net.Conn, to string) {
 		}
 		select {
 		case <-held:
-			_, _ = server.Write(last) // an error comes back with the next
+			_, _ = server.Write(last) // the next write reports any error
 			_, _ = io.Copy(server, in)
 		case <-ctx.Done():
 		}
 	}()
-	_, _ = io.Copy(client, server) // the client has ended
+	_, _ = io.Copy(client, server) // an error means that the client has exited
 }
 
-// carryEarly passes records on, up to the one that ends the early data, which it returns:
-// EndOfEarlyData of RFC 8446 §4.5 has 4 bytes, and 17 more as it is encrypted.
+// carryEarly forwards TLS records until it reads the EndOfEarlyData record, which it
+// returns without forwarding. It recognizes that record by its size: 4 bytes (RFC 8446
+// §4.5) plus 17 bytes of encryption overhead.
 func (r *recorder) carryEarly(in io.Reader, server io.Writer) (last []byte) {
 	const header, applicationData, endOfEarlyData = 5, 23, 21
 	for {
@@ -122,7 +124,8 @@ func (r *recorder) carryEarly(in io.Reader, server io.Writer) (last []byte) {
 	}
 }
 
-// release lets the client end its early data. The next one is held up again.
+// release forwards the client's EndOfEarlyData record. The next connection is held back
+// again.
 func (r *recorder) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +133,7 @@ func (r *recorder) release() {
 	r.held = make(chan struct{})
 }
 
-// replay sends it again, and reads the answer.
+// replay sends the recorded bytes again and reads the response.
 func (r *recorder) replay(t *testing.T, to string) {
 	t.Helper()
 	conn, err := net.Dial("tcp", to)
@@ -150,7 +153,7 @@ func (f *front) openssl(args ...string) *tlsClient {
 	return f.opensslTo(io.Discard, args...)
 }
 
-// opensslTo also has out hear what the client says.
+// opensslTo starts an openssl client and copies its output to out.
 func (f *front) opensslTo(out io.Writer, args ...string) *tlsClient {
 	f.t.Helper()
 	command := exec.Command(program(f.t, "openssl"), append([]string{"s_client", "-connect", f.listen, "-servername", "hawser.test", "-tls1_3", "-nocommands", "-ign_eof"}, args...)...)
@@ -167,14 +170,14 @@ func (f *front) opensslTo(out io.Writer, args ...string) *tlsClient {
 	}
 	f.t.Cleanup(func() {
 		_ = command.Process.Kill()
-		_ = command.Wait() // by a signal
+		_ = command.Wait() // the process was stopped by a signal
 	})
 	return c
 }
 
-// TestEarlyData: behind nginx, a program that comes back has its handshake answered a round
-// trip sooner. The node knows that it may be a copy: nothing begins before the first
-// message, and commands of an event stream have to come again.
+// TestEarlyData verifies that early data saves a returning client one round trip behind
+// nginx. Because early data can be replayed, the node must not start a session before the
+// first message. Event stream commands that arrive as early data must be sent again.
 func TestEarlyData(t *testing.T) {
 	t.Parallel()
 	f := newFront(t)

@@ -13,18 +13,18 @@ import (
 	"hawser/tests/testkit"
 )
 
-// roundTrip is how long a message and its answer are on their way in TestEarlyData_Time.
+// roundTrip is the simulated round-trip time in TestEarlyData_Time.
 const roundTrip = 200 * time.Millisecond
 
-// moments says when a program writes some texts, one after the other.
+// moments records the times at which a program writes each string of an expected sequence.
 type moments struct {
 	next []string
-	at   chan time.Time // has room for all
+	at   chan time.Time // has capacity for every string
 
-	seen []byte // since the last
+	seen []byte // output since the last match
 }
 
-// Write implements io.Writer. One goroutine calls it.
+// Write implements io.Writer. It is not safe for concurrent use.
 func (m *moments) Write(b []byte) (int, error) {
 	m.seen = append(m.seen, b...)
 	if len(m.next) > 0 && bytes.Contains(m.seen, []byte(m.next[0])) {
@@ -45,10 +45,12 @@ func nextMoment(t *testing.T, at <-chan time.Time, what string) time.Time {
 	}
 }
 
-// upAfter is how long a client took, its TCP handshake included.
+// upAfter holds the times that a client took to complete the WebSocket handshake and to
+// connect. Both include the TCP handshake.
 type upAfter struct{ shaken, connected time.Duration }
 
-// faster has the better of both: other tests use the processors, too.
+// faster returns the minimum of each duration, which filters out delays that other tests
+// cause.
 func (u upAfter) faster(than upAfter) upAfter {
 	if than == (upAfter{}) {
 		return u
@@ -56,15 +58,16 @@ func (u upAfter) faster(than upAfter) upAfter {
 	return upAfter{min(u.shaken, than.shaken), min(u.connected, than.connected)}
 }
 
-// TestEarlyData_Time: over a network with a round trip of 200 ms, early data spares a client
-// one of them.
+// TestEarlyData_Time verifies that early data saves one round trip on a network with a
+// round-trip time of 200 ms.
 func TestEarlyData_Time(t *testing.T) {
 	t.Parallel()
 	f := newFront(t)
 	f.runNginx(harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {balancer_timeout: 75s}\n"}))
 	network := chaos.NewNetwork(1)
 	t.Cleanup(network.Close)
-	// All of it is on the way back, so that the TCP handshake takes as long as all others.
+	// All of the latency is on the return path, so that the TCP handshake takes as long as
+	// any other round trip.
 	network.Link([]string{"node*"}, []string{"client*"}, chaos.Toxic{Latency: roundTrip})
 	begun := make(chan time.Time, 1)
 	var err error
@@ -79,7 +82,7 @@ func TestEarlyData_Time(t *testing.T) {
 		c := f.opensslTo(m, args...)
 		defer c.in.Close()
 		began := nextMoment(t, begun, "a connection")
-		io.WriteString(c.in, first) // an error means that no answer comes
+		io.WriteString(c.in, first) // an error shows up as a missing response
 		shaken := nextMoment(t, m.at, "the answer to the handshake")
 		c.in.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4}))
 		return upAfter{shaken.Sub(began), nextMoment(t, m.at, "the answer to connect").Sub(began)}

@@ -13,7 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestEndedBy ends real connections in each way, and finds it in the autopsy.
+// TestEndedBy ends real connections in every possible way and verifies the cause in the
+// session's autopsy.
 func TestEndedBy(t *testing.T) {
 	t.Parallel()
 	const config = harness.OpenConfig + "nats: {jetstream: true, rpc_timeout: 500ms}\nedge: {close_timeout: 1s"
@@ -69,7 +70,7 @@ func TestEndedBy(t *testing.T) {
 	}
 }
 
-// killOwner gives a connection to another process, and kills that.
+// killOwner passes a connection to another process and kills that process.
 func killOwner(t *testing.T, c net.Conn) {
 	t.Helper()
 	file, err := c.(*net.TCPConn).File()
@@ -85,10 +86,11 @@ func killOwner(t *testing.T, c net.Conn) {
 		t.Fatal(err)
 	}
 	_ = owner.Process.Kill()
-	_ = owner.Wait() // that it was killed
+	_ = owner.Wait() // the error only reports the kill
 }
 
-// TestWhy: clients that are lost in the same way are one line.
+// TestWhy verifies that connections that are lost in the same way are reported on a single
+// line.
 func TestWhy(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Kernel: true, Config: harness.OpenConfig + "nats: {jetstream: true}\n"})

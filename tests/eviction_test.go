@@ -11,8 +11,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestEvictedNodeKeepsSessions pauses a node until the cluster has evicted it and recorded its
-// connections as lost. When it wakes up, only a session that was kicked meanwhile is closed.
+// TestEvictedNodeKeepsSessions pauses a node until the cluster has evicted it and recorded
+// its connections as lost. When the node resumes, it must close only the session that was
+// kicked during the pause.
 func TestEvictedNodeKeepsSessions(t *testing.T) {
 	t.Parallel()
 	args := append([]string{"--edge.presence_grace=1s", "--edge.ping_interval=2m", "--edge.pong_timeout=1m"}, attending...)

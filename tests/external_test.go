@@ -15,14 +15,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// startOn runs a node on a NATS server of its own process.
+// startOn starts a node that uses the external NATS server n.
 func startOn(t *testing.T, n *harness.NATSServer, id string) *harness.Process {
 	t.Helper()
 	return harness.Start(t, harness.Setup{Args: []string{"--nats.url=" + n.URL(), "--node.id=" + id}})
 }
 
-// TestNATSLoss: without NATS a node turns red, keeps its sockets and says so
-// to clients that publish; with NATS back it delivers again.
+// TestNATSLoss verifies that a node without NATS becomes unready, keeps its connections and
+// returns errors to clients that publish. Delivery must resume when NATS returns.
 func TestNATSLoss(t *testing.T) {
 	t.Parallel()
 	n := harness.StartNATS(t)
@@ -71,8 +71,9 @@ func TestNATSLoss(t *testing.T) {
 	h.CheckAccounts()
 }
 
-// TestFrozenNATS: green means delivering. A NATS that is connected and silent
-// turns the node red too, by the canary that does not come back.
+// TestFrozenNATS verifies that a node is ready only if it can deliver messages. If NATS is
+// connected but unresponsive, the node's probe message does not return, and the node must
+// become unready.
 func TestFrozenNATS(t *testing.T) {
 	t.Parallel()
 	n := harness.StartNATS(t)
@@ -95,8 +96,8 @@ func TestFrozenNATS(t *testing.T) {
 	}
 }
 
-// TestTwoNodes: two nodes on one NATS are one fabric for applications and
-// clients.
+// TestTwoNodes verifies that two nodes that share a NATS server behave as one system for
+// backends and clients.
 func TestTwoNodes(t *testing.T) {
 	t.Parallel()
 	n := harness.StartNATS(t)
@@ -132,7 +133,7 @@ func TestTwoNodes(t *testing.T) {
 		}
 		direct[i].Want(t, []byte(`"you"`))
 	}
-	for range 5 { // the node that answers is picked at random
+	for range 5 { // the responding node is chosen at random
 		if got := harness.Request(t, nc, "hw.session.demo.nobody", `1`); got != gone {
 			t.Fatalf("got %s, want gone", got)
 		}
@@ -147,12 +148,12 @@ func TestTwoNodes(t *testing.T) {
 	}
 }
 
-// TestStoreOfAnotherMode: NATS would delete the streams of a standalone store
-// that is started in a cluster, so hawser refuses it, and says what to do.
+// TestStoreOfAnotherMode verifies that hawser refuses to open a standalone JetStream store
+// in cluster mode and explains what to do. NATS would otherwise delete the store's streams.
 func TestStoreOfAnotherMode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	// A clustered JetStream wants a route, whether or not a server is there yet.
+	// Clustered JetStream requires a route, even if no server is listening there yet.
 	clustered := []string{"--nats.cluster_name=c", "--nats.cluster_listen=127.0.0.1:0", "--nats.routes=nats://" + testkit.RefusingAddress(t)}
 
 	h := harness.Start(t, harness.Setup{DataDir: dir})
@@ -179,7 +180,7 @@ func TestStoreOfAnotherMode(t *testing.T) {
 	}
 
 	accepted := harness.Launch(t, harness.Setup{DataDir: dir, Args: append(clustered, "--nats.accept_fresh_store"),
-		Errors: []string{"nats server"}}) // no server is at the route
+		Errors: []string{"nats server"}}) // no server listens on the route's address
 	accepted.AwaitServing()
 	accepted.Stop()
 

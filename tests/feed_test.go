@@ -7,8 +7,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestFeed: a node that has no vote goes by the voters' ring, whatever is left
-// to bring it: NATS, else the peer port, else its own disk.
+// TestFeed verifies that a nonvoter follows the voters' placement ring. It gets the ring
+// from the first available source: NATS, the peer port or its own disk.
 func TestFeed(t *testing.T) {
 	t.Parallel()
 	nats := harness.StartNATS(t)
@@ -41,7 +41,7 @@ func TestFeed(t *testing.T) {
 	follows("the ring comes from the voter's peer port", 60)
 
 	c.Crash(voter)
-	other.Stop() // a kill could come before the last ring is written
+	other.Stop() // a kill could happen before the latest ring is saved
 	c.Launch(other, other.Edge, other.Process.Admin, other.Peer)
 	other.AwaitServing()
 	follows("the ring comes from the disk", 60)

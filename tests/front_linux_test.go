@@ -25,12 +25,12 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// front is a balancer's example configuration, with the names that stand for
-// an operator's machines replaced by those of the test.
+// front runs a load balancer's example configuration, with the placeholder addresses
+// replaced by the test's addresses.
 type front struct {
 	t      *testing.T
-	dir    string // certificates: ca, and front for 127.0.0.1
-	listen string // host:port that stands for 443
+	dir    string // holds the certificates "ca" and "front" (for 127.0.0.1)
+	listen string // host:port that replaces port 443
 }
 
 func newFront(t *testing.T) *front {
@@ -46,7 +46,8 @@ func newFront(t *testing.T) *front {
 	return f
 }
 
-// freePort is one that a balancer can listen on: it takes no 0.
+// freePort returns a free address for a load balancer, which cannot be configured with port
+// 0.
 func freePort(t *testing.T) string {
 	t.Helper()
 	l, err := freeport.Hold("127.0.0.1")
@@ -71,13 +72,14 @@ func (f *front) write(name, text string) (path string) {
 	return path
 }
 
-// example is a file of deploy/front with replacements.
+// example returns the contents of a file in deploy/front with the replacements applied.
 func (f *front) example(name string, replacements ...string) string {
 	f.t.Helper()
 	return f.adapt(harness.MustRead(f.t, harness.FromRoot("deploy/front/"+name)), replacements...)
 }
 
-// adapt replaces what must be there.
+// adapt applies the replacements to text. It fails the test if a string to replace is
+// missing.
 func (f *front) adapt(text string, replacements ...string) string {
 	f.t.Helper()
 	for i := 0; i < len(replacements); i += 2 {
@@ -88,8 +90,8 @@ func (f *front) adapt(text string, replacements ...string) string {
 	return strings.NewReplacer(replacements...).Replace(text)
 }
 
-// run starts a balancer in the foreground until the end of the test, and waits
-// until it listens.
+// run starts a load balancer in the foreground and waits until it is listening. The
+// balancer runs until the test ends.
 func (f *front) run(program string, args ...string) {
 	f.t.Helper()
 	f.start(program, args...)
@@ -102,7 +104,7 @@ func (f *front) run(program string, args ...string) {
 	})
 }
 
-// start runs a program until the end of the test.
+// start starts a program that runs until the test ends.
 func (f *front) start(program string, args ...string) {
 	f.t.Helper()
 	command := exec.Command(program, args...)
@@ -114,14 +116,15 @@ func (f *front) start(program string, args ...string) {
 	}
 	f.t.Cleanup(func() {
 		_ = command.Process.Signal(syscall.SIGTERM)
-		_ = command.Wait() // by a signal
+		_ = command.Wait() // the process was stopped by a signal
 		if f.t.Failed() {
 			f.t.Logf("%s:\n%s", program, log)
 		}
 	})
 }
 
-// program skips the test where a balancer is not installed.
+// program returns the path of the named program. It skips the test if the program is not
+// installed.
 func program(t *testing.T, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -131,22 +134,22 @@ func program(t *testing.T, name string) string {
 	return path
 }
 
-// checkFront has clients and then a browser connect through the balancer.
+// checkFront connects SDK clients and then a simulated browser through the load balancer.
 func (f *front) checkFront() {
 	f.t.Helper()
 	f.checkBrowser(f.checkClients())
 }
 
-// checkClients has clients with and without a named session connect and hear each other.
-// It returns what TLS needs.
+// checkClients verifies that clients with and without a named session can connect and
+// receive each other's publications. It returns the client TLS configuration.
 func (f *front) checkClients() *tls.Config {
 	f.t.Helper()
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(f.read("ca.crt"))) {
 		f.t.Fatal("no CA")
 	}
-	got := make(chan string, 2)      // one publication for each
-	channel := path.Base(f.t.Name()) // its own: fronts may share a hawser
+	got := make(chan string, 2)      // one publication per client
+	channel := path.Base(f.t.Name()) // unique per test, because balancers may share a node
 	var clients []*client.Client
 	for _, query := range []string{"", "?session=s1"} {
 		c := harness.NewSDK(f.t, nil, client.Config{URL: "wss://" + f.listen + "/ws/demo" + query, TLS: &tls.Config{RootCAs: roots}})
@@ -164,8 +167,8 @@ func (f *front) checkClients() *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// checkBrowser is what a page of the same host does, which a balancer must not
-// spoil by another Host, and one of another site.
+// checkBrowser sends the requests of a same-origin page and of a cross-origin page. The
+// same-origin requests fail if the load balancer changes the Host header.
 func (f *front) checkBrowser(config *tls.Config) {
 	f.t.Helper()
 	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: testkit.Patience}
@@ -195,7 +198,8 @@ func (f *front) checkBrowser(config *tls.Config) {
 	}
 }
 
-// greet connects as a page does, and returns the first message.
+// greet connects like a web page with the given origin and returns the server's first
+// message.
 func (f *front) greet(config *tls.Config, origin string) string {
 	f.t.Helper()
 	raw, err := tls.Dial("tcp", f.listen, config)
@@ -203,7 +207,7 @@ func (f *front) greet(config *tls.Config, origin string) string {
 		f.t.Fatal(err)
 	}
 	defer raw.Close()
-	_ = raw.SetDeadline(time.Now().Add(testkit.Patience)) // a dead connection says so when it is used
+	_ = raw.SetDeadline(time.Now().Add(testkit.Patience)) // any error surfaces on the next read or write
 	conn, err := wsconform.Handshake(raw, "/ws/demo", "Origin: "+origin, "Sec-WebSocket-Protocol: hawser.v1.json")
 	if err != nil {
 		f.t.Fatalf("a page of %s: %v", origin, err)
@@ -219,15 +223,15 @@ func (f *front) greet(config *tls.Config, origin string) string {
 	return string(answer[:n])
 }
 
-// TestHAProxy also has the node count clients by the address in the PROXY
-// header: without one it would refuse them.
+// TestHAProxy runs the example HAProxy configuration. The node identifies clients by the
+// address in the PROXY header and would reject a connection without that header.
 func TestHAProxy(t *testing.T) {
 	t.Parallel()
 	path := program(t, "haproxy")
 	f := newFront(t)
 	asked := freePort(t)
 	h := harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {balancer_timeout: 75s, proxy_protocol_from: [127.0.0.0/8], balancer_listen: '" + asked + "'}\n",
-		Args: []string{"--edge.listen=127.0.0.1:0"}}) // HAProxy sends its checks to the host of the client port
+		Args: []string{"--edge.listen=127.0.0.1:0"}}) // HAProxy sends health checks to the client listener's host
 	_, port, err := net.SplitHostPort(asked)
 	if err != nil {
 		t.Fatal(err)
@@ -246,7 +250,7 @@ func TestNginx(t *testing.T) {
 	f.checkFront()
 }
 
-// runNginx starts nginx with the shipped file in front of one node.
+// runNginx starts nginx with the example configuration in front of one node.
 func (f *front) runNginx(h *harness.Process) {
 	f.t.Helper()
 	f.write("site.conf", f.example("nginx.conf", "443", f.listen, "/etc/nginx/certs/hawser.crt", f.dir+"/front.crt",

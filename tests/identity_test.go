@@ -14,7 +14,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// wantActive checks a node that has just become ready: its ring must have it as active.
+// wantActive verifies that a node that has just become ready is active in its own view of
+// the placement ring.
 func wantActive(t *testing.T, n *harness.Node) *clusterv1.Node {
 	t.Helper()
 	record := n.MustView().Node(n.ID)
@@ -24,8 +25,8 @@ func wantActive(t *testing.T, n *harness.Node) *clusterv1.Node {
 	return record
 }
 
-// TestSameNameAgain gives one name to several disks, and restores a backup that knows the
-// name with more starts than the present disk has.
+// TestSameNameAgain uses one node name with several data directories. It also restores a
+// backup in which that name has a higher incarnation than the current data directory has.
 func TestSameNameAgain(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors})
@@ -34,7 +35,7 @@ func TestSameNameAgain(t *testing.T) {
 		t.Helper()
 		testkit.Eventually(t, "the node is registered with a new incarnation", func() bool { return c.Incarnation(n) == want && n.Ready() })
 	}
-	harness.DialSDK(t, n.Process, client.Config{}) // writes the first chapter of the journal
+	harness.DialSDK(t, n.Process, client.Config{}) // writes the first journal entries
 
 	oldCopy := t.TempDir()
 	c.Crash(n)
@@ -81,10 +82,10 @@ func TestSameNameAgain(t *testing.T) {
 	}
 }
 
-// TestRemoveLeaderOfTwo moves a cluster to another machine, with NATS inside the nodes.
+// TestRemoveLeaderOfTwo moves a cluster with embedded NATS to another machine.
 func TestRemoveLeaderOfTwo(t *testing.T) {
 	t.Parallel()
-	routes := harness.FreeAddresses(t, 2) // JetStream first waits for as many servers as there are routes
+	routes := harness.FreeAddresses(t, 2) // at startup, JetStream waits for one server per route
 	listen := map[string]string{"n1": routes[0], "n2": routes[1]}
 	c := &insiders{Cluster: harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Own: func(n *harness.Node) []string {

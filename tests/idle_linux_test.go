@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// TestIdle: three nodes without clients, each with its NATS server inside, hardly
-// use the processor. The shares that it logs are of one core, and grow with what
-// else the machine does.
+// TestIdle verifies that three idle nodes with embedded NATS use very little CPU. The
+// logged percentages refer to one core and increase with other load on the machine.
 func TestIdle(t *testing.T) {
 	if os.Getenv("HAWSER_SCALE") == "" {
 		t.Skip("a measurement of 90 s: set HAWSER_SCALE=1")

@@ -11,14 +11,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// sealTime is how long after a kill -9 the accounts of all connections must
-// add up again.
+// sealTime is the time after a kill -9 within which the journal must account for every
+// connection again.
 const sealTime = 10 * time.Second
 
-// TestJournal: kill -9 of one of three nodes, again and again, with
-// clients that come back as their back-off lets them. Each time, within ten seconds, every connection that
-// ever was is open on a node that lives, or closed with one cause: the dead
-// node's with node_lost.
+// TestJournal repeatedly kills one of three nodes while clients reconnect with backoff.
+// Within ten seconds of each kill, every connection must be either open on a live node or
+// closed with exactly one cause. The killed node's connections must have the cause
+// node_lost.
 func TestJournal(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors})
@@ -52,7 +52,7 @@ func TestJournal(t *testing.T) {
 	checkAutopsy(c, w)
 }
 
-// auditAccounts is what the journal says now, by whichever node answers.
+// auditAccounts returns the current journal audit from any node that responds.
 func auditAccounts(c *harness.Cluster) *api.Audit {
 	c.T.Helper()
 	a, err := c.Admin().Audit(testkit.Context(c.T))
@@ -62,8 +62,8 @@ func auditAccounts(c *harness.Cluster) *api.Audit {
 	return a
 }
 
-// awaitAccounts waits until the accounts add up, with so many open; below 0:
-// with any number.
+// awaitAccounts waits until the audit balances and shows the given number of open
+// connections. If open is negative, any number is accepted.
 func awaitAccounts(c *harness.Cluster, limit time.Duration, open int) *api.Audit {
 	c.T.Helper()
 	var last *api.Audit
@@ -76,7 +76,7 @@ func awaitAccounts(c *harness.Cluster, limit time.Duration, open int) *api.Audit
 	return last
 }
 
-// openOn is how many connections are open on a node, and in which incarnation.
+// openOn returns the number of open connections on a node and the node's incarnation.
 func openOn(a *api.Audit, node string) (n, incarnation uint64) {
 	for _, one := range a.Accounts {
 		if one.Node == node && one.Alive {
@@ -86,7 +86,8 @@ func openOn(a *api.Audit, node string) (n, incarnation uint64) {
 	return n, incarnation
 }
 
-// awaitSealed waits until a dead incarnation's account is complete.
+// awaitSealed waits until the journal has accounted for all connections of a dead
+// incarnation.
 func awaitSealed(c *harness.Cluster, node string, incarnation uint64) {
 	c.T.Helper()
 	testkit.Within(c.T, sealTime, fmt.Sprintf("the account of %s/%d is sealed", node, incarnation), func() bool {
@@ -96,8 +97,8 @@ func awaitSealed(c *harness.Cluster, node string, incarnation uint64) {
 	})
 }
 
-// checkAutopsy reads the story of one session: each connection but the last
-// has its end.
+// checkAutopsy verifies that one session's autopsy shows an end for every connection except
+// the last.
 func checkAutopsy(c *harness.Cluster, w *harness.Crowd) {
 	c.T.Helper()
 	l := w.Listeners[0]

@@ -6,7 +6,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// verb is what a caller of the admin endpoint does with a register.
+// verb is an operation that an admin API caller performs on a register.
 type verb string
 
 const (
@@ -15,36 +15,36 @@ const (
 	swaps  verb = "swap" // a write that is conditional on the index that was read
 )
 
-// question is one call. Registers are pins, whose value is a node and which
-// have no index, and weights.
+// question describes one call. A register is either a node's weight or a pin. A pin's value
+// is a node ID, and it has no index.
 type question struct {
 	register string
 	verb     verb
 	value    string
-	match    uint64 // of swaps
+	match    uint64 // expected index, for a swap
 }
 
-// outcome is its answer.
+// outcome is the result of a call.
 type outcome struct {
-	value   string // of reads
-	index   uint64 // of reads, and of writes that were done
-	refused bool   // a swap found another index
-	unknown bool   // whether it was done is not known
+	value   string // set for reads
+	index   uint64 // set for reads and successful writes
+	refused bool   // a swap found a different index
+	unknown bool   // the call may or may not have taken effect
 }
 
-// register is the state of the model: a value, and the index at which it was
-// written. The index of a write without an answer is not known until a read.
+// register is the model's state, which consists of a value and the index at which the value
+// was written. After a write without a response, the index is unknown until the next read.
 type register struct {
 	value string
 	index uint64
 	known bool
 }
 
-// firstWeight is what a weight begins with.
+// firstWeight is a node's initial weight.
 const firstWeight = "100"
 
-// linear is the model of all registers. What has no answer may have been done,
-// at any time from its call on, or not at all.
+// linear is the model of all registers. A call without a response may take effect at any
+// time after it starts, or never.
 var linear = (&porcupine.NondeterministicModel{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		parts := map[string][]porcupine.Operation{}
@@ -58,7 +58,7 @@ var linear = (&porcupine.NondeterministicModel{
 		}
 		return all
 	},
-	Init: func() []any { return []any{register{known: true}, register{value: firstWeight}} }, // a pin, a weight
+	Init: func() []any { return []any{register{known: true}, register{value: firstWeight}} }, // initial states of a pin and of a weight
 	Step: func(state, input, output any) []any {
 		return state.(register).step(input.(question), output.(outcome))
 	},
@@ -68,7 +68,8 @@ var linear = (&porcupine.NondeterministicModel{
 	},
 }).ToModel()
 
-// step is what may be after one call; nothing when the answer cannot be.
+// step returns the possible states after one call. It returns no states if the outcome is
+// impossible.
 func (r register) step(q question, a outcome) []any {
 	switch {
 	case q.verb == reads:
@@ -77,7 +78,7 @@ func (r register) step(q question, a outcome) []any {
 		}
 		return []any{register{a.value, a.index, true}}
 	case a.unknown:
-		// The index of the register only grows, so what it was is a bound.
+		// A register's index never decreases, so the previous index is a lower bound.
 		return []any{r, register{q.value, r.index, false}}
 	case a.refused:
 		if r.known && r.index == q.match {
@@ -90,10 +91,10 @@ func (r register) step(q question, a outcome) []any {
 	return r.written(q.value, a.index)
 }
 
-// written is what may be after a write that was done. One that changes nothing
-// leaves the index.
+// written returns the possible states after a successful write. A write that does not
+// change the value leaves the index unchanged.
 func (r register) written(value string, index uint64) []any {
-	if index == 0 { // the register has none
+	if index == 0 { // the register has no index
 		return []any{register{value: value, known: true}}
 	}
 	if r.value == value {

@@ -21,9 +21,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestLinearizable: callers read, write, and write conditionally, through all
-// of three nodes, while nodes are killed, frozen and made leader. There is an
-// order of all that they did which explains every answer that they got.
+// TestLinearizable verifies that reads, writes and conditional writes through all three
+// nodes are linearizable. During the calls, it kills nodes, freezes nodes and transfers
+// leadership.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
 	random := testkit.Random(t)
@@ -39,7 +39,7 @@ func TestLinearizable(t *testing.T) {
 	h.check()
 }
 
-// Calls between two faults, and while a node is frozen.
+// These are the numbers of calls to make between two faults and while a node is frozen.
 const (
 	calmCalls   = 60
 	frozenCalls = 30
@@ -51,7 +51,7 @@ func crashAny(c *harness.Cluster, h *history, random *rand.Rand) {
 
 func crashLeader(c *harness.Cluster, h *history, _ *rand.Rand) { bounceNode(c, h, c.Leader()) }
 
-// bounceNode kills a node and starts it again.
+// bounceNode kills a node and restarts it.
 func bounceNode(c *harness.Cluster, h *history, n *harness.Node) {
 	c.T.Helper()
 	c.Crash(n)
@@ -62,8 +62,8 @@ func bounceNode(c *harness.Cluster, h *history, n *harness.Node) {
 
 func freezeLeader(c *harness.Cluster, h *history, _ *rand.Rand) { suspendNode(c, h, c.Leader()) }
 
-// suspendNode stops a node for a while: it goes on where it was, and may believe
-// that it leads.
+// suspendNode freezes a node for a while. When the node resumes, it may still act as if it
+// were the leader.
 func suspendNode(c *harness.Cluster, h *history, n *harness.Node) {
 	c.T.Helper()
 	n.Signal(syscall.SIGSTOP)
@@ -78,11 +78,11 @@ func moveLeader(c *harness.Cluster, _ *history, random *rand.Rand) {
 	c.T.Helper()
 	to := c.Nodes[random.IntN(len(c.Nodes))]
 	_, err := c.Admin().TransferLeadership(testkit.Context(c.T), to.ID)
-	c.T.Logf("leadership to %s: %v", to.ID, err) // it may be refused: to leads already, say
+	c.T.Logf("leadership to %s: %v", to.ID, err) // may be refused, for example if the target is already the leader
 }
 
-// phantom is a member without a process: only the callers change its
-// record, once it is down.
+// phantom is the ID of a member without a process. Once the member is marked down, only the
+// test's callers change its record.
 const phantom = "phantom"
 
 func joinPhantom(c *harness.Cluster) {
@@ -99,24 +99,24 @@ func joinPhantom(c *harness.Cluster) {
 	})
 }
 
-// history is the calls and their answers. Its goroutines are the callers,
-// joined by stop.
+// history records calls and their outcomes. It runs one goroutine per caller; the stop
+// method waits for these goroutines.
 type history struct {
 	t       *testing.T
 	nodes   []*adminclient.Client
 	began   time.Time
 	end     context.CancelFunc
 	callers sync.WaitGroup
-	done    atomic.Int64 // calls
+	done    atomic.Int64 // number of completed calls
 
 	mu  sync.Mutex
 	ops []porcupine.Operation // guarded by mu
 }
 
-// callTimeout is for how long a caller waits for one node.
+// callTimeout is how long a caller waits for one node to respond.
 const callTimeout = 2 * time.Second
 
-// startHistory starts the callers. They know the nodes' addresses, which stay.
+// startHistory starts the callers. The nodes keep their addresses across restarts.
 func startHistory(c *harness.Cluster, random *rand.Rand) *history {
 	const callers = 4
 	ctx, cancel := context.WithCancel(c.T.Context())
@@ -132,25 +132,25 @@ func startHistory(c *harness.Cluster, random *rand.Rand) *history {
 	return h
 }
 
-// stop waits for the calls under way. A second one does nothing.
+// stop waits for the calls in progress to finish. It is safe to call more than once.
 func (h *history) stop() {
 	h.end()
 	h.callers.Wait()
 }
 
-// await waits until so many more calls have been answered.
+// await waits until the given number of additional calls have completed.
 func (h *history) await(calls int64) {
 	h.t.Helper()
 	want := h.done.Load() + calls
 	testkit.Within(h.t, harness.DrainTime, fmt.Sprintf("%d calls are answered", calls), func() bool { return h.done.Load() >= want })
 }
 
-// call asks one thing after the other until ctx ends. Who does not know what
-// became of a change reads until there is an answer: each such change may have
-// happened at any time since, and the check takes twice as long for each.
+// call makes calls sequentially until ctx is done. After a write with an unknown outcome,
+// it only reads until a read succeeds. This limits the number of such writes, each of which
+// doubles the time that the linearizability check takes.
 func (h *history) call(ctx context.Context, caller int, random *rand.Rand) {
 	var seen uint64 // index of the last weight that this caller read
-	lost := false   // the last change has no known outcome, and nothing was read since
+	lost := false   // the last write's outcome is unknown, and no read has succeeded since
 	for n := 0; ctx.Err() == nil; n++ {
 		q := pick(random, seen)
 		if lost {
@@ -160,7 +160,7 @@ func (h *history) call(ctx context.Context, caller int, random *rand.Rand) {
 		call := time.Since(h.began)
 		answer, told := h.ask(q, key, random)
 		if !told {
-			continue // refused for good, or a read without an answer: it changed nothing
+			continue // a definite refusal or a failed read changes nothing
 		}
 		if q.verb == reads && answer.index > 0 {
 			seen = answer.index
@@ -168,7 +168,7 @@ func (h *history) call(ctx context.Context, caller int, random *rand.Rand) {
 		back := time.Since(h.began)
 		lost = answer.unknown
 		if lost {
-			back = 1 << 62 // it may still happen
+			back = 1 << 62 // the call may still take effect
 		}
 		h.note(porcupine.Operation{ClientId: caller, Input: q, Call: int64(call), Output: answer, Return: int64(back)})
 		h.done.Add(1)
@@ -181,7 +181,7 @@ func (h *history) note(op porcupine.Operation) {
 	h.ops = append(h.ops, op)
 }
 
-// pick draws a question: half are reads.
+// pick returns a random call. Half of the calls are reads.
 func pick(random *rand.Rand, seen uint64) question {
 	q := question{register: "weight", verb: reads, value: strconv.Itoa(1 + random.IntN(1000))}
 	if random.IntN(2) == 0 {
@@ -197,8 +197,9 @@ func pick(random *rand.Rand, seen uint64) question {
 	return q
 }
 
-// ask tries a few nodes with one key, as the answers advise. told is false
-// when the state cannot have changed and nothing was read.
+// ask tries a call on several nodes with the same idempotency key, retrying when the
+// response allows it. The told result is false if the call read nothing and cannot have
+// changed the state.
 func (h *history) ask(q question, key adminclient.Option, random *rand.Rand) (answer outcome, told bool) {
 	const tries = 4
 	unknown := false
@@ -219,7 +220,7 @@ func (h *history) ask(q question, key adminclient.Option, random *rand.Rand) (an
 	return outcome{unknown: unknown}, q.verb != reads
 }
 
-// try asks one node once.
+// try makes one attempt on one node.
 func (h *history) try(node *adminclient.Client, q question, key adminclient.Option) (outcome, error) {
 	ctx, cancel := context.WithTimeout(h.t.Context(), callTimeout)
 	defer cancel()
@@ -232,7 +233,7 @@ func (h *history) try(node *adminclient.Client, q question, key adminclient.Opti
 			}
 			return outcome{value: strconv.Itoa(int(n.Weight)), index: n.ModifyIndex}, nil
 		}
-		weight, _ := strconv.ParseUint(q.value, 10, 32) // pick made it
+		weight, _ := strconv.ParseUint(q.value, 10, 32) // pick generates only valid numbers
 		out, err := node.SetWeight(ctx, phantom, uint32(weight), key, adminclient.IfMatch(q.match))
 		if err != nil {
 			return outcome{}, err
@@ -254,7 +255,7 @@ func (h *history) try(node *adminclient.Client, q question, key adminclient.Opti
 	return outcome{}, err
 }
 
-// check looks for an order that explains all answers.
+// check verifies that the recorded history is linearizable.
 func (h *history) check() {
 	h.t.Helper()
 	unknown := 0
@@ -278,7 +279,7 @@ func (h *history) check() {
 	}
 }
 
-// TestLinearModel: the model takes what can be and refuses what cannot.
+// TestLinearModel verifies that the model accepts valid histories and rejects invalid ones.
 func TestLinearModel(t *testing.T) {
 	write := func(at int64, value string, index uint64) porcupine.Operation {
 		return porcupine.Operation{Input: question{register: "weight", verb: writes, value: value}, Call: at, Output: outcome{index: index}, Return: at + 1}

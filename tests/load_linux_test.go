@@ -20,11 +20,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// unlimited takes connections as fast as they come.
+// unlimited holds the flags that disable the accept rate limit.
 var unlimited = []string{"--edge.accept_rate=0", "--nats.interest_linger=0s"}
 
-// questions asks a node how it is, as often at a time as one connection may, again and
-// again until stop.
+// questions repeatedly queries a node's health until stop is called. Each round sends as
+// many concurrent requests as one connection allows.
 type questions struct {
 	t       *testing.T
 	address string
@@ -33,8 +33,8 @@ type questions struct {
 	ended   chan struct{} // closed by stop
 	asking  sync.WaitGroup
 
-	rounds  int           // owned by run until asking is done
-	slowest time.Duration // as rounds; of a round
+	rounds  int           // owned by run until the asking group is done
+	slowest time.Duration // duration of the slowest round; same owner as rounds
 }
 
 const questionsAtOnce = 1024
@@ -47,13 +47,13 @@ func askOn(t *testing.T, address string) *questions {
 		q.dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	q.ask() // so that there is a connection
+	q.ask() // establishes the connection
 	q.asking.Go(q.run)
 	return q
 }
 
 func (q *questions) run() {
-	pause := time.NewTicker(time.Second) // the clients need the processors, too
+	pause := time.NewTicker(time.Second) // leaves CPU time for the clients
 	defer pause.Stop()
 	for {
 		began := time.Now()
@@ -89,7 +89,7 @@ func (q *questions) ask() {
 	}
 }
 
-// stop has the last round end. All of them took one connection.
+// stop waits for the last round and verifies that all rounds used a single connection.
 func (q *questions) stop() {
 	q.t.Helper()
 	close(q.ended)
@@ -101,16 +101,16 @@ func (q *questions) stop() {
 	q.t.Logf("meanwhile, %d times %d questions at once on one connection, all answered within %v", q.rounds, questionsAtOnce, q.slowest.Round(time.Millisecond))
 }
 
-// TestTenThousand: 10,000 connections on one node each get what was published
-// through NATS, once and in order, and leave nothing behind. While they come, balancers
-// have their answers.
+// TestTenThousand verifies that 10,000 connections on one node receive each publication
+// from NATS exactly once and in order, and that they leak nothing. The node must respond to
+// load balancers while the clients connect.
 func TestTenThousand(t *testing.T) {
 	const connections, channels, rounds = 10_000, 100, 10
 	harness.NeedFiles(t, 20_000)
 	asked := freePort(t)
 	h := harness.Start(t, harness.Setup{Plain: true, Args: append(slices.Clone(unlimited), "--edge.balancer_listen="+asked)})
 	nc := harness.ConnectApp(t, h.NATS)
-	harness.First(harness.ConnectRaw(t, h, "")).Goodbye() // what the first one allocates testkit.Stays
+	harness.First(harness.ConnectRaw(t, h, "")).Goodbye() // the first connection makes one-time allocations
 	before := h.Footprint()
 
 	balancers, began := askOn(t, asked), time.Now()
@@ -137,7 +137,8 @@ func TestTenThousand(t *testing.T) {
 	s.Await(connections + connections*rounds)
 	t.Logf("%d publications over %d channels, %d deliveries, in %v", rounds*channels, channels, connections*rounds, harness.Since(began))
 
-	// A last one on each channel: what came twice would have come before it.
+	// Publish a final message on each channel. Any duplicate would arrive before that
+	// message.
 	harness.PublishFire(t, nc, "all", []byte(`"last"`))
 	for c := range channels {
 		publish(t, nc, fmt.Sprintf("room.%d", c), []byte(`"last"`))
@@ -170,7 +171,7 @@ func TestTenThousand(t *testing.T) {
 	}
 }
 
-// publish is fire without waiting for the server.
+// publish is like harness.PublishFire but does not wait for the NATS server.
 func publish(t *testing.T, nc *nats.Conn, channel string, data []byte) {
 	t.Helper()
 	if err := nc.Publish("hw.fire.demo."+channel, data); err != nil {
@@ -178,8 +179,9 @@ func publish(t *testing.T, nc *nats.Conn, channel string, data []byte) {
 	}
 }
 
-// TestSlowConsumer: one client that does not read is closed for it, and a
-// thousand beside it, some on the very channel that it chokes on, get all.
+// TestSlowConsumer verifies that a client that stops reading is disconnected. A thousand
+// other clients must receive every publication, including some clients on the slow client's
+// channel.
 func TestSlowConsumer(t *testing.T) {
 	const healthy, readers = 1000, 5
 	h := harness.Start(t, harness.Setup{Plain: true, Args: unlimited})
@@ -193,7 +195,7 @@ func TestSlowConsumer(t *testing.T) {
 	slow.Subscribe("bulk")
 	nc := harness.ConnectApp(t, h.NATS)
 
-	// As much as the sockets' buffers hold comes before the outbox fills.
+	// The socket buffers must fill up before the outbox does.
 	chunk := []byte(`"` + strings.Repeat("x", 60<<10) + `"`)
 	var bulk, news []string
 	closed := func() bool { return h.Metric(harness.ClosedBy("slow_consumer")) == 1 }
@@ -224,16 +226,16 @@ func TestSlowConsumer(t *testing.T) {
 	h.CheckAccounts()
 }
 
-// TestHalfOpen: a peer that is gone without a word, as behind a cut cable, is
-// found by its missing pong.
+// TestHalfOpen verifies that a missing pong reveals a peer that has disappeared silently,
+// for example because of a cut cable.
 func TestHalfOpen(t *testing.T) {
 	t.Parallel()
-	h := harness.Start(t, harness.Setup{Args: []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms", // for the healthy one on a busy machine
+	h := harness.Start(t, harness.Setup{Args: []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms", // leaves time for the healthy client on a busy machine
 		"--edge.close_timeout=200ms", "--nats.rpc_timeout=400ms"}})
 	healthy := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{}), "news")
 	dead, _ := harness.ConnectRaw(t, h, "")
 	testkit.Eventually(t, "the dead peer is closed", func() bool { return h.Metric(harness.ClosedBy("pong_timeout")) == 1 })
-	for { // what was on its way: pings and the goodbye
+	for { // read the frames in flight: pings and the disconnect message
 		r, code, err := dead.ReadSilently()
 		if err != nil {
 			t.Fatalf("read: %v, want a close frame", err)
@@ -256,8 +258,8 @@ func TestHalfOpen(t *testing.T) {
 	h.CheckAccounts()
 }
 
-// TestFlood: a client over its rate gets an error, and is closed when it goes on;
-// its neighbour is not touched.
+// TestFlood verifies that a client that exceeds its rate limit gets an error and is
+// disconnected if it continues. Another client must be unaffected.
 func TestFlood(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Args: []string{"--edge.rate_messages=10", "--edge.rate_burst=20"}})

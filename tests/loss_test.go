@@ -13,9 +13,9 @@ import (
 	"hawser/tests/harness"
 )
 
-// TestNodeLoss: kill -9 of one of five nodes, and then of the leader. Nobody
-// is placed there any more, its clients are back with their sessions and all
-// that was published meanwhile, and no other node's key has moved.
+// TestNodeLoss kills one of five nodes and then the leader. It verifies that no session is
+// placed on a dead node, and that the node's clients resume their sessions without missing
+// a publication. The keys of the other nodes must not move.
 func TestNodeLoss(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Voters: 5, Errors: harness.EvictionErrors})
@@ -37,8 +37,8 @@ func TestNodeLoss(t *testing.T) {
 	}
 }
 
-// loseNode kills one node and follows what becomes of it, of its clients and of
-// all others.
+// loseNode kills one node and checks the effects on that node, on its clients and on all
+// other clients.
 func loseNode(c *harness.Cluster, lost *harness.Node, w *harness.Crowd, p *harness.Publisher) {
 	t := c.T
 	t.Helper()
@@ -68,8 +68,8 @@ func loseNode(c *harness.Cluster, lost *harness.Node, w *harness.Crowd, p *harne
 	}
 }
 
-// checkPlacing asks every node where sessions belong: each is placed, and none
-// at a node that is lost.
+// checkPlacing requests placements from every live node. It verifies that each session is
+// placed, and never on the lost node.
 func checkPlacing(c *harness.Cluster, lost *harness.Node) {
 	c.T.Helper()
 	for _, n := range c.Live() {
@@ -87,7 +87,7 @@ func checkPlacing(c *harness.Cluster, lost *harness.Node) {
 	}
 }
 
-// askPlace is where a node's public port sends a session.
+// askPlace returns the node that n's public port selects for a session.
 func askPlace(n *harness.Node, session string) string {
 	n.T.Helper()
 	status, body, err := harness.Get("http://" + n.Edge + "/v1/place?tenant=demo&session=" + session)
@@ -98,8 +98,8 @@ func askPlace(n *harness.Node, session string) string {
 	return answer.Node
 }
 
-// checkMoved compares the owners of 10,000 keys: one that has another owner
-// now had the lost node's, or an owner whose own part changed.
+// checkMoved compares the owners of 10,000 keys in two views. A key may move only from the
+// lost node, or because a node's share of the ring changed.
 func checkMoved(t *testing.T, before, after *ring.View, lost string) {
 	t.Helper()
 	const keys = 10_000
@@ -126,8 +126,8 @@ func checkMoved(t *testing.T, before, after *ring.View, lost string) {
 	t.Logf("%d of %d keys moved with the loss of %s; parts that changed: %v", moved, keys, lost, changed)
 }
 
-// changedNodes are those whose number of points differs: health may change
-// beside a loss.
+// changedNodes returns the nodes whose number of ring points differs between the views. A
+// node's health can change at the same time as another node is lost.
 func changedNodes(before, after *ring.View) (ids []string) {
 	for _, n := range before.State.GetNodes() {
 		if before.Ring.Points(n.GetId()) != after.Ring.Points(n.GetId()) {

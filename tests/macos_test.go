@@ -18,17 +18,18 @@ import (
 	"hawser/tests/testkit"
 )
 
-// goPackage is what go list says of a package; a test's is one of its own.
+// goPackage is the output of go list for one package. A package's test variant is listed
+// separately.
 type goPackage struct {
 	ImportPath, Dir string
 	GoFiles         []string
 	ImportMap       map[string]string
-	DepOnly         bool // it is not ours
+	DepOnly         bool // the package is only a dependency
 	Standard        bool
 }
 
-// TestMacOS: everything compiles for macOS, tests as well. The compiler would need
-// minutes to find what the type checker does.
+// TestMacOS verifies that all packages and their tests type-check for macOS. Compiling them
+// would find the same errors but take minutes.
 func TestMacOS(t *testing.T) {
 	t.Parallel()
 	if err := harness.TouchSources(); err != nil {
@@ -52,7 +53,7 @@ func TestMacOS(t *testing.T) {
 			t.Fatal(err)
 		}
 		if p.ImportPath == "unsafe" || strings.HasSuffix(p.ImportPath, ".test") {
-			continue // the latter is a main function that go makes
+			continue // a .test package is the main package that go test generates
 		}
 		checked[p.ImportPath] = p.check(t, checked)
 		if !p.DepOnly {
@@ -64,7 +65,7 @@ func TestMacOS(t *testing.T) {
 	}
 }
 
-// check reads the types of a package, and inside functions where it is ours.
+// check type-checks a package. It checks function bodies only in this module's packages.
 func (p goPackage) check(t *testing.T, checked map[string]*types.Package) *types.Package {
 	fset := token.NewFileSet()
 	var files []*ast.File
@@ -94,7 +95,7 @@ func (p goPackage) check(t *testing.T, checked map[string]*types.Package) *types
 		},
 	}
 	path, _, _ := strings.Cut(p.ImportPath, " ")
-	made, _ := config.Check(path, fset, files, nil) // Error has had the errors
+	made, _ := config.Check(path, fset, files, nil) // config.Error has already reported the errors
 	return made
 }
 

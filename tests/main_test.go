@@ -11,17 +11,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// sample has the stories that between them use all parts of a node. With the race
-// detector, which costs ten times the processor time, -short plays only these.
+// sample matches a set of tests that together exercise every part of a node. The race
+// detector uses ten times as much CPU, so a sampled run with the detector is limited to
+// these tests (see testkit.Sampled).
 const sample = "^Test(TwoNodes|Linearizable|Degraded|Refusals|Term|Resume|Presence|ClientPublish|RPC)$"
 
 func TestMain(m *testing.M) {
-	// Stories mostly wait. Two at a time, go test's default on two cores, can pass its
-	// limit of 10 minutes on a busy machine. A -parallel of the caller replaces this.
-	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // a valid number
+	// The tests spend most of their time waiting. On two cores, go test runs two at a time
+	// by default, which can exceed its 10-minute timeout on a busy machine. An explicit
+	// -parallel flag overrides this setting.
+	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // the value is always valid
 	testkit.SkipPackageIfShort()
 	if run := flag.Lookup("test.run").Value; testkit.RaceEnabled && testkit.Sampled() && run.String() == "" {
-		_ = run.Set(sample) // a string takes any
+		_ = run.Set(sample) // a string flag accepts any value
 	}
 	os.Exit(harness.RunTests(m))
 }

@@ -14,15 +14,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Copies of streams and votes are given again while a busy machine runs several
-// nodes.
+// healTime is the time allowed for restoring stream replicas and voters while a busy
+// machine runs several nodes.
 const healTime = 3 * time.Minute
 
-// insiders is a cluster with the NATS servers inside the nodes, in which nodes
-// come and go.
+// insiders is a cluster with embedded NATS servers to which tests add nodes and from which
+// they remove nodes.
 type insiders struct {
 	*harness.Cluster
-	routes map[string]string // by node id
+	routes map[string]string // by node ID
 }
 
 func startInsiders(t *testing.T, nodes int) *insiders {
@@ -30,7 +30,8 @@ func startInsiders(t *testing.T, nodes int) *insiders {
 	return startInsidersWith(t, nodes, "")
 }
 
-// startInsidersWith takes a hawser.yml; "" is that of all clusters.
+// startInsidersWith starts the cluster with the given hawser.yml. An empty config selects
+// the default test configuration.
 func startInsidersWith(t *testing.T, nodes int, config string) *insiders {
 	t.Helper()
 	c := &insiders{routes: map[string]string{}}
@@ -40,14 +41,15 @@ func startInsidersWith(t *testing.T, nodes int, config string) *insiders {
 	}
 	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Config: config, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Own: func(n *harness.Node) []string {
-			// All have the routes of the first three, which may be gone by then.
+			// Every node is configured with routes to the first three nodes, which may no
+			// longer exist when it starts.
 			routes := "nats://" + strings.Join(at[:3], ",nats://")
 			return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + c.routes[n.ID], "--nats.routes=" + routes}
 		}})
 	return c
 }
 
-// join adds one node, while others of the cluster are gone.
+// join adds one node. It works even if other members are down.
 func (c *insiders) join() *harness.Node {
 	c.T.Helper()
 	n := &harness.Node{ID: fmt.Sprintf("n%d", len(c.Nodes)+1), Host: harness.Loopback(), Dir: c.T.TempDir()}
@@ -58,13 +60,13 @@ func (c *insiders) join() *harness.Node {
 	c.Nodes = append(c.Nodes, n)
 	c.Launch(n, n.Host+":0", n.Host+":0", n.Host+":0")
 	c.Serve(n)
-	if _, err := c.Admin().PromoteRaftServer(testkit.Context(c.T), api.RaftMember{ID: n.ID}); err != nil { // autopilot takes ten seconds
+	if _, err := c.Admin().PromoteRaftServer(testkit.Context(c.T), api.RaftMember{ID: n.ID}); err != nil { // autopilot would take ten seconds
 		c.T.Fatalf("promote %s: %v", n.ID, err)
 	}
 	return n
 }
 
-// remove forgets a node, as an operator does.
+// remove removes a node through the admin API.
 func (c *insiders) remove(n *harness.Node, how api.RemoveNode) {
 	c.T.Helper()
 	var err error
@@ -73,8 +75,8 @@ func (c *insiders) remove(n *harness.Node, how api.RemoveNode) {
 	}
 }
 
-// awaitSpare waits until the cluster says that so many nodes may fail, and that
-// all of its streams are whole.
+// awaitSpare waits until the cluster reports that it tolerates want node failures and that
+// all of its streams are fully replicated.
 func (c *insiders) awaitSpare(want int) {
 	c.T.Helper()
 	var last string
@@ -92,7 +94,8 @@ func (c *insiders) awaitSpare(want int) {
 	}
 }
 
-// loses kills a node. The others stay ready, and publications with history go on.
+// loses kills a node. It verifies that the other nodes stay ready and that publishing with
+// history still works.
 func (c *insiders) loses(n *harness.Node) {
 	c.T.Helper()
 	others := harness.Without(c.Live(), n)
@@ -116,8 +119,8 @@ func (c *insiders) loses(n *harness.Node) {
 	})
 }
 
-// TestReplaceEachNode: each machine of three is replaced by one with another id.
-// The cluster survives the next failure as it did the first.
+// TestReplaceEachNode replaces each of three nodes with a node that has a different ID. It
+// verifies that the cluster still survives a failure afterward.
 func TestReplaceEachNode(t *testing.T) {
 	t.Parallel()
 	c := startInsiders(t, 3)
@@ -128,14 +131,14 @@ func TestReplaceEachNode(t *testing.T) {
 		c.remove(old, api.RemoveNode{Force: true})
 		c.awaitSpare(1)
 	}
-	c.Restart(c.Nodes[3]) // all members in its nats.routes are gone
+	c.Restart(c.Nodes[3]) // all of the nodes in its nats.routes are gone
 	c.awaitSpare(1)
 	c.loses(c.Leader())
 }
 
-// TestRemovedNodeStaysOut: of four nodes one is removed, after which the others
-// survive a failure. Switched on again it is none of them, until it has a new
-// join token.
+// TestRemovedNodeStaysOut removes one of four nodes and verifies that the rest survive a
+// failure. If the removed node is started again, it must not rejoin until it has a new join
+// token.
 func TestRemovedNodeStaysOut(t *testing.T) {
 	t.Parallel()
 	c := startInsiders(t, 4)
@@ -179,8 +182,8 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	c.loses(c.Leader())
 }
 
-// TestWrongTokenDoesNotCount: the NATS server of a node that is not let in is
-// none that the others wait for.
+// TestWrongTokenDoesNotCount verifies that the cluster does not wait for the embedded NATS
+// server of a node whose join was rejected.
 func TestWrongTokenDoesNotCount(t *testing.T) {
 	t.Parallel()
 	c := startInsiders(t, 3)
@@ -197,8 +200,9 @@ func TestWrongTokenDoesNotCount(t *testing.T) {
 	c.awaitSpare(1)
 }
 
-// TestLostForGood: two machines of three burn down. The last one recovers the ring by
-// the RUNBOOK, gives the others up, and has all channels with history again.
+// TestLostForGood permanently loses two of three nodes. It follows the runbook to recover
+// the placement ring on the last node and to remove the other two. All channels with
+// history must then work again.
 func TestLostForGood(t *testing.T) {
 	t.Parallel()
 	c := startInsiders(t, 3)
@@ -212,7 +216,7 @@ func TestLostForGood(t *testing.T) {
 		}
 	}
 	c.Crash(c.Nodes[2])
-	publish("kept") // by two of three: the last node has it
+	publish("kept") // stored by two of three replicas, including the last node
 	c.Crash(c.Nodes[1])
 	c.Crash(last)
 	if _, errs, code := harness.Run(t, nil, "raft", "recover", last.Dir, "--yes"); code != 0 {
@@ -237,7 +241,7 @@ func TestLostForGood(t *testing.T) {
 	}
 	publish("on")
 	page, err := before.History(testkit.Context(t), "news", client.HistoryQuery{Limit: 10})
-	// One may be there twice: the try that stored it had no answer.
+	// A publication may appear twice if an attempt stored it but received no response.
 	if n := len(page.Publications); err != nil || n < 2 || string(page.Publications[0].Data) != "kept" || string(page.Publications[n-1].Data) != "on" {
 		t.Errorf("history: got %+v, %v, want what was kept, and the new one", page, err)
 	}

@@ -8,9 +8,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestHistoryMemory: what a node keeps of channels with history stays within
-// edge.hot_total_bytes however many channels there are and however much is
-// published, and goes with the clients.
+// TestHistoryMemory verifies that a node's history cache stays within edge.hot_total_bytes
+// regardless of the number of channels and publications. The memory must be released when
+// the clients disconnect.
 func TestHistoryMemory(t *testing.T) {
 	t.Parallel()
 	const each, limit, publications = 100, 2 << 20, 10

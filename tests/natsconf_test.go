@@ -17,8 +17,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestNATSFile: the servers of the shipped file find each other, and a channel
-// with history has a copy on each.
+// TestNATSFile verifies that NATS servers with the example configuration form a cluster,
+// and that each server holds a replica of a channel's history.
 func TestNATSFile(t *testing.T) {
 	t.Parallel()
 	f := harness.StartConfiguredNATS(t)
@@ -38,13 +38,13 @@ func TestNATSFile(t *testing.T) {
 auth: {allow_anonymous: true}
 channels: [{pattern: '>', subscribe: allow, class: history, replicas: 3}]
 nats: {url: '%s', user: hawser, password_file: %s/secret, tls_ca_file: %[2]s/ca.crt}
-`, f.URL(), f.Dir), Errors: []string{"nats"}}) // before the servers have a leader
+`, f.URL(), f.Dir), Errors: []string{"nats"}}) // logged until the servers elect a leader
 	publish := func() (kept bool) {
 		answer, err := nc.RequestWithContext(testkit.Context(t), "hw.pub.demo.news", []byte(`"hello"`))
-		var ack nats.PubAck // a refusal has the number 0
+		var ack nats.PubAck // the sequence number is 0 if the publication is rejected
 		return err == nil && json.Unmarshal(answer.Data, &ack) == nil && ack.Sequence > 0
 	}
-	testkit.Eventually(t, "a publication is kept", publish) // the servers have a leader, and hawser's stream
+	testkit.Eventually(t, "a publication is kept", publish) // waits for a leader and for hawser's stream
 	news := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{}), "news")
 	testkit.Eventually(t, "the client has a publication", func() bool { return publish() && len(news.All()) > 0 })
 

@@ -18,12 +18,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPartition cuts the leader of three nodes off by pulling its cable. The
-// others go on without it and evict no other node, it evicts none at all, and
-// every client has every publication once and in order in the end: those of
-// the others, those that were at the cut-off node, and those on its side of
-// the cut. It runs alone: its threads end with their namespace, and with a thread
-// end the processes that it has started (see tie).
+// TestPartition disconnects the leader of three nodes from the network. The other two nodes
+// must continue and evict only the old leader, which must not evict any node.
+//
+// In the end, every client must have received every publication exactly once and in order.
+// This includes the clients of the isolated node and the clients on its side of the
+// partition.
+//
+// The test runs alone, because its threads exit with their network namespace. When a thread
+// exits, the processes that it started are killed (see harness.Tie).
 func TestPartition(t *testing.T) {
 	t.Parallel()
 	if testkit.Sampled() {
@@ -81,7 +84,7 @@ func TestPartition(t *testing.T) {
 				ready++
 			}
 		}
-		return ready == 3 && all[gone].Incarnation > 1 // else it is what the node behind the cut had believed
+		return ready == 3 && all[gone].Incarnation > 1 // otherwise this is the isolated node's stale view
 	})
 	t.Logf("all nodes are active and ready %.1fs after the cut was healed", time.Since(healed).Seconds())
 	awaitAll(t, press, readers)
@@ -100,14 +103,15 @@ func TestPartition(t *testing.T) {
 	}
 }
 
-// numbers are published to one channel, one after the other, until the test ends, each again until
-// its acknowledgement comes, with an id by which the stream drops doubles.
+// numbers publishes consecutive numbers to one channel until the test ends. It retries each
+// number until it is acknowledged. A message ID lets the JetStream stream discard
+// duplicates.
 type numbers struct {
-	printed atomic.Int64 // acknowledged
+	printed atomic.Int64 // number of acknowledged publications
 }
 
-// startNumbers publishes from the machine that none of the nodes is on, by the
-// NATS servers of all nodes but one.
+// startNumbers starts publishing from the machine that runs no node. It connects to the
+// NATS servers of all nodes except the given one.
 func startNumbers(v *harness.Machines, not int) *numbers {
 	v.T.Helper()
 	url := ""
@@ -123,7 +127,7 @@ func startNumbers(v *harness.Machines, not int) *numbers {
 	p := new(numbers)
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	go func() { // joined by the cleanup
+	go func() { // the cleanup function waits for this goroutine
 		defer close(done)
 		p.run(ctx, nc)
 	}()
@@ -155,25 +159,24 @@ func (p *numbers) run(ctx context.Context, nc *nats.Conn) {
 	}
 }
 
-// isError reports whether an acknowledgement is a refusal.
+// isError reports whether a JetStream acknowledgment contains an error.
 func isError(ack []byte) bool { return len(ack) > 9 && string(ack[:9]) == `{"error":` }
 
-// reader is a client of the channel, behind a balancer that tries the nodes in
-// turn.
+// reader is a subscriber behind a load balancer that tries the nodes in turn.
 type reader struct {
 	t       *testing.T
 	client  *client.Client
-	session string // of its first connection
+	session string // session ID of the first connection
 
 	mu      sync.Mutex
 	first   int64 // guarded by mu
 	last    int64 // guarded by mu
-	wrong   error // guarded by mu; the first
+	wrong   error // guarded by mu; the first error
 	next    int   // guarded by mu; node that the balancer tries next
-	machine int   // immutable: where it runs; 0 is this one
+	machine int   // immutable; the machine that the client runs on, or 0 for the local one
 }
 
-// startReader connects a client to a node and subscribes it.
+// startReader connects a client to a node and subscribes to the channel.
 func startReader(v *harness.Machines, machine, node int) *reader {
 	v.T.Helper()
 	r := &reader{t: v.T, next: node, machine: machine}
@@ -205,7 +208,8 @@ func startReader(v *harness.Machines, machine, node int) *reader {
 	return r
 }
 
-// dial connects to address, or for the balancer to the next node that answers.
+// dial connects to address. If address is the load balancer's, dial connects to the next
+// node that responds.
 func (r *reader) dial(ctx context.Context, v *harness.Machines, address string) (conn net.Conn, err error) {
 	if address != "balancer:80" {
 		return v.Dial(ctx, r.machine, address)
@@ -224,7 +228,7 @@ func (r *reader) dial(ctx context.Context, v *harness.Machines, address string) 
 	return nil, err
 }
 
-// take wants the next number.
+// take verifies that p contains the next number.
 func (r *reader) take(_ context.Context, p client.Publication) {
 	n, err := strconv.ParseInt(string(p.Data), 10, 64)
 	r.mu.Lock()
@@ -254,7 +258,7 @@ func (r *reader) has(n int64) bool {
 	return r.last >= n
 }
 
-// String is for failures.
+// String describes the reader for failure messages.
 func (r *reader) String() string {
 	state, err := r.client.State()
 	r.mu.Lock()
@@ -272,7 +276,8 @@ func (r *reader) check() {
 	}
 }
 
-// awaitAll waits until readers have what is published from now on.
+// awaitAll waits until all readers have received publications that were made after the
+// call.
 func awaitAll(t *testing.T, p *numbers, readers []*reader) {
 	t.Helper()
 	target := p.printed.Load() + 20

@@ -17,21 +17,22 @@ import (
 	"hawser/tests/harness"
 )
 
-// unobserved has what a node does to observe its connections and itself, and what takes its
-// place in a build without that: it cannot be turned off. Traces can, and are.
+// unobserved lists the source edits that remove a node's built-in instrumentation, which
+// the configuration cannot disable. Tracing is disabled through the configuration.
 var unobserved = []struct{ file, old, new string }{
-	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"},        // metrics of states
-	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"}, // causes from the kernel
-	{"edge/node/journal.go", "	w.Run(ctx)\n", "	_ = w\n"},                                             // losses that are alike
+	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"},        // state metrics
+	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"}, // causes reported by the kernel
+	{"edge/node/journal.go", "	w.Run(ctx)\n", "	_ = w\n"},                                             // grouping of similar connection losses
 	{"edge/node/node.go", "n.loops.Go(func() { n.goroutines.Run(ticking) })", ""},
 }
 
-// buildUnobserved returns the path of such a build.
+// buildUnobserved builds hawser with the unobserved edits and returns the path of the
+// binary.
 func buildUnobserved(t *testing.T) string {
 	t.Helper()
 	dir, replace := t.TempDir(), map[string]string{}
 	for _, e := range unobserved {
-		name, _ := filepath.Abs(harness.FromRoot(e.file)) // an error shows with the next call
+		name, _ := filepath.Abs(harness.FromRoot(e.file)) // the next call reports any error
 		text, err := os.ReadFile(name)
 		if err != nil || strings.Count(string(text), e.old) != 1 {
 			t.Fatalf("%s: %v, want %q in it once", e.file, err, e.old)
@@ -57,7 +58,8 @@ func buildUnobserved(t *testing.T) string {
 	return filepath.Join(dir, "hawser")
 }
 
-// liveAndEnd has connections subscribe, get publications, and end, a tenth of them without a word.
+// liveAndEnd opens connections that subscribe, receive publications and close. A tenth of
+// them close without a closing handshake.
 func liveAndEnd(t *testing.T, h *harness.Process, nc *nats.Conn, clients, publications int) {
 	t.Helper()
 	all, _ := crowdOf(t, h, clients, 1, true)
@@ -79,8 +81,9 @@ func liveAndEnd(t *testing.T, h *harness.Process, nc *nats.Conn, clients, public
 	}
 }
 
-// TestObservationCost: to tell why connections end, trace them at the default sampling and count
-// their states costs hardly anything. Each round is on both nodes, one after the other.
+// TestObservationCost verifies that instrumentation has a negligible cost. This covers
+// determining why connections end, tracing at the default sampling rate and counting
+// connection states. Each round runs on both builds in turn.
 func TestObservationCost(t *testing.T) {
 	if os.Getenv("HAWSER_SCALE") == "" {
 		t.Skip("a measurement of minutes: set HAWSER_SCALE=1")

@@ -14,9 +14,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestOutages: what a cluster of five goes through and does not lose: NATS, a
-// node that hangs and comes back, and its quorum. One cluster and one crowd
-// under steady traffic live through all of it.
+// TestOutages verifies that a cluster of five nodes survives a NATS outage, a frozen node
+// and the loss of its quorum. All scenarios share one cluster and one set of clients under
+// steady traffic.
 func TestOutages(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Voters: 5, Errors: harness.EvictionErrors})
@@ -48,8 +48,9 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// loseNATS: kill -9 of NATS. No node is evicted, as none is at fault; the
-// sockets stay, and what was published meanwhile comes when NATS is back.
+// loseNATS kills the NATS server. No node may be evicted, because no node is at fault.
+// Connections must stay open, and publications made during the outage must arrive when NATS
+// returns.
 func loseNATS(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	before := c.Nodes[0].MustView()
 	c.NATS.Kill()
@@ -74,13 +75,13 @@ func loseNATS(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	c.AwaitRing()
 }
 
-// evictable is for how long a node must be silent to be evicted without a
-// doubt: two to three seconds are the rule.
+// evictable is the period of silence after which a node is certain to be evicted. Eviction
+// usually takes two to three seconds.
 const evictable = 8 * time.Second
 
-// hang: a node is frozen for some time. The others go on without it. When it
-// comes back it finds out, joins as a new incarnation, and does not keep a
-// session that has another home by then.
+// hangNode freezes a node and verifies that the cluster continues without it. When the node
+// resumes, it must detect its eviction and rejoin as a new incarnation. It must not keep
+// any session that now has a different home node.
 func hangNode(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	frozen := harness.Without(c.Live(), c.Leader())[0]
 	before := c.Incarnation(frozen)
@@ -116,9 +117,9 @@ func hangNode(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	c.CheckOneHome(w)
 }
 
-// loseQuorum: kill -9 of three of five voters. The other two go on with the
-// ring as it is and take new clients; what changes it is refused until a
-// third is back.
+// loseQuorum kills three of five voters. The other two must keep using the current
+// placement ring and accept new clients. Changes to the ring must be rejected until a third
+// voter returns.
 func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	t := c.T
 	leader := c.Leader()
@@ -160,7 +161,7 @@ func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	}
 }
 
-// wantReason wants an answer of the admin endpoint with that reason.
+// wantReason verifies that err is an admin API error with the given reason.
 func wantReason(t *testing.T, err error, want api.Reason) {
 	t.Helper()
 	var refused *api.Error

@@ -40,7 +40,7 @@ func TestProtocolPermissions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer service.Unsubscribe()
-	got := make(chan string, 2) // one publication, one direct
+	got := make(chan string, 2) // one publication and one direct message
 	c, err := client.New(client.Config{URL: running.Addrs().WebSocket("demo"),
 		OnDirect: func(_ context.Context, data []byte) { got <- string(data) }})
 	if err != nil {
@@ -96,7 +96,7 @@ func TestProtocolPermissions(t *testing.T) {
 	checkForbidden(t, nc)
 }
 
-// startPermitted runs a NATS server with a configuration, in this process.
+// startPermitted runs an in-process NATS server with the given configuration.
 func startPermitted(t *testing.T, config string) *server.Server {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "nats.conf")
@@ -124,8 +124,8 @@ func startPermitted(t *testing.T, config string) *server.Server {
 	return s
 }
 
-// startPermittedNode runs a node that sends the channel orders to the
-// application, and waits until it is green.
+// startPermittedNode starts a node that forwards the channel "orders" to the backend, and
+// waits until the node is ready.
 func startPermittedNode(t *testing.T, url string) *node.Node {
 	t.Helper()
 	cfg := config.Dev()
@@ -149,7 +149,7 @@ func startPermittedNode(t *testing.T, url string) *node.Node {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		for _, complaint := range log.Complaints(nil) { // as of a subject that is not allowed
+		for _, complaint := range log.Complaints(nil) { // for example, about a forbidden subject
 			t.Errorf("in the log: %s", complaint)
 		}
 	})
@@ -163,7 +163,8 @@ func startPermittedNode(t *testing.T, url string) *node.Node {
 	return n
 }
 
-// checkForbidden: an application of demo cannot speak to clients of others.
+// checkForbidden verifies that a backend of the tenant "demo" cannot publish to the clients
+// of other tenants.
 func checkForbidden(t *testing.T, nc *nats.Conn) {
 	t.Helper()
 	for _, subject := range []string{"hw.fire.other.news", "hw.pub.other.log", "hw.live.demo.log", "hw.session.other.x", "_hw.canary.x"} {
@@ -177,7 +178,7 @@ func checkForbidden(t *testing.T, nc *nats.Conn) {
 	}
 }
 
-// await wants want to be what comes next.
+// await verifies that the next value from got equals want.
 func await(t *testing.T, got <-chan string, want string) {
 	t.Helper()
 	select {

@@ -20,8 +20,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPHPTutorial runs the website of deploy/manual/start/tutorial-php.md with the configuration
-// beside it, and does what its customers do.
+// TestPHPTutorial runs the website from deploy/manual/start/tutorial-php.md with the
+// tutorial's configuration and simulates its customers.
 func TestPHPTutorial(t *testing.T) {
 	t.Parallel()
 	php, err := exec.LookPath("php")
@@ -43,7 +43,7 @@ func TestPHPTutorial(t *testing.T) {
 	}
 	t.Cleanup(func() {
 		_ = site.Process.Kill()
-		_ = site.Wait() // killed
+		_ = site.Wait() // the process was killed
 		if t.Failed() {
 			t.Log(log)
 		}
@@ -79,7 +79,7 @@ func TestPHPTutorial(t *testing.T) {
 	}
 }
 
-// customer is a browser that is logged in, and its connection to hawser.
+// customer is a logged-in browser and its connection to hawser.
 type customer struct {
 	browser *http.Client
 	client  *client.Client

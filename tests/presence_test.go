@@ -16,11 +16,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// attending has every channel keep presence.
+// attending holds the flags that enable presence on every channel.
 var attending = []string{`--channels=[{pattern: "fire.>", subscribe: allow, presence: true}, {pattern: ">", subscribe: allow, presence: true, class: history}]`,
 	"--node.drain_rate=100", "--cluster.move_within=20s"}
 
-// attendee is a client in a channel, and the members that it has heard of.
+// attendee is a subscribed client and its view of the channel's members.
 type attendee struct {
 	client *client.Client
 
@@ -28,7 +28,7 @@ type attendee struct {
 	session string
 	present map[string]bool // guarded by mu
 	left    []string        // guarded by mu; in order
-	twice   []string        // guarded by mu; joined while present
+	twice   []string        // guarded by mu; members that joined while already present
 }
 
 func (a *attendee) joined(_ context.Context, m client.Member) {
@@ -47,7 +47,7 @@ func (a *attendee) gone(_ context.Context, m client.Member) {
 	a.left = append(a.left, m.Session)
 }
 
-// attend connects n clients over the balancer to one channel.
+// attend connects n clients through the load balancer and subscribes them to one channel.
 func attend(c *harness.Cluster, n int, channel string) (all []*attendee) {
 	c.T.Helper()
 	for i := range n {
@@ -67,8 +67,8 @@ func attend(c *harness.Cluster, n int, channel string) (all []*attendee) {
 	return all
 }
 
-// awaitPresent waits until each of them has heard of all of them, and of no one
-// else.
+// awaitPresent waits until every attendee's member list contains exactly the given
+// attendees.
 func awaitPresent(t *testing.T, what string, all []*attendee) {
 	t.Helper()
 	want := make(map[string]bool)
@@ -88,7 +88,8 @@ func awaitPresent(t *testing.T, what string, all []*attendee) {
 	}
 }
 
-// checkLeft compares the members reported to have left, and wants none to join twice.
+// checkLeft verifies that exactly the members in want were reported as having left, and
+// that no member joined twice.
 func checkLeft(t *testing.T, what string, all []*attendee, want []string) {
 	t.Helper()
 	slices.Sort(want)
@@ -102,9 +103,10 @@ func checkLeft(t *testing.T, what string, all []*attendee, want []string) {
 	}
 }
 
-// TestPresence has clients of three nodes in two channels, with history and without:
-// they hear of each other once, hear nothing while a node is drained and another one
-// killed, as all come back in time, and of each that leaves, once.
+// TestPresence subscribes clients on three nodes to two channels, one with history and one
+// without. It verifies that each join and each leave is reported exactly once. Draining one
+// node and killing another must produce no presence events, because all clients reconnect
+// in time.
 func TestPresence(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: attending, Errors: harness.EvictionErrors})
@@ -153,7 +155,7 @@ func TestPresence(t *testing.T) {
 	}
 }
 
-// checkRollCall asks as an application does, and as a client.
+// checkRollCall queries a channel's presence both as a backend and as a client.
 func checkRollCall(c *harness.Cluster, channel string, all []*attendee) {
 	c.T.Helper()
 	p, err := all[0].client.Presence(testkit.Context(c.T), channel)
@@ -174,8 +176,8 @@ func checkRollCall(c *harness.Cluster, channel string, all []*attendee) {
 	}
 }
 
-// TestSessionsPerUser has one user connect to three nodes more often than
-// auth.max_sessions_per_user allows: the newest sessions stay.
+// TestSessionsPerUser opens more sessions for one user than auth.max_sessions_per_user
+// allows, spread over three nodes. It verifies that the newest sessions are kept.
 func TestSessionsPerUser(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: []string{"--auth.max_sessions_per_user=2", "--auth.hmac_secret=" + harness.Secret}})

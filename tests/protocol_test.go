@@ -24,7 +24,7 @@ import (
 	"hawser/tests/harness"
 )
 
-// rewrite writes the tables that are made from code into their documents.
+// rewrite makes the tests update the generated tables in the documents.
 var rewrite = flag.Bool("rewrite", false, "write the generated tables into PROTOCOL.md, and the names of a new release into testdata")
 
 const protocolFile = "proto/PROTOCOL.md"
@@ -34,7 +34,7 @@ func readProtocol(t *testing.T) string {
 	return harness.MustRead(t, harness.FromRoot(protocolFile))
 }
 
-// TestProtocolTables compares each generated table with the code it is from.
+// TestProtocolTables verifies that each generated table matches the code.
 func TestProtocolTables(t *testing.T) {
 	text := readProtocol(t)
 	want := text
@@ -97,13 +97,14 @@ func endTable() string {
 func breakTable() string {
 	var b strings.Builder
 	b.WriteString("| `tcp` | Description |\n|---|---|\n")
-	for _, row := range cause.Breaks[1:] { // the first is none
+	for _, row := range cause.Breaks[1:] { // the first entry means no failure
 		fmt.Fprintf(&b, "| `%s` | %s |\n", row.Name, row.Sentence)
 	}
 	return b.String()
 }
 
-// typeTable has the type byte of each kind, by encoding one.
+// typeTable returns the table of type bytes, which it finds by encoding a message of each
+// kind.
 func typeTable() string {
 	rows := map[byte]string{}
 	for _, f := range kinds(&clientv1.ClientMessage{}) {
@@ -124,7 +125,7 @@ func typeTable() string {
 	return b.String()
 }
 
-// limitTable has the defaults a client can meet.
+// limitTable returns the table of default limits that apply to clients.
 func limitTable() string {
 	c := config.Default()
 	rows := []struct {
@@ -155,7 +156,7 @@ func limitTable() string {
 	return b.String()
 }
 
-// kinds are the bodies that a message can have, in the order of the schema.
+// kinds returns the possible body fields of m in schema order.
 func kinds(m proto.Message) []protoreflect.FieldDescriptor {
 	fields := m.ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	all := make([]protoreflect.FieldDescriptor, fields.Len())
@@ -165,8 +166,8 @@ func kinds(m proto.Message) []protoreflect.FieldDescriptor {
 	return all
 }
 
-// TestProtocolExamples decodes each JSON example with the decoder that it is
-// for, and wants one of every kind of message.
+// TestProtocolExamples verifies that each JSON example decodes, and that there is an
+// example for every kind of message.
 func TestProtocolExamples(t *testing.T) {
 	text := readProtocol(t)
 	seen := map[protoreflect.FullName]bool{}
@@ -183,8 +184,8 @@ func TestProtocolExamples(t *testing.T) {
 	}
 }
 
-// checkExample decodes a frame, and encodes what was understood again: an
-// example with a member that we do not know would lose it.
+// checkExample decodes a frame and encodes the result again. The round trip reveals unknown
+// fields in an example, because the decoder drops them.
 func checkExample[M proto.Message](t *testing.T, frame []byte, decode func(codec.Protocol, []byte) ([]M, error),
 	encode func([]byte, codec.Protocol, M) []byte, seen map[protoreflect.FullName]bool) {
 	t.Helper()
@@ -245,7 +246,7 @@ func fromHex(t *testing.T, lines []string) []byte {
 	return b
 }
 
-// examples are the lines of all code blocks of a kind.
+// examples returns the lines of all code blocks of the given kind.
 func examples(t *testing.T, text, kind string) (lines []string) {
 	t.Helper()
 	for _, m := range regexp.MustCompile("(?s)```"+kind+"\n(.*?)```").FindAllStringSubmatch(text, -1) {

@@ -17,8 +17,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestProxies runs the files of PROXIES.md: web servers that pass some paths on to hawser,
-// which knows the clients' addresses, and the others to an application.
+// TestProxies runs the configurations in deploy/manual/operate/proxies.md. Each web server
+// must forward some paths to hawser and the rest to an application, and hawser must see the
+// clients' real addresses.
 func TestProxies(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {forwarded_from: [127.0.0.1]}\n"})
@@ -65,7 +66,7 @@ func runApache(f *front, site string) {
 	f.run("apache2", "-f", f.write("apache.conf", b.String()), "-DFOREGROUND")
 }
 
-// checkApplication asks for a page, and for the SDK.
+// checkApplication requests the application's pages and the JavaScript SDK.
 func (f *front) checkApplication(config *tls.Config) {
 	f.t.Helper()
 	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: testkit.Patience}
@@ -82,8 +83,8 @@ func (f *front) checkApplication(config *tls.Config) {
 	}
 }
 
-// checkAddress follows a channel without WebSocket from another address, which an invented
-// header does not hide.
+// checkAddress opens an event stream from a different source address. It verifies that a
+// forged header does not hide that address.
 func (f *front) checkAddress(h *harness.Process, config *tls.Config) {
 	f.t.Helper()
 	const from = "127.0.0.9"

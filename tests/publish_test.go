@@ -12,12 +12,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPublications: what an application publishes reaches the subscribers of
-// every protocol, whole and in order.
+// TestPublications verifies that a backend's publications reach the subscribers of every
+// protocol intact and in order.
 func TestPublications(t *testing.T) {
 	t.Parallel()
 	random := testkit.Random(t)
-	h := harness.Start(t, harness.Setup{Args: []string{"--edge.outbox_bytes=16MiB"}}) // the story is not about slow readers
+	h := harness.Start(t, harness.Setup{Args: []string{"--edge.outbox_bytes=16MiB"}}) // the test is not about slow readers
 	var sinks []*harness.Sink
 	for _, p := range harness.Protocols {
 		sinks = append(sinks, harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{Protocol: p}), "news"))
@@ -45,7 +45,8 @@ func TestPublications(t *testing.T) {
 	h.CheckAccounts()
 }
 
-// TestOtherChannelsAndTenants: clients get nothing of channels and tenants that they did not ask for.
+// TestOtherChannelsAndTenants verifies that clients receive nothing from other channels or
+// other tenants.
 func TestOtherChannelsAndTenants(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{})
@@ -62,15 +63,15 @@ func TestOtherChannelsAndTenants(t *testing.T) {
 	other.Want(t, []byte(`"other"`))
 }
 
-// TestPayloads: an application may publish any bytes. The binary protocol
-// passes them on; JSON has a form for each.
+// TestPayloads verifies that a backend can publish arbitrary bytes. The binary protocol
+// delivers them unchanged, and the JSON protocol has a representation for every payload.
 func TestPayloads(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		name, sent string
-		json       string // of data, in the raw protocol
-		base64     bool   // data_base64 has them instead
-		sdkJSON    string // what the SDK hands over with JSON
+		json       string // expected data field on the wire
+		base64     bool   // the payload is in data_base64 instead
+		sdkJSON    string // payload that the SDK delivers with the JSON protocol
 	}{
 		{"object", `{"a":[1,2.50,"ü"]}`, `{"a":[1,2.50,"ü"]}`, false, `{"a":[1,2.50,"ü"]}`},
 		{"number", "18446744073709551616", "18446744073709551616", false, "18446744073709551616"},
@@ -102,7 +103,7 @@ func TestPayloads(t *testing.T) {
 	sdk.Want(t, viaJSON...)
 }
 
-// classes has one channel of each class.
+// classes is a configuration with one channel rule of each class.
 const classes = `
 auth: {allow_anonymous: true, hmac_secret: "` + harness.Secret + `"}
 channels:
@@ -112,7 +113,7 @@ channels:
   - {pattern: 'closed', subscribe: refuse, publish: refuse}
 `
 
-// TestClientPublish: the channel's class says where a client's publication
+// TestClientPublish verifies that the channel rule determines where a client's publication
 // goes.
 func TestClientPublish(t *testing.T) {
 	t.Parallel()

@@ -29,7 +29,7 @@ var (
 	tableRule = regexp.MustCompile("\\| `(\\{pattern: .*\\})` \\|")
 )
 
-// TestRecipes runs the demo of each recipe, and compares its output with the page.
+// TestRecipes runs each recipe's demo and compares the output with the recipe's page.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	requireNode(t)
@@ -54,8 +54,8 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
-// TestExpressRecipe runs the Express application of the manual. It logs in, subscribes, edits
-// a document and logs out.
+// TestExpressRecipe runs the Express application from the manual. The test logs in,
+// subscribes, edits a document and logs out.
 func TestExpressRecipe(t *testing.T) {
 	t.Parallel()
 	requireNode(t)
@@ -144,9 +144,9 @@ func readAppsPage(t *testing.T, name string) string {
 	return harness.MustRead(t, harness.FromRoot("deploy/manual/apps/"+name+".md"))
 }
 
-// startRecipe starts a node with a recipe's configuration, and writes the recipe's scripts to a
-// new directory. It replaces the addresses on the page with free addresses. The result site is
-// the address for the recipe's own web server.
+// startRecipe starts a node with a recipe's configuration and writes the recipe's scripts
+// to a new directory. It replaces the addresses on the page with free addresses. The site
+// result is the address for the recipe's web server.
 func startRecipe(t *testing.T, name string, environ ...string) (h *harness.Process, dir, site string) {
 	t.Helper()
 	files := map[string]string{}
@@ -177,8 +177,9 @@ func writeRecipeFile(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// recipeCommand returns a command that runs a script with Node.js, and the log that collects
-// its standard error. Node.js 20 needs the flag for a global WebSocket.
+// recipeCommand returns a command that runs a script with Node.js, and the log that
+// collects the command's standard error. Node.js 20 needs --experimental-websocket to
+// provide a global WebSocket.
 func recipeCommand(ctx context.Context, dir, script string) (*exec.Cmd, *harness.Log) {
 	command, log := exec.CommandContext(ctx, "node", "--experimental-websocket", script), new(harness.Log)
 	command.Dir, command.Stderr = dir, log

@@ -16,12 +16,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// refusalErrors are the ERROR lines of these stories.
+// refusalErrors lists the ERROR log messages that these tests expect.
 var refusalErrors = append([]string{
 	"another process is using this node ID; give each node a unique ID, or wait for the old process to stop"}, harness.EvictionErrors...)
 
-// TestRefusals: what operators and nodes get wrong on a cluster of three. Each
-// has its documented answer, and leaves the state as it was.
+// TestRefusals makes the mistakes that operators and nodes can make, on a cluster of three
+// nodes. It verifies that each mistake gets the documented response and leaves the cluster
+// state unchanged.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: refusalErrors})
@@ -38,10 +39,10 @@ func TestRefusals(t *testing.T) {
 			checkMembers(c, t, before)
 		})
 	}
-	t.Run("leader lost", func(t *testing.T) { loseLeaderMidCommand(t, c) }) // which may be evicted for it
+	t.Run("leader lost", func(t *testing.T) { loseLeaderMidCommand(t, c) }) // the frozen leader may be evicted
 }
 
-// checkMembers wants the members to be those of before.
+// checkMembers verifies that the cluster has the same members as in the before state.
 func checkMembers(c *harness.Cluster, t *testing.T, before *clusterv1.State) {
 	t.Helper()
 	after := c.Nodes[0].MustView()
@@ -56,7 +57,8 @@ func checkMembers(c *harness.Cluster, t *testing.T, before *clusterv1.State) {
 	}
 }
 
-// refuseNode runs a node that is to be refused, and waits until it says why.
+// refuseNode starts a node that the cluster must reject, and waits until the node logs the
+// reason.
 func refuseNode(c *harness.Cluster, t *testing.T, why string, args ...string) {
 	t.Helper()
 	h := harness.Launch(t, harness.Setup{Config: harness.ClusterConfig, Errors: refusalErrors, Args: append([]string{"--nats.url=" + c.NATS.URL(),
@@ -76,13 +78,13 @@ func refuseNode(c *harness.Cluster, t *testing.T, why string, args ...string) {
 	h.Kill()
 }
 
-// refuseTwin: a second machine with the id of one that is there.
+// refuseTwin verifies that a node with the ID of an existing member is rejected.
 func refuseTwin(t *testing.T, c *harness.Cluster) {
 	refuseNode(c, t, "node n2 is already a member", "--node.id=n2", "--cluster.join_token="+c.Secret)
 }
 
-// refuseStranger: a node of a cluster with another name, and an operator who
-// means another cluster.
+// refuseStranger verifies that the cluster rejects a node with a different cluster name,
+// and an admin request with a different cluster ID.
 func refuseStranger(t *testing.T, c *harness.Cluster) {
 	refuseNode(c, t, `configured for cluster "other"`, "--node.id=n9", "--cluster.name=other", "--cluster.join_token="+c.Secret)
 	a := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + c.Nodes[0].Process.Admin}, HTTP: harness.Web, ClusterID: "0123456789abcdef"})
@@ -90,7 +92,7 @@ func refuseStranger(t *testing.T, c *harness.Cluster) {
 	wantReason(t, err, api.ReasonRefused)
 }
 
-// refuseExpiredToken: a token is good for as long as it was made for.
+// refuseExpiredToken verifies that a join token is rejected after it expires.
 func refuseExpiredToken(t *testing.T, c *harness.Cluster) {
 	uses := uint32(0)
 	token, err := c.Admin().CreateToken(testkit.Context(t), api.CreateToken{Uses: &uses, TTLSeconds: 1, Voter: true})
@@ -102,7 +104,8 @@ func refuseExpiredToken(t *testing.T, c *harness.Cluster) {
 	refuseNode(c, t, "invalid join token", "--node.id=n9", "--cluster.join_token=nobody.knows-this-one")
 }
 
-// refuseValues: out of range, out of date, not there.
+// refuseValues verifies that requests are rejected if they contain out-of-range values,
+// stale indexes or unknown nodes.
 func refuseValues(t *testing.T, c *harness.Cluster) {
 	a := c.Admin()
 	_, err := a.SetWeight(testkit.Context(t), "n1", 10_001)
@@ -126,8 +129,8 @@ func refuseValues(t *testing.T, c *harness.Cluster) {
 	c.WantWeight(t, "n1", 150)
 }
 
-// answerRepeats: a command that is sent again is answered again, and done
-// once; the same key with another body is another command.
+// answerRepeats verifies that a repeated command gets the same response and is applied only
+// once. The same idempotency key with a different body counts as a different command.
 func answerRepeats(t *testing.T, c *harness.Cluster) {
 	key := adminclient.IdempotencyKey("ticket-4711")
 	first, err := c.Admin().SetWeight(testkit.Context(t), "n2", 80, key)
@@ -144,7 +147,8 @@ func answerRepeats(t *testing.T, c *harness.Cluster) {
 	c.WantWeight(t, "n2", 90)
 }
 
-// forwardWrites: a node that does not lead asks the one that does, once.
+// forwardWrites verifies that a follower forwards a write to the leader, and that a write
+// is forwarded at most once.
 func forwardWrites(t *testing.T, c *harness.Cluster) {
 	leader := c.Leader()
 	follower := harness.Without(c.Nodes, leader)[0]
@@ -170,9 +174,9 @@ func forwardWrites(t *testing.T, c *harness.Cluster) {
 	c.WantWeight(t, "n3", 120)
 }
 
-// loseLeaderMidCommand: the leader hangs while it has a command of a follower.
-// The answer is that the outcome is unknown; with the same key it is done once,
-// by the next leader.
+// loseLeaderMidCommand freezes the leader while it handles a command that a follower
+// forwarded. The response must report an unknown outcome. After a retry with the same
+// idempotency key, the next leader must apply the command exactly once.
 func loseLeaderMidCommand(t *testing.T, c *harness.Cluster) {
 	leader := c.Leader()
 	others := harness.Without(c.Nodes, leader)

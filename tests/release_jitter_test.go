@@ -13,9 +13,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestReleaseJitter: clients of the node with a new release answer pings late. The release
-// is named wherever operators look, the node loses weight, the rollout does not go on, and
-// all of that ends with the cause.
+// TestReleaseJitter delays the pongs of the clients on the node that runs a new release. It
+// verifies that the operator tools name the release, the node loses weight and the rollout
+// stops. All of these effects must end when the delays end.
 func TestReleaseJitter(t *testing.T) {
 	t.Parallel()
 	nats := harness.StartNATS(t)
@@ -26,11 +26,11 @@ func TestReleaseJitter(t *testing.T) {
 			}
 			return []string{"--node.release=stable"}
 		}})
-	// The harness turns it off, as busy machines jitter.
+	// The harness disables jitter detection by default, because busy machines cause jitter.
 	if _, err := c.Admin().SetHealthPolicy(testkit.Context(t), api.HealthPolicy{Jitter: true}); err != nil {
 		t.Fatal(err)
 	}
-	var late atomic.Bool // answers on n3
+	var late atomic.Bool // whether clients on n3 delay their pongs
 	for _, n := range c.Nodes {
 		for range 80 {
 			answer(t, n, func() time.Duration {
@@ -78,7 +78,7 @@ func TestReleaseJitter(t *testing.T) {
 	})
 	for _, event := range []string{"jitter", "steady"} {
 		if event == "steady" && terms() != led {
-			break // what ends between two leaders has none to log it
+			break // the end is not logged if it happens during a leader change
 		}
 		if !slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return strings.Contains(n.Log.String(), `"event":"`+event+`"`) }) {
 			t.Errorf("no node has logged %s", event)
@@ -86,7 +86,8 @@ func TestReleaseJitter(t *testing.T) {
 	}
 }
 
-// answer connects a client that answers each ping after a delay, until the test ends.
+// answer connects a client that responds to each ping after a delay. The client runs until
+// the test ends.
 func answer(t *testing.T, n *harness.Node, delay func() time.Duration) {
 	p := new(harness.SwarmPeer)
 	if err := p.Dial(n.Process); err != nil {
@@ -100,8 +101,8 @@ func answer(t *testing.T, n *harness.Node, delay func() time.Duration) {
 	if err := p.Write(frame.Text, []byte(`{"id":1,"connect":{}}`)); err != nil {
 		t.Fatal(err)
 	}
-	_ = p.Conn.SetDeadline(time.Time{}) // an open connection takes it
-	go func() {                         // joined by the cleanup
+	_ = p.Conn.SetDeadline(time.Time{}) // cannot fail on an open connection
+	go func() {                         // the cleanup function waits for this goroutine
 		defer close(done)
 		for p.Fill() == nil {
 			for {

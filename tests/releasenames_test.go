@@ -14,17 +14,18 @@ import (
 	"hawser/tests/harness"
 )
 
-// version is one of the two that are compared.
+// version is one of the two hawser versions that a test compares.
 type version struct {
-	tree    string // of its files
+	tree    string // root of the source tree
 	binary  string
-	release string // its name; "" for the present version
+	release string // name of the release, or "" for the current version
 }
 
-// names are what others have written down, each with what it has to go on being.
+// names maps each public name to the properties that must not change.
 type names map[string]string
 
-// releaseLists are the names of a version, by what they are.
+// releaseLists maps each category of names to the function that lists those names for a
+// version.
 var releaseLists = map[string]func(*testing.T, version) names{
 	"admin routes":       adminNames,
 	"close codes":        causeNames,
@@ -36,7 +37,8 @@ var releaseLists = map[string]func(*testing.T, version) names{
 	"NATS subjects":      subjectNames,
 }
 
-// grown are names that are not what they were, and why nothing breaks by it.
+// grown maps each name whose properties have changed to the reason why the change is
+// compatible.
 var grown = map[string]string{
 	"auth.audience":         "a text is a list of one",
 	"auth.issuer":           "a text is a list of one",
@@ -45,8 +47,8 @@ var grown = map[string]string{
 	"channels[].subscribe":  "one word more is accepted",
 }
 
-// misdocumented are the keys whose type or reload mark was wrong in the reference of the
-// releases. The values that they accept have not changed.
+// misdocumented lists the keys whose type or reloadability was documented incorrectly in
+// the releases. The values that these keys accept have not changed.
 var misdocumented = []string{
 	"channels[].class", "channels[].presence", "channels[].sender", "channels[].tags", "channels[].history_messages", "channels[].history_age",
 	"channels[].history_bytes", "channels[].history_channels", "channels[].replicas", "channels[].storage", "paths[].channels",
@@ -54,8 +56,8 @@ var misdocumented = []string{
 	"routes[].descriptor_file", "routes[].token", "routes[].authenticates",
 }
 
-// TestReleaseNames: all that users of the release have in their scripts,
-// configurations, dashboards and programs is still there.
+// TestReleaseNames verifies that every name that a release exposed to scripts,
+// configurations, dashboards and programs still exists.
 func TestReleaseNames(t *testing.T) {
 	t.Parallel()
 	harness.ForEachRelease(t, checkReleaseNames)
@@ -84,8 +86,8 @@ func checkReleaseNames(t *testing.T, release *harness.Release) {
 	}
 }
 
-// TestReleaseConfig: the file with all keys of the release is one for this
-// version, too.
+// TestReleaseConfig verifies that the current version accepts a configuration file that
+// contains every key of a release.
 func TestReleaseConfig(t *testing.T) {
 	t.Parallel()
 	harness.ForEachRelease(t, checkReleaseConfig)
@@ -114,8 +116,8 @@ func readMoved(t *testing.T, v version, current, former string) string {
 	return read(t, v, current)
 }
 
-// submatches are those of a pattern in a text: the first is a name, the others
-// what it is.
+// submatches finds all matches of pattern in text. The first group of each match is a name,
+// and the remaining groups are its properties.
 func submatches(text, pattern string) names {
 	all := names{}
 	for _, found := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
@@ -124,8 +126,9 @@ func submatches(text, pattern string) names {
 	return all
 }
 
-// commandNames has each command, and each flag with whether it takes a value. The result for a
-// release is stored in a file, because the help of each command takes a process.
+// commandNames returns all commands and flags, and records whether each flag takes a value.
+// The result for a release is stored in a file, because reading each command's help
+// requires a separate process.
 func commandNames(t *testing.T, v version) names {
 	if v.release == "" {
 		return askCommands(t, v)
@@ -144,7 +147,7 @@ func commandNames(t *testing.T, v version) names {
 	return submatches(harness.MustRead(t, file), `(?m)^(.+)\t(.*)$`)
 }
 
-// askCommands asks each command for its help.
+// askCommands collects the commands and flags by running each command with --help.
 func askCommands(t *testing.T, v version) names {
 	all := names{}
 	var visit func(command []string)
@@ -168,7 +171,7 @@ func askCommands(t *testing.T, v version) names {
 	return all
 }
 
-// configNames has each key, and what it accepts.
+// configNames returns all configuration keys and the values that they accept.
 func configNames(t *testing.T, v version) names {
 	doc, stderr, code := harness.RunBinary(t, v.binary, nil, "config", "doc")
 	if code != 0 {
@@ -177,13 +180,13 @@ func configNames(t *testing.T, v version) names {
 	all := submatches(doc, "(?m)^\\| `([^`]+)`(| ↻) \\| .*? \\| (.*?) \\|")
 	for name := range all {
 		if strings.HasPrefix(name, "OTEL_") {
-			all[name] = "" // the table of variables has a description in that column
+			all[name] = "" // in the table of environment variables, this column is a description
 		}
 	}
 	return all
 }
 
-// metricNames has each metric with its kind and labels.
+// metricNames returns all metrics with their types and labels.
 func metricNames(t *testing.T, v version) names {
 	return submatches(readMoved(t, v, "deploy/manual/reference/metrics.md", "edge/metrics/METRICS.md"), "(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
 }
@@ -193,7 +196,7 @@ func subjectNames(t *testing.T, v version) names {
 	return submatches(readMoved(t, v, "deploy/manual/apps/nats.md", "proto/PROTOCOL.md"), "`(hw\\.[^` ]+)`")
 }
 
-// causeNames has each close code with its name and what clients do then.
+// causeNames returns all close codes with their names and the expected client behavior.
 func causeNames(t *testing.T, v version) names {
 	table, stderr, code := harness.RunBinary(t, v.binary, nil, "causes")
 	if code != 0 {
@@ -202,7 +205,7 @@ func causeNames(t *testing.T, v version) names {
 	return submatches(table, `(?m)^(\d+) +(\w+) +\w+ +(\w+)`)
 }
 
-// messageNames has each field of the wire with its type and number.
+// messageNames returns all wire protocol fields with their types and numbers.
 func messageNames(t *testing.T, v version) names {
 	files, err := filepath.Glob(filepath.Join(v.tree, "proto", "*", "*", "*.proto"))
 	if err != nil {
@@ -223,7 +226,7 @@ func messageNames(t *testing.T, v version) names {
 	return all
 }
 
-// scriptNames has what hawser.js exports, and the members of each.
+// scriptNames returns the exports of hawser.js and their members.
 func scriptNames(t *testing.T, v version) names {
 	files, err := filepath.Glob(filepath.Join(v.tree, "edge/client/js/dist/*.d.ts"))
 	if err != nil {
@@ -247,7 +250,7 @@ func scriptNames(t *testing.T, v version) names {
 	return all
 }
 
-// openAPI is as much of openapi.json as programs depend on.
+// openAPI holds the parts of openapi.json that programs depend on.
 type openAPI struct {
 	Paths map[string]map[string]struct {
 		Parameters []struct {
@@ -267,8 +270,8 @@ type openAPI struct {
 	} `json:"x-reasons"`
 }
 
-// adminNames has each call with the parameters that it needs, each field, and each
-// reason of an error.
+// adminNames returns the admin API's operations with their required parameters, its fields
+// and its error reasons.
 func adminNames(t *testing.T, v version) names {
 	var api openAPI
 	if err := json.Unmarshal([]byte(read(t, v, "cluster/admin/openapi.json")), &api); err != nil {

@@ -9,16 +9,18 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestClusterRestartEndsBalanced: after hawser cluster restart each node is within 10 % of
-// its share, whether a move names a node or leads through a round-robin balancer.
+// TestClusterRestartEndsBalanced verifies that each node is within 10% of its share of
+// sessions after hawser cluster restart. It tests both moves to a specific node and moves
+// through a round-robin load balancer.
 func TestClusterRestartEndsBalanced(t *testing.T) {
 	t.Parallel()
 	const clients = 300
 	for name, test := range map[string]struct {
 		args      []string
-		mostMoves uint64 // 0: no limit, because the balancer decides where clients arrive
+		mostMoves uint64 // 0 means no limit, because the load balancer chooses the node
 	}{
-		// Each session moves once; a third must leave the first node, and a third must fill the last.
+		// Each session moves once. In addition, a third of the sessions must leave the
+		// first node, and a third must fill the last node.
 		"public URLs": {nil, clients * 5 / 3 * 105 / 100},
 		"round robin": {[]string{"--cluster.public_url=ws://" + harness.FrontAddress}, 0},
 	} {
@@ -44,7 +46,8 @@ func TestClusterRestartEndsBalanced(t *testing.T) {
 	}
 }
 
-// TestForcedRestartOfLoneNode: --force restarts a node that has nowhere to drain to.
+// TestForcedRestartOfLoneNode verifies that --force restarts a node even if no other node
+// can take its sessions.
 func TestForcedRestartOfLoneNode(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1, Args: []string{"--node.supervised"}})
@@ -58,9 +61,10 @@ func TestForcedRestartOfLoneNode(t *testing.T) {
 // exitRestart is the exit code with which a node asks its supervisor for a restart.
 const exitRestart = 75
 
-// restartCluster runs hawser cluster restart, acts as the supervisor of the nodes and as the
-// health check of the balancer, and returns the command's output. It needs --force, because the
-// streams of the one NATS server have no spare replica.
+// restartCluster runs hawser cluster restart and returns the command's output. While the
+// command runs, restartCluster acts as the nodes' supervisor and as the load balancer's
+// health check. The command needs --force, because the streams on a single NATS server have
+// no spare replica.
 func restartCluster(c *harness.Cluster) string {
 	t := c.T
 	t.Helper()
@@ -72,7 +76,7 @@ func restartCluster(c *harness.Cluster) string {
 	var out, complaint string
 	var code int
 	done := make(chan struct{})
-	t.Cleanup(func() { <-done }) // the command ends with the test's context
+	t.Cleanup(func() { <-done }) // the command exits when the test's context is canceled
 	go func() {
 		defer close(done)
 		out, complaint, code = harness.Run(t, nil, args...)

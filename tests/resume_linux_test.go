@@ -17,16 +17,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// returner is a client that loses its connection and comes back for what it
-// missed. It spells the protocol out, as the SDK's own work would hide the
-// node's.
+// returner is a client that loses its connection, reconnects and recovers the missed
+// publications. It uses the raw protocol, because the SDK's overhead would obscure the
+// node's performance.
 type returner struct {
 	peer   harness.SwarmPeer
 	token  string
-	stands map[string]string // channel to the JSON of its position
+	stands map[string]string // JSON-encoded position of each channel
 }
 
-// crowdOf connects n clients with channels of their own, or all with the same.
+// crowdOf connects n clients. If shared is true, all clients subscribe to the same
+// channels; otherwise each client has separate channels.
 func crowdOf(t *testing.T, h *harness.Process, n, each int, shared bool) (all []*returner, channels []string) {
 	t.Helper()
 	for i := range n {
@@ -47,7 +48,7 @@ func crowdOf(t *testing.T, h *harness.Process, n, each int, shared bool) (all []
 	return all, channels
 }
 
-// atOnce runs do for all, so many at a time.
+// atOnce calls the do function for every client, using the given number of workers.
 func atOnce(t *testing.T, all []*returner, workers int, do func(r *returner) error) {
 	t.Helper()
 	errs := make([]error, workers)
@@ -65,7 +66,7 @@ func atOnce(t *testing.T, all []*returner, workers int, do func(r *returner) err
 	}
 }
 
-// until reads until a text has come so often.
+// until reads until text has been received the given number of times.
 func (r *returner) until(text string, times int) error {
 	for {
 		if n := bytes.Count(r.peer.In, []byte(text)); n >= times {
@@ -77,7 +78,7 @@ func (r *returner) until(text string, times int) error {
 	}
 }
 
-// arrive is the first connection: it notes where the channels stand.
+// arrive makes the first connection and records the position of each channel.
 func (r *returner) arrive(h *harness.Process) error {
 	if err := r.peer.Dial(h); err != nil {
 		return err
@@ -112,14 +113,14 @@ func (r *returner) note(m harness.Reply) error {
 	return nil
 }
 
-// leave cuts the connection.
+// leave drops the connection.
 func (r *returner) leave() error {
-	r.peer.Reset() // it leaves no port in TIME_WAIT
+	r.peer.Reset() // a reset leaves no port in TIME_WAIT
 	return r.peer.Conn.Close()
 }
 
-// comeBack resumes the session and all channels, and returns with everything
-// that was missed.
+// comeBack resumes the session and its subscriptions, and waits for all missed
+// publications.
 func (r *returner) comeBack(h *harness.Process, missed int) error {
 	if err := r.peer.Dial(h); err != nil {
 		return err
@@ -140,10 +141,10 @@ func (r *returner) comeBack(h *harness.Process, missed int) error {
 	return nil
 }
 
-// payload is one publication of fill.
+// payload is the data of each publication that fill stores.
 var payload = []byte(`"` + strings.Repeat("x", 200) + `"`)
 
-// fill stores a number of publications in each channel.
+// fill stores the given number of publications in each channel.
 func fill(t *testing.T, url string, channels []string, each int) {
 	t.Helper()
 	js, err := harness.ConnectApp(t, url).JetStream(nats.PublishAsyncMaxPending(1000), nats.MaxWait(testkit.Patience))
@@ -164,9 +165,9 @@ func fill(t *testing.T, url string, channels []string, each int) {
 	}
 }
 
-// TestResumeStorm: all clients of a node lose their connections at once, and
-// come back with what they missed, whole. The rate that it logs is that of the
-// machine, on which the clients run, too.
+// TestResumeStorm disconnects all clients of a node at the same time and verifies that they
+// recover every missed publication. The logged rate depends on the machine, which also runs
+// the clients.
 func TestResumeStorm(t *testing.T) {
 	const missed = 5
 	for _, c := range []struct {
@@ -174,7 +175,7 @@ func TestResumeStorm(t *testing.T) {
 		n, each int
 		shared  bool
 		linger  string
-		from    string // kind of hawser_actors_recoveries_total
+		from    string // expected kind label of hawser_actors_recoveries_total
 	}{
 		{"own channels, from memory", 4000, 1, false, "1m", "hot"},
 		{"ten own channels each, from memory", 1000, 10, false, "1m", "hot"},
@@ -190,7 +191,7 @@ func TestResumeStorm(t *testing.T) {
 			harness.NeedFiles(t, 2*n+1000)
 			h := harness.Start(t, harness.Setup{Plain: true, Config: harness.ClusterConfig, Args: []string{"--edge.accept_rate=0", "--edge.rate_messages=0", "--nats.interest_linger=" + c.linger}})
 			all, channels := crowdOf(t, h, n, c.each, c.shared)
-			fill(t, h.NATS, channels, 1) // the channels are not empty when they are left
+			fill(t, h.NATS, channels, 1) // the channels must not be empty when the clients leave
 			for _, r := range all {
 				if err := r.until(`"publication":{`, c.each); err != nil {
 					t.Fatal(err)

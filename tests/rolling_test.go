@@ -7,20 +7,20 @@ import (
 	"hawser/tests/harness"
 )
 
-// gently drains so that a machine with few cores, which runs the clients too,
-// can follow. Sessions are older than the resume window when they move, as most
-// are.
+// gently holds the flags for a drain that is slow enough for a machine with few cores that
+// also runs the clients. The short resume window makes sessions older than the window when
+// they move, like most real sessions.
 var gently = []string{"--node.drain_rate=150", "--node.drain_timeout=2m", "--cluster.move_within=1m", "--auth.resume_window=5s"}
 
-// TestRollingRestart: three nodes are restarted one after the other, under
-// clients with steady traffic, and no app sees any of it.
+// TestRollingRestart restarts three nodes one at a time under steady traffic and verifies
+// that no client application notices.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: gently})
 	harness.NeedFiles(t, 20_000)
 	channels := harness.ChannelNames(30)
 	for _, n := range c.Nodes[1:] {
-		c.Front.Route(n.ID, "") // so that many are relayed: n1 has more than its share
+		c.Front.Route(n.ID, "") // overloads n1, so that many clients are relayed
 	}
 	w := c.Gather(harness.Scaled(t, 3000), channels)
 	for _, n := range c.Nodes[1:] {

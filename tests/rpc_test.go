@@ -10,12 +10,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// respond makes a service of one method out of a reply.
+// respond serves one RPC method with the answer function.
 func respond(t *testing.T, nc *nats.Conn, method string, answer func(m *nats.Msg) *nats.Msg) {
 	t.Helper()
 	if _, err := nc.Subscribe("hw.rpc.demo."+method, func(m *nats.Msg) {
 		if a := answer(m); a != nil {
-			_ = m.RespondMsg(a) // a failure is the caller's error
+			_ = m.RespondMsg(a) // a failure shows up as the caller's error
 		}
 	}); err != nil {
 		t.Fatal(err)
@@ -25,15 +25,16 @@ func respond(t *testing.T, nc *nats.Conn, method string, answer func(m *nats.Msg
 	}
 }
 
-// failing is the answer of a service that says no, by ADR-32's headers.
+// failing returns a handler that responds with a service error in the headers that NATS
+// ADR-32 defines.
 func failing(code, text string) func(*nats.Msg) *nats.Msg {
 	return func(*nats.Msg) *nats.Msg {
 		return &nats.Msg{Header: nats.Header{"Nats-Service-Error-Code": {code}, "Nats-Service-Error": {text}}}
 	}
 }
 
-// TestRPC: a service answers a client by NATS' own request and reply, and each
-// way of failing has its code.
+// TestRPC verifies that a service can respond to a client through NATS request-reply, and
+// that each kind of failure has the right error code.
 func TestRPC(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: classes, Args: []string{"--nats.rpc_timeout=500ms"}})
@@ -57,7 +58,7 @@ func TestRPC(t *testing.T) {
 		}
 		want := "ann " + c.Session().ID
 		if p == client.JSON {
-			want = `"` + want + `"` // text is a JSON string there
+			want = `"` + want + `"` // the JSON protocol delivers text as a JSON string
 		}
 		if got, err := call("who.am.i", ""); err != nil || got != want {
 			t.Errorf("%s: got %s, %v; want %s", p, got, err, want)

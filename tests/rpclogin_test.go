@@ -20,7 +20,8 @@ const rpcLoginConfig = harness.ClusterConfig + `routes:
   - {rpc: shop.order, nats: shop.order}
 `
 
-// A client without subscriptions logs in again on the new connection of a move, so no call fails.
+// TestLoginOptionSurvivesADrain verifies that a client without subscriptions logs in again
+// on its new connection after a move, so that no call fails.
 func TestLoginOptionSurvivesADrain(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rpcLoginConfig})
 	nc := harness.ConnectApp(t, c.NATS.URL())

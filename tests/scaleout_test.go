@@ -12,10 +12,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestScaleOut: two nodes become four under clients with steady traffic. Each
-// rebalance brings all nodes to their weighted shares by the fewest moves, can
-// be paused, resumed and cancelled, and no app sees any of it. Then one node is
-// drained, and the drain goes on when the leader is killed in the middle.
+// TestScaleOut grows a cluster from two nodes to four under steady traffic. Each rebalance
+// must bring all nodes to their weighted shares with the fewest moves, and no client
+// application may notice. The test also pauses, resumes and cancels rebalances. Finally, it
+// verifies that a drain continues if the leader is killed partway through.
 func TestScaleOut(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Args: gently, Errors: harness.EvictionErrors})
@@ -47,7 +47,7 @@ func TestScaleOut(t *testing.T) {
 	c.CheckOneHome(w)
 }
 
-// planRebalance asks for a rebalance until the leader has heard of all sessions.
+// planRebalance requests rebalance plans until a plan accounts for all sessions.
 func planRebalance(c *harness.Cluster, w *harness.Crowd) (plan *api.RebalancePlan) {
 	c.T.Helper()
 	where := w.SessionsByNode()
@@ -59,8 +59,8 @@ func planRebalance(c *harness.Cluster, w *harness.Crowd) (plan *api.RebalancePla
 	return plan
 }
 
-// playRebalance runs one from plan to end, with midway called while it moves, and
-// judges what it did.
+// playRebalance plans and runs a rebalance and checks the result. It calls midway while
+// sessions are moving.
 func playRebalance(c *harness.Cluster, w *harness.Crowd, midway func(id string)) {
 	t := c.T
 	t.Helper()
@@ -83,12 +83,12 @@ func playRebalance(c *harness.Cluster, w *harness.Crowd, midway func(id string))
 	})
 	moved = w.CountMoves() - moved
 	t.Logf("rebalance to %d nodes: %d moves, the least for exact shares is %.0f; sessions were on %v, are on %v", len(c.Live()), moved, least, was, w.SessionsByNode())
-	if most := 1.05*least + 1; float64(moved) > most { // a session is moved as a whole
+	if most := 1.05*least + 1; float64(moved) > most { // allows for rounding to whole sessions
 		t.Errorf("%d moves; want at most %.1f", moved, most)
 	}
 }
 
-// rebalanceStatus is the rebalance under way, or the last one.
+// rebalanceStatus returns the current or most recent rebalance.
 func rebalanceStatus(c *harness.Cluster) api.Rebalance {
 	c.T.Helper()
 	var last *api.Rebalance
@@ -102,16 +102,17 @@ func rebalanceStatus(c *harness.Cluster) api.Rebalance {
 	return *last
 }
 
-// awaitMoves waits until so many moves have been made since the crowd came.
+// awaitMoves waits until the clients have made the given total number of moves.
 func awaitMoves(c *harness.Cluster, w *harness.Crowd, moves uint64) {
 	c.T.Helper()
 	testkit.Within(c.T, harness.DrainTime, fmt.Sprintf("%d moves", moves), func() bool { return w.CountMoves() >= moves })
 }
 
-// calm is for how long nothing moves that is not to.
+// calm is how long a test waits to confirm that no session is moving.
 const calm = 2 * time.Second
 
-// awaitNoMoves waits until no session moves: each that was asked to has gone.
+// awaitNoMoves waits until all requested moves have finished and sessions have stopped
+// moving.
 func awaitNoMoves(w *harness.Crowd) uint64 {
 	w.T.Helper()
 	last, since := w.CountMoves(), time.Now()
@@ -124,7 +125,8 @@ func awaitNoMoves(w *harness.Crowd) uint64 {
 	return last
 }
 
-// pauseRebalance stops a rebalance in the middle, sees that it has, and resumes it.
+// pauseRebalance pauses a running rebalance, verifies that the moves stop, and resumes the
+// rebalance.
 func pauseRebalance(c *harness.Cluster, w *harness.Crowd, id string) {
 	t := c.T
 	t.Helper()
@@ -141,8 +143,8 @@ func pauseRebalance(c *harness.Cluster, w *harness.Crowd, id string) {
 	}
 }
 
-// cancelRebalance starts a rebalance and ends it in the middle: sessions that have moved
-// stay there, no other one moves.
+// cancelRebalance starts a rebalance and cancels it partway through. Sessions that have
+// moved must stay on their new nodes, and no other session may move.
 func cancelRebalance(c *harness.Cluster, w *harness.Crowd) {
 	t := c.T
 	t.Helper()
@@ -163,8 +165,8 @@ func cancelRebalance(c *harness.Cluster, w *harness.Crowd) {
 	c.CheckOneHome(w)
 }
 
-// drainWithoutLeader drains a node and kills the leader in the middle. Only
-// the leader's own clients see anything.
+// drainWithoutLeader drains a node and kills the leader during the drain. Only the leader's
+// clients may notice.
 func drainWithoutLeader(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	t := c.T
 	t.Helper()

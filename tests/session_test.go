@@ -9,8 +9,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestResume: a resume token keeps the session id, and no two sockets speak
-// for one session: the older one is closed.
+// TestResume verifies that a resume token preserves the session ID, and that the session's
+// older connection is closed.
 func TestResume(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: classes})
@@ -53,8 +53,8 @@ func TestResume(t *testing.T) {
 	h.CheckAccounts()
 }
 
-// TestCaps: a node holds no more than it may, and refuses further clients by
-// HTTP.
+// TestCaps verifies that a node enforces its connection limits and rejects additional
+// clients with an HTTP error.
 func TestCaps(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -83,8 +83,8 @@ func TestCaps(t *testing.T) {
 	}
 }
 
-// TestAcceptRate: a storm of connections is turned down above the rate, each
-// client with its own time to come back.
+// TestAcceptRate verifies that connections above the accept rate are rejected, and that the
+// clients are given different retry delays.
 func TestAcceptRate(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Args: []string{"--edge.accept_rate=1", "--edge.accept_burst=5"}})

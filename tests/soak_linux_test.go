@@ -13,8 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// endings are the ways in which a connection of the soak ends. Each is given a
-// client that is subscribed, and leaves none.
+// endings lists the ways to end a connection in the soak test. Each function receives a
+// subscribed client and closes its connection.
 var endings = []func(t *testing.T, h *harness.Process, c *harness.RawClient){
 	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { c.Goodbye() },
 	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { c.Conn.Close() },
@@ -22,26 +22,26 @@ var endings = []func(t *testing.T, h *harness.Process, c *harness.RawClient){
 		_ = c.Conn.(*net.TCPConn).SetLinger(0) // RST
 		c.Conn.Close()
 	},
-	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // no JSON: 4400
+	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // invalid JSON: 4400
 		c.Send("{")
 		c.Closed()
 		c.Conn.Close()
 	},
-	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // wrong type: 1003
+	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // wrong frame type: 1003
 		c.Write(frame.Binary, []byte("x"))
 		c.Closed()
 		c.Conn.Close()
 	},
-	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // half a frame, and gone
+	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // disconnect in the middle of a frame
 		_, _ = c.Conn.Write([]byte{0x81, 0xfe, 0x10})
 		c.Conn.Close()
 	},
-	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // an answer is under way
+	func(_ *testing.T, _ *harness.Process, c *harness.RawClient) { // disconnect while a response is pending
 		c.Send(`{"id":5,"rpc":{"method":"no.answer"}}`)
 		c.Send(`{"id":6,"subscribe":{"channel":"other"}}`)
 		c.Conn.Close()
 	},
-	func(t *testing.T, h *harness.Process, c *harness.RawClient) { // a handshake that stops half-way
+	func(t *testing.T, h *harness.Process, c *harness.RawClient) { // incomplete handshake
 		if half, err := net.Dial("tcp", h.Edge); err == nil {
 			_, _ = half.Write([]byte("GET /ws/demo HTTP/1.1\r\nHost:"))
 			half.Close()
@@ -50,16 +50,16 @@ var endings = []func(t *testing.T, h *harness.Process, c *harness.RawClient){
 	},
 }
 
-// TestNothingLeaks: rounds of connections that end in every way leave no
-// goroutine, descriptor or memory behind.
+// TestNothingLeaks ends rounds of connections in every possible way and verifies that no
+// goroutines, file descriptors or memory leak.
 func TestNothingLeaks(t *testing.T) {
 	t.Parallel()
 	const rounds, connections = 10, 200
 	random := testkit.Random(t)
-	// Without the journal: the NATS server in the process keeps blocks of 4 MB
-	// for a stream that is written to, which are not of a connection.
+	// The journal is disabled, because the embedded NATS server keeps 4 MB blocks for each
+	// stream that is being written. That memory does not belong to any connection.
 	h := harness.Start(t, harness.Setup{Plain: true, Args: append([]string{"--admin.pprof", "--journal.mode=off", "--auth.resume_window=0s", "--nats.rpc_timeout=200ms",
-		"--edge.close_timeout=1s"}, unlimited...)}) // a node may remember a connection for so long
+		"--edge.close_timeout=1s"}, unlimited...)}) // a node may retain a closed connection for this long
 	nc := harness.ConnectApp(t, h.NATS)
 	respond(t, nc, "no.answer", func(*nats.Msg) *nats.Msg { return nil })
 	round := func() {
@@ -91,15 +91,14 @@ func TestNothingLeaks(t *testing.T) {
 	var heap float64
 	for n := 1; n <= rounds; n++ {
 		round()
-		if n == 3 { // pools and tables have their size by now
+		if n == 3 { // pools and tables have reached their final size by now
 			third, heap = h.Footprint(), h.SettledHeap()
 		}
 	}
 	h.AwaitFootprint(third)
-	// protoactor keeps live actors in 1024 × 32 maps, and each map keeps
-	// its first block of some 280 bytes: 9 MB in all, however long a node runs,
-	// of which each new actor of a young process takes a share. What is lost of
-	// a connection would be its kilobyte.
+	// protoactor stores live actors in 1024 × 32 maps, and each map keeps its first block
+	// of about 280 bytes. The total is capped at 9 MB, but each new actor in a young
+	// process adds to it. A real leak would cost about a kilobyte per connection.
 	const slack = 400 * (rounds - 3) * connections // bytes
 	last := h.SettledHeap()
 	t.Logf("heap after round 3: %.0f KiB, after round %d: %.0f KiB", heap/1024, rounds, last/1024)

@@ -13,9 +13,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestStarter runs a node with the files that config starter writes. Public channels are open
-// to every client with a token, all other channels need a grant, and the HTTP API accepts
-// only the generated key.
+// TestStarter runs a node with the files that hawser config starter writes. It verifies
+// that public channels are open to every client that has a token, and that all other
+// channels need a grant. The HTTP API must accept only the generated key.
 func TestStarter(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "hawser.yml")
@@ -27,7 +27,7 @@ func TestStarter(t *testing.T) {
 		if code != 0 {
 			t.Fatalf("token gen: exit code %d: %s", code, stderr)
 		}
-		return stdout // with its line end, as an application may have it
+		return stdout // includes the newline, which an application might also keep
 	}
 	api := harness.FreeAddresses(t, 1)[0]
 	h := harness.Start(t, harness.Setup{Config: strings.Replace(harness.MustRead(t, file), "127.0.0.1:8060", api, 1),
@@ -87,7 +87,8 @@ func TestStarter(t *testing.T) {
 	}
 }
 
-// publishWithKey publishes to chat as the README does, and returns the HTTP status.
+// publishWithKey sends the README's example publication to the channel "chat" and returns
+// the HTTP status.
 func publishWithKey(t *testing.T, api, key string) int {
 	t.Helper()
 	r, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPost, "http://"+api+"/v1/publish", strings.NewReader(`{"tenant":"demo","channel":"chat","data":"by HTTP"}`))

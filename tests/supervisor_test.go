@@ -10,9 +10,9 @@ import (
 	"hawser/tests/harness"
 )
 
-// TestExitUnderSystemd: the unit starts a node again that crashed or hung, and
-// not one whose configuration cannot work. Go's runtime ends both a panic and
-// the watchdog's ABRT with 2.
+// TestExitUnderSystemd verifies that the systemd unit restarts a node that crashed or hung,
+// but not a node with an invalid configuration. The Go runtime exits with code 2 both on a
+// panic and on the watchdog's SIGABRT.
 func TestExitUnderSystemd(t *testing.T) {
 	t.Parallel()
 	final := finalExits(t)
@@ -32,7 +32,7 @@ func TestExitUnderSystemd(t *testing.T) {
 	}
 }
 
-// finalExits are the exit codes after which the unit starts no node again.
+// finalExits returns the exit codes after which the systemd unit does not restart the node.
 func finalExits(t *testing.T) (codes []int) {
 	t.Helper()
 	unit := harness.MustRead(t, harness.FromRoot("deploy/systemd/hawser.service"))

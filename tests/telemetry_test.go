@@ -19,14 +19,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// collector keeps what nodes send by OTLP.
+// collector records the telemetry that nodes send over OTLP.
 type collector struct {
 	mu      sync.Mutex
-	metrics map[string]bool // names
+	metrics map[string]bool // set of metric names
 	spans   []*otlpv1.Span
 }
 
-// startCollector returns a collector and the variable that names it to a node.
+// startCollector returns a collector and the environment variable that points a node at it.
 func startCollector(t *testing.T) (c *collector, endpoint string) {
 	c = &collector{metrics: map[string]bool{}}
 	server := httptest.NewServer(c)
@@ -60,7 +60,8 @@ func (c *collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// span waits for one of a name below the span that text, a traceparent, is of; "" is any.
+// span waits for a span with the given name whose parent is identified by text, a
+// traceparent value. An empty text matches any parent.
 func (c *collector) span(t *testing.T, name, text string) *otlpv1.Span {
 	t.Helper()
 	above := trace.Parse(text)
@@ -79,8 +80,8 @@ func (c *collector) span(t *testing.T, name, text string) *otlpv1.Span {
 	return found
 }
 
-// TestTelemetry follows a trace from an application to a client, and from a client to
-// applications. The collector has each span, and all that /metrics shows.
+// TestTelemetry follows a trace from a backend to a client, and from a client to backends.
+// It verifies that the collector receives every span and every metric of /metrics.
 func TestTelemetry(t *testing.T) {
 	t.Parallel()
 	c, endpoint := startCollector(t)
@@ -126,7 +127,7 @@ func TestTelemetry(t *testing.T) {
 	}
 }
 
-// openMetrics scrapes url as Prometheus does.
+// openMetrics scrapes url with the same request that Prometheus sends.
 func openMetrics(t *testing.T, url string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -151,7 +152,8 @@ func spanOf(traceparent string) []byte {
 	return c.Span[:]
 }
 
-// TestTelemetry_Lost: an abnormal end has a span, whatever is sampled; a normal one has none.
+// TestTelemetry_Lost verifies that an abnormal disconnect produces a span regardless of
+// sampling, and that a normal disconnect does not.
 func TestTelemetry_Lost(t *testing.T) {
 	t.Parallel()
 	c, endpoint := startCollector(t)

@@ -16,7 +16,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// visitor is a client that resumes its TLS session where it can.
+// visitor is a client that resumes its TLS session whenever possible.
 type visitor struct {
 	t      *testing.T
 	config *tls.Config
@@ -26,7 +26,7 @@ func newVisitor(t *testing.T) visitor {
 	return visitor{t, &tls.Config{InsecureSkipVerify: true, ServerName: "hawser.test", ClientSessionCache: tls.NewLRUClientSessionCache(1)}}
 }
 
-// visit asks a node for something, and reports whether the session was resumed.
+// visit sends a request to a node and reports whether the TLS session was resumed.
 func (v visitor) visit(n *harness.Node) (resumed bool) {
 	v.t.Helper()
 	conn, err := tls.Dial("tcp", n.Edge, v.config)
@@ -34,15 +34,15 @@ func (v visitor) visit(n *harness.Node) (resumed bool) {
 		v.t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // a dead connection says so when it is used
+	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // any error surfaces on the next read or write
 	fmt.Fprint(conn, "GET /ws/health HTTP/1.1\r\nHost: hawser.test\r\nConnection: close\r\n\r\n")
-	if _, err := io.ReadAll(conn); err != nil { // the ticket comes before the answer
+	if _, err := io.ReadAll(conn); err != nil { // the ticket arrives before the response
 		v.t.Fatal(err)
 	}
 	return conn.ConnectionState().DidResume
 }
 
-// visitByQUIC is visit over HTTP/3.
+// visitByQUIC is like visit but uses HTTP/3.
 func (v visitor) visitByQUIC(n *harness.Node) (resumed bool) {
 	v.t.Helper()
 	config := v.config.Clone()
@@ -56,7 +56,8 @@ func (v visitor) visitByQUIC(n *harness.Node) (resumed bool) {
 	return conn.ConnectionState().TLS.DidResume
 }
 
-// resumesEverywhere has clients of each node come back at each node.
+// resumesEverywhere reports whether a TLS session from any node can be resumed on every
+// node.
 func resumesEverywhere(t *testing.T, nodes []*harness.Node) bool {
 	t.Helper()
 	for _, from := range nodes {
@@ -70,7 +71,7 @@ func resumesEverywhere(t *testing.T, nodes []*harness.Node) bool {
 	return true
 }
 
-// ticketKeys are those of the cluster, by the leader.
+// ticketKeys returns the cluster's TLS ticket keys as reported by the leader.
 func ticketKeys(t *testing.T, c *harness.Cluster) *api.TicketKeys {
 	t.Helper()
 	keys, err := c.Admin().TicketKeys(testkit.Context(t))
@@ -80,8 +81,8 @@ func ticketKeys(t *testing.T, c *harness.Cluster) *api.TicketKeys {
 	return keys
 }
 
-// TestTickets: a TLS session is resumed at another node than the first, at every moment of
-// a rotation, and with no ticket from before a revocation.
+// TestTickets verifies that a TLS session can be resumed on a different node at every stage
+// of a key rotation. Tickets that were issued before a revocation must be rejected.
 func TestTickets(t *testing.T) {
 	t.Parallel()
 	files := peertest.NewCA(t).Files(t, "edge")

@@ -16,16 +16,16 @@ import (
 	"hawser/tests/testkit"
 )
 
-// forgery is a secret that the node does not know.
+// forgery is a secret that the node does not trust.
 const forgery = "another-secret-that-is-not-known"
 
-// locked wants a token of everyone.
+// locked is a configuration that requires a token from every client.
 const locked = `
 auth: {hmac_secret: "` + harness.Secret + `", leeway: 0s}
 channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]
 `
 
-// craft signs what token gen would not.
+// craft signs a token that hawser token gen would not generate.
 func craft(t *testing.T, method jwt.SigningMethod, key any, change func(jwt.MapClaims)) string {
 	t.Helper()
 	now := time.Now()
@@ -38,13 +38,13 @@ func craft(t *testing.T, method jwt.SigningMethod, key any, change func(jwt.MapC
 	return token
 }
 
-// TestTokens: a good token opens a session for its user; every other one gets
-// error 401 and close code 4001, and is counted by its reason.
+// TestTokens verifies that a valid token opens a session for its user. Every invalid token
+// must get error 401 and close code 4001, and must be counted under its reason.
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: locked})
 	good := harness.MintToken(t, "--user=ann")
-	long := craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { // 11 KB, as of a user in 200 groups
+	long := craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { // 11 KB, like the token of a user in 200 groups
 		c["groups"] = slices.Repeat([]string{"0f8fad5b-d9cb-469f-a165-70867728950e"}, 200)
 	})
 	for _, c := range []*harness.RawClient{
@@ -94,8 +94,8 @@ func TestTokens(t *testing.T) {
 	h.CheckAccounts()
 }
 
-// TestTokenExpires: a connection ends with its token, unless a client presents
-// a new one in time.
+// TestTokenExpires verifies that a connection is closed when its token expires, unless the
+// client presents a new token in time.
 func TestTokenExpires(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: locked})
@@ -108,7 +108,7 @@ func TestTokenExpires(t *testing.T) {
 	}})
 	session := c.Session()
 	other, forged, long := harness.MintToken(t, "--user=bob"), harness.MintTokenWith(t, forgery, "--user=ann"), harness.MintToken(t, "--user=ann")
-	short := harness.MintToken(t, "--user=ann", "--ttl=4s") // the last one: its time runs
+	short := harness.MintToken(t, "--user=ann", "--ttl=4s") // created last, because it expires soon
 	lazy, _ := harness.ConnectRaw(t, h, `"token":"`+short+`"`)
 	careful, _ := harness.ConnectRaw(t, h, `"token":"`+short+`"`)
 	careful.Refused(403, `"refresh":{"token":"`+other+`"}`)
@@ -129,8 +129,8 @@ func TestTokenExpires(t *testing.T) {
 	testkit.Eventually(t, "one connection counts as closed for its token", func() bool { return h.Metric(harness.ClosedBy("token_expired")) == 1 })
 }
 
-// TestTokenGrants: class token lets in those whose token names the channel,
-// and a refresh changes that for what comes.
+// TestTokenGrants verifies that a "token" rule admits only clients whose token grants the
+// channel. After a refresh, the new token's grants must apply to subsequent commands.
 func TestTokenGrants(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: `
@@ -146,7 +146,7 @@ channels:
 	c.Refused(404, `"subscribe":{"channel":"attic"}`)
 	c.Refused(403, `"publish":{"channel":"room.b","data":1}`)
 	c.Refused(403, `"publish":{"channel":"lobby","data":1}`)
-	c.Send(`{"publish":{"channel":"room.a","data":1}}`) // without an id: no answer
+	c.Send(`{"publish":{"channel":"room.a","data":1}}`) // a command without an ID gets no response
 	if r := c.Next(); r.Publication == nil || r.Publication.Channel != "room.a" {
 		t.Errorf("got %s, want the own publication", r.Text)
 	}

@@ -18,8 +18,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestTutorial runs the application of deploy/manual/examples/chat with the configuration that
-// its first step makes, and does what its page does.
+// TestTutorial runs deploy/manual/examples/chat with the configuration from the tutorial's
+// first step and simulates the application's web page.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -63,8 +63,8 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// checkReminders checks that users whose ids are not valid in a channel name have private
-// channels, too.
+// checkReminders verifies that users get a private channel even if their IDs are not valid
+// in a channel name.
 func checkReminders(t *testing.T, h *harness.Process, page string, stranger *client.Client) {
 	t.Helper()
 	for _, user := range []string{"ann@example.org", "auth0|5f7c", "*", ">", "a.b", "zoë%41", strings.Repeat("x", 255)} {
@@ -86,8 +86,7 @@ func checkReminders(t *testing.T, h *harness.Process, page string, stranger *cli
 	}
 }
 
-// startTutorial builds and runs the application, and returns the address of its
-// page.
+// startTutorial builds and starts the application and returns the URL of its page.
 func startTutorial(t *testing.T, h *harness.Process, secret string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "tutorial")
@@ -103,7 +102,7 @@ func startTutorial(t *testing.T, h *harness.Process, secret string) string {
 	}
 	t.Cleanup(func() {
 		_ = c.Process.Kill()
-		_ = c.Wait() // killed
+		_ = c.Wait() // the process was killed
 	})
 	var page string
 	testkit.Eventually(t, "the application says where its page is", func() bool {
@@ -115,7 +114,7 @@ func startTutorial(t *testing.T, h *harness.Process, secret string) string {
 	return page
 }
 
-// enterChat logs a user in as the page does, and connects.
+// enterChat logs a user in and connects, like the application's web page.
 func enterChat(t *testing.T, h *harness.Process, page, user string) (c *client.Client, privateChannel string) {
 	t.Helper()
 	status, text, err := harness.Get(page + "login?user=" + url.QueryEscape(user))
@@ -129,7 +128,7 @@ func enterChat(t *testing.T, h *harness.Process, page, user string) (c *client.C
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience) // the test's own has ended
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience) // the test's context is already canceled
 		defer cancel()
 		if err := c.Close(ctx); err != nil {
 			t.Error(err)
@@ -141,7 +140,7 @@ func enterChat(t *testing.T, h *harness.Process, page, user string) (c *client.C
 	return c, answer.Channel
 }
 
-// follow subscribes with the last 20 publications, as the page does.
+// follow subscribes and requests the last 20 publications, like the application's web page.
 func follow(t *testing.T, c *client.Client, channel string) <-chan client.Publication {
 	t.Helper()
 	heard := make(chan client.Publication, 16)
@@ -152,10 +151,10 @@ func follow(t *testing.T, c *client.Client, channel string) <-chan client.Public
 	return heard
 }
 
-// fenced finds the code that a page shows.
+// fenced matches the Go and JavaScript code blocks in a page.
 var fenced = regexp.MustCompile("(?s)```(go|js)\n(.*?)```")
 
-// TestTutorialCode holds what the tutorial explains against what it runs.
+// TestTutorialCode verifies that the code in the tutorial matches the example application.
 func TestTutorialCode(t *testing.T) {
 	read := func(name string) string {
 		return harness.MustRead(t, harness.FromRoot("deploy/manual/examples/chat/"+name))

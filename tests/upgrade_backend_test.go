@@ -25,16 +25,16 @@ const httpRoom = "room.http"
 type siteBackend struct {
 	site      *site
 	key       string
-	urls      []string // of the API of each node
+	urls      []string // API URL of each node
 	events    *hook
 	blocked   []string
 	published atomic.Uint64
 	stop      func() // waits for the publisher
 }
 
-// addBackend turns on the API and a webhook. Call it before the nodes start.
+// addBackend enables the HTTP API and a webhook. Call it before the nodes start.
 func (s *site) addBackend(binary string) *siteBackend {
-	key := strings.Fields(s.run(binary, "token", "app", "backend", "--tenant=demo", "--scope=publish,read,users")) // key K applications.keys ENTRY
+	key := strings.Fields(s.run(binary, "token", "app", "backend", "--tenant=demo", "--scope=publish,read,users")) // output: key K applications.keys ENTRY
 	b := &siteBackend{site: s, key: key[1], events: newHook()}
 	receiver := httptest.NewServer(b.events)
 	s.t.Cleanup(receiver.Close)
@@ -48,7 +48,7 @@ func (s *site) addBackend(binary string) *siteBackend {
 	return b
 }
 
-// awaitWebhook waits until new events will be sent to the receiver.
+// awaitWebhook waits until the webhook has started, so that new events reach the receiver.
 func (b *siteBackend) awaitWebhook() {
 	const releasedMessage = "webhook begins: it gets what happens from now on" // as logged by the previous release
 	testkit.Eventually(b.site.t, "the webhook begins", func() bool {
@@ -58,7 +58,7 @@ func (b *siteBackend) awaitWebhook() {
 	})
 }
 
-// startPublishing publishes until finish.
+// startPublishing publishes in the background until finish is called.
 func (b *siteBackend) startPublishing() {
 	t := b.site.t
 	ctx, cancel := context.WithCancel(t.Context())
@@ -68,7 +68,8 @@ func (b *siteBackend) startPublishing() {
 	running.Go(func() {
 		pace := time.NewTicker(talkEvery)
 		defer pace.Stop()
-		// A number is retried on the next node with the same key until it is acknowledged.
+		// Each number is retried on the next node with the same idempotency key until it is
+		// acknowledged.
 		for node, acknowledged := 0, true; t.Context().Err() == nil && (ctx.Err() == nil || !acknowledged); node++ {
 			n := b.published.Load() + 1
 			_, acknowledged = b.call(node, "publish", fmt.Sprintf(`{"channel":%q,"data":%d,"idempotency_key":"n.%d"}`, httpRoom, n, n))

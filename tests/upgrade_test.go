@@ -19,29 +19,31 @@ import (
 	"hawser/tests/testkit"
 )
 
-// site is three nodes as users of the release have set them up: its own
-// hawser-cluster.yml, certificates, secrets and tokens, and NATS inside.
+// site is a cluster of three nodes with embedded NATS, set up the way that users of a
+// release would set it up. It uses that release's hawser-cluster.yml, certificates, secrets
+// and tokens.
 type site struct {
 	t       *testing.T
-	dir     string   // stands for /etc/hawser
+	dir     string   // stands in for /etc/hawser
 	config  string   // hawser.yml
-	environ []string // of operators
+	environ []string // environment for operator commands
 	web     *http.Client
-	token   string // of an operator
+	token   string // an operator's token
 	nodes   []*machine
 }
 
-// machine is one of them. It keeps its data and addresses when its program changes.
+// machine is one node of a site. It keeps its data and addresses when its binary is
+// replaced.
 type machine struct {
 	*harness.Process
 	id                             string
 	edge, admin, peer, nats, route string // host:port
 	dir                            string
-	environ                        []string // its node.env
-	flags                          []string // in addition to those of launch
+	environ                        []string // contents of the node's node.env
+	flags                          []string // added to the flags that launch passes
 }
 
-// newSite sets up three machines with the program of the release.
+// newSite sets up three machines with the release's binary.
 func newSite(t *testing.T, tree, old string) *site {
 	t.Helper()
 	s := &site{t: t, dir: t.TempDir()}
@@ -64,7 +66,7 @@ func newSite(t *testing.T, tree, old string) *site {
 		routes, joins = append(routes, "nats://"+n.route), append(joins, "https://"+n.admin)
 		s.nodes = append(s.nodes, n)
 	}
-	operator := strings.Fields(s.run(old, "token", "admin", "ops", "--role", "admin")) // token T admin.tokens ENTRY
+	operator := strings.Fields(s.run(old, "token", "admin", "ops", "--role", "admin")) // output: token T admin.tokens ENTRY
 	s.token = operator[1]
 	text := harness.MustRead(t, filepath.Join(tree, "deploy", "hawser-cluster.yml"))
 	s.config = strings.NewReplacer("/etc/hawser/secrets", s.dir, "/etc/hawser", s.dir, "ops:admin:"+strings.Repeat("0", 64), operator[3],
@@ -76,7 +78,7 @@ func newSite(t *testing.T, tree, old string) *site {
 	return s
 }
 
-// trusting is web for servers with a certificate of an authority.
+// trusting returns an HTTP client that trusts the CA certificate in file.
 func trusting(t *testing.T, file string) *http.Client {
 	t.Helper()
 	text := harness.MustRead(t, file)
@@ -87,7 +89,7 @@ func trusting(t *testing.T, file string) *http.Client {
 	return &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}
 }
 
-// run runs a command of a build, which has to succeed.
+// run runs a command with the given binary and fails the test if the command fails.
 func (s *site) run(binary string, args ...string) string {
 	s.t.Helper()
 	stdout, stderr, code := harness.RunBinary(s.t, binary, s.environ, args...)
@@ -97,7 +99,7 @@ func (s *site) run(binary string, args ...string) string {
 	return stdout
 }
 
-// launch runs a node with a build, on the data that it has.
+// launch starts a node with the given binary and the node's existing data.
 func (s *site) launch(n *machine, binary string) {
 	s.t.Helper()
 	config := strings.ReplaceAll(s.config, "/tls/node.", "/tls/"+n.id+".")
@@ -105,14 +107,14 @@ func (s *site) launch(n *machine, binary string) {
 		Args: append([]string{"--edge.listen=" + n.edge, "--admin.listen=" + n.admin, "--cluster.listen=" + n.peer, "--nats.listen=" + n.nats,
 			"--nats.cluster_listen=" + n.route, "--cluster.move_within=1m", "--node.drain_timeout=2m"}, n.flags...)})
 	process := n.Process
-	s.t.Cleanup(func() { // before the process's own, which would drain it
+	s.t.Cleanup(func() { // runs before the process's own cleanup, which would drain the node
 		if !process.Gone() {
 			process.Kill()
 		}
 	})
 }
 
-// await waits until nodes are ready and active.
+// await waits until the given nodes are ready and active.
 func (s *site) await(nodes ...*machine) {
 	s.t.Helper()
 	for _, n := range nodes {
@@ -137,7 +139,7 @@ func (s *site) status(n *machine, path string) int {
 	return response.StatusCode
 }
 
-// client calls the cluster as the present command does.
+// client returns a client of the current version for the cluster's admin API.
 func (s *site) client() *adminclient.Client {
 	s.t.Helper()
 	var urls []string
@@ -147,13 +149,14 @@ func (s *site) client() *adminclient.Client {
 	return harness.NewAdmin(s.t, adminclient.Config{URLs: urls, HTTP: s.web, Token: s.token, Attempts: 20})
 }
 
-// ask is run for questions to the cluster.
+// ask is like run but adds the --ca flag that commands need to reach the cluster.
 func (s *site) ask(binary string, args ...string) string {
 	s.t.Helper()
 	return s.run(binary, append(args, "--ca="+filepath.Join(s.dir, "tls", "ca.crt"))...)
 }
 
-// replace runs a node with another build, as the runbook says.
+// replace restarts a node with a different binary, following the documented upgrade
+// procedure.
 func (s *site) replace(n *machine, operator, binary string) {
 	s.t.Helper()
 	began := time.Now()
@@ -171,18 +174,20 @@ func (s *site) replace(n *machine, operator, binary string) {
 		stopped.Sub(drained).Round(time.Millisecond), time.Since(stopped).Round(time.Millisecond))
 }
 
-// fact is something that the cluster has to keep: a command, and what stands in
-// its answer.
+// fact describes state that the cluster must preserve. It consists of a command and the
+// strings that the command's output must contain.
 type fact struct {
 	question string
 	want     []string
 }
 
-// TestUpgrade: three nodes of the release become the present version one by one,
-// and go back, while applications on both SDKs, of the release and of now,
-// publish and listen. None of them notices, and each version reads what the other
-// one has written. The commands of both manage the nodes of both. If the release
-// has the HTTP API and webhooks, a backend uses them throughout.
+// TestUpgrade upgrades three nodes from a release to the current version one at a time and
+// then rolls them back. Meanwhile, applications publish and subscribe with the old and
+// current versions of both SDKs.
+//
+// It verifies that no application notices, that each version reads the other's data, and
+// that each version's commands can manage the other's nodes. If the release has the HTTP
+// API and webhooks, a backend uses them throughout.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	harness.ForEachRelease(t, checkUpgrade)
@@ -242,10 +247,10 @@ func checkUpgrade(t *testing.T, release *harness.Release) {
 // pressRoom is the channel that an application without an SDK publishes to.
 const pressRoom = "room.press"
 
-// talkEvery is the time between two publications of one application.
+// talkEvery is the interval between an application's publications.
 const talkEvery = 200 * time.Millisecond
 
-// nats are the URLs for applications.
+// nats returns the NATS URLs for backends.
 func (s *site) nats() string {
 	s.t.Helper()
 	secret := harness.MustRead(s.t, filepath.Join(s.dir, "nats.secret"))
@@ -256,8 +261,8 @@ func (s *site) nats() string {
 	return strings.Join(urls, ",")
 }
 
-// apps starts an application on each SDK of each version. They subscribe to channels
-// and to each other's.
+// apps starts one application for each SDK of each version. Each application subscribes to
+// the given channels and to the other applications' channels.
 func (s *site) apps(tree string, channels []string) (all []*harness.SDKApp) {
 	s.t.Helper()
 	var urls []string
@@ -281,8 +286,8 @@ func (s *site) apps(tree string, channels []string) (all []*harness.SDKApp) {
 	return all
 }
 
-// decide has the cluster keep a weight, a pin and a join token, and returns the
-// questions that it has to answer from now on.
+// decide stores a weight, a pin and a join token in the cluster. It returns the facts that
+// the cluster must preserve from then on.
 func (s *site) decide(binary, node, weight string, a *harness.SDKApp) []fact {
 	s.t.Helper()
 	s.ask(binary, "node", "weight", node, weight)
@@ -308,7 +313,8 @@ func (s *site) decide(binary, node, weight string, a *harness.SDKApp) []fact {
 	}
 }
 
-// check asks with a build until each answer has what it should.
+// check runs each fact's command with the given binary until the output contains the
+// expected strings.
 func (s *site) check(binary string, all []fact) {
 	s.t.Helper()
 	for _, r := range all {
@@ -322,7 +328,8 @@ func (s *site) check(binary string, all []fact) {
 	}
 }
 
-// awaitTalk waits until all applications hear of what each publishes now.
+// awaitTalk waits until every application has received new publications from every
+// application.
 func awaitTalk(t *testing.T, apps []*harness.SDKApp) {
 	t.Helper()
 	for _, speaker := range apps {
@@ -333,7 +340,8 @@ func awaitTalk(t *testing.T, apps []*harness.SDKApp) {
 	}
 }
 
-// finishTalk has all applications say their last, and judges what they heard.
+// finishTalk stops the applications from publishing and checks the publications that they
+// received.
 func finishTalk(t *testing.T, apps []*harness.SDKApp, press *harness.Publisher) {
 	t.Helper()
 	heard, refused := press.Published(), 0

@@ -9,8 +9,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestURLs: clients that no balancer leads to a node, but that know two, come
-// back when theirs is killed, and miss nothing.
+// TestURLs verifies that clients with two node URLs and no load balancer reconnect when
+// their node is killed, without missing a publication.
 func TestURLs(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors})

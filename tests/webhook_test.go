@@ -26,15 +26,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// hook is an application that gets webhooks. It takes each event once, by its id.
+// hook is a webhook receiver. It deduplicates events by ID.
 type hook struct {
 	mu       sync.Mutex
-	known    map[string]bool     // guarded by mu, as all below
-	sessions map[string][]string // what came of each session, in order
-	online   map[string]bool     // as an application would keep it
+	known    map[string]bool     // this and the following fields are guarded by mu
+	sessions map[string][]string // events received for each session, in order
+	online   map[string]bool     // online status, tracked the way that an application would track it
 	repeated int
-	changes  int               // events of channels
-	channels map[string]string // the last event of each
+	changes  int               // number of channel events
+	channels map[string]string // last event of each channel
 	twice    []string          // channels that were occupied or vacated twice in a row
 }
 
@@ -96,14 +96,14 @@ func (h *hook) count() int {
 	return len(h.known) - h.changes
 }
 
-// story is what the journal has of each session.
+// story holds the journal's events for each session.
 type story struct {
 	stream   nats.JetStreamContext
 	batches  *nats.Subscription
-	read     uint64              // batches
-	records  int                 // in them
-	sessions map[string][]string // as those of a hook
-	up       map[string]int      // on how many nodes each is
+	read     uint64              // number of batches read
+	records  int                 // number of records in those batches
+	sessions map[string][]string // same format as hook.sessions
+	up       map[string]int      // number of nodes that each session is connected to
 }
 
 func openStory(t *testing.T, url string) *story {
@@ -119,7 +119,7 @@ func openStory(t *testing.T, url string) *story {
 	return &story{stream: js, batches: batches, sessions: make(map[string][]string), up: make(map[string]int)}
 }
 
-// readOn reads what was written since.
+// readOn reads the journal entries that were written since the previous call.
 func (s *story) readOn(t *testing.T) {
 	t.Helper()
 	info, err := s.stream.StreamInfo("HW_hw_JOURNAL")
@@ -144,8 +144,9 @@ func (s *story) readOn(t *testing.T) {
 	}
 }
 
-// differences tells where the application is not up to date: it has to know of each
-// session what the journal does, and that each of channels has subscribers.
+// differences describes where the receiver is out of date. The receiver must have the same
+// events as the journal for each session, and must show each of the given channels as
+// occupied.
 func (h *hook) differences(s *story, channels []string) (all []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -168,7 +169,7 @@ func (h *hook) differences(s *story, channels []string) (all []string) {
 	return all
 }
 
-// TestWebhookReceiver runs the receiver of PROTOCOL.md.
+// TestWebhookReceiver runs the example receiver in deploy/manual/apps/webhooks.md.
 func TestWebhookReceiver(t *testing.T) {
 	t.Parallel()
 	python, err := exec.LookPath("python3")
@@ -209,12 +210,12 @@ func TestWebhookReceiver(t *testing.T) {
 	}
 }
 
-// webhookBegins is the line of the node that sends first.
+// webhookBegins is the message that a node logs when it starts a new webhook.
 const webhookBegins = "new webhook started; it receives only events that occur from now on"
 
-// TestWebhooksAreExact: kill -9 of the node that sends, again and again, while sessions
-// come and go. The application has each event of the journal, those of each session in
-// order, and knows who is connected.
+// TestWebhooksAreExact repeatedly kills the node that sends webhooks while sessions connect
+// and disconnect. It verifies that the receiver gets every journal event, in order within
+// each session, and ends up with the correct set of connected sessions.
 func TestWebhooksAreExact(t *testing.T) {
 	t.Parallel()
 	checkWebhooks(t, harness.Repeated(t, 20), func(config string) *harness.Cluster {
@@ -222,8 +223,8 @@ func TestWebhooksAreExact(t *testing.T) {
 	})
 }
 
-// TestWebhooksWithNATSInside: as TestWebhooksAreExact, where each node that dies takes a
-// copy of the journal along.
+// TestWebhooksWithNATSInside repeats TestWebhooksAreExact with embedded NATS, so each kill
+// also takes down a replica of the journal.
 func TestWebhooksWithNATSInside(t *testing.T) {
 	t.Parallel()
 	checkWebhooks(t, 4, func(config string) *harness.Cluster { return startInsidersWith(t, 3, config).Cluster })
@@ -249,7 +250,7 @@ func checkWebhooks(t *testing.T, kills int, start func(config string) *harness.C
 			defer next.Stop()
 			for ; ctx.Err() == nil; <-next.C {
 				guest := harness.NewSDK(t, nil, client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Dial: c.Front.Dial})
-				_ = guest.Connect(ctx) // it may meet a node that dies
+				_ = guest.Connect(ctx) // may fail if the node is being killed
 				_ = guest.Close(context.Background())
 			}
 		})

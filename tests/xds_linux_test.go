@@ -19,12 +19,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// xdsClient follows endpoints by one node.
+// xdsClient watches the endpoints that one node serves over xDS.
 type xdsClient struct {
 	t      *testing.T
 	stream *connect.BidiStreamForClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse]
 	next   *xdsv1.DiscoveryRequest
-	last   *xdsv1.ClusterLoadAssignment // nil before the first answer
+	last   *xdsv1.ClusterLoadAssignment // nil before the first response
 }
 
 func followRing(t *testing.T, address, endpoints string) *xdsClient {
@@ -38,7 +38,8 @@ func followRing(t *testing.T, address, endpoints string) *xdsClient {
 	return &xdsClient{t: t, stream: stream, next: &xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment", ResourceNames: []string{endpoints}}}
 }
 
-// await reads until the endpoint of a node is as wanted; nil: it is not there.
+// await reads responses until the wanted function accepts the endpoint of the given node.
+// The function receives nil if the node has no endpoint.
 func (c *xdsClient) await(id string, wanted func(*xdsv1.LbEndpoint) bool) {
 	c.t.Helper()
 	for c.last == nil || !wanted(c.find(id)) {
@@ -51,7 +52,7 @@ func (c *xdsClient) await(id string, wanted func(*xdsv1.LbEndpoint) bool) {
 		}
 		c.next.ResponseNonce = answer.GetNonce()
 		if len(answer.GetResources()) == 0 {
-			continue // applications has no resource until a node is active
+			continue // the "applications" resource does not exist until a node is active
 		}
 		c.last = new(xdsv1.ClusterLoadAssignment)
 		if err := proto.Unmarshal(answer.GetResources()[0].GetValue(), c.last); err != nil {
@@ -69,7 +70,7 @@ func (c *xdsClient) find(id string) *xdsv1.LbEndpoint {
 	return nil
 }
 
-// at is where an endpoint leads; empty without one.
+// at returns the address of e, or "" if e is nil.
 func at(e *xdsv1.LbEndpoint) string {
 	if e == nil {
 		return ""
@@ -78,8 +79,8 @@ func at(e *xdsv1.LbEndpoint) string {
 	return net.JoinHostPort(to.GetAddress(), strconv.Itoa(int(to.GetPortValue())))
 }
 
-// TestDevXDS: a balancer that asks any node of hawser dev learns of all, each with the hosts
-// and ports that it has.
+// TestDevXDS verifies that every node of hawser dev serves the endpoints of all nodes, with
+// the correct hosts and ports.
 func TestDevXDS(t *testing.T) {
 	t.Parallel()
 	asked := threePorts(t)
@@ -97,7 +98,7 @@ func TestDevXDS(t *testing.T) {
 	}
 }
 
-// TestDevXDS_OneNode: the same for a node that is alone in its process.
+// TestDevXDS_OneNode repeats TestDevXDS with a single node.
 func TestDevXDS_OneNode(t *testing.T) {
 	t.Parallel()
 	free := threePorts(t)
@@ -113,7 +114,8 @@ func TestDevXDS_OneNode(t *testing.T) {
 	}
 }
 
-// threePorts are free addresses, one port after the other, as dev takes them.
+// threePorts returns three free addresses with consecutive ports, which hawser dev
+// requires.
 func threePorts(t *testing.T) (all []string) {
 	t.Helper()
 	testkit.Eventually(t, "three ports in a row are free", func() bool {
@@ -137,7 +139,8 @@ func threePorts(t *testing.T) (all []string) {
 	return all
 }
 
-// TestXDS: clients of any node hear soon what the voters have agreed on.
+// TestXDS verifies that the xDS clients of every node promptly receive the changes that the
+// voters commit.
 func TestXDS(t *testing.T) {
 	nats := harness.StartNATS(t)
 	asked := map[*harness.Node]string{}

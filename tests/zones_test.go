@@ -27,7 +27,8 @@ func startZones(t *testing.T, zones, config string) *harness.Cluster {
 		}})
 }
 
-// awaitZoneLoss waits until all replicas are current and the summary of hawser cluster status is want.
+// awaitZoneLoss waits until all replicas are current and the summary of hawser cluster
+// status equals want.
 func awaitZoneLoss(c *harness.Cluster, want string) (status *api.Cluster) {
 	c.T.Helper()
 	var err error
@@ -41,9 +42,9 @@ func awaitZoneLoss(c *harness.Cluster, want string) (status *api.Cluster) {
 	return status
 }
 
-// TestZoneLoss grows a cluster in zones a, a, b to a, a, b, b, c, and then freezes each zone in
-// turn, which is harder to detect than a crash. A zone stays frozen until history works without it,
-// and the test logs how long that takes.
+// TestZoneLoss grows a cluster from the zones a, a, b to a, a, b, b, c. It then freezes
+// each zone in turn, because a freeze is harder to detect than a crash. A zone stays frozen
+// until history works without it. The test logs how long that takes.
 func TestZoneLoss(t *testing.T) {
 	t.Parallel()
 	const zones = "aabbc"
@@ -105,8 +106,8 @@ func awaitHistory(t *testing.T, n *harness.Node, channel string) {
 	}
 }
 
-// TestHistoryOutageKeepsNodesReady kills the only replica of a stream. No node is better than
-// another then, so they all stay ready and serve the other channels.
+// TestHistoryOutageKeepsNodesReady kills the only replica of a JetStream stream. The outage
+// affects all nodes equally, so they must stay ready and serve the other channels.
 func TestHistoryOutageKeepsNodesReady(t *testing.T) {
 	t.Parallel()
 	c := startZones(t, "aaa", strings.Replace(mixed, "class: history", "class: history, replicas: 1", 1))
