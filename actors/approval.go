@@ -13,9 +13,9 @@ const maxInvalidations = 1 << 15
 
 var errApprovalOutdated = status.Temporary(status.Unavailable, "the user's access changed during login; try again")
 
-// invalidations records when the backend last changed the access of a user or a session. A
-// client that is still logging in has no session yet, so the change cannot be applied to it
-// directly. Time is measured in epochs, and each change starts a new epoch.
+// invalidations records when the backend last changed the access rights of a user or a
+// session. A client that is still logging in has no session yet, so the change cannot be
+// applied to it directly. Time is measured in epochs, and each change starts a new epoch.
 type invalidations struct {
 	mu              sync.Mutex        // guards all other fields
 	count           uint64            // total number of changes
@@ -52,8 +52,8 @@ func (v *invalidations) add(subject uint64) {
 	v.recent[subject] = v.count
 }
 
-// isOutdated reports whether a subject's access may have changed since an approval was
-// requested in the given epoch. Epoch 0 means that no approval was requested.
+// isOutdated reports whether the subject's access rights may have changed since an approval
+// was requested in the given epoch. Epoch 0 means that no approval was requested.
 func (v *invalidations) isOutdated(subject, epoch uint64) bool {
 	if epoch == 0 {
 		return false
@@ -63,9 +63,9 @@ func (v *invalidations) isOutdated(subject, epoch uint64) bool {
 	return max(v.recent[subject], v.earlier[subject], v.dropped) >= epoch
 }
 
-// InvalidateApprovals invalidates the hook approvals of a user's logins that are still in
-// progress. If user is "", it applies to the given anonymous session. Call it after
-// clearing the Decider's cache and before looking up the sessions to change.
+// InvalidateApprovals invalidates the hook's approvals for any of the user's logins that
+// are still in progress. If user is "", it applies to the given anonymous session instead.
+// Call it after clearing the Decider's cache and before looking up the sessions to change.
 func (s *System) InvalidateApprovals(tenant, user, sessionID string) {
 	s.logins.invalidations.add(hashSubject(tenant, user, sessionID))
 }
@@ -74,16 +74,16 @@ func (s *System) InvalidateApprovals(tenant, user, sessionID string) {
 // authenticating route.
 func (s *System) AuthenticatesByRPC() bool { return s.router != nil && s.router.Authenticates() }
 
-// isApprovalOutdated reports whether an approval for c that was requested in the given
-// epoch has been invalidated.
+// isApprovalOutdated reports whether c's approval has been invalidated. epoch is the epoch
+// in which the approval was requested.
 func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 	return c.system.logins.invalidations.isOutdated(hashSubject(c.tenant, c.user, c.sessionID), epoch)
 }
 
 // requestApproval calls the connect or refresh hook. If the approval is invalidated during
-// the call, it calls the hook once more. The second decision is final, because a hook that
-// disconnects the user's older sessions would invalidate every one of its own approvals.
-// done receives the epoch to use in later checks for invalidation.
+// the call, it calls the hook once more. The second decision is final. Otherwise a hook
+// that disconnects the user's older sessions would invalidate its own approval every time.
+// The done callback receives the epoch to use in later checks for invalidation.
 func (s *System) requestApproval(l ports.LoginRequest, sessionID string, done func(ports.Identity, uint64, error)) {
 	v := &s.logins.invalidations
 	epoch := v.epoch()

@@ -23,8 +23,7 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 	})
 }
 
-// noDecider is the Decider that is used if no hooks are configured. It rejects every
-// request.
+// noDecider is the Decider to use when no hooks are configured. It rejects every request.
 type noDecider struct{}
 
 // Connect implements ports.Decider.
@@ -38,11 +37,12 @@ func (noDecider) Decide(_ ports.DecisionRequest, done func([]byte, error)) { don
 // Errors that originate in this package.
 var (
 	errNoDecider = status.Temporary(status.Unavailable, "no hook is configured to authorize this request")
-	// errInvalidGrant rejects a subscribe command that depends on a grant that is no longer
+	// errInvalidGrant rejects a subscribe command whose grant is required but no longer
 	// valid.
 	errInvalidGrant = status.Permanent(status.Forbidden, "the grant is no longer valid: the subscription was revoked or its session has ended")
-	// errRefreshNeedsToken rejects a refresh without a token. The backend identified such a
-	// client by its handshake, which is not sent again.
+	// errRefreshNeedsToken rejects a refresh command that contains no token. The backend
+	// identifies clients without tokens by their handshake, and a refresh does not repeat
+	// the handshake.
 	errRefreshNeedsToken = status.Permanent(status.Unauthorized, "refresh requires a token; reconnect to authenticate without one")
 	errNoPresence        = status.Permanent(status.Unavailable, "presence is not available on this node")
 	errChangeTimeout     = status.Permanent(status.Timeout, "timed out applying the change; try again")

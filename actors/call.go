@@ -7,7 +7,8 @@ import (
 	"hawser/proto/support/status"
 )
 
-// startRPC sends an RPC to the router, or to the broker if the method has no route.
+// startRPC sends an RPC to the router. If the method has no route, the RPC goes to the
+// broker instead.
 func (c *Conn) startRPC(e session.Request) {
 	s := c.system
 	if s.router != nil && s.router.Call(ports.Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
@@ -49,8 +50,8 @@ func (c *Conn) endStreams(why error) []uint32 {
 	return nil
 }
 
-// failStreams sends an error for each streaming RPC if the connection is closing because of
-// a move or a shutdown. The router's own responses would arrive too late, after the close
+// failStreams sends the client an error for each streaming RPC when a move or a shutdown
+// closes the connection. The router's own responses would come too late, after the close
 // frame.
 func (c *Conn) failStreams(code cause.Code) {
 	var why error
@@ -74,8 +75,8 @@ func (c *Conn) hasRoom(bytes int) bool {
 	return queued == 0 || queued+bytes <= c.system.config.OutboxBytes/4
 }
 
-// controlStream passes a client's flow control command to the router. Only routed RPCs can
-// stream.
+// controlStream passes a client's flow control command to the router. The broker is not
+// involved, because it does not support streaming RPCs.
 func (c *Conn) controlStream(e session.ControlStream) {
 	if r := c.system.router; r != nil {
 		r.ControlStream(c, e.ID, int(min(e.Messages, maxStreamCredit)), e.End)

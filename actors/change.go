@@ -34,10 +34,10 @@ type ChangeFailure struct {
 // maxChangeFailures limits the number of failures that Change returns.
 const maxChangeFailures = 100
 
-// Change applies a change to the matching sessions on this node, and waits until they
-// finish or ctx is done. It returns the number of sessions that applied the whole change.
-// For Unsubscribe, a session counts if it left at least one of the channels. A session that
-// was subscribed receives everything published after Change returns.
+// Change applies c to the matching sessions on this node and waits until they finish or ctx
+// is done. It returns the number of sessions that applied the whole change. For
+// Unsubscribe, a session counts if it left at least one of the channels. A session that
+// Change subscribes to a channel receives everything published there after Change returns.
 func (s *System) Change(ctx context.Context, c Change) (sessions int, failures []ChangeFailure) {
 	conns := s.directory.userConns(c.Tenant, c.User)
 	if c.Session != "" {
@@ -72,7 +72,7 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 	return sessions, failures
 }
 
-// changeAll applies a change for one channel to all the connections, and returns the result
+// changeAll applies c to the given connections, for a single channel. It returns the result
 // for each connection.
 func (s *System) changeAll(ctx context.Context, conns []*Conn, c Change, channel string) map[*Conn]error {
 	results := make(chan session.ChangeDone, len(conns))
@@ -116,12 +116,13 @@ func (c Change) event(ticket uint32, channel string, now time.Time) session.Even
 	return renew
 }
 
-// pendingChanges tracks the backend changes in progress. Each change is completed exactly
-// once, either by its session or by the waiting caller.
+// pendingChanges tracks the changes that the backend has requested and that are still in
+// progress. Each change is completed exactly once, either by its session or by the waiting
+// caller.
 type pendingChanges struct {
 	mu      sync.Mutex
 	last    uint32                               // guarded by mu
-	waiting map[uint32]chan<- session.ChangeDone // guarded by mu; by ticket; each channel has buffer space for the result
+	waiting map[uint32]chan<- session.ChangeDone // guarded by mu; keyed by ticket; each channel has buffer space for the result
 }
 
 func (c *pendingChanges) begin(results chan<- session.ChangeDone) (ticket uint32) {
@@ -146,8 +147,8 @@ func (c *pendingChanges) complete(r session.ChangeDone) {
 	}
 }
 
-// failIfChange completes e with ErrSessionGone if e is a backend change. It is called for
-// events that reach a stopped actor.
+// failIfChange completes e with ErrSessionGone if e is a change that the backend requested.
+// It is called for events that reach a stopped actor.
 func (c *pendingChanges) failIfChange(e session.Event) {
 	if ticket, ok := session.TicketOf(e); ok {
 		c.complete(session.ChangeDone{Ticket: ticket, Err: session.ErrSessionGone})
@@ -158,8 +159,8 @@ func (c *pendingChanges) failIfChange(e session.Event) {
 // nothing.
 const noGrant = "none"
 
-// issueGrant returns the grant with which the client can restore a server-side subscription
-// after reconnecting. It returns "" for a subscription that the client requested.
+// issueGrant returns a grant that lets the client restore a server-side subscription after
+// reconnecting. It returns "" if the client requested the subscription itself.
 func (c *Conn) issueGrant(e session.Join) string {
 	if !e.ByServer {
 		return ""

@@ -8,14 +8,15 @@ import (
 )
 
 // ClaimFilter applies auth.public_claims and auth.app_claims to claims that come from the
-// backend instead of a token. An Authenticator may optionally implement it.
+// backend rather than from a token. An Authenticator may optionally implement it.
 type ClaimFilter interface {
 	// FiltersClaims reports whether either list is configured. If neither is, all claims
 	// from the backend are public.
 	FiltersClaims() bool
-	// SplitClaims splits the JSON object claims. public holds the members that other
-	// clients may see. updated is the object private, merged with the members that are
-	// passed to the backend. An empty result is returned as nil.
+	// SplitClaims splits claims, which is a JSON object. The public result holds the
+	// members that other clients may see. The members that are passed to the backend are
+	// merged into the private object, which is returned as updated. An empty result is
+	// returned as nil.
 	SplitClaims(claims, private []byte) (public, updated []byte)
 }
 
@@ -35,15 +36,16 @@ func (c *Conn) filterClaims(e session.ServerRefresh) session.ServerRefresh {
 }
 
 // privateClaims stores the claims that are passed to the backend. They are kept outside
-// Conn so that connections without such claims use no memory for them.
+// Conn to save memory for connections that have no such claims.
 type privateClaims struct {
 	count  atomic.Int64 // len(byConn)
 	mu     sync.Mutex
 	byConn map[*Conn][]byte // guarded by mu
 }
 
-// storePrivateClaims saves the backend claims from a newly verified token. It runs before
-// the session handles e, so it must itself ignore a token for a different user.
+// storePrivateClaims saves the private claims from a newly verified token. It runs before
+// the session handles e, so it cannot rely on the session to reject a token for a different
+// user.
 func (c *Conn) storePrivateClaims(e session.Verified) {
 	if e.Err != nil || e.Refresh && e.Identity.User != c.user {
 		return
@@ -67,7 +69,7 @@ func (p *privateClaims) set(c *Conn, claims []byte) {
 	p.count.Store(int64(len(p.byConn)))
 }
 
-// claims returns the backend claims of c's user, or nil.
+// claims returns the private claims of c's user, or nil.
 func (p *privateClaims) claims(c *Conn) []byte {
 	if p.count.Load() == 0 {
 		return nil
@@ -87,8 +89,8 @@ func (p *privateClaims) remove(c *Conn) {
 	p.count.Store(int64(len(p.byConn)))
 }
 
-// PrivateClaims returns the claims of a session's user that are passed to the backend, as a
-// JSON object or nil. It may be called from any goroutine.
+// PrivateClaims returns the claims that are passed to the backend for the given session's
+// user. The result is a JSON object or nil. It may be called from any goroutine.
 func (s *System) PrivateClaims(session string) []byte {
 	if s.private.count.Load() == 0 {
 		return nil

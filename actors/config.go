@@ -35,7 +35,7 @@ type (
 	Destination = session.Destination
 	SlowPolicy  = session.SlowPolicy
 	Degraded    = session.Degraded
-	// Path restricts the clients whose URL has a suffix after /ws/TENANT/.
+	// Path restricts clients that connect to a URL with a suffix after /ws/TENANT/.
 	Path = session.Path
 )
 
@@ -62,36 +62,37 @@ type Config struct {
 	// ConnectTimeout limits the time from the handshake until the connect command succeeds.
 	// The default is 10s.
 	ConnectTimeout time.Duration
-	// ConnectByApp requires Deps.Decider to approve every new connection and every token
-	// refresh.
+	// ConnectByApp, if true, requires Deps.Decider to approve every new connection and
+	// every token refresh.
 	ConnectByApp bool
 	// OutboxBytes limits the data queued for one client. On overflow, publications are
-	// dropped if Rule.Slow allows it. Otherwise the client is closed with
+	// dropped if Rule.Slow allows it. Otherwise the connection is closed with
 	// cause.SlowConsumer. The default is 256 KiB.
 	OutboxBytes int
-	// OutboxTotalBytes limits the data that is waiting for full sockets across all clients.
-	// A shared frame counts once for each client. On overflow, the clients with the largest
-	// backlogs are treated as if they had exceeded OutboxBytes. It must be at least
-	// OutboxBytes. The default is 256 MiB.
+	// OutboxTotalBytes limits the total data that is queued for all clients whose sockets
+	// are full. A shared frame counts once for each client. On overflow, the clients with
+	// the largest backlogs are treated as if they had exceeded OutboxBytes. The limit must
+	// be at least OutboxBytes. The default is 256 MiB.
 	OutboxTotalBytes int
 	// RecoveryBytes is the space that a client may use in addition to OutboxBytes while it
 	// receives missed publications. If a recovery needs more, the client receives
 	// recovered:false. The default is 1 MiB, and 0 allows no additional space.
 	RecoveryBytes int
-	// HotMessages, HotAge and HotBytes limit the hot buffer of each channel that has
-	// history and local subscribers. HotBytes includes the encoded frames. Clients that
-	// need older publications recover them from the broker. Setting HotMessages to 0
-	// disables the buffer. The defaults are 256, 60s and 1 MiB.
+	// HotMessages, HotAge and HotBytes limit each hot buffer, which caches the recent
+	// publications of a channel that has history and local subscribers. HotBytes includes
+	// the encoded frames. Clients that need older publications recover them from the
+	// broker. Setting HotMessages to 0 disables the buffer. The defaults are 256 messages,
+	// 60s and 1 MiB.
 	HotMessages, HotBytes int
 	HotAge                time.Duration
 	// HotTotalBytes limits the total size of all hot buffers. On overflow, the buffer of
-	// the channel that has been idle the longest is evicted. It must be at least HotBytes.
-	// The default is 64 MiB.
+	// the channel that has been idle the longest is evicted. The limit must be at least
+	// HotBytes. The default is 64 MiB.
 	HotTotalBytes int
-	// Linger is how long the node stays subscribed to a channel with history after the last
-	// local subscriber leaves. This lets reconnecting clients recover from the hot buffer.
-	// The default is 10s, and 0 unsubscribes immediately. At most maxLingering channels are
-	// kept this way.
+	// Linger is how long the node stays subscribed to a channel after the last local
+	// subscriber leaves. It applies only to channels with history, and lets reconnecting
+	// clients recover from the hot buffer. The default is 10s. If it is 0, the node
+	// unsubscribes immediately. At most maxLingering channels are kept this way.
 	Linger time.Duration
 	// Rules lists the channel rules. The first matching rule applies.
 	Rules []Rule
@@ -165,7 +166,8 @@ type settings struct {
 	sessions *session.Settings
 	rules    atomic.Pointer[[]Rule]
 	binary   atomic.Bool // true if any rule sets Bytes; otherwise encoding skips the rule lookup
-	// degraded describes the current degradation. It is nil while the node is healthy.
+	// degraded describes why the node cannot deliver messages. It is nil while the node is
+	// healthy.
 	degraded atomic.Pointer[degradation]
 }
 
@@ -187,7 +189,7 @@ func (s *settings) isBinary(channel string) bool {
 	return rule.Bytes
 }
 
-// rule returns the rule for a channel.
+// rule returns the rule for the given channel.
 func (s *settings) rule(channel string) (Rule, bool) {
 	return session.FindRule(*s.rules.Load(), channel)
 }

@@ -22,9 +22,10 @@ import (
 // and SocketEnded from the goroutine that reads the socket. Other components interact with
 // the actor by sending it events.
 type Conn struct {
-	// mailbox runs the actor on the sender's goroutine. The senders keep it bounded. The
-	// reader waits while maxInbox frames are queued, and the broker, the sweep and the
-	// shard each send at most one event per command in flight.
+	// mailbox runs the actor on the sender's goroutine. The queue has no limit, so the
+	// senders must keep it short. The socket's reader waits while maxInbox frames are
+	// queued. The broker, the timeout sweep and the shard each send at most one event per
+	// command in flight.
 	mailbox mailbox.Mailbox[session.Event]
 
 	// Immutable after Attach.
@@ -35,8 +36,8 @@ type Conn struct {
 	opened    int64  // System.clockMillis
 	wire      ports.Wire
 
-	// These fields use the padding after wire, which keeps Conn within its allocation size
-	// class.
+	// These fields fill the padding after the wire field, which keeps Conn within its
+	// allocation size class.
 	keepsURL bool  // see AttachParams; immutable
 	slot     int32 // index in shard.table; guarded by shard.mu
 
@@ -63,8 +64,8 @@ type Conn struct {
 
 	// Owned by the shard actor.
 	slots         []topicSlot
-	pinged        atomic.Uint32 // value of seen at the last ping; equal to seen until the client responds; readable from any goroutine
-	degradationID uint16        // id of the degradation last reported to the client, or 0
+	pinged        atomic.Uint32 // value of seen at the last ping; the two are equal until the client responds; readable from any goroutine
+	degradationID uint16        // id of the last degraded period that was reported to the client, or 0
 	dirty         bool          // true if the connection is on the shard's flush list
 }
 
@@ -88,8 +89,8 @@ func (c *Conn) setSlotIndex(t *topic, index int32) {
 	}
 }
 
-// maxInbox limits the decoded frames that may wait for a connection's actor. At the limit
-// the reader waits, which applies TCP backpressure to the client.
+// maxInbox limits the number of decoded frames that may be queued for a connection's actor.
+// At the limit, the socket's reader waits, which applies TCP backpressure to the client.
 const maxInbox = 64
 
 // Message decodes a data message and passes its commands to the actor. It may wait for the
@@ -137,9 +138,9 @@ func (c *Conn) Ping(payload []byte) {
 	c.sendFrame(session.PingFrame{Payload: append([]byte(nil), payload...), Now: c.system.clock.Now()})
 }
 
-// Pong records a pong frame. A pong that is the client's first frame in a tick bypasses the
-// actor, because idle clients send little else. Further pongs in the same tick count
-// against the rate limit.
+// Pong records a pong frame. If the pong is the client's first frame in the current tick,
+// it bypasses the actor. This is the common case, because idle clients send little else.
+// Further pongs in the same tick count against the rate limit.
 func (c *Conn) Pong(payload []byte) {
 	now := c.system.millis.Load()
 	before := c.seen.Swap(now)
@@ -158,21 +159,21 @@ func (c *Conn) Touch() { c.seen.Store(c.system.millis.Load()) }
 // Fail closes the connection because the client violated the protocol.
 func (c *Conn) Fail(code cause.Code) { c.send(session.Disconnect{Code: code}) }
 
-// Kick closes the connection with the given cause. retryAfter is the average reconnect
-// delay to recommend, to which jitter is applied. If it is 0, the client uses its own
-// backoff.
+// Kick closes the connection with the given cause. The client is advised to wait for
+// retryAfter, with random jitter, before reconnecting. If retryAfter is 0, the client uses
+// its own backoff.
 func (c *Conn) Kick(code cause.Code, retryAfter time.Duration) {
 	c.send(session.Disconnect{Code: code, RetryAfter: retryAfter})
 }
 
-// SocketClosed reports that the socket has closed, and discards the contents of the outbox.
-// It must be the engine's last call. code is the client's close code or cause.PeerLost. It
-// is ignored if the server initiated the close.
+// SocketClosed records that the socket has closed and discards the contents of the outbox.
+// It must be the I/O engine's last call. code is the client's close code or cause.PeerLost.
+// The code is ignored if the server initiated the close.
 func (c *Conn) SocketClosed(code cause.Code) { c.SocketEnded(code, cause.EndUnknown, 0) }
 
-// SocketEnded is like SocketClosed, but takes more detail. end describes how the socket
-// ended if the client sent no close frame. socket is the kernel's id for the socket
-// (SO_COOKIE), or 0.
+// SocketEnded is like SocketClosed, but takes two more arguments. The end argument
+// describes how the socket ended if the client sent no close frame. The socket argument is
+// the kernel's id for the socket (SO_COOKIE), or 0.
 func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	if n := c.out.Abandon(); n > 0 {
 		c.system.recorder.Dropped(ports.DropClosed, n)
@@ -247,8 +248,8 @@ func (c *Conn) handle(e session.Event) {
 	c.step(e)
 }
 
-// handlePanic stops an actor that has panicked. The actor is not restarted, because its socket
-// cannot be.
+// handlePanic stops an actor that has panicked. The actor is not restarted, because its
+// socket cannot be reopened.
 func (c *Conn) handlePanic(reason any, e session.Event) {
 	defer c.recoverPanic() // the cleanup may hit the same bug
 	c.system.logPanic(reason, e)
@@ -278,7 +279,8 @@ func (c *Conn) step(e session.Event) {
 	}
 }
 
-// recordStateChange updates the metrics if the session is no longer in the state before.
+// recordStateChange updates the metrics if the session's state differs from the given
+// earlier state.
 func (c *Conn) recordStateChange(before session.State) {
 	if now := c.session.State(); now != before {
 		at := uint32(c.system.clockMillis()) // truncated, so durations over 49 days wrap around
@@ -345,9 +347,11 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 }
 
 // put queues f for the client. It may be called from any goroutine. If first is true, the
-// caller must flush the socket. If the outbox is full, droppable publications are discarded
-// to make room for a frame of any kind. If the frame still does not fit and may not be
-// dropped, the client is closed as a slow consumer, even if the frame is a reply.
+// caller must flush the socket.
+//
+// If the outbox is full, put makes room by dropping queued publications whose policy allows
+// it. If f still does not fit and may not be dropped, the connection is closed with
+// cause.SlowConsumer. This applies to replies as well as publications.
 func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	limits := c.system.outboxBounds()
 	if first, err = c.out.TryPut(f, limits); err == outbox.ErrOverflow {
@@ -366,8 +370,8 @@ func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	return first, err
 }
 
-// flush flushes the transport from outside the actor. If the transport panics, only this
-// connection is closed.
+// flush flushes the transport. It is for callers outside the connection's actor. If the
+// transport panics, only this connection is closed.
 func (c *Conn) flush() {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -389,7 +393,8 @@ func (c *Conn) reply(m *clientv1.ServerMessage) (flush bool) {
 	return flush
 }
 
-// markEstablished allows direct messages and degradation notices to be sent to the client.
+// markEstablished allows the node to send direct messages and degraded notices to the
+// client.
 func (c *Conn) markEstablished() {
 	c.established.Store(true)
 	if c.system.Degraded() != "" {
@@ -423,7 +428,7 @@ func (c *Conn) join(e session.Join) {
 	t.adjustCount(c, 1)
 	since := e.Since
 	if tail := t.tail.Load(); e.ByServer && tail != nil {
-		since = tail.SnapshotSince(nil).Position // the backend is told now that later publications will be delivered
+		since = tail.SnapshotSince(nil).Position // fix the position now, because the backend is about to be promised all later publications
 	}
 	c.shard.send(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: since, watch: e.Watch, grant: c.issueGrant(e)})
 }
@@ -453,8 +458,8 @@ func (c *Conn) publish(e session.Publish) {
 	}
 }
 
-// close sends a disconnect message, which carries the details that do not fit in a close
-// frame, and then the close frame. The backlog of a slow or unresponsive client is
+// close sends a disconnect message followed by a close frame. The message carries the
+// details that do not fit in a close frame. The backlog of a slow or unresponsive client is
 // discarded, because the client would not read it before the close deadline.
 func (c *Conn) close(e session.Close) {
 	defer c.transport.Finish() // close the socket even if the encoder panics

@@ -34,7 +34,7 @@ type (
 )
 
 // authenticate verifies the client's token and then calls the connect hook, if one is
-// configured. The hook may also accept a client without a token, for example based on a
+// configured. The hook may accept a client that sent no token, for example by checking a
 // cookie.
 func (c *Conn) authenticate(e session.Authenticate) {
 	s := c.system
@@ -69,10 +69,13 @@ func (c *Conn) authenticate(e session.Authenticate) {
 	})
 }
 
-// openSession assigns a session to the connection. It resumes the session in the resume
-// token if the token is valid for this tenant and user, and otherwise creates a new
-// session. A stale token is valid only if this node or the issuing node still has a record
-// of the session. If the issuing node must be queried, a sessionChecked event follows.
+// openSession assigns a session to the connection. If the resume token is valid for this
+// tenant and user, the session that it names is resumed. Otherwise a new session is
+// created.
+//
+// A token older than the resume window is valid only if this node or the issuing node still
+// has a record of the session. If the issuing node must be queried, its response arrives as
+// a sessionChecked event.
 func (c *Conn) openSession(e session.Open) {
 	s := c.system
 	c.user = e.User
@@ -104,9 +107,9 @@ func (c *Conn) parseResumeToken(token string) ports.ResumeState {
 	return state
 }
 
-// assignSession reserves the session in state, or creates a new session if state is empty
-// or no longer valid. It then registers the connection, unless the client must first log in
-// by RPC.
+// assignSession reserves the session that state names. If state is empty or no longer
+// valid, it creates a new session instead. It then registers the connection, unless the
+// client must first log in by RPC.
 func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	s := c.system
 	c.since = s.clock.Now().UnixMilli()
@@ -127,8 +130,8 @@ func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	c.register(e, resumed, state.Node)
 }
 
-// register records a connection in the journal after its session has been assigned. A
-// journalOpened event follows. from is the node that issued the resume token.
+// register records c in the journal once c has been assigned a session. The result arrives
+// as a journalOpened event. The from argument names the node that issued the resume token.
 func (c *Conn) register(e session.Open, resumed bool, from string) {
 	s := c.system
 	c.traceOpen(e, resumed)
@@ -154,9 +157,9 @@ func (c *Conn) handleSessionChecked(e sessionChecked) {
 	}
 }
 
-// handleJournalOpened takes the session over from any older connection on this node or
-// another. The takeover waits for the journal so that a client never loses a working
-// connection to a new one that is then rejected.
+// handleJournalOpened takes the session over from any older connection, on any node. The
+// takeover happens only after the journal has accepted the new connection. Otherwise a
+// client could lose a working connection and then have its new connection rejected.
 func (c *Conn) handleJournalOpened(e journalOpened) {
 	if !c.session.IsOpening() {
 		return // the connection has closed in the meantime
@@ -174,11 +177,11 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	if older != nil {
 		older.send(session.Fenced{})
 	}
-	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) { // check again; a later block will find c in the directory
+	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) { // check again; if the user is blocked later, Block finds c in the directory
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	if c.isApprovalOutdated(e.epoch) { // the client reconnects and is checked again; a later change will find c in the directory
+	if c.isApprovalOutdated(e.epoch) { // the client must reconnect to be approved again; any later change finds c in the directory
 		c.step(session.Opened{ID: e.id, Err: errApprovalOutdated})
 		return
 	}
@@ -209,8 +212,8 @@ func (c *Conn) sessionRef() ports.SessionRef {
 	return ports.SessionRef{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
 }
 
-// scheduleExpiry makes the sweep send an expired event once t has passed. A zero t cancels
-// the event.
+// scheduleExpiry arranges for the timeout sweep to send an expired event once t has passed.
+// A zero t cancels the event.
 func (c *Conn) scheduleExpiry(t time.Time) {
 	if t.IsZero() {
 		c.expires.Store(0)
@@ -225,8 +228,8 @@ func (c *Conn) scheduleExpiry(t time.Time) {
 // session never sees this event.
 type restoreJournalEntry struct{ session.Event }
 
-// RestoreJournal records all open connections in the Journal again, after other nodes have
-// recorded them as lost. It may be called from any goroutine.
+// RestoreJournal records all open connections in the Journal again. Call it after other
+// nodes have recorded the connections as lost. It may be called from any goroutine.
 func (s *System) RestoreJournal() {
 	for _, c := range s.Snapshot() {
 		c.send(restoreJournalEntry{})
@@ -234,7 +237,7 @@ func (s *System) RestoreJournal() {
 }
 
 // restoreJournalEntry records the connection in the journal again. It runs in the actor, so
-// it cannot follow the call to Journal.Closed.
+// it can never run after the call to Journal.Closed.
 func (c *Conn) restoreJournalEntry() {
 	if c.journalHandle == nil || !c.session.IsOpen() {
 		return

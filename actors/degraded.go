@@ -12,13 +12,14 @@ import (
 // immutable.
 type degradation struct {
 	reason string
-	id     uint16                         // distinguishes successive degradations; never 0
+	id     uint16                         // distinguishes successive degraded periods; never 0
 	frames [ports.WireCount]*outbox.Frame // the encoded notice for clients
 }
 
-// degradeNotices holds the state for notifying clients of degradations.
+// degradeNotices holds the state for notifying clients that the node is degraded or has
+// recovered.
 type degradeNotices struct {
-	lastID    uint16                         // id of the latest degradation; owned by the caller of SetDegraded
+	lastID    uint16                         // id of the latest degraded period; owned by the caller of SetDegraded
 	recovered [ports.WireCount]*outbox.Frame // the encoded on:false notice; immutable after newDegradeNotices
 }
 
@@ -28,11 +29,11 @@ func newDegradeNotices(e ports.Encoder) degradeNotices {
 
 // SetDegraded sets whether the node is degraded, that is, unable to deliver messages.
 // reason is a machine-readable word such as "nats". Every client, including clients that
-// connect later, is notified once when the degradation starts and once when it ends. A
-// change of reason counts as a new degradation. While the node is degraded, channels with
-// RefuseDegraded reject commands.
+// connect later, is notified once when the degraded period starts and once when it ends. A
+// change of reason starts a new period. While the node is degraded, channels with the
+// RefuseDegraded policy reject commands.
 //
-// SetDegraded returns immediately, and does nothing if the state is unchanged. Calls must
+// SetDegraded returns immediately. It does nothing if the state is unchanged. Calls must
 // not overlap.
 func (s *System) SetDegraded(on bool, reason string) {
 	current := s.config.degraded.Load()
@@ -70,17 +71,17 @@ func degradedFrames(e ports.Encoder, m *clientv1.Degraded) (frames [ports.WireCo
 	return frames
 }
 
-// Shard messages for degradation notices.
+// Shard messages for notifying clients that the node is degraded or has recovered.
 type (
-	// notifyAll notifies the connections in the table slots under below. The table is
-	// processed from the end. When a connection leaves, the last one takes its slot, so
-	// this order never skips a connection.
+	// notifyAll notifies the connections whose table index is less than the below field.
+	// The table is processed from the end. When a connection leaves, the last connection
+	// takes its slot, so this order never skips a connection.
 	notifyAll struct{ below int }
 	// notifyOne notifies a connection that opened while the node was degraded.
 	notifyOne struct{ conn *Conn }
 )
 
-// notifyAll notifies one slice of connections and schedules the next slice. Connections
+// notifyAll notifies one group of connections and schedules the next group. Connections
 // that open later are handled by Conn.markEstablished.
 func (s *shard) notifyAll(m notifyAll) {
 	s.mu.Lock()
@@ -96,8 +97,8 @@ func (s *shard) notifyAll(m notifyAll) {
 	}
 }
 
-// notifyDegraded sends the node's degradation state to c, unless c already has it. Only the
-// shard actor sends these notices, so a client receives them in order.
+// notifyDegraded notifies c of whether the node is degraded, unless c is already up to
+// date. Only the shard actor sends these notices, so a client receives them in order.
 func (s *shard) notifyDegraded(c *Conn) {
 	if !c.established.Load() {
 		return // the notice must not precede the connected message
@@ -110,8 +111,8 @@ func (s *shard) notifyDegraded(c *Conn) {
 		return
 	}
 	c.degradationID = currentID
-	// Like a ping, the notice may exceed the outbox limit. It is small, and many outboxes
-	// are full when a node is unhealthy.
+	// Like a ping, the notice may exceed the outbox limit. The notice is small, and
+	// outboxes are often full when a node is unhealthy.
 	if first, err := c.out.Put(frames[c.wire.Index()], math.MaxInt); err == nil && first {
 		s.scheduleFlush(c)
 	}

@@ -22,11 +22,11 @@ type directory struct {
 	mu       sync.Mutex
 	sessions map[string]*Conn  // guarded by mu; by session id, which is unique across tenants
 	users    map[userKey]*Conn // guarded by mu; head of a list linked by Conn.nextOfUser
-	// reserved holds the connections that will claim a session once the journal accepts
-	// them, by session id. It is guarded by mu.
+	// reserved maps each session id to the connections that will claim the session once the
+	// journal accepts them. It is guarded by mu.
 	reserved map[string][]*Conn
 
-	blocked map[userKey]int64 // guarded by mu; end of each block, in Unix nanoseconds
+	blocked map[userKey]int64 // guarded by mu; when each user's block expires, in Unix nanoseconds
 
 	// Disconnected sessions are kept until the resume window has passed. departures lists
 	// them in order of disconnection. Both fields are guarded by mu.
@@ -37,11 +37,12 @@ type directory struct {
 // absence describes a session that has no connection on this node.
 type absence struct {
 	at     int64         // time of disconnection, in Unix nanoseconds
-	holder *takeoverRank // the session's current connection; nil if unknown, or the sentinel kicked
+	holder *takeoverRank // the connection that now owns the session; nil if unknown; may be the kicked sentinel
 	user   string        // empty if the session is anonymous or was never connected to this node
 }
 
-// kicked is the sentinel holder of a session that was kicked and must not be resumed.
+// kicked is a sentinel value for absence.holder. It marks a session that was kicked and
+// must not be resumed.
 var kicked = new(takeoverRank)
 
 // departure records when a session lost its connection.
@@ -51,8 +52,8 @@ type departure struct {
 }
 
 // maxResumable limits the number of disconnected sessions in the directory. On overflow,
-// the oldest entry is evicted. If that client then reconnects with a token older than the
-// resume window, it gets a new session.
+// the oldest entry is evicted. If the evicted session's client then reconnects with a token
+// older than the resume window, it gets a new session.
 const maxResumable = 1 << 17
 
 func newDirectory() *directory {
@@ -60,14 +61,14 @@ func newDirectory() *directory {
 		reserved: make(map[string][]*Conn), blocked: make(map[userKey]int64), absent: make(map[sessionKey]absence)}
 }
 
-// expire removes the sessions that disconnected before the given time, and enforces
+// expire removes the sessions that disconnected before the given time. It also enforces
 // maxResumable.
 func (d *directory) expire(before time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n, limit := 0, before.UnixNano()
 	for n < len(d.departures) && (d.departures[n].at < limit || len(d.departures)-n > maxResumable) {
-		if d.absent[d.departures[n].key].at == d.departures[n].at { // skip it if the session has disconnected again since
+		if d.absent[d.departures[n].key].at == d.departures[n].at { // skip the entry if the session has disconnected again in the meantime
 			delete(d.absent, d.departures[n].key)
 		}
 		n++
@@ -77,8 +78,9 @@ func (d *directory) expire(before time.Time) {
 
 // reserve records that c is about to claim the session named in its resume token. It gives
 // c a higher generation than every known connection that owns or has reserved the session.
-// It returns false and records nothing if the session was kicked, or if the token is stale
-// and the session is unknown.
+//
+// If the session was kicked, reserve records nothing and returns false. It does the same if
+// the token is stale and this node has no record of the session.
 func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -100,7 +102,8 @@ func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 	return true
 }
 
-// outrank ensures that c ranks above another connection of the same session.
+// outrank ensures that c takes precedence over the connection of the same session that has
+// the given generation and connect time.
 func (c *Conn) outrank(generation uint64, since int64) {
 	c.generation, c.since = max(c.generation, generation+1), max(c.since, since+1)
 }
@@ -120,11 +123,12 @@ func (d *directory) cancelReservation(c *Conn) {
 }
 
 // claim makes c the owner of its new or reserved session. self is the name of this node.
-// The caller must fence the previous owners: older is the previous local connection or nil,
-// and holder is the node that last took the session over or "".
+// The caller must fence the previous owners. The older result is the previous local
+// connection, or nil. The holder result is the node that last took the session over, or "".
 //
-// If refused is not zero, c was not added. The cause is cause.Kicked if the session has
-// been kicked, or cause.Replaced if a newer connection on any node claimed it first.
+// If refused is not zero, c was not added. Its value is cause.Kicked if the session has
+// been kicked, or cause.Replaced if a newer connection on any node claimed the session
+// first.
 func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, refused cause.Code) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -230,7 +234,7 @@ func (d *directory) session(tenant, id string) *Conn {
 	return nil
 }
 
-// hasRecent reports whether a session is connected to this node or disconnected from it
+// hasRecent reports whether the session is connected to this node or was connected to it
 // within the resume window.
 func (d *directory) hasRecent(tenant, id string) bool {
 	d.mu.Lock()
@@ -242,7 +246,7 @@ func (d *directory) hasRecent(tenant, id string) bool {
 	return left && absent.holder != kicked
 }
 
-// userConns returns every connection of a user.
+// userConns returns all connections of the given user.
 func (d *directory) userConns(tenant, user string) (conns []*Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

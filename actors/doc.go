@@ -20,10 +20,10 @@
 //   - A Conn is one connection. Its actor, protocol state and outbox share one allocation.
 //   - A session is an identity that survives reconnects. A client resumes it with a resume
 //     token.
-//   - The generation numbers the successive connections of a session.
+//   - The generation is a counter that increases with each new connection of a session.
 //   - In a takeover, a newer connection becomes the owner of a session and the older
-//     connections are fenced.
-//   - A connection is superseded if it was asked to move and has then been fenced. It keeps
+//     connections are fenced, which means that they can no longer act for the session.
+//   - A connection is superseded if it was asked to move and was then fenced. It keeps
 //     delivering publications until it closes.
 //
 // Channels:
@@ -31,11 +31,11 @@
 //   - A topic is the node's entry for one channel. It lists the channel's subscribers by
 //     shard.
 //   - A shard is an actor that owns the subscriber lists for a subset of the connections.
-//   - A view is an additional topic for subscribers that use a filter or start at the
-//     newest publication.
+//   - A view is an additional topic for the same channel. It serves subscribers that use a
+//     filter or start at the newest publication.
 //   - A tail holds the current position of a channel with history. Its hot buffer holds the
 //     most recent publications.
-//   - Recovery sends a resubscribing client the publications that it missed.
+//   - During recovery, a resubscribing client receives the publications that it missed.
 //   - A loss is a range of publications that this node missed and cannot retrieve.
 //   - A node is degraded while it cannot deliver messages.
 //
@@ -52,7 +52,7 @@
 //
 // The package starts no goroutines itself. Its code runs in these contexts:
 //
-//   - A connection's actor runs on whichever goroutine sends it an event, and handles one
+//   - A connection's actor runs on whichever goroutine sends it an event. It handles one
 //     event at a time (see package mailbox). It owns the protocol state and the list of
 //     acquired topics. It never blocks.
 //   - A shard's actor runs on protoactor's default dispatcher, on a goroutine that exits
@@ -62,8 +62,9 @@
 //     Its last call is SocketEnded.
 //   - The broker's dispatchers call System.Deliver, Lost, DeliverUser and DeliverSession.
 //     Deliver and Lost may block if a shard is behind.
-//   - The presence service calls System.PresenceChanged, which may also block, and
-//     completes Presence.Members requests. It uses a single goroutine for each channel.
+//   - The presence service calls System.PresenceChanged, which may block too. The service
+//     also completes Presence.Members requests. It uses a single goroutine for each
+//     channel.
 //   - Calls to System.SetDegraded must not overlap, and only one goroutine may call
 //     System.Tick. Any goroutine may call Conn.Move and System.HandleTakeover.
 //
@@ -83,11 +84,11 @@
 //   - A connection's replies are sent in the order in which they were produced.
 //   - The subscribed message precedes all publications of the channel, and unsubscribed
 //     follows the last one. In between, the client receives every publication that reaches
-//     this node, in order, or it is disconnected. A slow policy other than SlowDisconnect
-//     may drop publications, but never reorders them.
-//   - On a channel with history, publications follow the position in subscribed without
-//     gaps. If publications are lost, the node first sends an unsolicited subscribed
-//     message that reports the gap.
+//     this node, in order. A client that cannot keep up is disconnected. A slow policy
+//     other than SlowDisconnect may drop publications, but never reorders them.
+//   - On a channel with history, publications start after the position in the subscribed
+//     message and have no gaps. If publications are lost, the node first sends an
+//     unsolicited subscribed message that reports the gap.
 //   - Every client is notified when the node becomes degraded or recovers. It receives each
 //     notification once, in order.
 //   - Only errors and pongs may precede the connected message.

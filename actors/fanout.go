@@ -6,9 +6,10 @@ import (
 	"hawser/actors/outbox"
 )
 
-// fanout is the state of a sliced fan-out, which is used when a channel has more
-// subscribers in a shard than fit in one slice. The shard also sends it to itself as a
-// message to schedule the next slice after the messages already in its mailbox.
+// fanout is the state of a sliced fan-out, which serves a channel's subscribers in
+// fixed-size groups called slices. It is used when a shard has too many subscribers for one
+// slice. To schedule the next slice, the shard sends the fanout to itself as a message,
+// behind the messages already in its mailbox.
 //
 // The work proceeds in rounds. Each round takes a batch of waiting publications and
 // delivers the whole batch to one slice after another. A burst therefore still needs only
@@ -52,13 +53,13 @@ func (s *shard) startDelivery(d *delivery) {
 		s.fanouts[d.topic] = f
 		s.send(f)
 	}
-	f.waiting = append(f.waiting, tally{delivery: d}) // d keeps its credit, so maxBacklog bounds this list
+	f.waiting = append(f.waiting, tally{delivery: d}) // d still counts against maxBacklog, which bounds this list
 }
 
 // serveSlice delivers the current batch to one slice of subscribers and schedules the next
 // slice.
 func (s *shard) serveSlice(f *fanout) {
-	defer s.continueFanout(f) // also after a panic, or the channel would stall forever
+	defer s.continueFanout(f) // continue even after a panic, or the channel would stall forever
 	if len(f.batch) == 0 {
 		f.batch, f.waiting = f.nextBatch()
 	}
@@ -84,8 +85,8 @@ func (s *shard) continueFanout(f *fanout) {
 	}
 }
 
-// finishPending completes all fan-outs and flushes when the shard stops, because messages
-// that the shard sends to itself would no longer arrive.
+// finishPending completes all fan-outs and flushes. It is called when the shard stops,
+// because the shard can then no longer schedule work by sending messages to itself.
 func (s *shard) finishPending() {
 	s.stopping = true
 	for topic, f := range s.fanouts {
@@ -98,9 +99,9 @@ func (s *shard) finishPending() {
 	}
 }
 
-// nextBatch splits the next batch off the waiting publications. A batch is limited to one
-// write and to about a quarter of an outbox (see shard.countBurst). It never extends past
-// the oldest late join.
+// nextBatch splits the waiting publications into the next batch and the rest. A batch must
+// fit in one write and in about a quarter of an outbox (see shard.countBurst). It ends no
+// later than the point at which the oldest late joiner subscribed.
 func (f *fanout) nextBatch() (batch, rest []tally) {
 	limit := min(len(f.waiting), outbox.MaxBatch)
 	if len(f.late) > 0 {
@@ -124,8 +125,9 @@ func (d *delivery) size() (bytes int) {
 	return bytes
 }
 
-// endRound records the batch's deliveries and returns its credits. It then lists the late
-// joiners that have no more publications to skip.
+// endRound records the batch's deliveries and releases their slots in the shard's backlog.
+// It then moves each late joiner that has no more publications to skip into the subscriber
+// list.
 func (f *fanout) endRound() {
 	for i := range f.batch {
 		f.shard.finishDelivery(&f.batch[i])
@@ -156,8 +158,8 @@ func (f *fanout) listLateJoiner(c *Conn) {
 	here.conns = append(here.conns, c)
 }
 
-// remove removes a subscriber. It keeps the list partitioned at f.next, so that exactly the
-// subscribers before that index have received the batch.
+// remove removes c from the subscribers. It keeps the list partitioned at f.next, so that
+// the subscribers before that index have received the batch and the others have not.
 func (f *fanout) remove(c *Conn, index int32) {
 	if index == notListed {
 		f.late = slices.DeleteFunc(f.late, func(l lateJoiner) bool { return l.conn == c })

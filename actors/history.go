@@ -19,7 +19,7 @@ func (c *Conn) readHistory(e session.ReadHistory) {
 }
 
 // cachedPage serves a history query from the channel's hot buffer. It returns nil if the
-// buffer does not cover the query.
+// buffer does not hold the requested range.
 func (ts *topics) cachedPage(key channelKey, q *clientv1.GetHistory) *clientv1.History {
 	t := ts.find(key)
 	if t == nil || q.Since == nil {

@@ -10,8 +10,8 @@ import (
 	"hawser/proto/names"
 )
 
-// ConnState is a snapshot of a connection, for diagnosing why a client receives no
-// messages.
+// ConnState is a snapshot of a connection. It helps to diagnose why a client is not
+// receiving messages.
 type ConnState struct {
 	Channels    []string // channels with live delivery, sorted
 	CatchingUp  []string // channels that are still recovering from history, sorted
@@ -25,9 +25,9 @@ type stateQuery struct {
 	result chan<- ConnState // has capacity 1
 }
 
-// Inspect returns the state of a session's connection. ok is false if the session is not
-// connected to this node. Inspect blocks until the shard has processed the messages ahead
-// of the request.
+// Inspect returns the state of the given session's connection. ok is false if the session
+// is not connected to this node. Inspect blocks until the shard has processed the messages
+// ahead of the request.
 func (s *System) Inspect(tenant, session string) (state ConnState, ok bool) {
 	c := s.directory.session(tenant, session)
 	if c == nil {
@@ -59,9 +59,10 @@ func (s *shard) reportState(m stateQuery) {
 	m.result <- state
 }
 
-// Listeners returns the number of local subscribers of a channel, including those that are
-// still recovering. at is this node's position in the channel. It is nil if the channel has
-// no history or the node is not subscribed to it.
+// Listeners returns the number of local subscribers of the given channel, including
+// subscribers that are still recovering. It also returns this node's position in the
+// channel. The position is nil if the channel has no history or the node is not subscribed
+// to it.
 func (s *System) Listeners(tenant, channel string) (n int, at *clientv1.Position) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
@@ -83,8 +84,9 @@ func (c *Conn) recordDrops(l outbox.Losses) {
 	}
 }
 
-// ShardBacklog returns the number of publications waiting for a shard, and the limit.
-// Shards are numbered from 0. If the shard does not exist, both results are 0.
+// ShardBacklog returns the number of publications waiting for the given shard, along with
+// the maximum number allowed. Shards are numbered from 0. If the shard does not exist, both
+// results are 0.
 func (s *System) ShardBacklog(number int) (waiting, limit int) {
 	if number < 0 || number >= len(s.shards) {
 		return 0, 0
@@ -99,10 +101,10 @@ type ChannelCount struct {
 	Subscribers int
 }
 
-// Channels returns up to limit of a tenant's channels that match a pattern and have local
-// subscribers. The result is sorted by name and starts after the name after. more reports
-// whether the result was truncated. Channels scans every channel on the node, which takes
-// about 10 ms per 100,000 channels.
+// Channels returns the tenant's channels that match pattern and have local subscribers,
+// sorted by name. The result contains at most limit channels, all of which sort after the
+// given name. The more result reports whether the list was truncated. Channels scans every
+// channel on the node, which takes about 10 ms per 100,000 channels.
 func (s *System) Channels(tenant, pattern, after string, limit int) (found []ChannelCount, more bool) {
 	s.topics.mu.RLock()
 	for key, t := range s.topics.byKey {
@@ -135,8 +137,8 @@ type BusyChannel struct {
 }
 
 // Busiest returns up to limit channels, ordered by publication rate and then by number of
-// subscribers. An empty tenant selects all tenants. It scans every channel on the node,
-// which takes about 10 ms per 100,000 channels.
+// subscribers. An empty tenant selects all tenants. Busiest scans every channel on the
+// node, which takes about 10 ms per 100,000 channels.
 func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 	now := s.millis.Load()
 	s.topics.mu.RLock()

@@ -6,9 +6,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// Block rejects a user's connections until the given time. It closes the user's connections
-// on this node with cause.Forbidden and returns their number. A time in the past lifts the
-// block.
+// Block rejects new connections from the user until the given time. It closes the user's
+// existing connections on this node with cause.Forbidden and returns how many it closed. A
+// time in the past lifts the block.
 func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 	for _, c := range s.directory.block(userKey{tenant, user}, until, s.clock.Now()) {
 		c.Kick(cause.Forbidden, 0)
@@ -17,8 +17,9 @@ func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 	return sessions
 }
 
-// block records or lifts a block, and returns the connections to close. A connection that
-// is opening concurrently checks isBlocked after it has claimed its session.
+// block records or lifts a block on the user and returns the connections to close. A
+// connection that is opening at the same time is not missed, because it calls isBlocked
+// after claiming its session.
 func (d *directory) block(user userKey, until, now time.Time) (conns []*Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -33,7 +34,7 @@ func (d *directory) block(user userKey, until, now time.Time) (conns []*Conn) {
 	return conns
 }
 
-// isBlocked reports whether a user is blocked. Anonymous clients are never blocked.
+// isBlocked reports whether the given user is blocked. Anonymous clients are never blocked.
 func (d *directory) isBlocked(tenant, user string, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

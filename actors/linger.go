@@ -1,24 +1,24 @@
 package actors
 
-// maxLingering limits the number of channels that are kept without subscribers. On
-// overflow, the oldest is released, and its returning clients then need a Broker.Subscribe
-// and a Broker.Fetch. A lingering channel takes about 1 KB plus its hot buffer, the same as
-// when it had subscribers.
+// maxLingering limits the number of channels that are kept after their last subscriber has
+// left. On overflow, the oldest channel is released. Clients that return to that channel
+// then need a Broker.Subscribe and a Broker.Fetch. A lingering channel takes about 1 KB
+// plus its hot buffer, the same as when it had subscribers.
 const maxLingering = 1 << 17
 
-// lingerQueue holds topics for a while after their last subscriber has left. If many
-// clients disconnect at once, their hot buffers are therefore still available when they
-// return. It is guarded by topics.mu.
+// lingerQueue keeps topics for a while after their last subscriber has left. If many
+// clients disconnect at the same time, the hot buffers are therefore still available when
+// the clients return. The queue is guarded by topics.mu.
 type lingerQueue struct {
 	wait  uint32 // how long a topic is kept, in milliseconds; 0 disables lingering
 	limit int    // maximum number of topics
 	queue []idleTopic
 }
 
-// idleTopic is an entry in the linger queue. It stays in the queue if the topic gains a
-// subscriber. When the entry is due, it is discarded if the topic is in use, and requeued
-// if the topic has not been idle long enough. A topic thus has at most one entry and
-// lingers for at most twice the configured time.
+// idleTopic is an entry in the linger queue. It stays in the queue even if the topic gains
+// a subscriber. When the entry expires, it is discarded if the topic is in use. If the
+// topic is idle but has not been idle long enough, the entry is requeued. A topic thus has
+// at most one entry and lingers for at most twice the configured time.
 type idleTopic struct {
 	topic *topic
 	since uint32 // System.millis

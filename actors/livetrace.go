@@ -27,7 +27,7 @@ func (s *System) activeTraces() []ports.LiveTrace {
 	return nil
 }
 
-// emitTrace sends an event to every live trace whose target matches it.
+// emitTrace sends h to every live trace whose target matches the event.
 func (s *System) emitTrace(h ports.TraceEvent) {
 	for _, f := range s.activeTraces() {
 		if f.Matches(&h) {
@@ -97,7 +97,8 @@ func (s *shard) traceDelivery(t *tally) {
 	}
 }
 
-// deliveryEventFor adapts the delivery event h to a single subscriber.
+// deliveryEventFor returns a version of the delivery event h that describes only the
+// subscriber c.
 func (s *shard) deliveryEventFor(c *Conn, h ports.TraceEvent) ports.TraceEvent {
 	h.SessionRef, _ = s.system.directory.sessionRef(c)
 	h.Reached, h.Missed = 1, 0
@@ -125,11 +126,12 @@ type DeliveryStats struct {
 	// Known is true if the publication is still in the hot buffer. Otherwise the counts are
 	// meaningless.
 	Known           bool
-	Reached, Missed int // numbers of subscribers that did and did not receive it live
+	Reached, Missed int // numbers of subscribers that did and did not receive the live publication
 	Filtered        int // number of subscribers whose filter excluded it
 }
 
-// DeliveryStatsOf returns this node's delivery counts for a publication on a channel with history.
+// DeliveryStatsOf returns this node's delivery counts for the publication with the given
+// seq. The channel must have history.
 func (s *System) DeliveryStatsOf(tenant, channel string, seq uint64) (f DeliveryStats) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {

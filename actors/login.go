@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// A login is renewed in the last quarter of its lifetime, but no more than
+	// A login is renewed in the last quarter of its lifetime, but no earlier than
 	// maxRenewalLead before it expires.
 	maxRenewalLead = 10 * time.Second
 	// minRenewalTime is the minimum time allowed for a renewal, even if the login expires
@@ -21,15 +21,15 @@ const (
 	minRenewalTime = time.Second
 )
 
-// logins holds the handshakes of connections that the connect hook accepted without a token
-// and for a limited time. Such a client cannot send a refresh, so the node repeats the hook
-// request on its behalf. Other connections have no entry.
+// logins holds the handshakes of clients that sent no token and that the connect hook
+// accepted for a limited time. Such a client cannot send a refresh, so the node repeats the
+// hook request on its behalf. Other connections have no entry.
 type logins struct {
 	count  atomic.Int64 // len(byConn)
 	mu     sync.Mutex
 	byConn map[*Conn]*login // guarded by mu
 
-	invalidations invalidations // covers all logins in progress, including those by token or RPC
+	invalidations invalidations // applies to all logins in progress, including logins by token or RPC
 }
 
 // login is the state of a renewable login. It is owned by the connection's actor.
@@ -43,14 +43,14 @@ type login struct {
 
 // These login events are handled by Conn and never reach the session.
 type (
-	// loggedIn carries the connect hook's response for a client without a token.
+	// loggedIn carries the connect hook's response for a client that sent no token.
 	loggedIn struct {
 		session.Verified
 		request ports.LoginRequest
 	}
 	// expired reports that the time in Conn.expires has passed.
 	expired struct{ session.Event }
-	// renewed reports that the backend has approved a login and its subscriptions again.
+	// renewed reports that the backend has reapproved a login and its subscriptions.
 	renewed struct {
 		session.Event
 		identity ports.Identity
@@ -101,7 +101,7 @@ func (c *Conn) beginLogin(e loggedIn) {
 func (c *Conn) extendLogin(id ports.Identity) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
-	case l.attempts == 1 && c.isApprovalOutdated(l.epoch): // retry once, as requestApproval does
+	case l.attempts == 1 && c.isApprovalOutdated(l.epoch): // retry once, like requestApproval
 		c.renewLogin(l)
 	default:
 		l.identity, l.renewing, l.attempts = id, false, 0
@@ -110,8 +110,9 @@ func (c *Conn) extendLogin(id ports.Identity) {
 	}
 }
 
-// setExpiry sets the time at which the connection expires. If the time comes from a token
-// or the backend API instead of the connect hook, automatic renewal stops.
+// setExpiry sets the time at which the connection expires. Automatic renewal stops unless
+// the time comes from the connect hook. Other possible sources are a token and the backend
+// API.
 func (c *Conn) setExpiry(t time.Time) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
@@ -141,7 +142,7 @@ func (c *Conn) handleExpiry() {
 }
 
 // renewLogin repeats the hook requests that a new connection would trigger. It sends a
-// renewed event only if the client would be granted the same access. Otherwise the
+// renewed event only if the hooks grant the client the same access as before. Otherwise the
 // connection expires and the client reconnects with its current cookie.
 func (c *Conn) renewLogin(l *login) {
 	s, request, before := c.system, l.request, l.identity

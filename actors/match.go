@@ -70,8 +70,8 @@ func (s *search) scanPage(h *clientv1.History, limit uint32) {
 	}
 }
 
-// findMatch searches for the newest matching publication with a seq greater than after, up
-// to and including the position end.
+// findMatch searches for the newest publication that matches v's filter. It considers only
+// the publications in the range (after, end].
 func (s *System) findMatch(v *topic, after uint64, end *clientv1.Position, done func(*clientv1.Publication, error)) {
 	before := &clientv1.Position{Incarnation: end.GetIncarnation(), Seq: end.GetSeq() + 1}
 	(&search{broker: s.broker, view: v, after: after, done: done}).readBefore(before, firstSearchPage)
@@ -148,14 +148,14 @@ func (s *shard) resumeAfterSearch(m matchSearched) {
 	}
 }
 
-// resyncMatch implements resyncLatest for a view with a filter. It delivers the newest
-// match among the lost publications.
+// resyncMatch implements resyncLatest for a view that has a filter. It delivers the newest
+// lost publication that matches the filter.
 func (s *System) resyncMatch(v *topic, loss *recent.Item) {
 	if v.view.resyncing.Load() == 0 {
 		v.view.completeTo = loss.LostAfter
 	}
-	// If an earlier resync is still running, this one supersedes it and must cover its
-	// range too.
+	// If an earlier resync is still running, the new resync replaces it and must search the
+	// earlier range as well.
 	v.view.completeTo = min(v.view.completeTo, loss.LostAfter)
 	s.sendPosition(v, loss, &clientv1.Position{Incarnation: loss.Position.GetIncarnation(), Seq: v.view.completeTo})
 	v.view.resyncing.Add(int32(len(s.shards)))

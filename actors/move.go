@@ -26,13 +26,13 @@ type pendingMove struct {
 const moveResendInterval = 2 * time.Second
 
 // Move asks the client to reconnect to another node. The connection works normally until a
-// newer connection takes over the session. After that it only delivers publications. The
-// client closes it when the move is complete. Otherwise the node closes it after
-// m.WithinMs, with a precision of Config.TickInterval. The close cause is cause.Moved in
-// both cases.
+// newer connection takes over the session. After that, it only delivers publications. The
+// client closes the old connection when the move is complete. Otherwise the node closes it
+// after m.WithinMs milliseconds, give or take Config.TickInterval. The close cause is
+// cause.Moved in both cases.
 //
 // A second call replaces the first request. Move does nothing if the session is not open
-// yet. It may be called from any goroutine, and m must not be modified afterward.
+// yet. It may be called from any goroutine. The caller must not modify m afterward.
 func (c *Conn) Move(m *clientv1.Move) { c.send(session.Move{Move: c.adaptMove(m)}) }
 
 // Invite is like Move, but the client may decline. The connection stays open if the client
@@ -42,8 +42,9 @@ func (c *Conn) Invite(m *clientv1.Move) { c.send(session.Move{Move: c.adaptMove(
 // KeepsURL reports whether the client must move by reconnecting to its original URL.
 func (c *Conn) KeepsURL() bool { return c.keepsURL }
 
-// adaptMove returns m, or a copy without the URL if the client must keep its own URL. It
-// does not modify m, which other connections may share.
+// adaptMove returns a copy of m without its URL if the client must reconnect to its
+// original URL. Otherwise it returns m. It never modifies m, which other connections may
+// share.
 func (c *Conn) adaptMove(m *clientv1.Move) *clientv1.Move {
 	if !c.keepsURL {
 		return m
@@ -59,8 +60,8 @@ func (c *Conn) Moving() bool {
 	return moving
 }
 
-// awaitMove records the deadline for c's move. The connection's actor calls it, so it
-// always runs before the detach message that removes the entry.
+// awaitMove records the deadline for c's move. It is called by the connection's actor and
+// therefore always runs before the shard's detach message removes the entry.
 func (s *shard) awaitMove(c *Conn, e session.AwaitMove) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,8 +98,9 @@ func (s *shard) findOverdue(millis int64) {
 	slices.SortFunc(s.actions[begin:], func(a, b sweepAction) int { return cmp.Compare(a.conn.slot, b.conn.slot) })
 }
 
-// Disconnect is like Kick, but also gives the client a URL for its next connection attempt
-// only. A drain uses it for clients that ignored their move requests.
+// Disconnect is like Kick, but also sends the client a URL. The client uses that URL only
+// for its next connection attempt. A drain calls Disconnect for clients that ignored their
+// move requests.
 func (c *Conn) Disconnect(code cause.Code, retryAfter time.Duration, url string) {
 	c.send(session.Disconnect{Code: code, RetryAfter: retryAfter, URL: url})
 }
@@ -112,8 +114,9 @@ func (c *Conn) Cause() (code cause.Code, ended bool) {
 	return c.session.Cause(), true // the session is immutable once the actor has stopped
 }
 
-// rejectResume closes c and returns true if Deps.RejectsResume rejects the session in
-// state. The session is left unchanged, so a moving client keeps its previous connection.
+// rejectResume closes c and returns true if Deps.RejectsResume rejects the session that
+// state names. The session is left unchanged, so a moving client keeps its previous
+// connection.
 func (c *Conn) rejectResume(state ports.ResumeState) bool {
 	s := c.system
 	if state.Session == "" || s.rejectsResume == nil ||

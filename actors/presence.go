@@ -35,7 +35,7 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv
 		return
 	}
 	messages := make([]*clientv1.ServerMessage, 0, len(joined)+len(left))
-	for _, m := range left { // send leaves first, so that a member that is replaced ends up present
+	for _, m := range left { // send leave events first, so that a replaced member ends up present
 		messages = append(messages, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: channel, Member: m}}})
 	}
 	for _, m := range joined {
@@ -132,8 +132,8 @@ func (c *Conn) slotOf(t *topic) *topicSlot {
 	return nil
 }
 
-// replyPresence sends the reply to a presence command, in order with the join and leave
-// events.
+// replyPresence sends the reply to a presence command, preserving its order relative to the
+// join and leave events.
 func (s *shard) replyPresence(m membersRead) {
 	m.conn.send(session.PresenceRead{})
 	if m.err != nil {
@@ -147,8 +147,8 @@ func (s *shard) replyPresence(m membersRead) {
 	}
 }
 
-// enterPresence adds c's session to the members of a channel. If channel is empty, it adds
-// the session to its user's sessions instead.
+// enterPresence adds c's session to the members of the given channel. If channel is empty,
+// it adds the session to the user's list of sessions instead.
 func (c *Conn) enterPresence(channel string, claims []byte) {
 	if p := c.system.presence; p != nil {
 		p.Enter(c.tenant, channel, c.sessionID, c.user, claims, c.generation)
@@ -177,8 +177,8 @@ func (c *Conn) readPresence(e session.ReadPresence) {
 // isFinalCause reports whether a session that closed with this cause will not be resumed.
 func isFinalCause(code cause.Code) bool { return code == cause.ClientClosed || code == cause.Kicked }
 
-// Evict closes a session's connection with cause.SessionLimit, because its user has too
-// many newer sessions. It may be called from any goroutine.
+// Evict closes the given session's connection with cause.SessionLimit. It is called when
+// the session's user has too many newer sessions. It may be called from any goroutine.
 func (s *System) Evict(tenant, session string) {
 	if c := s.directory.session(tenant, session); c != nil {
 		c.Kick(cause.SessionLimit, 0)

@@ -11,25 +11,26 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// maxFetches limits the broker requests for one join. On a very busy channel, the hot
-// buffer may have moved past the fetched range by the time each response arrives. At the
-// limit, the client receives recovered:false.
+// maxFetches limits the number of broker requests for one join. On a very busy channel, the
+// hot buffer may have moved past the fetched range by the time each response arrives. When
+// the limit is reached, the client receives recovered:false.
 const maxFetches = 3
 
-// recovery is the state of a join to a channel with history. While it waits for the broker,
-// the connection is not in the subscriber list. Publications that arrive during that time
-// are taken from the tail or fetched with another request.
+// recovery is the state of a client that is joining a channel with history. While the
+// recovery waits for the broker, the connection is not in the subscriber list. Publications
+// that arrive during that time are taken from the hot buffer or fetched with another
+// request.
 type recovery struct {
 	// Immutable.
 	join
 	tail *recent.Tail
 
 	// Owned by the shard actor.
-	at            *clientv1.Position // the position that frames extends to
+	at            *clientv1.Position // the position after the last publication in frames
 	frames        []*outbox.Frame
 	bytes         int
 	fetches       int
-	fetchedTo     *clientv1.Position    // the channel's position at the last fetch, which the result covers
+	fetchedTo     *clientv1.Position    // the channel's position at the last fetch; the result reaches at least this far
 	match         *clientv1.Publication // see joinAtMatch
 	unrecoverable bool                  // the broker could not recover from the client's position
 }
@@ -84,7 +85,7 @@ func (s *shard) handleFetchResult(m fetchResult) {
 			s.fetch(r)
 			return
 		}
-		if s.removeRecovery(r); now.Coverage == recent.Buffered || now.Coverage == recent.Ahead { // the broker has confirmed a position ahead of this node
+		if s.removeRecovery(r); now.Coverage == recent.Buffered || now.Coverage == recent.Ahead { // Ahead is fine here, because the broker has confirmed the position
 			s.completeRecovery(r, now)
 		} else {
 			s.joinWithoutRecovery(r, now)
@@ -94,7 +95,7 @@ func (s *shard) handleFetchResult(m fetchResult) {
 	s.removeRecovery(r)
 	if m.err == nil {
 		r.at, r.frames, r.unrecoverable = r.since, nil, !m.recovered
-		if now := r.tail.SnapshotSince(r.since); now.Coverage == recent.Buffered { // the hot buffer now covers the position
+		if now := r.tail.SnapshotSince(r.since); now.Coverage == recent.Buffered { // the hot buffer now reaches back to the client's position
 			s.completeRecovery(r, now)
 		} else {
 			s.joinWithoutRecovery(r, now)
@@ -155,9 +156,9 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 	return true
 }
 
-// completeRecovery queues the missed publications from r.frames and now.Missed, and adds
-// the client to the subscribers. If the publications do not all fit in the outbox, none of
-// them are sent.
+// completeRecovery queues the missed publications from r.frames and now.Missed, and then
+// adds the client to the subscribers. If the publications do not all fit in the outbox,
+// none of them are sent.
 func (s *shard) completeRecovery(r *recovery, now recent.Snapshot) {
 	requested := r.grant == "" // a new server-side subscription has nothing to recover
 	frames := append(make([]*outbox.Frame, 0, 2+len(r.frames)+len(now.Missed)), s.subscribedFrame(r, r.since, requested))
@@ -192,9 +193,9 @@ func (s *shard) countRecovered(r *recovery) {
 	s.system.recorder.Recovered(how)
 }
 
-// joinWithoutRecovery adds a subscriber at the channel's current position, and reports a
-// gap if the client requested recovery. A client that is ahead of this node keeps its own
-// position, because live delivery will bring the publications after it.
+// joinWithoutRecovery adds a subscriber at the channel's current position. It reports a gap
+// if the client requested recovery. A client that is ahead of this node keeps its own
+// position, because it will receive the later publications through live delivery.
 func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
 	position, m := now.Position, recent.Mark{Serial: now.Serial}
 	ahead := !r.unrecoverable && r.since.GetIncarnation() == position.Incarnation && r.since.GetSeq() > position.Seq
@@ -213,7 +214,7 @@ func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
 type progress struct {
 	sent  atomic.Uint64         // serial number of the last item sent to the shard; written by Deliver
 	done  uint64                // serial number of the last item processed; owned by the shard actor
-	marks map[*Conn]recent.Mark // marks of new subscribers; owned by the shard actor; nil if empty
+	marks map[*Conn]recent.Mark // items that new subscribers already received; owned by the shard actor; nil if empty
 }
 
 // inFlight reports whether the shard may still receive items up to the given serial number.
@@ -222,8 +223,9 @@ func (t *topic) inFlight(shard int, serial uint64) bool {
 	return !t.tail.Load().IsSent(serial) || p.sent.Load() > p.done
 }
 
-// listWithMark adds the client to the topic's subscribers. If items that the client already
-// has may still reach this shard, it stores m so that they are skipped.
+// listWithMark adds the client to the topic's subscribers. The mark m identifies the items
+// that the client has already received. If any of them may still reach this shard, m is
+// stored so that the shard can skip them.
 func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 	if r.topic.inFlight(s.number, m.Serial) || m.Seq > 0 || r.topic.isLatest() && r.topic.view.resyncing.Load() > 0 {
 		p := &r.topic.progress[s.number]
@@ -236,8 +238,8 @@ func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 	s.watchIfRequested(r.join)
 }
 
-// alreadyReceived reports whether c received an item when it joined. It removes c's mark at
-// the first item that the mark does not cover.
+// alreadyReceived reports whether c received the given item when it joined. Once an item
+// arrives that c has not received, c's mark is no longer needed and is removed.
 func (s *shard) alreadyReceived(c *Conn, t *topic, it *recent.Item) bool {
 	p := &t.progress[s.number]
 	m, marked := p.marks[c]
@@ -270,7 +272,7 @@ func (s *shard) putExtra(c *Conn, frames []*outbox.Frame) (fits bool) {
 	if first {
 		s.scheduleFlush(c)
 	}
-	return err != outbox.ErrOverflow // a sealed outbox discards these frames like any others
+	return err != outbox.ErrOverflow // not an overflow if the outbox is sealed, because it then discards all frames
 }
 
 // frameOf returns a buffered publication encoded in the format w. The encoding is cached
@@ -287,7 +289,8 @@ func (s *System) frameOf(t *topic, it *recent.Item, w ports.Wire) *outbox.Frame 
 	return f
 }
 
-// updateHotCache records the size of a tail and enforces the limit on all hot buffers.
+// updateHotCache records the size of t's hot buffer and enforces the limit on the total
+// size of all hot buffers.
 func (s *System) updateHotCache(t *recent.Tail, fresh bool) {
 	if evicted := s.hot.Update(t, fresh, s.millis.Load()); evicted > 0 {
 		s.recorder.HotEvicted(evicted)

@@ -6,8 +6,9 @@ import (
 )
 
 // needsLogin reports whether a service must authenticate c before its session opens. Until
-// then, c does not appear in the journal, the directory or presence, and does not replace
-// an older connection of its session. Config.ConnectTimeout also continues to apply.
+// it is authenticated, c does not appear in the journal, the directory or presence lists.
+// Nor does it replace an older connection of its session. Config.ConnectTimeout continues
+// to apply.
 func (c *Conn) needsLogin() bool {
 	return c.user == "" && c.system.router != nil && c.system.router.Authenticates()
 }
@@ -18,7 +19,7 @@ func (c *Conn) sendChallenge(e session.Challenge) (flush bool) {
 	return flush
 }
 
-// registerLogin opens the session of a connection that a service has authenticated.
+// registerLogin opens c's session after a service has authenticated c.
 func (c *Conn) registerLogin(e session.Register) {
 	s := c.system
 	s.directory.mu.Lock()

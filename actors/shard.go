@@ -16,9 +16,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// maxBacklog limits the publications that may wait for one shard. At the limit, the
-// broker's dispatcher blocks in Deliver and its own bounded queue fills up. NATS then drops
-// messages, which the broker counts as slow consumer drops.
+// maxBacklog limits the number of publications that may be queued for one shard. At the
+// limit, the broker's dispatcher blocks in Deliver, and the dispatcher's bounded queue
+// fills up. NATS then drops messages, which the broker counts as slow consumer drops.
 const maxBacklog = 1024
 
 // Basic shard messages. The shard also receives *delivery and the messages declared in
@@ -46,14 +46,15 @@ type (
 	flush        struct{}
 )
 
-// sliceConns is the number of connections that a shard serves before it handles its next
-// message. A slice takes a few milliseconds if each connection needs a system call. Joins,
-// replies, pings and other channels are handled between slices.
+// sliceConns is the size of a slice, the group of connections that a shard serves before it
+// handles its next message. A slice takes a few milliseconds if each connection needs a
+// system call. Joins, replies, pings and other channels are handled between slices.
 const sliceConns = 1024
 
-// Ping frames contain a timestamp, and pingsPerFrame pings share one frame. probeRate is
-// the maximum number of pings per second that a node sends only to measure round-trip
-// times. Comparing releases requires 25 samples per second.
+// Ping frames contain a timestamp, so one frame is reused for at most pingsPerFrame pings.
+// probeRate limits the extra pings per second that a node sends to measure round-trip
+// times. It leaves a margin above the 25 samples per second that are needed to compare two
+// releases.
 const pingsPerFrame, probeRate = 64, 128
 
 // delivery carries a publication or a position notice to the subscribers in a shard.
@@ -84,7 +85,7 @@ type shard struct {
 	pingFrame               *outbox.Frame                // shared by up to pingsPerFrame pings
 	pings                   int                          // number of pings sent in the current sweep
 	lastSweep               uint32                       // System.millis of the last sweep
-	probeCredit, lastProbed int                          // for probeRTT: accumulated connection-milliseconds, and the last slot probed
+	probeCredit, lastProbed int                          // for probeRTT: connections times elapsed milliseconds, and the last slot probed
 	burst, burstBytes       int                          // number and size of the publications since the last flush
 	fanouts                 map[*topic]*fanout           // sliced fan-outs in progress
 	recoveries              map[*Conn][]*recovery        // joins that are waiting for the broker
@@ -99,7 +100,7 @@ type shard struct {
 	moves map[*Conn]pendingMove // guarded by mu; connections that were asked to move
 }
 
-// sweepAction is an action that a sweep has determined for a connection.
+// sweepAction is an action that a timeout sweep has selected for a connection.
 type sweepAction struct {
 	conn *Conn
 	code cause.Code
@@ -173,8 +174,8 @@ func (s *shard) Receive(ctx actor.Context) {
 }
 
 // recoverPanic keeps the shard running after a panic, because its subscribers would
-// otherwise silently stop receiving messages. The interrupted message may have left
-// inconsistent state, so it closes all of the shard's connections and lets the clients
+// otherwise silently stop receiving messages. The panic may have left the shard's state
+// inconsistent, so recoverPanic closes all of the shard's connections and lets the clients
 // resume.
 func (s *shard) recoverPanic(ctx actor.Context) {
 	reason := recover()
@@ -252,8 +253,8 @@ func (s *shard) put(c *Conn, f *outbox.Frame) error {
 
 // countBurst adds a publication to the current burst. It flushes early if the burst fills
 // one write or a quarter of an outbox, because a transport with blocking writes needs time
-// to empty the outbox. It flushes only one slice and leaves the rest to the scheduled
-// flush.
+// to empty the outbox. An early flush handles only one slice of connections and leaves the
+// rest to the scheduled flush.
 func (s *shard) countBurst(bytes int) {
 	s.burst++
 	s.burstBytes += bytes
@@ -276,8 +277,8 @@ func (s *shard) scheduleFlush(c *Conn) {
 	}
 }
 
-// flushSlice flushes one slice of outboxes, starting with those that have waited the
-// longest.
+// flushSlice flushes the outboxes of one slice of connections, starting with the
+// connections that have waited the longest.
 func (s *shard) flushSlice() {
 	s.burst, s.burstBytes = 0, 0
 	n := min(len(s.dirty), s.slice)
@@ -302,7 +303,7 @@ func (s *shard) reply(c *Conn, m *clientv1.ServerMessage) {
 
 func (s *shard) join(m join) {
 	if m.conn.stopped.Load() {
-		m.topic.adjustCount(m.conn, -1) // the connection has ended, so do not list it
+		m.topic.adjustCount(m.conn, -1) // the connection has ended, so do not add it as a subscriber
 		return
 	}
 	if t := m.topic.tail.Load(); t != nil {
@@ -315,8 +316,8 @@ func (s *shard) join(m join) {
 	s.watchIfRequested(m)
 }
 
-// addSubscriber adds c to a topic. c does not receive the publications that preceded its
-// join in the mailbox.
+// addSubscriber adds c to t's subscribers. c does not receive the publications that were
+// ahead of its join in the shard's mailbox.
 func (s *shard) addSubscriber(c *Conn, t *topic) {
 	s.traceMembership(c, t, "subscribed")
 	if f := s.fanouts[t]; f != nil {
@@ -402,10 +403,10 @@ func (s *shard) snapshot(dst []*Conn) []*Conn {
 	return append(dst, s.table...)
 }
 
-// sweep scans the shard's connections for timeouts and sends pings. It reports each timeout
-// to the connection's actor, which acts on it. A scan costs 20 to 60 ns per connection (see
-// BenchmarkSweep), whereas a timer would cost 155 bytes per connection and a goroutine each
-// time it fires.
+// sweep scans the shard's connections for timeouts and sends pings. It leaves the handling
+// of each timeout to the connection's actor. A scan costs 20 to 60 ns per connection (see
+// BenchmarkSweep). By comparison, a timer would cost 155 bytes per connection and start a
+// goroutine each time it fired.
 func (s *shard) sweep(now uint32) {
 	defer s.sweeping.Store(false)
 	s.scanConns(now)
@@ -453,22 +454,22 @@ func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
 	}
 }
 
-// ping sends a ping to a client whose last activity was at the time seen.
+// ping sends a ping to c. The seen argument is the time of the client's last activity.
 func (s *shard) ping(c *Conn, seen uint32) {
 	if s.pings%pingsPerFrame == 0 && s.system.rtt != nil {
 		s.pingFrame = s.system.rtt.Ping()
 	}
 	s.pings++
 	c.pinged.Store(seen)
-	// A ping may exceed the outbox limit by its 10 bytes. A full outbox is normal for a
-	// slow client whose channels allow dropping publications.
+	// The 10-byte ping may exceed the outbox limit. A full outbox is normal for a slow
+	// client whose channels allow publications to be dropped.
 	if first, err := c.out.Put(s.pingFrame, math.MaxInt); err == nil && first {
 		s.scheduleFlush(c)
 	}
 }
 
-// probeRTT pings active clients to measure their round-trip times, because they are never
-// idle long enough for a regular ping. Each client is probed at most once per ping
+// probeRTT pings active clients to measure their round-trip times. These clients are never
+// idle long enough to receive a regular ping. Each client is probed at most once per ping
 // interval, and the node sends at most probeRate probes per second.
 func (s *shard) probeRTT(now uint32) {
 	interval, passed := int(s.system.timeouts.ping), int(now-s.lastSweep)
@@ -486,9 +487,9 @@ func (s *shard) probeRTT(now uint32) {
 	}
 }
 
-// pingOffset returns how much earlier to ping the connection in a slot, up to a fifth of
-// the ping interval. This spreads out the pings for clients that connected at the same
-// time.
+// pingOffset returns how much earlier than usual to ping the connection in the given slot.
+// The offset is at most a fifth of the ping interval. It spreads out the pings for clients
+// that connected at the same time.
 func (s *shard) pingOffset(slot int32) int32 {
 	const phi = 2654435769 // 2^32 / golden ratio, Knuth's multiplicative hash
 	fifth := uint64(s.system.timeouts.ping / 5)

@@ -25,8 +25,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Deps holds the dependencies of a System. Every field is required unless its comment
-// describes the meaning of nil.
+// Deps holds the dependencies of a System. A field is required unless its comment says that
+// it may be nil or explains what happens if it is.
 type Deps struct {
 	Broker        ports.Broker
 	Authenticator ports.Authenticator
@@ -41,20 +41,21 @@ type Deps struct {
 	Fence ports.Fence
 	// Journal records when connections open and close. If it is nil, nothing is recorded.
 	Journal ports.Journal
-	// IsHome reports whether the placement ring assigns a session id to this node. New
-	// session ids are generated until it returns true. It must not block. If it is nil, any
-	// id is accepted.
+	// IsHome reports whether the placement ring assigns the given session id to this node.
+	// To create a session, the node generates ids until IsHome accepts one. IsHome must not
+	// block. If it is nil, any id is accepted.
 	IsHome func(tenant, session string) bool
-	// RejectsResume reports whether a resuming client must be disconnected before it takes
-	// over its session. issuedHere is true if this node issued the resume token, and
-	// connected is true if the session is currently connected to this node. It must not
-	// block. If it is nil, no client is rejected.
+	// RejectsResume reports whether to disconnect a resuming client instead of letting it
+	// take over its session. issuedHere is true if this node issued the resume token.
+	// connected is true if the session is currently connected to this node. RejectsResume
+	// must not block. If it is nil, no client is rejected.
 	RejectsResume func(session string, issuedHere, connected bool) bool
 	// Presence tracks the members of channels. If it is nil, presence commands fail with
 	// error 503.
 	Presence ports.Presence
-	// Decider authorizes commands on channels with ByApp access, and connections if
-	// Config.ConnectByApp is set. If it is nil, these requests fail with error 503.
+	// Decider authorizes commands on channels whose access level is ByApp. It also
+	// authorizes connections if Config.ConnectByApp is set. If Decider is nil, these
+	// requests fail with error 503.
 	Decider ports.Decider
 	// Router handles RPCs whose method has a route. If it is nil, all RPCs go to the
 	// Broker.
@@ -64,13 +65,14 @@ type Deps struct {
 	Grants ports.Grants
 	// RTT measures the round-trip time of pings. If it is nil, nothing is measured.
 	RTT ports.RTTMeter
-	// Dispatch schedules a shard's actor when it has messages. It must call turn exactly
-	// once, after Dispatch has returned. The simulator uses it to control the order of
-	// execution. If it is nil, each turn runs on a new goroutine.
+	// Dispatch schedules a shard's actor when the actor has messages. It must arrange for
+	// the turn function to be called exactly once, after Dispatch has returned. The
+	// simulator uses Dispatch to control the order of execution. If it is nil, each turn
+	// runs on a new goroutine.
 	Dispatch func(turn func())
-	// ShareWith is another System whose protoactor system this one shares. This saves 3 MB and
-	// 66,000 allocations for each simulated node. Both Systems must then run on the same
-	// goroutine. If it is nil, a new protoactor system is created.
+	// ShareWith is an existing System whose protoactor system is reused. This saves 3 MB
+	// and 66,000 allocations for each simulated node. Both Systems must then run on the
+	// same goroutine. If ShareWith is nil, a new protoactor system is created.
 	ShareWith *System
 }
 
@@ -136,7 +138,7 @@ type System struct {
 type timeouts struct {
 	connect    int64
 	ping, pong int32
-	maxTickGap time.Duration // the most that the coarse clock advances in one tick
+	maxTickGap time.Duration // limit on how far the coarse clock advances in one tick
 }
 
 // NewSystem validates the configuration and starts the shard actors.
@@ -166,7 +168,7 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		s.actors, s.shutdown = deps.ShareWith.actors, func() {}
 	} else {
 		// Discard protoactor's log, which would report each panic at Info level before the
-		// guardian sees it.
+		// shards' supervisor handles it.
 		s.actors = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 			return slog.New(slog.DiscardHandler)
 		}))
@@ -197,8 +199,8 @@ type dispatcher func(turn func())
 func (d dispatcher) Schedule(turn func()) { d(turn) }
 
 // Throughput implements actor.Dispatcher. It returns the number of messages to process
-// before yielding. The number is unlimited because no other goroutines are waiting in a
-// simulation.
+// before yielding. There is no limit, because a simulation has no other goroutines to yield
+// to.
 func (dispatcher) Throughput() int { return math.MaxInt }
 
 // AttachParams describes a connection that has completed its WebSocket handshake.
@@ -207,8 +209,8 @@ type AttachParams struct {
 	Wire      ports.Wire // the format negotiated in the handshake
 	Tenant    string     // must have passed names.CheckTenant
 	Handshake ports.Handshake
-	// KeepsURL removes the URL from move requests, so that the client reconnects to its
-	// original URL.
+	// KeepsURL, if true, removes the URL from move requests, so that the client reconnects
+	// to its original URL.
 	KeepsURL bool
 	// Age is the time that has passed since the handshake. It counts toward ConnectTimeout.
 	Age time.Duration
@@ -231,15 +233,15 @@ func (s *System) Attach(p AttachParams) *Conn {
 	c.pinged.Store(c.seen.Load() - 1) // differs from seen, so no ping is outstanding
 	s.alive.Add(1)
 	p.Bind(c)
-	s.recorder.Opened() // must precede attach, after which a sweep or a drain can close c
+	s.recorder.Opened() // must come before attach, because a sweep or a drain can close c once it is attached
 	s.conns.Add(1)
 	sh.attach(c)
 	return c
 }
 
-// guardian supervises the shards. Shards normally recover from their own panics. If one
-// fails anyway, the guardian stops it, because protoactor's default strategy would restart
-// it up to ten times with inconsistent state.
+// guardian supervises the shards. Shards normally recover from their own panics. If a shard
+// fails anyway, the guardian stops it. The default protoactor strategy would instead
+// restart the shard up to ten times with inconsistent state.
 type guardian struct{ system *System }
 
 // HandleFailure implements actor.SupervisorStrategy.
@@ -255,9 +257,9 @@ func (s *System) recordPanic(reason, message any) {
 	s.logPanic(reason, message)
 }
 
-// logPanic logs at most one panic per second, so that input that triggers a bug cannot also
-// fill the disk. The DropPanic metric counts every panic. logPanic must be called from the
-// deferred function that recovered the panic (see mailbox.PanicStack).
+// logPanic logs at most one panic per second, so that a client that triggers a bug
+// repeatedly cannot fill the disk. The DropPanic metric counts every panic. logPanic must
+// be called from the deferred function that recovered the panic (see mailbox.PanicStack).
 func (s *System) logPanic(reason, message any) {
 	now := s.clock.Now().Unix()
 	if s.lastPanic.Swap(now) == now {
@@ -285,9 +287,9 @@ func (s *System) Tick() {
 }
 
 // advanceClock returns the node's running time in milliseconds. A node cannot read from its
-// clients while it is paused, for example by a VM migration or a debugger. A pause
-// therefore counts as at most half of the pong timeout. Otherwise the next sweep would
-// close every connection.
+// clients while it is paused, for example by a VM migration or a debugger. If the whole
+// pause were counted, the next timeout sweep would close every connection. A pause
+// therefore counts as at most half of the pong timeout.
 func (s *System) advanceClock(sinceStart time.Duration) uint32 {
 	ran := sinceStart - s.paused
 	if pause := ran - s.runTime - s.timeouts.maxTickGap; pause > 0 {
@@ -298,16 +300,16 @@ func (s *System) advanceClock(sinceStart time.Duration) uint32 {
 	return uint32(ran / time.Millisecond)
 }
 
-// TickInterval returns how often Tick should be called. It is an eighth of the shortest
-// timeout, limited to between 5ms and 1s.
+// TickInterval returns how often Tick should be called. The interval is one eighth of the
+// shortest timeout, but at least 5ms and at most 1s.
 func (c Config) TickInterval() time.Duration {
 	shortest := min(c.PingInterval, c.PongTimeout, c.ConnectTimeout)
 	return min(max(shortest/8, 5*time.Millisecond), time.Second)
 }
 
 // Deliver sends a publication to the channel's local subscribers. It blocks while a shard
-// has maxBacklog messages waiting. To preserve their order, all calls for one channel must
-// come from the same goroutine. data must not be modified afterward.
+// has maxBacklog messages waiting. To keep publications in order, all calls for one channel
+// must come from the same goroutine. The caller must not modify data afterward.
 //
 // seq is 0 if the channel has no history. Otherwise it must increase with each call, and
 // any missed publications must be reported through Lost. A publication whose seq does not
@@ -335,9 +337,10 @@ func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 	s.fanOut(d, t.publicationMessage(p), slow)
 }
 
-// Lost reports that this node missed publications on a channel with history, and that
-// delivery continues after p. Each subscriber is notified of the gap in order with the
-// publications. Lost must be called from the goroutine that calls Deliver for the channel.
+// Lost records that this node missed publications on a channel with history. Delivery
+// continues after the position p. Each subscriber is notified of the gap at the point in
+// the sequence where it occurred. Lost must be called from the goroutine that calls Deliver
+// for the channel.
 func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
@@ -353,8 +356,8 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	}
 }
 
-// fanOut encodes m once for each wire format in use, and sends it to the shards that have
-// subscribers.
+// fanOut encodes m once for each wire format in use and sends the frames to the shards that
+// have subscribers.
 func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy) {
 	t, listeners := d.topic, false
 	t.rate.Add(s.millis.Load())
@@ -421,8 +424,8 @@ func directMessage(data []byte) *clientv1.ServerMessage {
 }
 
 // sendDirect queues a direct message and reports whether it succeeded. It fails if the
-// client has not been sent the connected message yet. The shard performs the flush, so that
-// a burst needs only one write.
+// connected message has not been sent yet. Flushing is left to the shard, so that a burst
+// needs only one write.
 func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
 	if !c.established.Load() || c.out.Sealed() {
 		return false
@@ -479,9 +482,9 @@ func (s *System) Snapshot() []*Conn {
 	return all
 }
 
-// Close stops the shards after they have processed their queued messages, and waits for
-// them to exit. A second call also waits. All sockets must be closed and the broker must
-// have stopped delivering before Close is called. Later messages are dropped.
+// Close stops the shards after they have processed their queued messages, and then waits
+// for them to exit. A second call waits as well. Before calling Close, close all sockets
+// and stop the broker's deliveries. Messages that arrive later are dropped.
 func (s *System) Close(ctx context.Context) error {
 	s.closing.Do(func() {
 		for _, sh := range s.shards {
@@ -500,12 +503,13 @@ func (s *System) Close(ctx context.Context) error {
 	return nil
 }
 
-// maxIDAttempts limits the attempts to generate a session id whose home is this node. It is
-// enough for any node that owns at least 1/700 of the keys.
+// maxIDAttempts limits the attempts to generate a session id that the placement ring
+// assigns to this node. The limit is high enough for any node that owns at least 1/700 of
+// the ring's keys.
 const maxIDAttempts = 4096
 
-// newSessionID generates a session id. If possible, it chooses an id whose home is this
-// node, so that the new session does not have to be relayed.
+// newSessionID generates a session id. If possible, it chooses an id that the placement
+// ring assigns to this node, so that the new session does not have to be relayed.
 func (s *System) newSessionID(tenant string) (id string) {
 	for range maxIDAttempts {
 		if id = s.randomID(); s.isHome == nil || s.isHome(tenant, id) {
@@ -533,8 +537,8 @@ func (s *System) randomID() string {
 	return text
 }
 
-// addJitter returns a random duration between 0.5 and 1.5 times mean, so that clients that
-// are disconnected together do not reconnect together.
+// addJitter returns a random duration between 50% and 150% of mean. This keeps clients that
+// were disconnected together from reconnecting together.
 func (s *System) addJitter(mean time.Duration) time.Duration {
 	if mean <= 0 {
 		return 0

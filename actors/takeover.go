@@ -8,14 +8,15 @@ import (
 	"hawser/proto/names"
 )
 
-// HandleTakeover processes a notification that a connection on another node has taken over a
-// session. If this node has an older connection, that connection is closed with
-// cause.Replaced. If it was asked to move, it is superseded instead and keeps delivering.
+// HandleTakeover processes a notification that a connection on another node has taken over
+// a session. If this node has an older connection for the session, that connection is
+// closed with cause.Replaced. However, a connection that was asked to move stays open and
+// keeps delivering publications.
 //
-// If the local connection is newer, or a third node is known to have a connection, the node
-// with the older connection is notified through Deps.Fence. Exactly one connection
-// eventually remains, regardless of the order of the messages. The method may be called
-// from any goroutine.
+// The remote connection may turn out to be older than the local connection, or a third node
+// may be known to have a connection too. In both cases, the node with the older connection
+// is notified through Deps.Fence. Exactly one connection eventually remains, regardless of
+// the order of the messages. HandleTakeover may be called from any goroutine.
 func (s *System) HandleTakeover(t ports.Takeover) {
 	if t.Node == s.config.Node || names.CheckTenant(t.Tenant) != nil {
 		return // our own notification, or an invalid tenant
@@ -32,8 +33,8 @@ func (s *System) HandleTakeover(t ports.Takeover) {
 // may be called from any goroutine.
 func (s *System) ConfirmTakeover(by string, t ports.Takeover) { s.unconfirmed.confirm(by, t) }
 
-// sendTakeover notifies another node that the connection with the given rank owns a
-// session. It does nothing if to is empty or names this node.
+// sendTakeover notifies the given node that the connection identified by owner now owns the
+// session. It does nothing if the node name is empty or refers to this node.
 func (s *System) sendTakeover(to string, key sessionKey, owner takeoverRank) {
 	if to == "" || to == s.config.Node || s.fence == nil {
 		return
@@ -50,10 +51,10 @@ func (s *System) resendTakeovers(now time.Time) {
 	}
 }
 
-// resolveTakeover compares a remote connection, theirs, with the owner of the session that
-// this node has on record. If the remote connection is newer, it becomes the recorded
-// owner. conn is the local connection to fence, or nil. If to is not empty, it names a node
-// that must be notified that the session belongs to owner.
+// resolveTakeover compares the rank of a remote connection (theirs) with the rank of the
+// session's recorded owner. If the remote connection is newer, it becomes the recorded
+// owner. The conn result is the local connection to fence, or nil. If a node name is
+// returned, that node must be notified that the session belongs to owner.
 func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self string, now time.Time) (conn *Conn, to string, owner takeoverRank) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,7 +67,7 @@ func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self st
 		d.unlink(c)
 		return c, "", takeoverRank{}
 	}
-	absent := d.absent[key] // may be zero after a restart; record the takeover anyway, because our token may be used twice
+	absent := d.absent[key] // may be zero after a restart; record the takeover anyway, because a resume token from this node may be used twice
 	switch {
 	case absent.holder == kicked:
 		return nil, "", takeoverRank{}
@@ -92,19 +93,19 @@ func (c *Conn) rank(node string) takeoverRank {
 	return takeoverRank{Generation: c.generation, Since: c.since, Node: node}
 }
 
-// announceTakeover notifies another node that c now owns its session.
+// announceTakeover notifies the given node that c now owns its session.
 func (s *System) announceTakeover(c *Conn, node string) {
 	s.sendTakeover(node, c.key(), c.rank(s.config.Node))
 }
 
-// HasSession reports whether a session is connected to this node.
+// HasSession reports whether the given session is connected to this node.
 func (s *System) HasSession(tenant, session string) bool {
 	return s.directory.session(tenant, session) != nil
 }
 
-// NodeOf returns the node that a session is connected to. This is either the local node or
-// the node that took the session over within the resume window. NodeOf returns "" if the
-// node is unknown.
+// NodeOf returns the node to which the given session is connected. This is either the local
+// node or the node that took the session over within the resume window. NodeOf returns ""
+// if the node is unknown.
 func (s *System) NodeOf(tenant, session string) string {
 	d := s.directory
 	d.mu.Lock()
@@ -118,16 +119,16 @@ func (s *System) NodeOf(tenant, session string) string {
 	return ""
 }
 
-// UserOf returns the user of a session that is connected to this node or disconnected from
-// it within the resume window. It returns "" for any other session.
+// UserOf returns the user of the given session. It returns "" unless the session is
+// connected to this node or was connected to it within the resume window.
 func (s *System) UserOf(tenant, session string) string {
 	s.directory.mu.Lock()
 	defer s.directory.mu.Unlock()
 	return s.directory.userOf(sessionKey{tenant, session})
 }
 
-// HasRecentSession reports whether a session is connected to this node or disconnected from it within
-// the resume window. It may be called from any goroutine.
+// HasRecentSession reports whether the given session is connected to this node or was
+// connected to it within the resume window. It may be called from any goroutine.
 func (s *System) HasRecentSession(tenant, session string) bool {
 	return s.directory.hasRecent(tenant, session)
 }
@@ -147,17 +148,17 @@ func (c *Conn) Session() (tenant, session, user string, ok bool) {
 // the session.
 //
 // The generation alone cannot order them. A client that missed the reply to its connect
-// command retries with the same resume token, so both connections have the same generation,
-// and the first node may not have noticed that its connection is dead. Ranks therefore
-// compare connect times. A connect time is always later than the time in the resume token,
-// so clock skew matters only between connections that used the same token.
+// command retries with the same resume token, so both connections have the same generation.
+// Meanwhile, the first node may not have noticed that its connection is dead. Ranks
+// therefore compare connect times. A connect time is always later than the time in the
+// resume token, so clock skew matters only between connections that used the same token.
 type takeoverRank struct {
 	Generation uint64
 	Since      int64 // Unix milliseconds
 	Node       string
 }
 
-// takeoverRankOf returns the rank of the connection that a takeover announces.
+// takeoverRankOf returns the rank of the connection that t announces.
 func takeoverRankOf(t ports.Takeover) takeoverRank {
 	return takeoverRank{t.Generation, t.Since, t.Node}
 }

@@ -13,9 +13,9 @@ const (
 	takeoverRetryInterval = 5 * time.Second
 	// maxRetriesPerTick limits the takeovers that are resent to one node in one Tick.
 	maxRetriesPerTick = 4096
-	// maxUnconfirmed limits the unconfirmed takeovers for one node. On overflow, the oldest
-	// is discarded, and the older connection of that session stays open until it ends for
-	// another reason.
+	// maxUnconfirmed limits the number of unconfirmed takeovers for one node. On overflow,
+	// the oldest takeover is discarded. The connection that it would have closed then stays
+	// open until it ends for another reason.
 	maxUnconfirmed = 1 << 16
 	// takeoverRetryTimeout is how long a takeover is retried.
 	takeoverRetryTimeout = time.Hour
@@ -23,8 +23,8 @@ const (
 
 // unconfirmedTakeovers tracks the takeovers that other nodes have not confirmed, so that
 // they can be resent. NATS may lose a takeover message. Without retries, a client that
-// keeps both sockets open, such as a duplicated browser tab, would be served on both
-// indefinitely.
+// keeps its old and new sockets open would be served on both indefinitely. A duplicated
+// browser tab is one example.
 type unconfirmedTakeovers struct {
 	mu    sync.Mutex
 	nodes []*nodeQueue // guarded by mu; only non-empty queues
@@ -107,7 +107,7 @@ func (u *unconfirmedTakeovers) confirm(by string, t ports.Takeover) {
 }
 
 // dueRetries returns the takeovers to resend now. An unresponsive node is sent one takeover
-// per retry interval. Once it responds, it is sent all that are due, up to
+// per retry interval. Once the node responds, it is sent all takeovers that are due, up to
 // maxRetriesPerTick.
 func (u *unconfirmedTakeovers) dueRetries(now time.Time) (all []sentTakeover) {
 	u.mu.Lock()

@@ -23,8 +23,9 @@ type topic struct {
 	slow   atomic.Uint32 // SlowPolicy
 	sender atomic.Bool   // subscribers see the sender of each publication
 
-	// tail is nil if the channel has no history. Every topic starts with a tail, and
-	// finishSubscribe removes it before the first join if the broker reports no history.
+	// tail is nil if the channel has no history. Every topic starts with a tail. If the
+	// broker reports that the channel has no history, finishSubscribe removes the tail
+	// before the first join.
 	tail atomic.Pointer[recent.Tail]
 	// progress is indexed by shard number. For a channel with history, it is allocated
 	// before the first join.
@@ -54,13 +55,13 @@ type subscriberList struct {
 	live  atomic.Int32
 }
 
-// adjustCount adds 1 or -1 to the subscriber counts that Deliver reads. A subscriber is
-// counted before its join is sent to the shard, and uncounted after the shard has removed
-// it.
+// adjustCount adds 1 or -1 to the subscriber counts that Deliver reads. The counts are
+// incremented before a join is sent to the shard, and decremented after the shard has
+// removed the subscriber.
 //
-// If the shard incremented the count, a subscriber could see a gap. It would receive a
-// publication that was queued after its join, but Deliver could skip the shard for the next
-// publication because the join had not been processed yet.
+// If the shard incremented the counts instead, a subscriber could see a gap. The subscriber
+// would receive a publication that was queued after its join. However, Deliver could skip
+// the shard for the next publication, because the join might not have been processed yet.
 func (t *topic) adjustCount(c *Conn, by int32) {
 	t.shards[c.shard.number].live.Add(by)
 	t.wires[c.wire.Index()].Add(by)
@@ -88,8 +89,8 @@ func (t *topic) remove(shard int, index int32) {
 	here.conns = here.conns[:last]
 }
 
-// copyEntry copies the subscriber at index from to index to, and updates the subscriber's
-// slot.
+// copyEntry copies a subscriber from one index of the shard's list to another and updates
+// the subscriber's slot.
 func (t *topic) copyEntry(shard int, from, to int32) {
 	here := &t.shards[shard]
 	moved := here.conns[from]
@@ -105,7 +106,7 @@ type waiter struct {
 
 // topics is the node's table of channels with local subscribers. All sessions on a channel
 // share one broker subscription. A topic stays in the table while its Broker.Subscribe is
-// pending, even if no session needs it anymore, so that the broker's late response cannot
+// pending, even if no session needs it anymore. Otherwise the broker's late response could
 // be mistaken for the response to a newer request.
 type topics struct {
 	// Immutable after newTopics.
@@ -199,9 +200,9 @@ func (ts *topics) unsubscribe(t *topic) {
 	ts.broker.Unsubscribe(t.key.tenant, t.key.channel)
 }
 
-// release drops c's reference to a topic. Dropping the last reference ends the broker
-// subscription, although a channel with history lingers first. If the subscription is still
-// pending, finishSubscribe ends it.
+// release drops c's reference to t. Dropping the last reference ends the broker
+// subscription, after a delay of Config.Linger if the channel has history. If the
+// subscription is still pending, finishSubscribe ends it.
 func (ts *topics) release(t *topic, c *Conn, now uint32) {
 	ts.mu.Lock()
 	t.waiters = slices.DeleteFunc(t.waiters, func(w waiter) bool { return w.conn == c })
@@ -260,7 +261,7 @@ func (ts *topics) applyRules() {
 	}
 }
 
-// find returns the topic of a channel with local subscribers, or nil.
+// find returns the topic of the given channel, or nil if this node has none.
 func (ts *topics) find(key channelKey) *topic {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()

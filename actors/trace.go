@@ -46,9 +46,9 @@ func (c *Conn) traceToken(e session.Verified) {
 	c.trace("token refused", "remote", c.session.Handshake().Remote, "refresh", e.Refresh, "err", e.Err)
 }
 
-// commandSource returns an event that identifies the commands to which e may produce
-// replies. Opened and Decided complete queued commands, which the session discards while
-// handling them, so those commands are captured in advance.
+// commandSource returns an event that identifies the commands that may get a reply when e
+// is handled. Opened and Decided events complete queued commands. The session discards
+// those commands as it handles the event, so they must be captured in advance.
 func (c *Conn) commandSource(e session.Event) session.Event {
 	switch e := e.(type) {
 	case session.Opened:

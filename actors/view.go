@@ -13,20 +13,21 @@ import (
 )
 
 const (
-	// maxViews limits the views of one channel on this node, because every publication is
-	// tested against every view. At the limit, a subscribe command that needs a new view
-	// fails with error 503.
+	// maxViews limits the number of views (distinct filter settings) per channel on this
+	// node, because every publication is tested against every view. At the limit, a
+	// subscribe command that needs a new view fails with error 503.
 	maxViews = 1000
 	// A view's subscribers receive a position update after their filter has excluded
-	// maxSkipped consecutive publications, or has excluded all publications for maxSkipTime
-	// milliseconds. This limits how much history must be read when they reconnect.
+	// maxSkipped consecutive publications. They also receive one if the filter has excluded
+	// every publication for maxSkipTime milliseconds. This limits how much history must be
+	// read when they reconnect.
 	maxSkipped  = 100
 	maxSkipTime = 10_000
 )
 
 // view holds the state of a topic whose subscribers use a filter or start at the newest
 // publication. Such a topic shares the broker subscription and the tail of the channel's
-// main topic, which is the one in topics.byKey. A filter is evaluated once for all
+// main topic, which is stored in topics.byKey. A filter is evaluated once for all
 // subscribers that share it, and unfiltered subscribers are not slowed down.
 type view struct {
 	// Immutable.
@@ -36,14 +37,14 @@ type view struct {
 	// Owned by the goroutine that calls Deliver.
 	skipped    int    // publications excluded since the last message to the subscribers
 	lastSent   uint32 // System.millis of that message
-	completeTo uint64 // during a resync, the subscribers have every match up to this seq
+	completeTo uint64 // during a resync, the subscribers have received all matching publications up to this seq
 
 	resyncing atomic.Int32 // number of shards that have not yet processed a resync
 }
 
-// acquireView returns the topic for a subscriber with the given selection, and takes a
-// reference to it. If the selection covers the whole channel, the result is t itself.
-// Calling adjustCount with -1 releases the reference.
+// acquireView returns the topic for a subscriber with the given selection and takes a
+// reference to that topic. If the selection includes every publication, the result is t
+// itself. Calling adjustCount with -1 releases the reference.
 func (ts *topics) acquireView(t *topic, selection session.Selection, now uint32) (*topic, error) {
 	tail := t.tail.Load()
 	selection.Latest = selection.Latest && tail != nil
@@ -131,8 +132,8 @@ func (t *topic) subscribersIn(shard int) int {
 }
 
 // viewsFor returns the views that should receive d. A publication goes to the views whose
-// filters match its tags. A loss goes to all views except those with recover:latest, which
-// are resynced instead.
+// filters match its tags. A notice of lost publications goes to all views except those with
+// recover:latest, which are sent the newest publication instead (see resyncLatest).
 func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topic) {
 	if m.GetPublication() != nil {
 		return s.matchingViews(d.topic, d.item, m.GetPublication().GetTags())
@@ -147,8 +148,8 @@ func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topi
 	return views
 }
 
-// matchingViews returns the views whose filters match a publication. It also sends a
-// position update to each of the other views if one is due.
+// matchingViews returns the views whose filters match a publication's tags. It also sends
+// any position updates that are due to the remaining views.
 func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string) (fit []*topic) {
 	now := s.millis.Load()
 	for _, v := range t.viewList() {
@@ -173,14 +174,14 @@ func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string)
 	return fit
 }
 
-// sendPosition sends the position p to a view's subscribers, ordered as if it were the
-// given item.
+// sendPosition sends the position p to v's subscribers. The update takes the place of the
+// given item in the delivery order.
 func (s *System) sendPosition(v *topic, it *recent.Item, p *clientv1.Position) {
 	s.sendToShards(&delivery{topic: v, item: it, frames: s.positionFrames(v, p, true), notice: true})
 }
 
 // positionFrames encodes a position update in each wire format that the view's subscribers
-// use. recovered is false if they have lost publications.
+// use. recovered is false if the subscribers have lost publications.
 func (s *System) positionFrames(v *topic, p *clientv1.Position, recovered bool) (frames [ports.WireCount]*outbox.Frame) {
 	for i := range frames {
 		if v.wires[i].Load() > 0 {
@@ -203,7 +204,7 @@ type newestResult struct {
 	err     error
 }
 
-// joinAtLatest starts a subscription with the channel's newest publication. A client that
+// joinAtLatest starts a subscription at the channel's newest publication. A client that
 // already has that publication receives only later ones.
 func (s *shard) joinAtLatest(r *recovery) {
 	if r.topic.filter() != nil {
@@ -294,11 +295,13 @@ func (s *shard) listRecovered(r *recovery, now recent.Snapshot, frames []*outbox
 	s.listWithMark(r, recent.Mark{Serial: now.Serial})
 }
 
-// resyncResult carries the newest publication to a view's subscribers after a loss.
+// resyncResult carries the newest publication to a view's subscribers after this node has
+// lost publications.
 type resyncResult struct{ *delivery }
 
 // resyncLatest sends the newest publication to the subscribers of a recover:latest view
-// after a loss. These subscribers do not need the older lost publications.
+// after this node has lost publications. These subscribers do not need the older lost
+// publications.
 func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 	if v.filter() != nil {
 		s.resyncMatch(v, loss)
@@ -311,7 +314,7 @@ func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 		d := &delivery{topic: v, item: loss, notice: true}
 		if err != nil { // report the gap, because the next publication may not come soon
 			d.frames = s.positionFrames(v, loss.Position, false)
-		} else if it, _ := loss.Tail.SeedNewest(h, s.millis.Load(), true); it != nil { // nil if there is no publication or a newer one exists
+		} else if it, _ := loss.Tail.SeedNewest(h, s.millis.Load(), true); it != nil { // nil if the channel is empty or a newer publication exists
 			d.item, d.notice = it, false
 			for i := range d.frames {
 				d.frames[i] = s.frameOf(v, it, ports.WireAt(i))

@@ -23,14 +23,14 @@
 //   - textfile: reading and atomically replacing text files, and formatting durations.
 //   - support: helpers for hawser's own use, with no compatibility guarantee.
 //
-// PROTOCOL.md specifies the wire protocol for client authors, and VOCABULARY.md defines the
-// project's terms. The vectors directory contains scripted conversations for testing
-// clients.
+// PROTOCOL.md specifies the wire protocol for client authors. The vectors directory
+// contains scripted conversations for testing clients.
 //
-// In the client protocol, a command is a message from the client, and an answer is the
-// server's response to one command. A push is a message that the server sends without a
-// command. A frame is one WebSocket data message that contains one or more of these.
+// In the client protocol, a command is a message from the client, and a response is the
+// server's reply to one command. A push is a message that the server sends without a
+// command. A frame is one WebSocket data message that contains one or more commands,
+// responses or pushes.
 //
 // Packages under proto import neither NATS nor any hawser package outside proto, so an SDK
-// can use them on their own.
+// can use them without the server's dependencies.
 package proto

@@ -67,8 +67,8 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	} else {
 		m.inbox.push(e)
 	}
-	// Check again, because an event may have arrived after run found the inbox empty but
-	// before running was cleared.
+	// Check again, because an event may have arrived between the moment when run found the
+	// inbox empty and the moment when the running flag was cleared.
 	for !m.inbox.empty() && m.running.CompareAndSwap(false, true) {
 		var none E
 		m.run(none, false, actor)
@@ -76,7 +76,7 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	}
 }
 
-// run handles first if hasFirst is true, and then handles all queued events.
+// run handles all queued events. If hasFirst is true, it starts with the given event.
 func (m *Mailbox[E]) run(first E, hasFirst bool, actor Actor[E]) {
 	current := first
 	defer func() {

@@ -6,10 +6,12 @@ import "hawser/actors/session"
 type Losses struct{ Conflated, Oldest int }
 
 // PutDropping is like TryPut, but drops publications to make room for f. It first drops
-// conflatable publications that have a newer successor on the same channel. It then drops
-// as many of the oldest SlowDropOldest publications as necessary, but only if that frees
-// enough space. If f still does not fit, the error is errDropped if f itself may be
-// dropped, and ErrOverflow otherwise.
+// each SlowConflate publication that is followed by a newer publication on the same
+// channel. It then drops as many of the oldest SlowDropOldest publications as necessary,
+// but only if that frees enough space.
+//
+// If f still does not fit, PutDropping returns an error. The error is errDropped if f's own
+// policy allows dropping it, and ErrOverflow otherwise.
 func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -32,8 +34,8 @@ func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err e
 	return false, lost, ErrOverflow
 }
 
-// DropLossy drops every frame that its policy allows to be dropped and that is not being
-// written. It returns the number of bytes freed and the number of bytes still queued.
+// DropLossy drops every frame whose policy allows it, except frames that are being written.
+// It returns the number of bytes freed and the number of bytes still queued.
 func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -49,8 +51,8 @@ func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
 	return lost, before - int(o.bytes), int(o.bytes)
 }
 
-// Stuck returns the number of bytes that are waiting for a full socket, as reported to the
-// node's meter. It returns 0 for a sealed outbox, whose connection is already closing.
+// Stuck returns the number of bytes that are waiting for a full socket, as reported to
+// Bounds.Meter. It returns 0 for a sealed outbox, whose connection is already closing.
 func (o *Outbox) Stuck() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -105,9 +107,10 @@ func (o *Outbox) droppableBytes() (bytes int) {
 	return bytes
 }
 
-// dropFrames removes the unstarted frames before index end for which shouldDrop returns
-// true. It visits them from newest to oldest. The remaining frames are shifted toward end,
-// so the cost does not depend on the frames after end.
+// dropFrames removes the frames for which shouldDrop returns true. It considers only the
+// frames before index end that no writer has started on, and visits them from newest to
+// oldest. The remaining frames are shifted toward that index, so the cost does not depend
+// on the number of frames after it.
 func (o *Outbox) dropFrames(end int, shouldDrop func(*Frame) bool) (dropped int) {
 	q := o.queue
 	unstarted, to := q.firstUnstarted(), end

@@ -48,14 +48,14 @@ type frameQueue struct {
 	lossy   int  // number of queued frames whose policy allows dropping them
 	full    bool // a write was incomplete because the socket was full
 
-	meter      *atomic.Int64 // the node's total of stuck bytes, or nil
-	metered    int32         // this queue's share of meter
+	meter      *atomic.Int64 // the node's total of bytes waiting for full sockets, or nil
+	metered    int32         // this queue's contribution to meter
 	extraBytes int32         // unwritten bytes from PutExtra, which are exempt from the limit
 }
 
 var queuePool = sync.Pool{New: func() any { return new(frameQueue) }}
 
-// maxPooledFrames is the largest capacity at which a queue is returned to the pool.
+// maxPooledFrames is the maximum capacity of a queue that may be returned to the pool.
 const maxPooledFrames = 256
 
 // Outbox is a bounded queue of outgoing frames for one socket. It takes 24 bytes when idle,
@@ -70,19 +70,21 @@ type Outbox struct {
 }
 
 // Put queues f. If first is true, the outbox was empty and the caller must flush the
-// socket. If f would exceed limitBytes, Put queues nothing and returns ErrOverflow, and the
-// caller must deal with the slow client. An empty outbox accepts a frame of any size.
+// socket. If f would take the outbox over limitBytes, Put queues nothing and returns
+// ErrOverflow. The caller must then deal with the slow client. An empty outbox accepts a
+// frame of any size.
 func (o *Outbox) Put(f *Frame, limitBytes int) (first bool, err error) {
 	return o.TryPut(f, Bounds{Bytes: limitBytes})
 }
 
-// Bounds holds the size limit of an outbox and the counter to which it reports stuck bytes.
+// Bounds holds the size limit of an outbox, along with a counter that all outboxes share.
 type Bounds struct {
 	Bytes int           // limit for one outbox
 	Meter *atomic.Int64 // total bytes waiting for full sockets across all outboxes; may be nil
 }
 
-// TryPut is like Put, but also reports stuck bytes to b.Meter.
+// TryPut is like Put, but also updates b.Meter with the bytes that are waiting for a full
+// socket.
 func (o *Outbox) TryPut(f *Frame, b Bounds) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -105,9 +107,9 @@ func (o *Outbox) excess(f *Frame, limitBytes int) int {
 	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.extraBytes)
 }
 
-// PutExtra queues either all of the frames or none of them. Up to extra bytes of frames
-// queued this way are exempt from the limit. Beyond that, the frames must fit within the
-// normal limit, or PutExtra returns ErrOverflow.
+// PutExtra queues either all of the frames or none of them. The extra argument is the
+// number of bytes that may be queued this way without counting against the limit. Any
+// remaining bytes must fit within the normal limit, or PutExtra returns ErrOverflow.
 func (o *Outbox) PutExtra(frames []*Frame, b Bounds, extra int) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -163,9 +165,9 @@ func (q *frameQueue) append(f *Frame) {
 	q.frames = append(q.frames, f)
 }
 
-// Seal queues the final frames regardless of the limit, and makes the outbox reject all
+// Seal queues the final frames regardless of the limit and makes the outbox reject all
 // later frames. If discard is true, Seal first drops the queued frames, except those that
-// are being written. Otherwise a slow client would never receive the close frame. Seal
+// are being written. Without this, a slow client would never receive the close frame. Seal
 // returns the number of dropped frames. Later calls do nothing.
 func (o *Outbox) Seal(discard bool, last ...*Frame) (dropped int) {
 	o.mu.Lock()
@@ -213,8 +215,8 @@ func (o *Outbox) subtractFrame(f *Frame) {
 	}
 }
 
-// finishRemoval must be called after frames are dropped. It releases an empty queue or
-// updates the meter.
+// finishRemoval must be called after frames are dropped. It releases the queue if it is
+// empty, and otherwise updates the meter.
 func (o *Outbox) finishRemoval() {
 	q := o.queue
 	if q.head == len(q.frames) {
@@ -367,8 +369,8 @@ func (o *Outbox) advance(n int) {
 	}
 }
 
-// Abandon discards all frames and seals the outbox. It is called when the socket has
-// closed, and returns the number of unsent frames.
+// Abandon discards all frames and seals the outbox. It returns the number of unsent frames.
+// It is called when the socket has closed.
 func (o *Outbox) Abandon() (dropped int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -393,9 +395,9 @@ func (o *Outbox) WhileOpen(f func()) {
 	}
 }
 
-// reportStuck updates the node's meter with the number of bytes that this queue has waiting
-// for a full socket. The number is zero until a write stalls, so clients that keep up cause
-// no atomic operations.
+// reportStuck updates the node's meter with the number of bytes in this queue that are
+// waiting for a full socket. The number is zero until a write stalls, so clients that keep
+// up cause no atomic operations.
 func (q *frameQueue) reportStuck(bytes int32) {
 	if q.meter != nil && bytes != q.metered {
 		q.meter.Add(int64(bytes - q.metered))

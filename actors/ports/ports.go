@@ -13,26 +13,28 @@ import (
 // returns immediately and must not block on the network. fabric.Fabric implements it.
 type Broker interface {
 	// Subscribe subscribes the node to a channel, whose publications then arrive through
-	// System.Deliver. ready is called exactly once, on any goroutine, possibly before
-	// Subscribe returns. A nil error means that the NATS server has registered the
+	// System.Deliver. The ready callback is called exactly once, on any goroutine, possibly
+	// before Subscribe returns. A nil error means that the NATS server has registered the
 	// subscription, so no later publication will be missed.
 	//
 	// p is nil if the channel has no history. Otherwise live delivery starts immediately
 	// after p. Publications up to p.Seq may still arrive, before or after ready is called,
 	// and can be ignored. Later publications arrive without gaps, unless System.Lost
-	// reports a gap first. ready must not modify p.
+	// reports a gap first. The callback must not modify p.
 	Subscribe(tenant, channel string, ready func(p *clientv1.Position, err error))
 	// Unsubscribe releases a subscription. It is called exactly once for each Subscribe
 	// that succeeded.
 	Unsubscribe(tenant, channel string)
-	// Fetch reads the publications after since, in order. The result may stop short of the
-	// newest publication, but it extends at least to the last publication that was passed
-	// to System.Deliver before the call. done is called exactly once, on any goroutine,
-	// possibly before Fetch returns. pubs may be shared with other callers.
+	// Fetch reads the publications that follow the given position, in order. The result may
+	// stop short of the newest publication. However, it extends at least to the last
+	// publication that was passed to System.Deliver before the call. done is called exactly
+	// once, on any goroutine, possibly before Fetch returns. pubs may be shared with other
+	// callers.
 	//
-	// recovered is false if the broker cannot prove that the result is complete, because
-	// since has been trimmed, belongs to another epoch or lies past the end of the history.
-	// An error means that the request can be retried later (a StatusError with code 503).
+	// recovered is false if the broker cannot prove that the result is complete. This
+	// happens if the position has been trimmed from the history, belongs to another epoch
+	// or lies past the end. An error is a StatusError with code 503, which means that the
+	// request can be retried later.
 	Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error))
 	// History reads one page of a channel's history. The session has already validated q,
 	// whose limit is between 1 and 1000. done is called exactly once, on any goroutine,
@@ -59,15 +61,16 @@ type Broker interface {
 // Fence coordinates session takeovers between nodes, so that only the newest connection of
 // a session stays open.
 type Fence interface {
-	// Takeover notifies the node named to that a connection has taken over a session. The
+	// Takeover notifies the given node that a connection has taken over a session. The
 	// implementation calls System.HandleTakeover on that node and then
 	// System.ConfirmTakeover on this node. Takeover returns immediately. If no confirmation
-	// arrives within 5 seconds, System.Tick calls it again.
+	// arrives within 5 seconds, System.Tick calls Takeover again.
 	Takeover(to string, t Takeover)
-	// CheckSession checks whether a session is connected to another node, or was connected to it
-	// within the resume window. The implementation calls System.HasRecentSession on that
-	// node. done is called exactly once, on any goroutine, possibly before the method
-	// returns. If the node does not respond, the result is ifSilent.
+	// CheckSession checks whether the session is connected to the given node or was
+	// connected to it within the resume window. The implementation calls
+	// System.HasRecentSession on that node. done is called exactly once, on any goroutine,
+	// possibly before the method returns. If the node does not respond, done receives the
+	// value of ifSilent.
 	CheckSession(node, tenant, session string, ifSilent bool, done func(known bool))
 }
 
@@ -76,14 +79,14 @@ type Takeover struct {
 	Tenant, Session string
 	Generation      uint64 // the connection's generation
 	Since           int64  // connect time in Unix milliseconds; the latest connection owns the session
-	Node            string // the node that has the connection
+	Node            string // the node that hosts the connection
 }
 
 // Journal records when the connections of a session open and close.
 type Journal interface {
 	// Open records a new connection. It must not block. done is called exactly once, on any
 	// goroutine, possibly before Open returns. A nil error allows the node to send the
-	// connected message to the client. Any other error rejects the connection (see
+	// connected message to the client. A non-nil error rejects the connection (see
 	// StatusError). Open returns the handle to pass to Closed, or nil if there is nothing
 	// to close.
 	Open(o OpenRecord, done func(err error)) JournalHandle
@@ -118,21 +121,21 @@ type CloseRecord struct {
 // connected message.
 type OpenRecord struct {
 	SessionRef
-	Claims                    []byte // JSON object with the user's claims for the backend, or nil
+	Claims                    []byte // JSON object with the user's claims to pass to the backend, or nil
 	Remote                    string // the client's address, from the handshake
 	ClientName, ClientVersion string // as reported by the client
 	Trace                     string // the client's traceparent, if any
 	Resumed                   bool   // true if the session had an earlier connection
 	From                      string // if Resumed, the node that issued the resume token; empty if unknown
-	// Restores is the handle of a connection that is already open but that other nodes may
-	// have recorded as lost. The connection keeps this handle. It is nil for a new
-	// connection.
+	// Restores is set when an open connection is recorded again because other nodes may
+	// have recorded it as lost. It is the connection's existing handle, which remains
+	// valid. It is nil for a new connection.
 	Restores JournalHandle
 }
 
-// These types are part of the interfaces in this package, but are declared in package
-// session, which cannot import it. An error returned by a port should implement
-// StatusError. Any other error reaches the client as code 500.
+// These types are part of the interfaces in this package. They are declared in package
+// session, because that package cannot import this one. An error returned by any of the
+// interfaces should implement StatusError. Any other error reaches the client as code 500.
 type (
 	Identity    = session.Identity
 	Handshake   = session.Handshake
@@ -147,8 +150,8 @@ type Authenticator interface {
 }
 
 // Decider delegates authorization decisions to the backend's hooks. Its methods must not
-// block. Each calls done exactly once, on any goroutine, possibly before it returns. An
-// error rejects the client or its command (see StatusError).
+// block. Each method calls done exactly once, on any goroutine, possibly before returning.
+// An error rejects the client or its command (see StatusError).
 type Decider interface {
 	// Connect authorizes a client that is connecting or has sent a new token.
 	Connect(l LoginRequest, done func(Identity, error))
@@ -209,7 +212,7 @@ type RTTMeter interface {
 // are immutable and shared between connections.
 type Encoder interface {
 	// Message encodes a server message as a data frame in the format w. It must return a
-	// new frame on every call, because the actors label the frame with its channel.
+	// new frame on every call, because the caller stores the channel in the frame.
 	Message(w Wire, m *clientv1.ServerMessage) *outbox.Frame
 	// Ping, Pong and Close return control frames (RFC 6455 §5.5).
 	Ping() *outbox.Frame
@@ -221,8 +224,8 @@ type Encoder interface {
 type Resumer interface {
 	Issue(s ResumeState) string
 	// Open verifies a token and returns its contents. It returns an error if the token is
-	// forged or malformed. A token older than the resume window is returned with Stale set,
-	// and is valid only if a node still has a record of the session.
+	// forged or malformed. If the token is older than the resume window, Stale is set in
+	// the result. Such a token is valid only if a node still has a record of the session.
 	Open(token string) (ResumeState, error)
 }
 
@@ -234,29 +237,30 @@ type ResumeState struct {
 	Issued                time.Time // connect time, to the millisecond; the next connection is ordered after it
 	Stale                 bool      // set by Open if the token is older than the resume window
 	CheckIssuer           bool      // set by Open if the token is stale but Node may still have the session
-	MustConfirm           bool      // set by Open with CheckIssuer: reject the token if Node does not respond
+	MustConfirm           bool      // set by Open, along with CheckIssuer, if the token must be rejected when Node does not respond
 }
 
-// Presence tracks the members of channels across all nodes, for channels whose rule enables
-// presence. Every method returns immediately and must not block on the network.
-// presence.Service implements it.
+// Presence tracks the members of each channel across all nodes. It is used only for
+// channels whose rule enables presence. Every method returns immediately and must not block
+// on the network. presence.Service implements it.
 type Presence interface {
 	// Enter adds a session to the members of a channel. If channel is empty, it adds the
-	// session to its user's sessions instead. generation identifies the connection. claims
-	// holds the user's public claims as a JSON object, or is nil. Calling Enter again with
-	// the same generation updates the claims.
+	// session to the user's list of sessions instead. generation identifies the connection.
+	// claims is a JSON object with the user's public claims, or nil. Calling Enter again
+	// with the same generation updates the claims.
 	Enter(tenant, channel, session, user string, claims []byte, generation uint64)
-	// Leave undoes Enter, and does nothing if there was no matching Enter. forGood is true
+	// Leave undoes Enter. It does nothing if there was no matching Enter. forGood is true
 	// if the session left deliberately, and false if it lost its connection and may resume.
 	Leave(tenant, channel, session, user string, generation uint64, forGood bool)
 	// Watch starts calling System.PresenceChanged for a channel. The calls stop when every
 	// Watch has been matched by an Unwatch.
 	Watch(tenant, channel string)
 	Unwatch(tenant, channel string)
-	// Members reads the first members of a channel, ordered by session id, and the total
-	// number of members. done is called once, and its error may be a StatusError. For a
-	// given channel, done and PresenceChanged are never called concurrently, and members
-	// reflects exactly the changes reported before done.
+	// Members reads the beginning of a channel's member list, which is ordered by session
+	// id. It also reads the total number of members. done is called once, and its error may
+	// be a StatusError. For a given channel, done and PresenceChanged are never called
+	// concurrently. The list reflects exactly the changes that were reported before done
+	// was called.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 }
 
@@ -268,13 +272,14 @@ type Grants interface {
 	IsGranted(g GrantScope, grant string) bool
 }
 
-// GrantScope identifies the server-side subscription that a grant covers.
+// GrantScope identifies the server-side subscription to which a grant applies.
 type GrantScope struct {
 	Tenant, User, Session, Channel string
-	// ByLogin is true if the connect hook created the subscription. Such a grant is honored
-	// only for connections that the hook did not approve, for example during a hook outage,
-	// because the hook lists the channels again on every approval. In a call to IsGranted,
-	// ByLogin is true if the hook approved the current connection.
+	// ByLogin is true if the connect hook created the subscription. The hook lists its
+	// channels again whenever it approves a connection. Such a grant is therefore honored
+	// only if the current connection was accepted without the hook's approval, for example
+	// during a hook outage. In a call to IsGranted, ByLogin is true if the hook approved
+	// the current connection.
 	ByLogin bool
 }
 
@@ -295,16 +300,17 @@ type Recorder interface {
 	Entered(from, to session.State, after time.Duration)
 	Command(kind string)
 	CommandError(code uint32)
-	// Delivered records that a message was queued for conns connections.
+	// Delivered records that a message was queued for the given number of connections.
 	Delivered(conns, bytes int)
 	Dropped(reason DropReason, n int)
-	// Recovered records the outcome of a subscribe that requested missed publications.
+	// Recovered records the outcome of a subscribe command that requested missed
+	// publications.
 	Recovered(how Recovery)
 	// HotEvicted records that hot buffers were evicted to stay within Config.HotTotalBytes.
 	HotEvicted(channels int)
 }
 
-// Recovery is the outcome of a subscribe that requested missed publications.
+// Recovery is the outcome of a subscribe command that requested missed publications.
 type Recovery string
 
 // Recovery outcomes, used as metric label values.

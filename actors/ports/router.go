@@ -7,11 +7,12 @@ import "hawser/proto/cause"
 type Router interface {
 	// Call starts an RPC. If the method has no route, Call does nothing and returns false.
 	Call(c Call) bool
-	// ControlStream applies flow control to a connection's streaming RPC. It allows the given
-	// number of additional responses. If end is true, it cancels the RPC and only the final
-	// response follows. It does nothing if the RPC has already ended.
+	// ControlStream applies flow control to a connection's streaming RPC. It allows the
+	// service to send the given number of additional responses. If end is true, it cancels
+	// the RPC, and only the final response follows. It does nothing if the RPC has already
+	// ended.
 	ControlStream(conn any, id uint32, messages int, end bool)
-	// EndStreams ends all streaming RPCs of a connection with the StatusError why, and
+	// EndStreams ends all of a connection's streaming RPCs with the given StatusError and
 	// returns their ids. Unary calls continue.
 	EndStreams(conn any, why error) (ids []uint32)
 	// Authenticates reports whether a service must authenticate an anonymous connection
@@ -29,11 +30,11 @@ type Call struct {
 	Method                string
 	Path                  string // Handshake.Path
 	Trace                 string // the client's traceparent, if any
-	Claims                []byte // the user's claims for the backend, or nil
+	Claims                []byte // the user's claims to pass to the backend, or nil
 	Data                  []byte
 	// Unauthenticated is true if no service has authenticated the connection yet. The
-	// Router must then reject the call unless it goes to an authenticating route. This also
-	// applies to methods without a route.
+	// Router must then reject every call that does not go to an authenticating route, even
+	// a call whose method has no route.
 	Unauthenticated bool
 	// Stream is the initial number of responses that the client will accept, or 0 for a
 	// unary call.

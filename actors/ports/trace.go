@@ -1,11 +1,11 @@
 package ports
 
-// TraceTarget selects the subject of a live trace: a user, a session or a channel of a tenant.
-// Exactly one of User, Session and Channel is set.
+// TraceTarget selects the user, session or channel to trace within a tenant. Exactly one of
+// User, Session and Channel is set.
 type TraceTarget struct{ Tenant, User, Session, Channel string }
 
 // LiveTrace is a live trace that an operator has started. Emit receives each event that
-// matches the target. It may be called from any goroutine and must not block.
+// matches the target. Emit may be called from any goroutine and must not block.
 type LiveTrace struct {
 	TraceTarget
 	Emit func(TraceEvent)
@@ -19,12 +19,12 @@ type TraceEvent struct {
 	Detail     string // human-readable description
 	Seq        uint64 // sequence number of the publication, if the channel has history
 	// Reached counts the connections that received a publication. Missed counts the
-	// connections that did not, because they were too slow or were closing. Both cover a
-	// single shard.
+	// connections that did not, because they were too slow or were closing. Both counts are
+	// for a single shard.
 	Reached, Missed int
 }
 
-// Matches reports whether a client's event belongs in the trace of this target.
+// Matches reports whether the client event h belongs in a trace of t.
 func (t TraceTarget) Matches(h *TraceEvent) bool {
 	switch {
 	case t.Tenant != h.Tenant:

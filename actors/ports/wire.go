@@ -9,8 +9,8 @@ type Wire struct {
 	// Deflate enables compression (RFC 7692). Each message is compressed independently,
 	// because connections with their own compression contexts could not share frames.
 	Deflate bool
-	// Bytes makes the JSON protocol send publication data as binary instead of JSON.
-	// Package actors sets it from the channel's rule. It is not a property of the
+	// Bytes makes the JSON protocol send publication data as base64 instead of as a JSON
+	// value. Package actors sets it from the channel's rule. It is not a property of the
 	// connection, so Index ignores it.
 	Bytes bool
 }

@@ -29,8 +29,9 @@ func KindOf(m *clientv1.ClientMessage) string {
 	return "unknown"
 }
 
-// DescribeCommand returns the name and channel of the command with the given id, which the
-// event e caused to fail. The results are empty if the event does not identify them.
+// DescribeCommand returns the name and channel of a failed command, given its id and the
+// event e that caused the failure. The results are empty if the event does not identify
+// them.
 func DescribeCommand(e Event, id uint32) (command, channel string) {
 	switch e := e.(type) {
 	case Received:

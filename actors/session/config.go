@@ -11,7 +11,7 @@ import (
 const (
 	DefaultPingInterval   = 25 * time.Second
 	DefaultPongTimeout    = 10 * time.Second
-	DefaultResumeWindow   = 120 * time.Second // the same as Ably
+	DefaultResumeWindow   = 120 * time.Second // the same as Ably's default
 	DefaultRetryAfter     = time.Second
 	DefaultMaxChannels    = 128 // the same as Centrifugo's channel_limit
 	DefaultMaxRPCInFlight = 16
@@ -28,14 +28,14 @@ type Config struct {
 	// PingInterval is how long a client may be idle before the node pings it. The default
 	// is 25s, because some mobile NATs drop a flow after 30s of inactivity.
 	PingInterval time.Duration
-	// PongTimeout is how long a client has to respond to a ping before it is closed with
-	// cause.PongTimeout. It must be less than PingInterval. The default is 10s.
+	// PongTimeout is how long a client has to respond to a ping before its connection is
+	// closed with cause.PongTimeout. It must be less than PingInterval. The default is 10s.
 	PongTimeout time.Duration
 	// ResumeWindow is how long a disconnected session can be resumed. The default is 120s.
 	ResumeWindow time.Duration
-	// RetryAfter is the average reconnect delay recommended to clients that the node
-	// disconnects. Each client receives a random value between 0.5 and 1.5 times this
-	// delay. The default is 1s.
+	// RetryAfter is the average reconnect delay that the node recommends when it
+	// disconnects a client. Each client receives a random value between 0.5 and 1.5 times
+	// this delay. The default is 1s.
 	RetryAfter time.Duration
 	// MaxChannels limits the number of subscriptions per connection. The default is 128.
 	MaxChannels int
@@ -46,10 +46,10 @@ type Config struct {
 	// connection. The default is 16.
 	MaxRPCInFlight int
 	// RateMessages and RateBurst limit the commands, pings and pongs that a connection may
-	// send. RateMessages is the sustained rate per second (default 100, or 0 for no limit),
-	// and RateBurst is the burst size (default 200). Commands over the limit fail with
-	// error 429. A client that exceeds the limit by another full burst is closed with
-	// cause.RateLimited.
+	// send. RateMessages is the sustained number per second. Its default is 100, and 0
+	// means no limit. RateBurst is the burst size, 200 by default. Commands over the limit
+	// fail with error 429. A client that exceeds the limit by another RateBurst commands is
+	// disconnected with cause.RateLimited.
 	//
 	// Subscription-related commands have a separate allowance of 4*MaxChannels commands,
 	// which refills in one minute.
@@ -57,8 +57,8 @@ type Config struct {
 	// RateBytes limits the message bytes per second that a connection may send. The burst
 	// size is twice this value. The default is 1 MiB, and 0 means no limit.
 	RateBytes int
-	// Paths configures clients whose URL has a suffix after /ws/TENANT. The first matching
-	// entry applies. If no entry matches, the client cannot use any channel.
+	// Paths configures clients that connect to a URL with a suffix after /ws/TENANT. The
+	// first matching entry applies. If no entry matches, the client cannot use any channel.
 	Paths []Path
 }
 
@@ -79,7 +79,7 @@ func DefaultConfig() Config {
 
 // The valid range for intervals and timeouts.
 const (
-	MinInterval = 20 * time.Millisecond // the sweep is too coarse for shorter intervals
+	MinInterval = 20 * time.Millisecond // the timeout scan is too coarse for shorter intervals
 	MaxInterval = time.Hour
 )
 
@@ -122,9 +122,9 @@ type Settings struct {
 	paths    []pathSettings   // one entry for each of Config.Paths
 }
 
-// NewSettings combines a Config with two functions for values that can change at run time.
-// rule looks up a channel's rule. degraded returns the reason why the node is degraded, or
-// "" if it is healthy.
+// NewSettings combines c with two functions that return values that can change at run time.
+// The rule function looks up a channel's rule. The degraded function returns the reason why
+// the node is degraded, or "" if it is healthy.
 func NewSettings(c Config, rule func(channel string) (r Rule, known bool), degraded func() (reason string)) *Settings {
 	s := &Settings{Config: c, rule: rule, degraded: degraded, limits: &clientv1.Limits{MessageBytes: uint64(c.MaxMessageBytes), Channels: uint32(c.MaxChannels)}}
 	if c.RateMessages > 0 {

@@ -30,7 +30,7 @@ type transient struct {
 	queued    []*clientv1.ClientMessage
 	login     *login   // nil unless the connection logs in by RPC
 	opening   bool     // true once the Open effect has been emitted
-	channels  []string // channels to subscribe to on opening, regardless of channel rules
+	channels  []string // channels to subscribe to when the session opens, regardless of channel rules
 
 	// Used while the session is open.
 	decisions []pendingDecision // in the order in which the commands arrived
@@ -106,7 +106,7 @@ func (s *Session) handleOpened(e Opened, out []Effect) []Effect {
 		s.transient.channels = nil
 		s.releaseTransient()
 	}
-	for _, channel := range channels { // no effect on channels that the client has just subscribed to itself
+	for _, channel := range channels { // does nothing if the client's queued commands already subscribed to the channel
 		out = s.serverSubscribe(ServerSubscribe{Channel: channel}, out)
 	}
 	return out
@@ -123,8 +123,8 @@ func (s *Session) connectedMessage(e Opened) *clientv1.ServerMessage {
 	}}}
 }
 
-// rejectConnect fails the connect command with err and closes the connection. The close
-// cause is code, or cause.Overload if the error is temporary.
+// rejectConnect fails the connect command with err and closes the connection with the given
+// code. If err is temporary, it uses cause.Overload instead.
 func (s *Session) rejectConnect(code cause.Code, id uint32, err error, out []Effect) []Effect {
 	reply := errorReplyFor(id, err)
 	if reply.Message.GetError().Temporary {

@@ -17,7 +17,8 @@ type pendingDecision struct {
 	publish   Publish
 	decision  *Decided // nil until the decision arrives
 	// withdrawn is set if the client received a reply before the decision arrived. The
-	// backend is still processing the request, so it counts against the limit until then.
+	// backend is still processing the request, so the request counts against the limit
+	// until the backend responds.
 	withdrawn bool
 }
 
@@ -28,7 +29,7 @@ func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
 	if s.transient == nil {
 		s.transient = new(transient)
 	}
-	if len(s.transient.decisions) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels) { // a reconnecting client subscribes to all its channels at once
+	if len(s.transient.decisions) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels) { // a reconnecting client subscribes to all its channels in one burst
 		return append(out, errorReply(q.id, 429, "too many commands are waiting for authorization", true))
 	}
 	s.attempts++
@@ -112,8 +113,8 @@ func (s *Session) findPendingSubscribe(channel string) int {
 	return slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return q.subscribe != nil && q.channel == channel && !q.withdrawn })
 }
 
-// withdrawSubscribe handles an unsubscribe for a channel whose subscribe command is still
-// waiting for the backend's decision.
+// withdrawSubscribe handles an unsubscribe command for a channel whose subscribe command is
+// still waiting for the backend's decision.
 func (s *Session) withdrawSubscribe(id uint32, channel string, out []Effect) []Effect {
 	i := s.findPendingSubscribe(channel)
 	if i < 0 {

@@ -11,8 +11,8 @@
 //     result for an old subscription is not applied to a new one.
 //   - A session is superseded when its client has moved and a newer connection has taken
 //     over. It still delivers publications but rejects commands.
-//   - Strikes count the commands that exceeded the rate limit. Too many strikes close the
-//     connection.
+//   - Strikes are penalty points for commands that exceed the rate limit. Too many strikes
+//     close the connection.
 //   - The setup allowance is a separate rate limit for subscription-related commands.
 //   - A Rule defines what clients may do on the channels that match a pattern.
 //   - Public claims are the token claims that other clients may see.

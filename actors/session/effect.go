@@ -68,7 +68,7 @@ type (
 	Acquire struct {
 		Channel   string
 		Attempt   uint32
-		Since     *clientv1.Position // nil for no recovery; Acquired returns it along with Selection
+		Since     *clientv1.Position // nil for no recovery; copied into the Acquired event, along with Selection
 		Selection Selection
 	}
 	// Release undoes an Acquire, even if the Acquire failed.
@@ -102,8 +102,8 @@ type (
 		Claims  []byte // the user's public claims
 	}
 	LeavePresence struct{ Channel string }
-	// ReadPresence reads the members of a channel. The shard sends the reply, so that it is
-	// ordered with the join and leave events.
+	// ReadPresence reads the members of a channel. The shard sends the reply, which keeps
+	// it in order relative to the join and leave events.
 	ReadPresence struct {
 		ID      uint32
 		Channel string
@@ -132,7 +132,8 @@ type (
 		Trace  string // the client's traceparent, if any
 		Data   []byte
 		Stream uint32 // initial number of responses allowed; 0 for a unary call
-		// Unauthenticated restricts the request to methods that authenticate.
+		// Unauthenticated, if true, allows the request only if its method authenticates the
+		// client.
 		Unauthenticated bool
 	}
 	// ControlStream applies flow control to a streaming RPC.
@@ -142,8 +143,8 @@ type (
 		End      bool   // cancel the RPC; a final Responded event follows
 	}
 	// AwaitMove sets the deadline for a moving connection. If the connection is still open
-	// at the deadline, the session receives a Disconnect event with cause.Moved and URL.
-	// Until then, Move is resent periodically unless it is nil.
+	// at the deadline, the session receives a Disconnect event that contains cause.Moved
+	// and the URL. Until then, the Move message, if any, is resent periodically.
 	AwaitMove struct {
 		Within time.Duration
 		URL    string
@@ -162,7 +163,7 @@ type (
 		End      cause.End
 		Socket   uint64   // copied from SocketClosed
 		Channels []string // channels that were acquired and not yet released
-		Present  []string // the subset of Channels in which the session is a presence member
+		Present  []string // the subset of Channels in whose presence lists the session appears
 	}
 )
 

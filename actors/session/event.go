@@ -26,8 +26,8 @@ type (
 		Payload []byte
 		Now     time.Time
 	}
-	// PongFrame is a WebSocket pong that arrived in the same tick as another frame, and so
-	// counts against the rate limit. See actors.Conn.Pong.
+	// PongFrame is a WebSocket pong that counts against the rate limit because it arrived
+	// in the same tick as another frame. See actors.Conn.Pong.
 	PongFrame struct{ Now time.Time }
 	// Verified is the result of Authenticate.
 	Verified struct {
@@ -57,7 +57,7 @@ type (
 	Acquired struct {
 		Channel   string
 		Attempt   uint32
-		Since     *clientv1.Position // copied from Acquire, as is Selection
+		Since     *clientv1.Position // copied from Acquire, along with Selection
 		Selection Selection
 		Err       error
 	}
@@ -150,8 +150,9 @@ type Identity struct {
 	// Subscribe and Publish list the channel patterns (see names.Match) that the token
 	// grants. They apply to channels whose rule is ByToken.
 	Subscribe, Publish []string
-	// Channels lists the channels that the client is subscribed to as soon as it connects.
-	// ByApp is true if the connect hook supplied the list, even an empty one.
+	// Channels lists the channels to which the server subscribes the client as soon as it
+	// connects. ByApp is true if the connect hook supplied the list, even if the list is
+	// empty.
 	Channels []string
 	ByApp    bool
 	// Claims holds the claims that other clients may see, or nil. It is a JSON object of at
@@ -163,8 +164,7 @@ type Identity struct {
 }
 
 // StatusError is an error that specifies the error reply for the client. Any other error in
-// an event is reported to the client as code 500. Most implementations are a
-// status.Error.
+// an event is reported to the client as code 500. The usual implementation is status.Error.
 type StatusError interface {
 	error
 	Status() (code uint32, message string, temporary bool)

@@ -9,7 +9,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Path restricts the clients whose URL has a suffix after /ws/TENANT/.
+// Path restricts clients that connect to a URL with a suffix after /ws/TENANT/.
 type Path struct {
 	Pattern  string   // matched against the suffix with names.MatchPath
 	Channels []string // patterns of the channels that these clients may use; empty allows all
@@ -23,8 +23,9 @@ type pathSettings struct {
 	*Settings
 }
 
-// withPaths builds the settings for each of Config.Paths. A session points either to these
-// or to the default settings, so paths need no extra memory per connection.
+// withPaths builds the settings for each entry in Config.Paths. A session points either to
+// one of these shared values or to the default settings, so paths need no extra memory per
+// connection.
 func (s *Settings) withPaths() *Settings {
 	for _, p := range s.Paths {
 		c := s.Config

@@ -7,7 +7,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// byteBurst is the burst size of the byte rate limit, in seconds of RateBytes.
+// byteBurst is the burst size of the byte rate limit, as a multiple of RateBytes.
 const byteBurst = 2
 
 func (s *Session) spendBytes(now time.Time, bytes int) bool {
@@ -15,13 +15,14 @@ func (s *Session) spendBytes(now time.Time, bytes int) bool {
 }
 
 // setupCommands is the number of commands per channel that are exempt from the message rate
-// limit. A reconnecting client sends subscribe, presence and history for all its channels
-// at once. The fourth command allows it to unsubscribe from all of them.
+// limit. A reconnecting client immediately sends three commands for each of its channels:
+// subscribe, presence and history. The fourth command lets it unsubscribe again.
 const setupCommands = 4
 
-// spendSetup charges a subscription-related command to the setup allowance, and reports
-// whether the allowance covered it. The allowance is sized for MaxChannels and takes a
-// minute to refill, so it cannot sustain a flood.
+// spendSetup charges a subscription-related command to the separate allowance for such
+// commands, and reports whether the allowance was sufficient. The allowance is sized for
+// MaxChannels and takes a minute to refill, so a client cannot use it for a sustained
+// flood.
 func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	switch m.Body.(type) {
 	case *clientv1.ClientMessage_Subscribe, *clientv1.ClientMessage_Unsubscribe, *clientv1.ClientMessage_Presence, *clientv1.ClientMessage_History:
@@ -30,8 +31,9 @@ func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	return false
 }
 
-// spendMessage charges one message to the rate limit and reports whether it is allowed. If
-// the client has paused long enough to refill its bucket, all strikes are cleared.
+// spendMessage charges one message to the rate limit and reports whether the message is
+// allowed. It also reduces the strikes, which are penalty points for rejected messages. If
+// the client has paused long enough to refill its token bucket, all strikes are cleared.
 // Otherwise each allowed message cancels the strikes of one rejected message.
 func (s *Session) spendMessage(now time.Time) bool {
 	paused := s.messages.isFull(now)
@@ -46,11 +48,12 @@ func (s *Session) spendMessage(now time.Time) bool {
 }
 
 const (
-	// noticeTime is how long a client is given to receive its first error 429 and slow
+	// noticeTime is the grace period for a client to receive its first 429 error and slow
 	// down.
 	noticeTime = 2 // seconds
-	// earlyWeight and fullWeight are the strikes added for each command over the rate
-	// limit, during and after noticeTime respectively.
+	// earlyWeight and fullWeight are the strikes (penalty points) added for each command
+	// over the rate limit. earlyWeight applies during noticeTime, and fullWeight applies
+	// afterward.
 	earlyWeight, fullWeight = 1, 3
 )
 
@@ -63,14 +66,14 @@ func (s *Session) strikeWeight(now time.Time) uint32 {
 	return fullWeight
 }
 
-// rejectOverRate rejects a command that exceeds the rate limit. It closes the connection if
-// the client exceeds the limit by a full burst after noticeTime. During noticeTime it
-// tolerates three times as much, because a reconnecting client sends everything that it
-// queued while offline at once.
+// rejectOverRate rejects a command that exceeds the rate limit. It closes the connection
+// once the client has exceeded the limit by RateBurst commands. During noticeTime it
+// tolerates three times as many, because a reconnecting client immediately sends everything
+// that it queued while offline.
 func (s *Session) rejectOverRate(now time.Time, id uint32, out []Effect) []Effect {
 	if s.warnedAt == 0 {
 		if s.warnedAt = uint16(now.Unix()); s.warnedAt == 0 {
-			s.warnedAt-- // 0 is reserved for "never warned"
+			s.warnedAt-- // 0 means that the client was never warned
 		}
 	}
 	if s.strikes += s.strikeWeight(now); int(s.strikes) > fullWeight*max(s.config.RateBurst, 1) {
@@ -94,8 +97,8 @@ func (b *bucket) spend(now time.Time, n, perSecond, burst int) bool {
 	cost := int64(n) * int64(time.Second) / int64(perSecond)
 	depth := int64(burst) * int64(time.Second) / int64(perSecond)
 	next := max(b.fullAt, t) + cost
-	// A full bucket accepts any cost and goes into debt. Otherwise a message larger than
-	// the burst size could never be sent.
+	// A full bucket accepts any cost, even if its balance becomes negative. Otherwise a
+	// message larger than the burst size could never be sent.
 	if next-t > depth && b.fullAt > t {
 		return false
 	}

@@ -51,8 +51,8 @@ func (Challenge) effect()     {}
 func (Register) effect()      {}
 func (CompleteLogin) effect() {}
 
-// ErrUnauthenticated rejects a command from a client that has not logged in yet. It is
-// marked temporary so that SDKs, which resubscribe immediately after reconnecting, will
+// ErrUnauthenticated rejects a command from a client that has not logged in yet. SDKs
+// resubscribe immediately after reconnecting, so the error is marked temporary to make them
 // retry.
 var ErrUnauthenticated = status.Temporary(status.Unauthorized, "not authenticated: call the authentication method first")
 

@@ -11,14 +11,14 @@ type Rule struct {
 	Destination Destination // where client publications go, unless Publish is Refuse
 	Slow        SlowPolicy  // how to treat clients that read too slowly
 	Degraded    Degraded    // how to treat commands while the node is degraded
-	History     bool        // publications are stored, so DegradedHistory applies
+	History     bool        // publications are stored, so a history outage (DegradedHistory) affects the channel
 	Presence    bool        // members are tracked and visible to clients that may subscribe
 	Sender      bool        // subscribers see who sent each publication
 	Tags        bool        // clients may attach tags to their publications
 	Bytes       bool        // JSON clients always receive the data as bytes
 }
 
-// FindRule returns the first rule that matches a channel.
+// FindRule returns the first rule that matches the given channel.
 func FindRule(rules []Rule, channel string) (r Rule, known bool) {
 	for _, r := range rules {
 		if names.Match(r.Pattern, channel) {
@@ -36,7 +36,7 @@ const (
 	Refuse  Access = iota // no client
 	Allow                 // every connected client
 	ByToken               // clients whose token grants the channel
-	ByApp                 // clients that the backend authorizes, for each command
+	ByApp                 // clients that the backend authorizes; it is consulted for each command
 )
 
 // Destination specifies where a client's publication is sent.
@@ -46,7 +46,7 @@ type Destination uint8
 const (
 	ToApp     Destination = iota // the backend, on the NATS subject hw.in.<tenant>.<channel>
 	ToChannel                    // all subscribers of the channel
-	ToHook                       // only the hook that authorizes it; requires ByApp
+	ToHook                       // only the hook that authorizes the publication; requires ByApp
 )
 
 // SlowPolicy specifies how a channel's publications are handled when a client's outbox
@@ -60,8 +60,8 @@ const (
 	SlowConflate                     // keep only the newest queued publication of each channel
 )
 
-// DegradedHistory is the degradation reason for a failure that affects only channels with
-// history.
+// DegradedHistory is the reason to report when a node is degraded by a failure that affects
+// only channels with history.
 const DegradedHistory = "history"
 
 // Degraded specifies how a channel handles commands while the node is degraded, that is,
@@ -95,8 +95,8 @@ func (a Access) permits(patterns []string, channel string) bool {
 }
 
 // deny returns the error reply for a command that the access level does not permit. The
-// message names the reason, so that the developer knows whether to change the rule or the
-// token.
+// message includes the reason, so that a developer can see whether to change the rule or
+// the token.
 func (a Access) deny(id uint32, command string) Reply {
 	reason := "the channel's rule denies it to all clients"
 	switch a {

@@ -54,7 +54,8 @@ var (
 	errUnsubscribedByServer = status.Permanent(status.Forbidden, "the application has ended the subscription")
 )
 
-// TicketOf returns the ticket of a backend change. ok is false for any other event.
+// TicketOf returns the ticket of e if e is a change that the backend requested. Otherwise
+// ok is false.
 func TicketOf(e Event) (ticket uint32, ok bool) {
 	switch e := e.(type) {
 	case ServerSubscribe:
@@ -92,7 +93,8 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 }
 
 // adoptSubscription replaces a server-side subscription with the client's own subscription
-// to the same channel. The client may not have been notified of the first one yet.
+// to the same channel. The client may not have been notified of the server-side
+// subscription yet.
 func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, selection Selection, rule Rule, out []Effect) []Effect {
 	sub := &s.subs[i]
 	if !sub.joined {
@@ -104,8 +106,8 @@ func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, sel
 	return append(out, Leave{Channel: sub.channel, Quiet: true}, Join{Channel: sub.channel, Attempt: sub.attempt, ID: id, Since: m.GetSince(), Selection: selection, Watch: sub.watch})
 }
 
-// fail reports that a subscription could not start, either to the client or to the backend
-// that requested it.
+// fail reports that a subscription could not start. The error goes to the side that
+// requested the subscription, either the client or the backend.
 func (sub *subscription) fail(err error) Effect {
 	if sub.byServer {
 		return ChangeDone{sub.id, err}
@@ -158,7 +160,7 @@ func (s *Session) serverRefresh(e ServerRefresh, out []Effect) []Effect {
 	return append(out, ChangeDone{Ticket: e.Ticket})
 }
 
-// refreshedReply returns the message that tells the client how long its login remains
+// refreshedReply returns the message that informs the client how long its login remains
 // valid.
 func refreshedReply(id uint32, expires, now time.Time) Reply {
 	var left uint64

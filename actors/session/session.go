@@ -29,7 +29,7 @@ type Session struct {
 	refreshing       bool       // a refresh is in progress
 	closeCause       cause.Code // set on entering phaseClosing
 	attempts         uint32     // source of attempt numbers and decision tickets
-	strikes          uint32     // see rejectOverRate
+	strikes          uint32     // penalty points for exceeding the rate limit; see rejectOverRate
 	inFlight         uint16     // outstanding RPC and history requests
 	presenceInFlight uint16     // outstanding presence requests
 
@@ -37,7 +37,7 @@ type Session struct {
 	invited    bool      // the client was invited to move but may stay
 	superseded bool      // the client has moved; only work in progress is completed
 	byLogin    bool      // the connect hook approved this connection
-	warnedAt   uint16    // truncated Unix second of the first 429 since the last pause, or 0
+	warnedAt   uint16    // when the first 429 since the client's last pause was sent, in truncated Unix seconds; 0 if none
 	group      uint16    // see Handshake.Group
 	setup      allowance // rate limit for subscription-related commands
 	stateTime  uint32    // see SwapStateTime
@@ -50,7 +50,7 @@ type Session struct {
 	messages, bytes bucket
 }
 
-// claims holds the token's permissions and other values that most sessions do not have.
+// claims holds the token's permissions and other values that are absent in most sessions.
 type claims struct {
 	subscribe, publish []string // channel patterns that the token grants
 	public             []byte   // JSON object that other clients may see
@@ -218,9 +218,9 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 	return append(out, errorReply(m.Id, 400, "unknown command", false))
 }
 
-// rejectSuperseded rejects a command on a superseded connection. Unlike a 409 from a
-// service, the error is temporary. The command was not executed, so the client resends it
-// on its newer connection.
+// rejectSuperseded rejects a command on a connection whose session has moved to a newer
+// connection. Unlike a 409 from a service, the error is temporary. The command was not
+// executed, so the client resends it on the newer connection.
 func rejectSuperseded(id uint32) Reply {
 	return errorReply(id, 409, "this session has moved to its newer connection", true)
 }
@@ -244,9 +244,10 @@ func (s *Session) move(e Move, out []Effect) []Effect {
 // has accepted an invitation to move.
 const InviteGracePeriod = 10 * time.Second
 
-// handleFenced handles a takeover by a newer connection. A moving connection keeps
-// delivering publications until the client closes it or its deadline passes, because the
-// newer connection may not have subscribed yet. Any other connection is closed.
+// handleFenced handles a takeover by a newer connection. If this connection is moving, it
+// stays open, because the newer connection may not have subscribed yet. It keeps delivering
+// publications until the client closes it or its deadline passes. A connection that is not
+// moving is closed.
 func (s *Session) handleFenced(out []Effect) []Effect {
 	if s.invited && !s.moving {
 		s.moving = true

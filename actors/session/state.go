@@ -17,16 +17,16 @@ const (
 // States holds the name of each State.
 var States = [...]string{"CONNECTING", "CONNECTED", "DRAINING", "DISCONNECTING", "DISCONNECTED"}
 
-// SwapStateTime stores the time at which the session entered its current state, and returns
-// the previous value. The caller chooses the clock. The value is stored in Session because
-// the struct has spare padding.
+// SwapStateTime stores the time at which the session entered its current state and returns
+// the previous value. The caller may use any clock. The value is stored in Session because
+// it fits in the struct's padding.
 func (s *Session) SwapStateTime(at uint32) (before uint32) {
 	before, s.stateTime = s.stateTime, at
 	return before
 }
 
-// Group returns Handshake.Group, which is stored in Session because the struct has spare
-// padding. It may be called from any goroutine.
+// Group returns Handshake.Group, which is stored in Session because it fits in the struct's
+// padding. Group may be called from any goroutine.
 func (s *Session) Group() uint16 { return s.group }
 
 // State returns the current state of the connection.

@@ -27,8 +27,8 @@ const (
 	maxEpoch = 64
 	// latest is the value of Subscribe.recover that requests only the newest publication.
 	latest = "latest"
-	// UnsubscribedEarly is the error message for a subscribe command that was canceled by
-	// an unsubscribe before it completed.
+	// UnsubscribedEarly is the error message for a subscribe command that the client
+	// canceled by unsubscribing before the subscription began.
 	UnsubscribedEarly = "unsubscribed before the subscription began"
 )
 
@@ -64,8 +64,8 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	return s.startSubscription(id, m, selection, rule, out)
 }
 
-// rejectSubscribe checks for the conditions other than permissions that prevent a
-// subscription. If it finds one, it returns the error reply and true.
+// rejectSubscribe checks whether anything other than missing permissions prevents a
+// subscription. If so, it returns the error reply and true.
 func (s *Session) rejectSubscribe(id uint32, channel string, rule Rule) (reply Reply, ok bool) {
 	switch {
 	case s.findSubscription(channel) >= 0 || s.findPendingSubscribe(channel) >= 0:
@@ -152,8 +152,9 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 	return sub.leavePresence(append(out, Leave{Channel: sub.channel, ID: id}, Release{sub.channel}))
 }
 
-// mayRead reports whether the client may read a channel's history and presence. It may if
-// it is subscribed, or if the rule or its token allows it to subscribe.
+// mayRead reports whether the client may read the channel's history and presence. This is
+// allowed if the client is subscribed, or if the channel's rule or the client's token would
+// allow it to subscribe.
 func (s *Session) mayRead(rule Rule, channel string) bool {
 	return rule.Subscribe.permits(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
 }
@@ -218,7 +219,7 @@ func (s *Session) presence(id uint32, m *clientv1.GetPresence, out []Effect) []E
 		return append(out, errorReply(id, 403, "presence is not enabled for this channel", false))
 	case !s.mayRead(rule, channel):
 		return append(out, rule.Subscribe.deny(id, "reading the presence of"))
-	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client queries all its channels at once
+	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client queries all its channels in one burst
 		return append(out, errorReply(id, 429, "too many presence commands in flight", true))
 	}
 	s.presenceInFlight++

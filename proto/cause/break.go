@@ -1,13 +1,13 @@
 package cause
 
-// Break describes how a TCP connection failed, as observed in the node's kernel with eBPF.
-// It is reported in the tcp field, next to the End. Unlike the End, it can describe events
-// that occur after the node has closed its socket.
+// Break describes how a TCP connection failed, as observed with eBPF in the node's kernel.
+// It is reported in the tcp field, alongside the End value. Unlike an End, a Break can
+// describe events that occur after the node has closed its socket.
 //
 // The numeric values are stored in the session journal and must never change.
 type Break uint8
 
-// The kinds of TCP failure. Breaks describes each one.
+// The kinds of TCP failure. See Breaks for their descriptions.
 const (
 	BreakNone        Break = 0
 	BreakReset       Break = 1

@@ -31,7 +31,7 @@ const (
 // Code is a WebSocket close code, as defined in RFC 6455 §7.4.
 type Code uint16
 
-// The close codes. All returns their descriptions.
+// The close codes. The All function returns their descriptions.
 const (
 	ClientClosed   Code = 1000
 	ClientGone     Code = 1001
@@ -74,8 +74,9 @@ type Cause struct {
 	Sentence string // human-readable description and remedy
 }
 
-// Table lists the causes that a client can see, plus NodeLost, sorted by code. Its length
-// is part of its type and cannot change, so use All to get every cause.
+// Table lists the causes that a client can see, plus NodeLost, sorted by code. It is
+// incomplete, because the length of an array is part of its type and cannot change. Use All
+// to get every cause.
 var Table = [...]Cause{
 	{ClientClosed, "client_closed", Client, Stop, true, "The client closed the connection normally."},
 	{ClientGone, "client_gone", Client, Retry, true, "The page was closed or the app was suspended. The client reconnects when it is active again."},

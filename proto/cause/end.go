@@ -7,7 +7,7 @@ package cause
 // The numeric values are stored in the session journal and must never change.
 type End uint8
 
-// The ways in which a connection can end. Ends describes each one.
+// The ways in which a connection can end. See Ends for their descriptions.
 const (
 	EndUnknown     End = 0
 	EndClose       End = 1
@@ -65,8 +65,8 @@ func (e End) Of() Ending { return Ends[EndNumber(uint32(e))] }
 func (e End) String() string { return e.Of().Name }
 
 // ClosedBy returns the End for a connection that the node closed with code c. The saw
-// argument is the End observed on the socket. If the client stopped sending or reading, saw
-// distinguishes a network failure from an unresponsive program.
+// argument is the End that was observed on the socket. If the client stopped sending or
+// reading, that argument distinguishes a network failure from an unresponsive program.
 func (c Code) ClosedBy(saw End) End {
 	switch c {
 	case Kicked:

@@ -1,5 +1,5 @@
 // Package claims formats the token claims that are forwarded to the backend. It produces
-// either headers, which are the same for NATS and gRPC, or a JSON value.
+// either headers or a JSON value. NATS and gRPC use the same headers.
 package claims
 
 import (
@@ -20,7 +20,7 @@ type Header struct{ Name, Value string }
 // Object returns the claims as a value to embed in JSON. It returns nil if they are empty
 // or invalid.
 func Object(object []byte) json.RawMessage {
-	if len(object) == 0 || !json.Valid(object) { // the claims may come from a node that runs another version
+	if len(object) == 0 || !json.Valid(object) { // the claims may come from a node that runs another version of hawser
 		return nil
 	}
 	return object

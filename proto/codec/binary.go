@@ -13,8 +13,8 @@ import (
 )
 
 // The type bytes of hawser.v1.proto let a relay or router identify a message without
-// decoding it. Values below 0x80 are commands, and the rest are responses and pushes.
-// TypeUnknown represents a message that this version does not recognize.
+// decoding it. Values below 0x80 are commands, and the rest are responses and push
+// messages. TypeUnknown represents a message that this version does not recognize.
 const (
 	TypeUnknown     byte = 0x00
 	TypeConnect     byte = 0x01 // called AUTH in route tables
@@ -114,8 +114,9 @@ func serverType(m *clientv1.ServerMessage) byte {
 }
 
 // appendRecord appends a type byte, a varint length and the message. Protobuf rejects
-// invalid UTF-8 in strings, so it is replaced with U+FFFD, as in the JSON encoding. A
-// backend's error text can contain any bytes and must not cause a disconnect.
+// invalid UTF-8 in strings, so invalid bytes are replaced with U+FFFD, as in the JSON
+// encoding. This matters because a backend's error text can contain any bytes and must not
+// cause a disconnect.
 func appendRecord(dst []byte, kind byte, m proto.Message) []byte {
 	record, err := tryAppendRecord(dst, kind, m)
 	if err != nil {

@@ -27,7 +27,8 @@ const (
 // client's order of preference applies.
 var All = [...]Protocol{Proto, JSON}
 
-// Count is the number of protocols in All. Their values are all less than Count.
+// Count is the number of protocols in the All array. Each of them has a value less than
+// Count.
 const Count = int(Typed)
 
 // Subprotocol returns the name used in the Sec-WebSocket-Protocol header.
@@ -68,8 +69,8 @@ func malformed(format string, args ...any) error {
 }
 
 // DecodeClient decodes the commands in a frame. An unknown command is returned with a nil
-// Body. The server should respond to it with error 400, because a newer client may be able
-// to continue without it.
+// Body. The server should respond with error 400 and keep the connection open, because a
+// newer client may be able to continue without that command.
 func DecodeClient(p Protocol, frame []byte) ([]*clientv1.ClientMessage, error) {
 	if p == Proto {
 		return decodeRecords(frame, clientType, func() *clientv1.ClientMessage { return new(clientv1.ClientMessage) })

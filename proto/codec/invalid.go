@@ -11,13 +11,13 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Invalid maps each command that has an invalid value to its error. Such a command has an
-// id but no body. The map is nil if all commands are valid.
+// Invalid maps each command with an invalid value to the resulting error. Such a command
+// has an id but no body. The map is nil if all commands are valid.
 type Invalid map[*clientv1.ClientMessage]error
 
-// DecodeCommands is the server's variant of DecodeClient. A JSON command with a value of
-// the wrong type does not fail the whole frame. It is listed in invalid instead, so that
-// the server can reject only that command.
+// DecodeCommands is the server's variant of DecodeClient. If a JSON command contains a
+// value of the wrong type, the rest of the frame is still decoded. The command is listed in
+// the invalid result, so that the server can reject only that command.
 func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessage, invalid Invalid, err error) {
 	if p != JSON {
 		commands, err = DecodeClient(p, frame)
@@ -29,9 +29,9 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 		if reason == nil {
 			return j.proto()
 		}
-		// An error response requires a valid id. It also cannot be sent for a stream
-		// command, because that command shares the id of a running RPC, which the client
-		// would treat as failed.
+		// An error response requires a valid id. A stream command cannot get an error
+		// response at all, because it shares its id with a running RPC. The client would
+		// treat that RPC as failed.
 		var head struct {
 			ID     uint32          `json:"id"`
 			Stream json.RawMessage `json:"stream"`

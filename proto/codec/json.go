@@ -607,8 +607,8 @@ func appendList[T any](o *object, name string, items []T, one func([]byte, T) []
 	o.b = append(o.b, ']')
 }
 
-// appendID opens the message object and writes a nonzero id followed by a comma. The caller
-// must append a body, or the JSON will be invalid.
+// appendID opens the message object. If id is nonzero, it also writes the id and a comma.
+// The caller must append a body, or the JSON will be invalid.
 func appendID(b []byte, id uint32) []byte {
 	if id == 0 {
 		return append(b, '{')

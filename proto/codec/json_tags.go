@@ -45,7 +45,7 @@ func (f *jsonFilter) UnmarshalJSON(raw []byte) error {
 		if err := json.Unmarshal(value, &byComparison); err != nil {
 			return fmt.Errorf("filter on tag %s: %w", names.Clip(tag), err)
 		}
-		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep it so that it is rejected instead of matching everything
+		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep the condition so that validation rejects it, or it would match everything
 			*f = append(*f, &clientv1.Condition{Tag: tag})
 		}
 		for _, is := range slices.Sorted(maps.Keys(byComparison)) {
@@ -116,7 +116,7 @@ func (o *object) tags(name string, all map[string]string) {
 }
 
 // filter writes a filter in its shortest JSON form. JSON cannot represent two conditions
-// with the same tag and operator, so only the last is written.
+// with the same tag and operator, so only the last such condition is written.
 func (o *object) filter(name string, all []*clientv1.Condition) {
 	if len(all) == 0 {
 		return
@@ -168,7 +168,7 @@ func appendValues(b []byte, c *clientv1.Condition) []byte {
 	return b
 }
 
-// key is like name, but escapes the name because it comes from user input.
+// key is like the name method, but escapes its argument, which comes from user input.
 func (o *object) key(name string) {
 	if o.some {
 		o.b = append(o.b, ',')

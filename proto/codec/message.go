@@ -30,8 +30,8 @@ func AppendMessage(b []byte, m proto.Message) []byte {
 }
 
 // appendReflected appends m as a JSON object. If asBytes is true, publication data is
-// always base64-encoded. A message with a field named bytes overrides asBytes for its
-// contents.
+// always base64-encoded. If a message has a field named "bytes", that field overrides
+// asBytes within the message.
 func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 	switch known := m.Interface().(type) {
 	case *clientv1.Publication:
@@ -105,13 +105,13 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, value protoreflec
 }
 
 // UnmarshalMessage decodes a JSON object into m, which must be empty. It returns an
-// *UnknownError for an unknown member, and an error if two members of a oneof are set. The
+// *UnknownError for an unknown member. Setting two members of a oneof is also an error. The
 // result does not reference raw.
 //
 // The decoder tolerates common variations. It skips a byte order mark and treats null as
-// absent, except in data. It accepts an empty array for an empty object, because PHP
-// encodes both as []. A user id or idempotency key may be an integer, and an integer may be
-// written as 1000.0.
+// absent, except in data. It accepts an empty array in place of an empty object, because
+// PHP encodes both as []. A user id or idempotency key may be an integer. An integer may
+// have a zero fraction, as in 1000.0.
 func UnmarshalMessage(raw []byte, m proto.Message) error {
 	raw = bytes.TrimPrefix(raw, []byte("\uFEFF"))
 	if !utf8.Valid(raw) {
@@ -196,7 +196,8 @@ func unknownMember(name string, fields protoreflect.FieldDescriptors, path strin
 	return e
 }
 
-// readField decodes the value of the named member into field. path is used in errors.
+// readField decodes raw, the value of the JSON member with the given name, into the given
+// field of m. path is used in error messages.
 func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescriptor, name, path string) error {
 	if field.IsMap() {
 		return readTexts(raw, m.Mutable(field).Map(), path)
@@ -269,7 +270,7 @@ func integerText(raw []byte) string {
 	return whole
 }
 
-// readValue decodes a value of the same type as zero.
+// readValue decodes a value whose type matches the zero argument.
 func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoreflect.Value, error) {
 	want := ""
 	switch zero.Interface().(type) {

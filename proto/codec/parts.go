@@ -2,10 +2,10 @@ package codec
 
 import "iter"
 
-// parts iterates over the members of a JSON object or the elements of an array. Names are
-// yielded with their quotes, and are nil for an array. raw must be valid JSON that starts
-// with the opening bracket. This is faster than encoding/json, which validates the text
-// again at every nesting level.
+// parts iterates over the members of a JSON object or the elements of an array. Member
+// names are yielded with their quotes. For an array, the names are nil. raw must be valid
+// JSON that starts with the opening bracket. parts is faster than encoding/json, which
+// validates the text again at every nesting level.
 func parts(raw []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		isObject := raw[0] == '{'
@@ -26,8 +26,8 @@ func parts(raw []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// cutValue splits valid JSON after its first value. It strips leading white space from
-// rest.
+// cutValue splits valid JSON after its first value. It strips leading white space from the
+// remainder.
 func cutValue(b []byte) (value, rest []byte) {
 	end, depth := 0, 0
 	for {

@@ -6,8 +6,8 @@ import (
 )
 
 // Histogram counts durations with a relative error of at most 1.6%. Like HdrHistogram, it
-// uses 64 buckets per power of two, and it occupies 30 KB. The zero value is an empty
-// histogram. It is not safe for concurrent use.
+// uses 64 buckets per power of two. It occupies 30 KB. The zero value is an empty
+// histogram. A Histogram is not safe for concurrent use.
 type Histogram struct {
 	counts [buckets]uint64
 	total  uint64

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Shared and Sum count in units of 65.5 µs, with 16 buckets per power of two, up to about
-// one minute.
+// Shared and Sum measure durations in units of 65.5 µs and use 16 buckets per power of two.
+// The longest duration is about one minute.
 const (
 	sharedBits = 4
 	unitBits   = 16 // one unit is 2^16 ns
@@ -14,8 +14,9 @@ const (
 	sharedSize = (20 - sharedBits + 1) << sharedBits
 )
 
-// Shared is a 1 KB histogram that is safe for concurrent use. Its resolution is 65 µs up to
-// one millisecond and 6% above that. The zero value is an empty histogram.
+// Shared is a 1 KB histogram that is safe for concurrent use. Its resolution is 65 µs for
+// durations up to one millisecond, and 6% for longer durations. The zero value is an empty
+// histogram.
 type Shared struct{ counts [sharedSize]atomic.Uint32 }
 
 // Add records a duration. Durations are clamped to the range from 0 to about one minute.
@@ -37,12 +38,12 @@ func (s *Shared) Clear() {
 	}
 }
 
-// Mark is a snapshot of the counts of a Shared.
+// Mark is a snapshot of the counts in a Shared histogram.
 type Mark [sharedSize]uint32
 
-// Since returns the counts added since the snapshot m was taken, and updates m. The result
-// is a sequence of pairs for Sum.AddPairs. Each pair holds the distance from the previous
-// bucket index and the count in that bucket.
+// Since returns the counts that were added after the snapshot m was taken. It also updates
+// m. The result is a sequence of pairs for Sum.AddPairs. Each pair describes one bucket and
+// holds the distance from the previous bucket's index, followed by the count.
 func (s *Shared) Since(m *Mark) (pairs []uint32) {
 	last := 0
 	for i := range s.counts {
@@ -75,7 +76,7 @@ func (s *Sum) AddPairs(pairs []uint32) {
 	}
 }
 
-// Merge adds the counts of other to s, multiplied by weight.
+// Merge multiplies the counts of other by weight and adds them to s.
 func (s *Sum) Merge(other *Sum, weight float64) {
 	for i, n := range other.counts {
 		s.counts[i] += n * weight

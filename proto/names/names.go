@@ -90,9 +90,9 @@ func EscapeUser(s string) string {
 	return string(b)
 }
 
-// UnescapeUser reverses EscapeUser and validates the result. It also accepts an unescaped
-// id that contains no valid escape sequence, such as "ann@example.org", "auth0|5f7c" or
-// "50%".
+// UnescapeUser reverses EscapeUser and validates the result. It also accepts an id that was
+// never escaped, provided that the id contains no valid escape sequence. Examples are
+// "ann@example.org", "auth0|5f7c" and "50%".
 func UnescapeUser(text string) (string, error) {
 	s, err := url.PathUnescape(text)
 	if err != nil {

@@ -4,7 +4,7 @@
 // pages without an origin.
 //
 // An origin consists of a scheme, a host and a port (RFC 6454 §4). A rule is one entry in a
-// list of allowed origins. A page is local if it can only have been served by this machine.
+// list of allowed origins. A page is local if only this machine could have served it.
 //
 // All values are immutable, and the package starts no goroutines.
 package origin
@@ -15,8 +15,8 @@ import (
 	"strings"
 )
 
-// Null represents an opaque origin. Browsers send it for sandboxed frames of any site, and
-// most also send it for local files.
+// Null represents an opaque origin. Browsers send it for sandboxed frames of any site. Most
+// browsers send it for local files too.
 var Null = Origin{Scheme: "null"}
 
 // Origin is the scheme, host and port of a web page. The zero value is not a valid origin.
@@ -64,20 +64,21 @@ func (o Origin) String() string {
 	return o.Scheme + "://" + host
 }
 
-// Local reports whether the page can only have been served by this machine. It does not use
-// DNS, so a domain registered by an attacker is never considered local.
+// Local reports whether only this machine could have served the page. It does not use DNS,
+// so a domain registered by an attacker is never considered local.
 func (o Origin) Local() bool { return isLocal(o.Host) }
 
 // SameHost reports whether the Host header matches the origin's host and port. It ignores
-// the scheme because a proxy may terminate TLS, so ports 80 and 443 both match a default
-// port.
+// the scheme, because a proxy may terminate TLS. Ports 80 and 443 therefore both match a
+// default port.
 func (o Origin) SameHost(header string) bool {
 	host, port := splitHost(header)
 	return o.Host != "" && host == o.Host && (port == o.Port || o.Port == "" && (port == "80" || port == "443"))
 }
 
 // SameName reports whether the Host header has no port and matches the origin's host. The
-// origin's port is ignored, because many proxies omit the port, as nginx does with $host.
+// origin's port is ignored, because many proxies omit the port from the header. One example
+// is nginx with $host.
 func (o Origin) SameName(header string) bool {
 	host, port := splitHost(header)
 	return o.Host != "" && host == o.Host && port == ""

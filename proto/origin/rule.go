@@ -108,15 +108,16 @@ func (r Rule) Allows(o Origin) bool {
 }
 
 // Names reports whether r is Any or specifies a host name. It returns false for Local and
-// for origins without a host, such as Null, which any site can make a browser send.
+// for origins without a host. One such origin is Null, which any site can cause a browser
+// to send.
 func (r Rule) Names() bool { return r.word == Any || r.word == "" && r.origin.Host != "" }
 
 // Secure reports whether r allows only pages loaded over HTTPS.
 func (r Rule) Secure() bool { return r.origin.Scheme == "https" }
 
-// toASCII converts a host name to the Punycode form that browsers send. It relies on
-// net/http, which performs this conversion when it writes the Host header, to avoid a
-// dependency on separate IDNA tables.
+// toASCII converts a host name to the Punycode form that browsers send. To avoid a
+// dependency on separate IDNA tables, it relies on net/http, which performs this conversion
+// when it writes the Host header.
 func toASCII(host string) (string, error) {
 	if strings.IndexFunc(host, func(r rune) bool { return r >= 0x80 }) < 0 {
 		return host, nil

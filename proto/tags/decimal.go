@@ -14,14 +14,16 @@ type decimal struct {
 	// digits holds the significant digits, without leading or trailing zeros. It is a
 	// substring of the parsed text, so it may contain a decimal point.
 	digits string
-	// magnitude is the exponent in 0.digits × 10^magnitude, or infinite.
+	// magnitude is the exponent in 0.digits × 10^magnitude. For an infinite value, it is
+	// the constant infinite.
 	magnitude int64
 }
 
 const infinite = math.MaxInt64
 
-// parseDecimal reads an optional sign followed by digits with an optional point and exponent,
-// or by "inf" or "infinity" in any case. It does not allocate for a valid number.
+// parseDecimal parses a number with an optional sign, decimal point and exponent. It also
+// accepts "inf" and "infinity", with an optional sign and regardless of case. It does not
+// allocate if the number is valid.
 func parseDecimal(text string) (d decimal, ok bool) {
 	d.sign = 1
 	if rest, negative := strings.CutPrefix(text, "-"); negative {

@@ -11,8 +11,8 @@ import (
 	"hawser/proto/names"
 )
 
-// Size limits for a filter. They bound the cost of evaluating it, which happens once per
-// publication for all subscribers that share the filter.
+// Size limits for a filter. They bound the cost of evaluating it. A filter is evaluated
+// once per publication, however many subscribers share it.
 const (
 	MaxConditions  = 16
 	MaxValues      = 64   // per condition
@@ -24,7 +24,7 @@ const (
 	In      = "in"     // the tag equals one of the values
 	Not     = "not"    // the tag is absent or equals none of the values
 	Prefix  = "prefix" // the tag starts with one of the values
-	Less    = "lt"     // this and the next three compare the tag numerically
+	Less    = "lt"     // this operator and the next three compare the tag numerically
 	AtMost  = "lte"
 	Greater = "gt"
 	AtLeast = "gte"
@@ -138,8 +138,8 @@ func (c *condition) text() string {
 	return string(append(b, '\n'))
 }
 
-// Key returns a string that is equal for filters with the same conditions, regardless of
-// their order. It returns "" for a nil Filter.
+// Key returns a string that identifies the filter. Filters with the same conditions have
+// the same key, regardless of the order of the conditions. Key returns "" for a nil Filter.
 func (f *Filter) Key() string {
 	if f == nil {
 		return ""

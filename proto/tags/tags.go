@@ -82,8 +82,8 @@ func Read(raw []byte) (map[string]string, error) {
 }
 
 // Decode is like Read but does not check the limits. Values are decoded as Text, and tags
-// with a null value are omitted. An empty array is accepted, because PHP writes one for an
-// empty object.
+// with a null value are omitted. An empty array is accepted, because PHP encodes an empty
+// object as [].
 func Decode(raw []byte) (map[string]string, error) {
 	var values map[string]json.RawMessage
 	if json.Unmarshal(raw, &values) != nil && string(bytes.Join(bytes.Fields(raw), nil)) != "[]" {

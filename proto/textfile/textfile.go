@@ -1,7 +1,7 @@
 // Package textfile reads text files that may have a byte order mark or use UTF-16. Notepad
 // can add a byte order mark, and the > operator of older PowerShell versions writes UTF-16.
 // Secrets, certificates and configuration files are often saved this way, and an unnoticed
-// mark would change the value of a secret.
+// byte order mark would change the value of a secret.
 //
 // The package can also replace a file atomically.
 package textfile
@@ -85,9 +85,9 @@ func AddAuthorities(file string, pools ...*x509.CertPool) error {
 
 var errBinary = errors.New("contains NUL bytes; save it as UTF-8 text (in older PowerShell versions, use Out-File -Encoding ascii instead of >, which writes UTF-16)")
 
-// Decode removes a UTF-8 byte order mark, and converts UTF-16 text that starts with a byte
-// order mark. It returns an error if the result contains NUL bytes, which indicates binary
-// data or UTF-16 without a mark.
+// Decode returns raw as UTF-8 text without a byte order mark. It converts UTF-16 text if
+// the text starts with a byte order mark. It returns an error if the result contains NUL
+// bytes, which indicates binary data or UTF-16 without a byte order mark.
 func Decode(raw []byte) (string, error) {
 	text := string(bytes.TrimPrefix(raw, []byte("\ufeff")))
 	switch {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// StateHeader is the name of the header that accompanies traceparent with vendor-specific data.
+// StateHeader is the name of the header that carries vendor-specific data alongside
+// traceparent.
 const StateHeader = "tracestate"
 
 // Limits of a tracestate, from W3C Trace Context §3.3.1.5.
@@ -46,8 +47,9 @@ func cleanState(text string) string {
 	return strings.Join(members, ",")
 }
 
-// Join validates an untrusted traceparent and tracestate and combines them into a carrier.
-// It returns "" if the traceparent is invalid. An invalid tracestate is dropped.
+// Join validates an untrusted traceparent and tracestate and combines them into one string,
+// called a carrier. It returns "" if the traceparent is invalid. An invalid tracestate is
+// dropped.
 func Join(parent, state string) string {
 	if parent == "" {
 		return ""
@@ -59,13 +61,15 @@ func Join(parent, state string) string {
 	return c.Carrier()
 }
 
-// Split returns the traceparent and the tracestate of a carrier.
+// Split returns the traceparent and the tracestate in carrier, which has the format that
+// Join returns.
 func Split(carrier string) (parent, state string) {
 	parent, state, _ = strings.Cut(carrier, " ")
 	return parent, state
 }
 
-// Carrier returns c with its tracestate as one string, or "" if c is not valid.
+// Carrier encodes c as one string that includes its tracestate. It returns "" if c is not
+// valid.
 func (c Context) Carrier() string {
 	if c.State == "" || !c.IsValid() {
 		return c.String()
@@ -73,7 +77,7 @@ func (c Context) Carrier() string {
 	return c.String() + " " + c.State
 }
 
-// Inject calls set for each header in a carrier. It does nothing if the carrier is empty.
+// Inject calls set for each trace header in carrier. It does nothing if carrier is empty.
 func Inject(carrier string, set func(name, value string)) {
 	parent, state := Split(carrier)
 	if parent != "" {
@@ -84,8 +88,8 @@ func Inject(carrier string, set func(name, value string)) {
 	}
 }
 
-// Extract returns the carrier for a request's headers. The values function must return all
-// values of a header, like http.Header.Values.
+// Extract returns a request's traceparent and tracestate headers as a carrier string. The
+// values function must return all values of a header, like http.Header.Values.
 func Extract(values func(name string) []string) string {
 	parents := values(Header)
 	if len(parents) == 0 {
@@ -100,7 +104,8 @@ func WithHeaders(ctx context.Context, values func(name string) []string) context
 	return withCarrier(ctx, Extract(values))
 }
 
-// CarrierOf returns the carrier in ctx, or "" if ctx has no trace.
+// CarrierOf returns the trace context in ctx as a carrier string, or "" if ctx has no
+// trace.
 func CarrierOf(ctx context.Context) string {
 	carrier, _ := ctx.Value(key{}).(string)
 	return carrier

@@ -63,7 +63,7 @@ func (c Context) String() string {
 }
 
 // Parse parses a carrier or a traceparent of version 00 or later. For any other text it
-// returns an invalid Context, and the specification then requires the caller to start a new
+// returns an invalid Context. The specification then requires the caller to start a new
 // trace.
 func Parse(text string) Context {
 	parent, state := Split(text)

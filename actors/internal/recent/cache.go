@@ -13,8 +13,9 @@ type Cache struct {
 	oldest, newest *Tail // guarded by mu; list of non-empty tails, by time of last publication
 }
 
-// Update records the current size of t and enforces the limit. fresh is true if t received
-// a publication at the time now. Update returns the number of buffers that it evicted.
+// Update records the current size of t and enforces the limit. The caller sets fresh if t
+// has just received a publication, in which case now is its arrival time. Update returns
+// the number of buffers that it evicted.
 func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -30,7 +31,8 @@ func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
 	return evicted
 }
 
-// Expire evicts the buffers of channels whose last publication is older than before.
+// Expire evicts the buffers of channels whose last publication arrived before the given
+// time.
 func (h *Cache) Expire(before uint32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -4,9 +4,9 @@
 //
 // # Terms
 //
-//   - A Tail holds a channel's current position on this node and its hot buffer.
+//   - A Tail holds a channel's hot buffer and this node's current position in the channel.
 //   - The hot buffer holds the channel's most recent publications.
-//   - An Item is a publication or a loss of publications. Each item has a serial number,
-//     which keeps increasing when the channel's epoch changes.
+//   - An Item is either a publication or a notice that publications were lost. Each item
+//     has a serial number, which keeps increasing even when the channel's epoch changes.
 //   - A Mark records which in-flight items a new subscriber has already received.
 package recent

@@ -8,8 +8,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Item is an event on a channel with history: either a publication or a loss of
-// publications. The hot buffer and the shards share it.
+// Item is an event on a channel with history. It is either a publication or a notice that
+// publications were lost. The hot buffer and the shards share the same Item.
 type Item struct {
 	// These fields are immutable after Tail.Append or Tail.RecordLoss, except for the
 	// counters Reached, Missed and Filtered.
@@ -28,7 +28,7 @@ type Item struct {
 	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // indexed by Wire.Index; nil until a client needs the format
 
 	Missed atomic.Uint32 // subscribed connections that did not receive it
-	cost   int32         // guarded by Tail.mu; bytes charged to the tail, or 0 once trimmed
+	cost   int32         // guarded by Tail.mu; bytes counted toward the buffer's size, or 0 once trimmed
 
 	Filtered atomic.Uint32 // connections whose filter excluded it
 }
@@ -60,12 +60,12 @@ func (it *Item) Publication() *clientv1.Publication {
 // Frame returns the item's cached encoding in the format w, or nil if there is none.
 func (it *Item) Frame(w ports.Wire) *outbox.Frame { return it.frames[w.Index()].Load() }
 
-// Mark records the items that a subscriber has already received but that its shard may not
-// have processed yet.
+// Mark records the items that a subscriber has already received, although its shard may not
+// have processed them yet.
 type Mark struct {
-	Serial uint64 // the subscriber has all items up to this serial number
+	Serial uint64 // the subscriber has received all items up to this serial number
 	Epoch  string
-	Seq    uint64 // it also has all publications up to this seq, from a node that is further ahead
+	Seq    uint64 // it has also received all publications up to this seq from a node that is further ahead
 }
 
 // Covers reports whether the subscriber has already received the item.

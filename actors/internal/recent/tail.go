@@ -23,8 +23,9 @@ type Limits struct {
 //
 // The tail orders joins relative to deliveries. An item receives its serial number before
 // Deliver checks for subscribers, and a subscriber is counted before its join reads the
-// current serial number. An item with a higher serial number is therefore delivered to the
-// subscriber, and every other item is covered by the join's snapshot.
+// current serial number. Any item with a higher serial number is therefore delivered live
+// to the subscriber. All earlier items are accounted for in the snapshot that the join
+// takes.
 type Tail struct {
 	// Immutable after NewTail.
 	channel string
@@ -36,7 +37,7 @@ type Tail struct {
 	epoch      string  // guarded by mu, as are all fields down to closed
 	serial     uint64  // serial number of the last item
 	seq        uint64  // the channel's current seq
-	from       uint64  // items holds every publication after this seq
+	from       uint64  // the items slice holds every publication after this seq
 	items      []*Item // oldest first
 	bytes      int     // total cost of items
 	knownEmpty bool    // the channel's history is known to be empty
@@ -45,7 +46,7 @@ type Tail struct {
 	// Guarded by Cache.mu.
 	countedBytes int    // size in bytes at the last Cache.Update
 	lastItemAt   uint32 // time of the last item, in milliseconds
-	listed       bool   // the tail is in the cache's list; placed here to use padding
+	listed       bool   // the tail is in the cache's list; declared here to fill struct padding
 	older, newer *Tail
 }
 
@@ -90,9 +91,9 @@ func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
 	return it
 }
 
-// SeedNewest stores the newest publication from a history response in an empty tail, and
-// returns its item. If the publication is ahead of the tail, live delivery will bring it,
-// so SeedNewest stores nothing and sets coming.
+// SeedNewest takes the newest publication from the history response h, stores it in an
+// empty tail, and returns its item. If the publication is ahead of the tail, it will arrive
+// through live delivery. SeedNewest then stores nothing and returns coming == true.
 //
 // If the publication is behind the tail, either a lagging replica served it or newer
 // publications were deleted. It is then stored only if final is true, which the caller sets
@@ -270,9 +271,10 @@ func (t *Tail) SnapshotNewest(since *clientv1.Position) Snapshot {
 	return now
 }
 
-// SnapshotNewestMatch is like SnapshotNewest, but for a client with a filter. Missed holds
-// the newest buffered publication after since that matches the filter, if any. The buffer
-// contains every publication whose seq is greater than buffered.
+// SnapshotNewestMatch is like SnapshotNewest, but for a client with a filter. The
+// snapshot's Missed field holds the newest matching publication that is in the buffer and
+// comes after the client's position, if there is one. The second result is the seq after
+// which the buffer contains every publication.
 func (t *Tail) SnapshotNewestMatch(since *clientv1.Position, filter *tags.Filter) (now Snapshot, buffered uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -292,7 +294,7 @@ func (t *Tail) SnapshotNewestMatch(since *clientv1.Position, filter *tags.Filter
 	return now, t.from
 }
 
-// itemsAfter returns a copy of the list of items after seq.
+// itemsAfter returns the items after seq, in a new slice.
 func (t *Tail) itemsAfter(seq uint64) []*Item {
 	i := len(t.items)
 	for i > 0 && t.items[i-1].Seq > seq {
@@ -313,12 +315,12 @@ func (t *Tail) Find(seq uint64) *Item {
 }
 
 // maxPageBytes limits the data in a history page that is served from memory. It matches the
-// fabric's limit and is half of the default outbox size, which leaves room for encoding
-// overhead.
+// limit in package fabric and is half of the default outbox size, which leaves room for
+// encoding overhead.
 const maxPageBytes = 128 << 10
 
 // Page serves a history query from the hot buffer. The query must have a Since position.
-// Page returns nil if the buffer does not cover that position.
+// Page returns nil if the buffer does not hold all publications after that position.
 func (t *Tail) Page(q *clientv1.GetHistory) *clientv1.History {
 	now := t.SnapshotSince(q.Since)
 	if now.Coverage != Buffered {

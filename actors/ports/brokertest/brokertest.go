@@ -1,6 +1,7 @@
-// Package brokertest is a conformance suite for ports.Broker. It runs against both the real
-// fabric, with a NATS server, and the in-memory broker that the actor tests use. This keeps
-// the actor tests from relying on behavior that the real broker lacks.
+// Package brokertest is a conformance suite for ports.Broker. It runs against two
+// implementations: the real broker in package fabric, which uses a NATS server, and the
+// in-memory broker of the actor tests. This keeps the actor tests from relying on behavior
+// that the real broker lacks.
 package brokertest
 
 import (
@@ -19,11 +20,12 @@ const tenant = "acme"
 // Subject is a broker under test. None of its channels may have been used yet.
 type Subject struct {
 	Broker ports.Broker
-	// Kept names a channel with enough history for a whole test. Live names a channel
-	// without history.
+	// Kept names a channel whose history is long enough to hold all of a test's
+	// publications. Live names a channel without history.
 	Kept, Live string
-	// Publish publishes to Kept as a backend would, and returns once the node has received
-	// the publications. It is called only after the test has subscribed to Kept.
+	// Publish simulates a backend that publishes to the Kept channel. It returns once the
+	// node has received the publications. It is called only after the test has subscribed
+	// to that channel.
 	Publish func(texts ...string)
 }
 

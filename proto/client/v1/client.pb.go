@@ -31,9 +31,10 @@ const (
 // ClientMessage is a command from the client. Since 1.0.
 type ClientMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client and echoed in the response. If it is 0, a publish
-	// command gets a response only if it fails, and other commands get a response
-	// with id 0. An id may be reused after its response has arrived.
+	// The client chooses the id, and the server echoes it in the response. A
+	// publish command with id 0 gets a response only if it fails. Other commands
+	// with id 0 get a response with id 0. An id may be reused after its response
+	// has arrived.
 	Id uint32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
@@ -614,11 +615,12 @@ func (*ServerMessage_Degraded) isServerMessage_Body() {}
 // Position identifies a point in a channel's history. Since 1.1.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The epoch of the history to which seq refers. It changes if the history is
-	// lost and recreated. It is opaque and can only be compared for equality.
+	// The epoch of the history to which seq refers. The epoch changes if the
+	// history is lost and recreated. The value is opaque and can only be compared
+	// for equality.
 	Incarnation string `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// The offset of the last publication read, or 0 at the start of an empty
-	// channel.
+	// The offset of the last publication read, or 0 if the channel was still
+	// empty.
 	Seq           uint64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -669,15 +671,15 @@ func (x *Position) GetSeq() uint64 {
 }
 
 // Connect authenticates the client and starts or resumes a session. It must be
-// the first command, and must arrive within the connect timeout (10 s by
+// the first command and must arrive within the connect timeout (10 s by
 // default).
 type Connect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A JWT. It may be empty if the node allows anonymous clients or the token
 	// was sent in the Authorization header of the handshake.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	// The resume_token from an earlier connection, which preserves the session
-	// id. If it cannot be used, the server starts a new session.
+	// The resume_token from an earlier connection. Sending it preserves the
+	// session id. If the token cannot be used, the server starts a new session.
 	// Connected.resumed reports the outcome.
 	ResumeToken string `protobuf:"bytes,2,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	// A name that identifies the client program to operators, such as
@@ -750,7 +752,8 @@ func (x *Connect) GetClientVersion() string {
 // Connected is the response to Connect.
 type Connected struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The session id. It survives reconnects that send resume_token.
+	// The session id. It stays the same if the client reconnects with
+	// resume_token.
 	Session string `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	// An opaque, signed token to send in the next Connect. It replaces any
 	// earlier resume token.
@@ -958,15 +961,16 @@ type Subscribe struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
 	// The last position that the client has read. After the response, the server
-	// replays all later publications in order. If it is absent, only new
+	// replays all later publications in order. If this field is absent, only new
 	// publications are sent. Since 1.1.
 	Since *Position `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
 	// Requests join and leave events, if the channel rule enables presence. Since
 	// 1.1.
 	Presence bool `protobuf:"varint,3,opt,name=presence,proto3" json:"presence,omitempty"`
 	// If set to "latest", the subscription starts with the newest retained
-	// publication and skips older ones. That publication is omitted if since
-	// shows that the client already has it. Since 1.2.
+	// publication and skips older ones. The newest publication is omitted if the
+	// position in the since field shows that the client already has it. Since
+	// 1.2.
 	Recover string `protobuf:"bytes,4,opt,name=recover,proto3" json:"recover,omitempty"`
 	// Restricts delivery to publications whose tags meet all of these conditions.
 	// Since 1.2.
@@ -1061,9 +1065,10 @@ type Condition struct {
 	// numerically with a single value.
 	Is     string   `protobuf:"bytes,2,opt,name=is,proto3" json:"is,omitempty"`
 	Values []string `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
-	// The values that are numbers. With "in" and "not", they match any spelling
-	// of the same number, so 1 matches "1.0". Each must also be listed in values,
-	// because older servers read only that field. Since 1.3.
+	// The values that are numbers. With "in" and "not", they match any
+	// representation of the same number, so 1 matches "1.0". Each number must
+	// also be listed in the values field, because older servers read only that
+	// field. Since 1.3.
 	Numbers       []string `protobuf:"bytes,4,rep,name=numbers,proto3" json:"numbers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1130,10 +1135,11 @@ func (x *Condition) GetNumbers() []string {
 // Subscribed is the response to Subscribe. It precedes all of the
 // subscription's publications.
 //
-// The server also pushes it with id 0. If recovered is false, publications
-// before position were lost and cannot be recovered (since 1.1). If recovered
-// is true, the message only advances the position, and nothing was missed. That
-// form is sent only to subscriptions that use recover or filter (since 1.2).
+// The server can also push this message with id 0. If recovered is false,
+// publications before position were lost and cannot be recovered (since 1.1).
+// If recovered is true, the message only advances the position, and nothing was
+// missed. That form is sent only to subscriptions that use recover or filter
+// (since 1.2).
 type Subscribed struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
@@ -1144,12 +1150,12 @@ type Subscribed struct {
 	// seq follow. Absent if the channel has no history. Since 1.1.
 	Position *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// True if all publications after Subscribe.since follow without a gap. If
-	// since was set and this field is false, the client must reload its state
-	// from another source. Since 1.1.
+	// Subscribe.since was set and this field is false, the client must reload its
+	// state from another source. Since 1.1.
 	Recovered bool `protobuf:"varint,4,opt,name=recovered,proto3" json:"recovered,omitempty"`
-	// Set in a push if the backend has subscribed the client. The client sends it
-	// in Subscribe to restore the subscription on the session's next connection.
-	// Since 1.3.
+	// Set in a push if the backend has subscribed the client. The client sends
+	// the grant in Subscribe to restore the subscription on the session's next
+	// connection. Since 1.3.
 	Grant         string `protobuf:"bytes,15,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1775,8 +1781,8 @@ type Publication struct {
 	// The offset in the channel's history, or 0 if the channel has no history.
 	Seq  uint64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// The publisher's identity, if the channel rule enables senders. Absent if
-	// the backend published the message without specifying a sender. Since 1.2.
+	// The publisher's identity, if the channel rule exposes it. Absent if the
+	// backend published the message without specifying a sender. Since 1.2.
 	Sender *Sender `protobuf:"bytes,4,opt,name=sender,proto3" json:"sender,omitempty"`
 	// The tags that the publisher set for filtering. Since 1.2.
 	Tags map[string]string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -1971,8 +1977,8 @@ func (x *Direct) GetData() []byte {
 	return nil
 }
 
-// Disconnect is the last message before the server's close frame, and has the
-// same code. PROTOCOL.md lists the close codes.
+// Disconnect is the last message before the server's close frame. Both carry
+// the same close code. PROTOCOL.md lists the close codes.
 type Disconnect struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Code   uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
@@ -1981,9 +1987,9 @@ type Disconnect struct {
 	Reconnect bool `protobuf:"varint,3,opt,name=reconnect,proto3" json:"reconnect,omitempty"`
 	// Wait at least this long before the first retry, in milliseconds.
 	RetryAfterMs uint32 `protobuf:"varint,4,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
-	// A URL without a path to use for the next attempt only. The client keeps its
-	// current path and tenant. If it is empty, the client uses its configured
-	// URL. Since 1.1.
+	// The URL to use for the next connection attempt only. It has no path,
+	// because the client keeps its current path and tenant. If the URL is empty,
+	// the client uses its configured URL. Since 1.1.
 	Url           string `protobuf:"bytes,5,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2477,18 +2483,20 @@ func (x *Leave) GetMember() *Member {
 type GetHistory struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
-	// Selects the publications after this position. If it is absent, the page
-	// starts at the oldest retained publication, unless newest or before is set.
+	// Selects the publications after this position. If this field is absent, the
+	// page starts at the oldest retained publication, unless newest or before is
+	// set.
 	Since *Position `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
 	// The maximum number of publications, up to 1000. A value of 0 means 100.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Selects the newest publications. It cannot be combined with since.
+	// Selects the newest publications. This field cannot be combined with the
+	// since field.
 	Newest bool `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`
 	// Removes publications from the page unless their tags meet all of these
 	// conditions. Since 1.2.
 	Filter []*Condition `protobuf:"bytes,5,rep,name=filter,proto3" json:"filter,omitempty"`
-	// Selects the newest publications before this position. It implies newest and
-	// cannot be combined with since. Since 1.3.
+	// Selects the newest publications before this position. This field implies
+	// newest and cannot be combined with the since field. Since 1.3.
 	Before        *Position `protobuf:"bytes,6,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2572,17 +2580,17 @@ type History struct {
 	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
 	// The publications, sorted by seq.
 	Publications []*Publication `protobuf:"bytes,2,rep,name=publications,proto3" json:"publications,omitempty"`
-	// The position of the last publication. Send it as since to read the next
-	// page.
+	// The position of the last publication. Send it as GetHistory.since to read
+	// the next page.
 	Position *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// True if there are more publications after position.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
-	// True if publications between since and the start of this page may have been
-	// lost.
+	// True if publications between GetHistory.since and the start of this page
+	// may have been lost.
 	Gap bool `protobuf:"varint,5,opt,name=gap,proto3" json:"gap,omitempty"`
-	// Set in the response to newest or before if the channel may retain
-	// publications before this page. Send it as before to read the previous page.
-	// Since 1.3.
+	// Set if the request used the newest or before field and the channel may have
+	// publications older than this page. Send it as GetHistory.before to read the
+	// previous page. Since 1.3.
 	Earlier       *Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

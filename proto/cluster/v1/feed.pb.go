@@ -46,22 +46,22 @@ type Heartbeat struct {
 	ErrorsPermille uint32 `protobuf:"varint,11,opt,name=errors_permille,json=errorsPermille,proto3" json:"errors_permille,omitempty"`
 	// Results of probing the node's successors in the ring.
 	Peers []*PeerSeen `protobuf:"bytes,12,rep,name=peers,proto3" json:"peers,omitempty"`
-	// Round-trip times of the node's NATS canary since the last heartbeat, in microseconds.
-	// There are at most 64 values.
+	// Round-trip times of the node's test messages through NATS since the last heartbeat, in
+	// microseconds. There are at most 64 values.
 	RttUs []uint32 `protobuf:"varint,13,rep,packed,name=rtt_us,json=rttUs,proto3" json:"rtt_us,omitempty"`
 	Ready bool     `protobuf:"varint,14,opt,name=ready,proto3" json:"ready,omitempty"`
-	// Numbers of sessions still to be moved and already moved. They describe the current drain,
-	// or the drain with which the node left the cluster.
+	// Numbers of sessions still to be moved and already moved. They describe the current drain.
+	// If the node has left the cluster, they describe its final drain.
 	MovesPending uint32 `protobuf:"varint,15,opt,name=moves_pending,json=movesPending,proto3" json:"moves_pending,omitempty"`
 	MovesDone    uint64 `protobuf:"varint,16,opt,name=moves_done,json=movesDone,proto3" json:"moves_done,omitempty"`
 	// Problems that the node has detected in itself. There are at most 16.
 	Troubles []*Trouble `protobuf:"bytes,17,rep,name=troubles,proto3" json:"troubles,omitempty"`
-	// Offset of the node's clock from the clock of clock_of, in microseconds. It is positive if
-	// the node is ahead. clock_of is the last leader that acknowledged a heartbeat, and is empty
-	// before the first acknowledgement.
+	// Offset of the node's clock from the leader's clock, in microseconds. It is positive if the
+	// node is ahead. The clock_of field names the last leader that acknowledged a heartbeat.
+	// That field is empty before the first acknowledgment.
 	ClockAheadUs int64  `protobuf:"zigzag64,18,opt,name=clock_ahead_us,json=clockAheadUs,proto3" json:"clock_ahead_us,omitempty"`
 	ClockOf      string `protobuf:"bytes,19,opt,name=clock_of,json=clockOf,proto3" json:"clock_of,omitempty"`
-	// True if the node populates troubles. Older nodes do not.
+	// True if the node populates the troubles field. Older nodes do not.
 	Reports bool `protobuf:"varint,20,opt,name=reports,proto3" json:"reports,omitempty"`
 	// Generation of the TicketKeys that the node uses. It is 0 if the node has no keys or
 	// predates this field.
@@ -302,7 +302,7 @@ type MoveStatus struct {
 	// Milliseconds until the last of those clients is disconnected.
 	WaitMs uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// The last rebalance that the node stopped before reaching the target distribution, and the
-	// reason.
+	// reason for stopping.
 	Rebalance     string `protobuf:"bytes,3,opt,name=rebalance,proto3" json:"rebalance,omitempty"`
 	Shortfall     string `protobuf:"bytes,4,opt,name=shortfall,proto3" json:"shortfall,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -373,8 +373,8 @@ type RoundTrips struct {
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// Network prefix, such as 203.0.0.0/16.
 	Network string `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
-	// Histogram in the format of latency.Shared.Since. Each pair of values holds the distance
-	// from the previous bucket index and the count in that bucket.
+	// Histogram in the format of latency.Shared.Since. Each pair of values describes one bucket
+	// and holds the distance from the previous bucket's index, followed by the count.
 	Counts        []uint32 `protobuf:"varint,3,rep,packed,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -556,8 +556,8 @@ type HeartbeatAck struct {
 	ModifyIndex uint64                 `protobuf:"varint,4,opt,name=modify_index,json=modifyIndex,proto3" json:"modify_index,omitempty"`
 	// The leader's time in Unix microseconds. Older leaders send 0.
 	TimeUs int64 `protobuf:"varint,5,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`
-	// Offset of the median of all nodes' clocks from the leader's clock, in microseconds. It is
-	// absent if unknown.
+	// How far the median of all nodes' clocks is ahead of the leader's clock, in microseconds.
+	// It is absent if unknown.
 	MiddleAheadUs *int64 `protobuf:"zigzag64,6,opt,name=middle_ahead_us,json=middleAheadUs,proto3,oneof" json:"middle_ahead_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -769,8 +769,8 @@ func (x *RingGet) GetModifyIndex() uint64 {
 	return 0
 }
 
-// Confirm asks a voter to check whether a suspect node is reachable. It is sent on
-// _hw.confirm.<voter> or over the peer port.
+// Confirm asks a voter to check whether it can reach a node that is suspected of having
+// failed. It is sent on _hw.confirm.<voter> or over the peer port.
 type Confirm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -844,7 +844,7 @@ type Confirmed struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Voter     string                 `protobuf:"bytes,1,opt,name=voter,proto3" json:"voter,omitempty"`
 	Reachable bool                   `protobuf:"varint,2,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	// Incarnation of the suspect node that responded to the probe.
+	// Incarnation that the probed node reported in its response.
 	Incarnation   uint64 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -982,8 +982,8 @@ func (x *PeerHello) GetTo() string {
 }
 
 // PeerWelcome is the first message sent to a node that connects to a peer port. In plaintext
-// mode it is the response to PeerHello. With TLS it follows the handshake, because the client
-// cannot otherwise determine whether its certificate was accepted.
+// mode it is the response to PeerHello. With TLS it follows the handshake, because the
+// connecting node cannot otherwise determine whether its certificate was accepted.
 type PeerWelcome struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId   string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -1125,8 +1125,8 @@ func (x *Probe) GetIncarnation() uint64 {
 }
 
 // RelayOpen starts relaying a client's connection to the session's home node. The handshake is
-// already complete, and the client's data follows this message. If shared is set, it instead
-// opens a connection that carries many clients.
+// already complete, and the client's data follows this message. If the shared field is set,
+// the message instead opens a connection that carries many clients.
 type RelayOpen struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -1146,8 +1146,8 @@ type RelayOpen struct {
 	// If true, the home node creates a new session, because the entry node had exceeded its
 	// share of sessions.
 	Fresh bool `protobuf:"varint,10,opt,name=fresh,proto3" json:"fresh,omitempty"`
-	// If true, this connection is a trunk that multiplexes many clients. Each client starts with
-	// its own RelayOpen and RelayAnswer. Nodes that do not support trunks respond with
+	// If true, this connection multiplexes many clients. Each client starts with its own
+	// RelayOpen and RelayAnswer. Nodes that do not support multiplexing respond with
 	// bad_request, because subprotocol is empty.
 	Shared bool `protobuf:"varint,11,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Handshake headers that are forwarded to the backend.
@@ -1353,8 +1353,8 @@ type Takeover struct {
 	// Generation and node of the newer connection.
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	Node       string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
-	// Time of the connection in Unix milliseconds, adjusted to be later than all previous
-	// connections of the session. The latest connection owns the session.
+	// Connect time in Unix milliseconds, adjusted to be later than all previous connections of
+	// the session. The latest connection owns the session.
 	SinceMs int64  `protobuf:"varint,8,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	// ID of the sending node.

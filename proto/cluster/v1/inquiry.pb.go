@@ -98,7 +98,8 @@ func (x *SessionState) GetDropped() uint64 {
 	return 0
 }
 
-// ChannelAsk requests a node's state for a channel, on _hw.node.<id>.channel. Since 1.3.
+// ChannelAsk requests a node's state for a channel. It is sent on _hw.node.<id>.channel. Since
+// 1.3.
 type ChannelAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -225,7 +226,7 @@ func (x *ChannelAnswer) GetRule() string {
 	return ""
 }
 
-// ChannelsAsk requests the channels that have subscribers on a node, on
+// ChannelsAsk requests the channels that have subscribers on a node. It is sent on
 // _hw.node.<id>.channels. Since 1.3.
 type ChannelsAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -348,8 +349,8 @@ func (x *ChannelsAnswer) GetMore() bool {
 	return false
 }
 
-// ChangeAsk forwards a backend's request to change sessions to the node that hosts them, on
-// _hw.node.<id>.change. Since 1.3.
+// ChangeAsk forwards a backend's request to change sessions to the node that hosts them. It is
+// sent on _hw.node.<id>.change. Since 1.3.
 type ChangeAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -360,7 +361,7 @@ type ChangeAsk struct {
 	ExpiresMs     uint64                 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	Claims        []byte                 `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
 	Refresh       bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`    // if true, apply expires_ms and claims
-	Withdrawn     []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // revocations that prevent resubscribing after unsubscribe
+	Withdrawn     []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // blocks that keep the client from restoring the ended subscriptions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -512,10 +513,10 @@ func (x *ChangeAnswer) GetRefusals() []*ChangeAnswer_Refusal {
 	return nil
 }
 
-// Block prevents a user from connecting to any node until it expires. If channel is set, it
-// instead prevents the user or session from restoring a subscription that the backend created
-// and later revoked. If two blocks have the same subject, the later block takes precedence.
-// Since 1.3.
+// Block prevents a user from connecting to any node until it expires. If the channel field is
+// set, the block instead prevents the user or session from restoring a subscription that the
+// backend created and later revoked. If two blocks have the same subject, the later block
+// takes precedence. Since 1.3.
 type Block struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -613,9 +614,9 @@ func (x *Block) GetChannel() string {
 type BlocksAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Blocks        []*Block               `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`      // digest of the sender's blocks; empty requests no blocks
+	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`      // digest of the sender's blocks; if empty, no blocks are requested
 	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`        // pagination cursor: return blocks that sort after this key
-	Channels      bool                   `protobuf:"varint,4,opt,name=channels,proto3" json:"channels,omitempty"` // true selects blocks with a channel, false those without
+	Channels      bool                   `protobuf:"varint,4,opt,name=channels,proto3" json:"channels,omitempty"` // if true, select blocks that have a channel; if false, select the others
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

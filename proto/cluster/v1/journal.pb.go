@@ -146,24 +146,26 @@ type JournalBatch struct {
 	// Cumulative numbers of open and close records in the segment, including this batch.
 	Opened uint64 `protobuf:"varint,5,opt,name=opened,proto3" json:"opened,omitempty"`
 	Closed uint64 `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"`
-	// Number of connections whose open records had been lost or had expired when their node
+	// Number of connections whose open records were already lost or expired when their node
 	// failed. In a sealed segment, opened = closed + forgotten.
 	Forgotten uint64       `protobuf:"varint,7,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
 	State     JournalState `protobuf:"varint,8,opt,name=state,proto3,enum=hawser.cluster.v1.JournalState" json:"state,omitempty"`
-	// The node that wrote the batch, and a nonce. For the writer's own segment, the nonce
-	// identifies the process start. For a failed node's segment, it identifies the batch.
+	// The node that wrote the batch, and a nonce. If the writer owns the segment, the nonce
+	// identifies the writer's process. If the segment belongs to a failed node, the nonce
+	// identifies the batch.
 	Writer  string           `protobuf:"bytes,9,opt,name=writer,proto3" json:"writer,omitempty"`
 	Nonce   string           `protobuf:"bytes,10,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	Records []*JournalRecord `protobuf:"bytes,11,rep,name=records,proto3" json:"records,omitempty"`
-	// Channels that the node started or stopped following for its clients. Fencing or sealing a
-	// segment ends all of its holds. Active holds are repeated periodically, because old batches
-	// expire from the stream. Since 1.4.
+	// Channels that the node started or stopped reading for its clients. When a segment is
+	// fenced or sealed, the node no longer counts as reading any channel. The entries for active
+	// channels are repeated periodically, because old batches expire from the stream. Since 1.4.
 	Holds []*JournalHold `protobuf:"bytes,12,rep,name=holds,proto3" json:"holds,omitempty"`
-	// Causes of TCP failures that the node determined after the connections in this segment had
-	// closed. Since 1.5.
+	// Causes of TCP failures for connections in this segment. Each cause was determined after
+	// its connection had closed. Since 1.5.
 	Breaks []*JournalBreak `protobuf:"bytes,13,rep,name=breaks,proto3" json:"breaks,omitempty"`
-	// The actual close records for connections of earlier incarnations that other nodes recorded
-	// as node_lost. They have prior_conn set and are not counted in closed.
+	// Close records that correct node_lost records. Other nodes wrote those records for
+	// connections of this node's earlier incarnations. The corrections have prior_conn set and
+	// are not counted in the closed field.
 	Corrections   []*JournalRecord `protobuf:"bytes,14,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -297,13 +299,13 @@ func (x *JournalBatch) GetCorrections() []*JournalRecord {
 	return nil
 }
 
-// JournalHold records that a node follows a channel because the channel has local subscribers.
-// Since 1.4.
+// JournalHold records that a node is reading a channel because the channel has local
+// subscribers. Since 1.4.
 type JournalHold struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Channel string                 `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
-	// True if the node has stopped following the channel.
+	// True if the node has stopped reading the channel.
 	Ended         bool `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -448,9 +450,9 @@ type JournalRecord struct {
 	// The token claims listed in auth.app_claims, as a JSON object of at most 1 KiB. It is empty
 	// if there are no such claims or an older node wrote the record.
 	AppClaims []byte `protobuf:"bytes,17,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
-	// Identifies a connection in an earlier segment of the same node, whose node_lost record is
-	// superseded by this record. Both fields are 0 if there is none. In an open record, they
-	// indicate that the connection is still open.
+	// These two fields identify a connection in an earlier segment of the same node. This record
+	// supersedes that connection's node_lost record. Both fields are 0 if there is no such
+	// connection. In an open record, they indicate that the connection is still open.
 	PriorIncarnation uint64 `protobuf:"varint,18,opt,name=prior_incarnation,json=priorIncarnation,proto3" json:"prior_incarnation,omitempty"`
 	PriorConn        uint64 `protobuf:"varint,19,opt,name=prior_conn,json=priorConn,proto3" json:"prior_conn,omitempty"`
 	unknownFields    protoimpl.UnknownFields
@@ -620,8 +622,8 @@ func (x *JournalRecord) GetPriorConn() uint64 {
 	return 0
 }
 
-// SessionsAsk requests a node's sessions, on _hw.node.<id>.sessions. An empty field matches
-// all sessions.
+// SessionsAsk requests a node's sessions. It is sent on _hw.node.<id>.sessions. An empty field
+// matches all sessions.
 type SessionsAsk struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -632,8 +634,9 @@ type SessionsAsk struct {
 	// Maximum number of sessions to return. The value 0 and values above 1000 are treated as
 	// 1000.
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	// If this field and session are set, a disconnected session is also returned, provided that
-	// the node still has its user. Only tenant, session and user are set in that result.
+	// If this field and the session field are set, the session is returned even if it has
+	// disconnected, provided that the node still has a record of its user. Only tenant, session
+	// and user are set in that result.
 	Absent        bool `protobuf:"varint,6,opt,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -878,9 +881,9 @@ func (x *SessionInfo) GetState() *SessionState {
 	return nil
 }
 
-// KnownAsk checks whether a session was recently active on a node, on _hw.node.<id>.known. It
-// is sent when a client presents a resume token older than the resume window to a different
-// node. Since 1.4.
+// KnownAsk checks whether a session was recently active on a node. It is sent on
+// _hw.node.<id>.known to the node that issued a resume token, if a client presents that token
+// to a different node and the token is older than the resume window. Since 1.4.
 type KnownAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -979,8 +982,8 @@ func (x *KnownAnswer) GetKnown() bool {
 	return false
 }
 
-// KickAsk ends a session, on _hw.node.<id>.kick. A node that does not host the session rejects
-// attempts to resume it for the length of the resume window.
+// KickAsk ends a session. It is sent on _hw.node.<id>.kick. For the length of the resume
+// window, even a node that does not host the session rejects attempts to resume it.
 type KickAsk struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`

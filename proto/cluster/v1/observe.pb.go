@@ -1,4 +1,4 @@
-// Requests between nodes that provide the console with traffic statistics, topology and
+// Node-to-node requests that provide the console with traffic statistics, topology and
 // diagnostics.
 //
 // The editing rules in ring.proto also apply to this file.
@@ -26,7 +26,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// TrafficAsk requests a node's recent traffic statistics, on _hw.node.<id>.traffic. Since 1.5.
+// TrafficAsk requests a node's recent traffic statistics. It is sent on _hw.node.<id>.traffic.
+// Since 1.5.
 type TrafficAsk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Length of each step in seconds: 5 or 300.
@@ -149,15 +150,15 @@ type TrafficStep struct {
 	// Number of round trips through NATS, and their total duration in microseconds.
 	Trips   uint64 `protobuf:"varint,11,opt,name=trips,proto3" json:"trips,omitempty"`
 	TripsUs uint64 `protobuf:"varint,12,opt,name=trips_us,json=tripsUs,proto3" json:"trips_us,omitempty"`
-	// Numbers of application API calls and failed calls. Older nodes send 0 in this field and
-	// all following fields.
+	// Total number of application API calls, and the number that failed. Older nodes send 0 in
+	// this field and all following fields.
 	ApiCalls  uint64 `protobuf:"varint,13,opt,name=api_calls,json=apiCalls,proto3" json:"api_calls,omitempty"`
 	ApiErrors uint64 `protobuf:"varint,14,opt,name=api_errors,json=apiErrors,proto3" json:"api_errors,omitempty"`
 	// Number of publications accepted by the application API.
 	ApiPublications uint64 `protobuf:"varint,15,opt,name=api_publications,json=apiPublications,proto3" json:"api_publications,omitempty"`
 	// Number of messages received from NATS for this node's clients.
 	NatsMessages uint64 `protobuf:"varint,16,opt,name=nats_messages,json=natsMessages,proto3" json:"nats_messages,omitempty"`
-	// Numbers of hook requests and of hook requests without a valid response.
+	// Total number of hook requests, and the number that got no valid response.
 	HookCalls     uint64 `protobuf:"varint,17,opt,name=hook_calls,json=hookCalls,proto3" json:"hook_calls,omitempty"`
 	HookErrors    uint64 `protobuf:"varint,18,opt,name=hook_errors,json=hookErrors,proto3" json:"hook_errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -320,7 +321,8 @@ func (x *TrafficStep) GetHookErrors() uint64 {
 	return 0
 }
 
-// LinksAsk requests a summary of a node's connections, on _hw.node.<id>.links. Since 1.5.
+// LinksAsk requests a summary of a node's connections. It is sent on _hw.node.<id>.links.
+// Since 1.5.
 type LinksAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -368,7 +370,7 @@ type LinksAnswer struct {
 	Connections uint64 `protobuf:"varint,10,opt,name=connections,proto3" json:"connections,omitempty"`
 	// Number of connections relayed to this node, by entry node.
 	Relayed map[string]uint64 `protobuf:"bytes,2,rep,name=relayed,proto3" json:"relayed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// Total number of NATS connections, and the number that are up.
+	// Total number of NATS connections, and the number that are currently connected.
 	Nats   uint32 `protobuf:"varint,3,opt,name=nats,proto3" json:"nats,omitempty"`
 	NatsUp uint32 `protobuf:"varint,4,opt,name=nats_up,json=natsUp,proto3" json:"nats_up,omitempty"`
 	// The reason why the node cannot deliver messages, or empty if it can.
@@ -498,7 +500,7 @@ func (x *LinksAnswer) GetApplicationsTrouble() string {
 type BalancerLink struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// Milliseconds since its last request, or 0 while it has an open connection.
+	// Milliseconds since the load balancer's last request, or 0 while it has an open connection.
 	SilentMs      uint64 `protobuf:"varint,2,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -548,8 +550,8 @@ func (x *BalancerLink) GetSilentMs() uint64 {
 	return 0
 }
 
-// ProbeAsk asks a node to open a TCP connection to one of the sender's listeners, on
-// _hw.node.<id>.probe. Only hosts listed in the sender's ring record are probed.
+// ProbeAsk asks a node to open a TCP connection to one of the sender's listeners. It is sent
+// on _hw.node.<id>.probe. Only hosts listed in the sender's ring record are probed.
 type ProbeAsk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the sending node.
@@ -619,7 +621,8 @@ type ProbeAnswer struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Connected bool                   `protobuf:"varint,1,opt,name=connected,proto3" json:"connected,omitempty"`
 	Error     string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// True if other nodes can connect to the probing node's own listener for the same key.
+	// True if other nodes can connect to the corresponding listener of the node that ran the
+	// probe.
 	OwnReachable  bool `protobuf:"varint,3,opt,name=own_reachable,json=ownReachable,proto3" json:"own_reachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -676,7 +679,7 @@ func (x *ProbeAnswer) GetOwnReachable() bool {
 	return false
 }
 
-// FollowAsk subscribes to a node's events for a user, session or channel, on
+// FollowAsk subscribes to a node's events for a user, session or channel. It is sent on
 // _hw.node.<id>.follow. The subscription expires after 15 seconds unless the request is
 // repeated. Since 1.5.
 type FollowAsk struct {
@@ -873,7 +876,7 @@ func (x *FollowNews) GetOmitted() uint64 {
 	return 0
 }
 
-// Happening is one event of a client or channel. Since 1.5.
+// Happening is one event in the live trace of a client or channel. Since 1.5.
 type Happening struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TimeUs  int64                  `protobuf:"varint,1,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`
@@ -883,7 +886,7 @@ type Happening struct {
 	What    string                 `protobuf:"bytes,5,opt,name=what,proto3" json:"what,omitempty"`
 	Detail  string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
 	Seq     uint64                 `protobuf:"varint,7,opt,name=seq,proto3" json:"seq,omitempty"`
-	// Numbers of connections that received and missed a publication.
+	// Number of connections that received a publication, and the number that missed it.
 	Reached       uint32 `protobuf:"varint,8,opt,name=reached,proto3" json:"reached,omitempty"`
 	Missed        uint32 `protobuf:"varint,9,opt,name=missed,proto3" json:"missed,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -983,8 +986,8 @@ func (x *Happening) GetMissed() uint32 {
 	return 0
 }
 
-// FateAsk requests the delivery result of a publication on a channel with history, on
-// _hw.node.<id>.fate. Since 1.5.
+// FateAsk requests the delivery result of a publication on a channel with history. It is sent
+// on _hw.node.<id>.fate. Since 1.5.
 type FateAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -1135,7 +1138,7 @@ func (x *FateAnswer) GetFiltered() uint32 {
 	return 0
 }
 
-// BusiestAsk requests a node's channels with the highest publication rates, on
+// BusiestAsk requests a node's channels with the highest publication rates. It is sent on
 // _hw.node.<id>.busiest. Since 1.5.
 type BusiestAsk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`

@@ -34,7 +34,7 @@ const (
 	// The session is subscribed.
 	ClaimState_CLAIM_STATE_UNSPECIFIED ClaimState = 0
 	// The session unsubscribed or ended deliberately. It is removed from the member list unless
-	// another node claims it.
+	// another node reports it.
 	ClaimState_CLAIM_STATE_LEFT ClaimState = 1
 	// The session lost its connection and may resume on this node or another node.
 	ClaimState_CLAIM_STATE_LOST ClaimState = 2
@@ -81,8 +81,8 @@ func (ClaimState) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_v1_presence_proto_rawDescGZIP(), []int{0}
 }
 
-// Claims reports a node's sessions to an owner, on _hw.node.<owner>.claims. Unless begin is
-// set, it is an incremental update. Since 1.2.
+// Claims reports a node's sessions to an owner. It is sent on _hw.node.<owner>.claims. Unless
+// the begin field is set, the message is an incremental update. Since 1.2.
 type Claims struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -98,8 +98,9 @@ type Claims struct {
 	Claims  []*Claim `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`
 	Watches []*Watch `protobuf:"bytes,8,rep,name=watches,proto3" json:"watches,omitempty"`
 	// The number of claims and watches that the owner should hold for this node after this
-	// message, and the sum of their hashes. They apply only if more is false. A mismatch means
-	// that a message was lost, and the owner then requests a full snapshot.
+	// message, and the sum of their hashes. These values are valid only in the last part, in
+	// which the more field is false. A mismatch means that a message was lost, and the owner
+	// then requests a full snapshot.
 	Count         uint32 `protobuf:"varint,9,opt,name=count,proto3" json:"count,omitempty"`
 	Sum           uint64 `protobuf:"fixed64,10,opt,name=sum,proto3" json:"sum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -384,7 +385,8 @@ func (x *Watch) GetSum() uint64 {
 	return 0
 }
 
-// Roll carries an owner's presence updates to a node, on _hw.node.<node>.roll. Since 1.2.
+// Roll carries an owner's presence updates to a node. It is sent on _hw.node.<node>.roll.
+// Since 1.2.
 type Roll struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -398,8 +400,8 @@ type Roll struct {
 	Evict []*Claim `protobuf:"bytes,6,rep,name=evict,proto3" json:"evict,omitempty"`
 	// ID of the RollGet to which this message responds, or 0.
 	Answer uint64 `protobuf:"varint,7,opt,name=answer,proto3" json:"answer,omitempty"`
-	// The reason why the RollGet was rejected. If it is empty, channels has one entry that
-	// contains the first 1000 members, sorted by session.
+	// The reason why the RollGet was rejected. If there is no reason, the channels field has one
+	// entry, which contains the first 1000 members, sorted by session.
 	Refused       string `protobuf:"bytes,8,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -500,14 +502,15 @@ type RollChannel struct {
 	Begin bool `protobuf:"varint,3,opt,name=begin,proto3" json:"begin,omitempty"`
 	// True if another part follows.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
-	// True if the owner is new and is still collecting claims, so the list may be incomplete.
+	// True if the owner is new and is still collecting the nodes' Claims messages, so the list
+	// may be incomplete.
 	Fresh bool `protobuf:"varint,5,opt,name=fresh,proto3" json:"fresh,omitempty"`
 	// Members that joined. An entry for an existing member updates its token claims.
 	Joined []*RollMember `protobuf:"bytes,6,rep,name=joined,proto3" json:"joined,omitempty"`
 	// IDs of the sessions that left.
 	Left []string `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`
-	// The number of members after this message, and the sum of their hashes. They apply only if
-	// more is false.
+	// The number of members after this message, and the sum of their hashes. These values are
+	// valid only in the last part, in which the more field is false.
 	Total         uint32 `protobuf:"varint,8,opt,name=total,proto3" json:"total,omitempty"`
 	Sum           uint64 `protobuf:"fixed64,9,opt,name=sum,proto3" json:"sum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -669,7 +672,8 @@ func (x *RollMember) GetClaims() []byte {
 	return nil
 }
 
-// RollGet requests a channel's members from its owner, on _hw.node.<owner>.rollget. Since 1.2.
+// RollGet requests a channel's members from its owner. It is sent on _hw.node.<owner>.rollget.
+// Since 1.2.
 type RollGet struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`

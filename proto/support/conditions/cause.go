@@ -25,8 +25,8 @@ func isPermanent(err error) bool {
 	return errors.As(err, &p)
 }
 
-// word matches a token that contains a digit, such as a number, an address or a name like
-// node-2.
+// word matches any token that contains a digit. Examples are numbers, addresses and names
+// such as node-2.
 var word = regexp.MustCompile(`[A-Za-z0-9_.:+-]*[0-9](?:[A-Za-z0-9_.:+-]*[A-Za-z0-9_])?`)
 
 // Cause returns the text of err without its variable parts. Errors with the same cause are
@@ -37,7 +37,7 @@ func Cause(err error) string { return causeOf(err.Error()) }
 var port = regexp.MustCompile(`:[0-9]+$`)
 
 // causeOf removes times, durations, counts and ports from text. It keeps IP addresses and
-// names such as node-2, because they identify the affected component.
+// node names (for example, node-2), because they identify the affected component.
 func causeOf(text string) string {
 	return word.ReplaceAllStringFunc(text, func(w string) string {
 		if w[0] < '0' || w[0] > '9' {

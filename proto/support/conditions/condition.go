@@ -7,13 +7,13 @@ import (
 
 // Kind defines a condition's log messages and when they are written.
 type Kind struct {
-	// Began is the message logged when the condition becomes a warning.
+	// Began is the warning message that is logged for the condition.
 	Began string
 	// Over is the message logged when the condition is resolved. The default is "resolved: "
 	// followed by Began.
 	Over string
-	// Brief is the message logged if the condition clears within its grace period. If it is
-	// empty, nothing is logged.
+	// Brief is the message logged if the condition clears within its grace period. If Brief
+	// is empty, nothing is logged.
 	Brief string
 	// Level is the log level of the Began message. The default is slog.LevelWarn.
 	Level slog.Level
@@ -21,8 +21,8 @@ type Kind struct {
 	// warning is logged immediately, even during Log.Hold.
 	Grace time.Duration
 	// Quiet is how long the condition must go unreported before it is considered resolved.
-	// It is intended for callers that never report nil. If it is 0, the condition is
-	// resolved only by a report of nil.
+	// It is intended for callers that never report nil. If Quiet is 0, the condition is
+	// resolved only when the caller reports nil.
 	Quiet time.Duration
 }
 
@@ -52,7 +52,7 @@ type Condition struct {
 
 	// Guarded by log.mu.
 	failing     bool      // the last report was a failure
-	since       time.Time // start of the fault; zero if there is no fault and nothing left to log
+	since       time.Time // start of the fault; zero if there is no fault and no message is pending
 	last        time.Time // time of the last failure report, or of the recovery
 	err         error     // error from the last report
 	reportAttrs []any     // attributes from the last report
@@ -150,8 +150,8 @@ func (c *Condition) resolvesAt(now time.Time) time.Time {
 	return c.last
 }
 
-// countRecentFlaps returns how often the fault was logged as beginning within the last
-// repeatAfter. It discards older entries.
+// countRecentFlaps returns how many times the start of the fault was logged within the last
+// repeatAfter period. It discards older entries.
 func (c *Condition) countRecentFlaps(now time.Time) int {
 	for len(c.flaps) > 0 && now.Sub(c.flaps[0]) >= repeatAfter {
 		c.flaps = c.flaps[1:]

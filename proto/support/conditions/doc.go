@@ -4,7 +4,7 @@
 // # Terms
 //
 //   - Condition: a fault that can persist, such as a JetStream stream without a leader. The
-//     caller may report the error as often as it likes, and reports nil once the fault has
+//     caller may report the error any number of times. It reports nil once the fault has
 //     cleared.
 //   - Grace period: how long a condition must last before a warning is logged. Shorter
 //     faults are expected while this node or another node restarts.

@@ -16,7 +16,7 @@ type Log struct {
 	*shared
 }
 
-// shared holds the state that a Log shares with the Logs derived from it by With.
+// shared holds the state that is common to a Log and all Logs that its With method returns.
 type shared struct {
 	mu        sync.Mutex // also guards every Condition
 	heldUntil time.Time  // no grace period expires before this time
@@ -40,9 +40,9 @@ func NewLog(out *slog.Logger) *Log {
 // affects both.
 func (l *Log) With(attrs ...any) *Log { return &Log{l.out.With(attrs...), l.shared} }
 
-// Of returns l if it is not nil. Otherwise it returns a new Log that writes to out, for
-// components that run on their own. The returned function closes the Log only if Of created
-// it.
+// Of returns l if it is not nil. Otherwise it returns a new Log that writes to out, which
+// is useful for standalone components. The returned function closes the Log only if Of
+// created it.
 func Of(l *Log, out *slog.Logger) (log *Log, close func()) {
 	if l != nil {
 		return l, func() {}
@@ -52,8 +52,8 @@ func Of(l *Log, out *slog.Logger) (log *Log, close func()) {
 }
 
 // Hold delays warnings for the duration d, because many dependencies are briefly
-// unavailable while a node starts. It does not affect permanent errors or conditions
-// without a grace period. Hold never shortens an earlier hold.
+// unavailable while a node starts. It does not affect permanent errors or conditions that
+// have no grace period. Hold never shortens a delay that is already in effect.
 func (l *Log) Hold(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,7 +62,7 @@ func (l *Log) Hold(d time.Duration) {
 	}
 }
 
-// Held reports whether a hold is in effect.
+// Held reports whether a call to Hold is currently delaying warnings.
 func (l *Log) Held() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,8 +16,8 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool { return h.lo
 
 // Handle implements slog.Handler.
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
-	// An error during shutdown is a real failure, not a result of other components
-	// stopping, so keep its level.
+	// An error during shutdown is a real failure rather than a side effect of stopping
+	// other components, so keep its level.
 	if r.Level < slog.LevelWarn || r.Level >= slog.LevelError && h.log.isClosed() {
 		return h.log.out.Handler().Handle(ctx, r)
 	}

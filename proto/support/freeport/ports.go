@@ -14,7 +14,7 @@ import (
 const first, last = 10_000, 32_767
 
 // Hold listens on a free port outside the ephemeral range. The host must be an IP address.
-// Close the listener before using its address.
+// Close the listener before starting a server on its address.
 func Hold(host string) (l net.Listener, err error) {
 	for range 100 {
 		l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(first+rand.N(last-first+1))))

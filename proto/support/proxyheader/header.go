@@ -31,8 +31,8 @@ const MaxBytes = 536
 var ErrInvalid = errors.New("proxyheader: missing or invalid PROXY protocol header")
 
 // Parse parses the version 1 or version 2 PROXY header at the start of b. It returns the
-// header's size, or 0 if more bytes are needed. The client address is invalid if the header
-// contains no address, as in a load balancer's health check.
+// header's size, or 0 if more bytes are needed. The returned address is the zero Addr if
+// the header contains no address, as in a load balancer's health check.
 func Parse(b []byte) (client netip.Addr, size int, err error) {
 	if n := min(len(b), len(v1Prefix)); string(b[:n]) == v1Prefix[:n] {
 		return parseV1(b)

@@ -3,8 +3,8 @@
 package spell
 
 // Nearest returns the candidate that is most similar to word, or "" if none is close
-// enough. It allows one edit per three bytes, with a minimum of one. That covers typos
-// without matching unrelated words.
+// enough. It allows one edit for every three bytes of word, and always at least one edit.
+// That catches typos without matching unrelated words.
 func Nearest(word string, candidates []string) string {
 	best, least := "", max(len(word)/3, 1)+1
 	for _, c := range candidates {

@@ -1,6 +1,6 @@
 // Package ticks provides tickers that fire at the same instants. An idle process therefore
-// wakes up five times per second in total, instead of separately for each loop. A wakeup
-// costs far more than the work that most loops do.
+// wakes up five times per second in total, rather than separately for each of its periodic
+// loops. A wakeup costs far more than the work that most loops do.
 //
 // The package uses timers and has no long-running goroutines.
 package ticks
@@ -73,7 +73,8 @@ func Within(d time.Duration) time.Duration {
 	return first + (d-first)/Step*Step
 }
 
-// next returns the time until the wall clock reaches the next multiple of every.
+// next returns the time until the wall clock reaches the next multiple of the given
+// interval.
 func next(now time.Time, every time.Duration) time.Duration {
 	return every - time.Duration(now.UnixNano())%every
 }

@@ -17,8 +17,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Await calls condition immediately and then at the given interval until it returns true.
-// If ctx is done first, Await returns context.Cause(ctx).
+// Await calls condition immediately and then repeatedly at the given interval, until
+// condition returns true. If ctx is done first, Await returns context.Cause(ctx).
 func Await(ctx context.Context, every time.Duration, condition func() bool) error {
 	for !condition() {
 		if !Sleep(ctx, every) {
