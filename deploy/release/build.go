@@ -173,8 +173,8 @@ func (b *build) files() ([]file, error) {
 	return all, err
 }
 
-// file reads a file from the repository. It normalizes the mode, so that the result does
-// not depend on the umask of the checkout.
+// file reads a file from the repository. It normalizes the file mode, so that the result
+// does not depend on the umask that was in effect at checkout.
 func (b *build) file(name string) (file, error) {
 	path := filepath.Join(b.root, filepath.FromSlash(name))
 	info, err := os.Stat(path)

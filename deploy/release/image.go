@@ -150,8 +150,8 @@ func (b *build) imageFiles() ([]file, error) {
 }
 
 // withParents inserts an entry for each parent directory before the files in it. Otherwise
-// Docker would create the missing directories with access for root only, and the image's
-// user could not run the binary.
+// Docker would create the missing directories so that only root can access them, and the
+// image's user could not run the binary.
 func withParents(files []file) []file {
 	var all []file
 	made := map[string]bool{}

@@ -43,8 +43,8 @@ func testImage(t *testing.T, arch string) *image {
 	return i
 }
 
-// TestLayout follows the descriptors from the index to each file, as a registry
-// does.
+// TestLayout follows the descriptors from the index to each file, the way that a registry
+// would.
 func TestLayout(t *testing.T) {
 	var archive bytes.Buffer
 	if err := writeLayout(&archive, []*image{testImage(t, "amd64"), testImage(t, "arm64")}); err != nil {
@@ -96,8 +96,9 @@ func TestLayout(t *testing.T) {
 	}
 }
 
-// TestImageFiles: the image's user can run the command and write its data, and
-// each directory is listed, as Docker makes others for root alone.
+// TestImageFiles verifies that the image's user can run the binary and write to the data
+// directory. Every directory must have an entry in the layer, because Docker makes unlisted
+// directories accessible only to root.
 func TestImageFiles(t *testing.T) {
 	i := testImage(t, "amd64")
 	if i.name != "hawser:0.1.0-dirty" {

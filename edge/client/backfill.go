@@ -16,13 +16,14 @@ type HistoryResult struct {
 	// Delivered is the number of past publications that the handler receives before the
 	// live ones.
 	Delivered int
-	// Exhausted reports that Delivered is less than Requested because the channel's history
+	// Exhausted is true if Delivered is less than Requested because the channel's history
 	// has no more matching publications.
 	Exhausted bool
 }
 
-// History reports how many publications SubscriptionConfig.History found. The result is complete
-// when SubscribeWith returns. It is zero for a subscription without that option.
+// History reports how many past publications were loaded for SubscriptionConfig.History.
+// The result is complete when SubscribeWith returns. It is zero for a subscription without
+// that option.
 func (s *Subscription) History() HistoryResult {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
@@ -32,7 +33,7 @@ func (s *Subscription) History() HistoryResult {
 // backfill collects the past publications for a subscription that sets History. It is
 // guarded by Client.mu.
 //
-// The client pages backwards from the end of the channel's history and then subscribes from
+// The client pages backward from the end of the channel's history and then subscribes from
 // that position. The server replays anything published in the meantime, so there are no
 // gaps or duplicates, and the client does not need to buffer live publications. A backfill
 // belongs to one connection. It restarts after a reconnect, because its pages may be far
@@ -70,7 +71,8 @@ func (b *backfill) needsPage() bool { return b != nil && !b.complete && b.forbid
 // needsToggle reports whether the next command starts or ends the temporary subscription. b may be nil.
 func (b *backfill) needsToggle() bool { return b != nil && b.forbidden && b.complete == b.subscribed }
 
-// isSubscribedOn reports whether the temporary subscription exists on a connection. b may be nil.
+// isSubscribedOn reports whether the temporary subscription exists on the given connection.
+// b may be nil.
 func (b *backfill) isSubscribedOn(on *socket) bool { return b != nil && b.socket == on && b.subscribed }
 
 // isLongOn reports whether b has read a page on the given connection and needs more pages.
@@ -163,8 +165,8 @@ func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, appl
 	}
 }
 
-// deliverBackfill returns a callback that delivers the past publications and then calls
-// next, which may be nil. The caller must hold client.mu.
+// deliverBackfill returns a callback that delivers the past publications and then calls the
+// next callback, which may be nil. The caller must hold client.mu.
 func (s *Subscription) deliverBackfill(next func()) func() {
 	b := s.past
 	s.past = nil

@@ -22,7 +22,7 @@ func wantCode(t *testing.T, what string, err error, code uint32) {
 	}
 }
 
-// streamError reads a stream to its end.
+// streamError reads all responses of a streaming RPC and returns the final error.
 func streamError(stream iter.Seq2[[]byte, error]) (last error) {
 	for _, last = range stream {
 	}
@@ -86,8 +86,8 @@ func TestCallsCarryTheTrace(t *testing.T) {
 	})
 }
 
-// TestStreamDuringMove checks that a stream outlives CommandTimeout on the old connection, is not
-// repeated, and ends with an error that says to retry.
+// TestStreamDuringMove verifies that a streaming RPC continues on the old connection beyond
+// CommandTimeout. It must not be repeated, and it must end with a retryable error.
 func TestStreamDuringMove(t *testing.T) {
 	for name, end := range map[string]func(f *fake, old *fakeConn, id uint32){
 		"the time is over": func(*fake, *fakeConn, uint32) {},
@@ -114,7 +114,7 @@ func TestStreamDuringMove(t *testing.T) {
 				connect(t, c)
 				next, stop := iter.Pull2(c.Stream(t.Context(), "shop.prices", nil))
 				defer stop()
-				const id = 2 // the command after connect
+				const id = 2 // ID of the first command after connect
 				if _, err, _ := next(); err != nil {
 					t.Fatal(err)
 				}

@@ -36,16 +36,17 @@ func (s State) String() string { return machine.State(s).String() }
 // StateChange describes a transition between two connection states.
 type StateChange struct {
 	From, To State
-	// Err is the reason for the change. It is set if To is Suspended or Failed, or if From
-	// is Connected and Close was not called. Otherwise it is nil.
+	// Err is the reason for the change. It is set if To is Suspended or Failed. It is also
+	// set if the client left the Connected state without a call to Close. Otherwise it is
+	// nil.
 	Err *DisconnectError
 }
 
 // Session holds the session details that the server reported when the connection was
 // established.
 type Session struct {
-	ID      string // session id, which survives reconnects
-	User    string // user id; empty for an anonymous client
+	ID      string // session ID, which survives reconnects
+	User    string // user ID; empty for an anonymous client
 	Node    string // name of the node that serves the connection
 	Resumed bool   // the previous connection's session was resumed
 }
@@ -75,9 +76,9 @@ type Client struct {
 	events        chan posted
 	tokenSlot     chan struct{} // semaphore held while Config.Token runs; never closed
 	life          context.Context
-	end           context.CancelCauseFunc // cancels life, which is the context passed to handlers
+	end           context.CancelCauseFunc // cancels the life context, which is passed to handlers
 	kill          context.Context
-	cancelSockets context.CancelFunc // cancels kill, which closes sockets without a close frame
+	cancelSockets context.CancelFunc // cancels the kill context, which closes sockets without a close frame
 
 	reportedState State // last state passed to OnState; owned by dispatch
 
@@ -197,7 +198,7 @@ func (c *Client) Close(ctx context.Context) error {
 		c.state = Closed
 	}
 	c.mu.Unlock()
-	c.post(machine.CloseCalled{}) // must come first, or the cancellation would count as a lost connection
+	c.post(machine.CloseCalled{}) // must come first; otherwise the cancellation would count as a lost connection
 	c.end(ErrClosed)
 	defer c.cancelSockets()
 	stop := context.AfterFunc(ctx, c.cancelSockets)
@@ -347,7 +348,8 @@ func (c *Client) setStep(format string, args ...any) {
 }
 
 // currentSocket returns the current socket, or an error if the client is not trying to
-// connect. If both are nil, the caller should wait on the returned channel and try again.
+// connect. If both the socket and the error are nil, the caller should wait on the returned
+// channel and try again.
 func (c *Client) currentSocket() (*socket, <-chan struct{}, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -360,8 +362,8 @@ func (c *Client) currentSocket() (*socket, <-chan struct{}, error) {
 	return nil, c.changed, nil
 }
 
-// unusableError returns nil if the client is connected or trying to connect, and the reason
-// otherwise. The caller must hold c.mu.
+// unusableError returns nil if the client is connected or trying to connect. Otherwise it
+// returns the reason why the client cannot be used. The caller must hold c.mu.
 func (c *Client) unusableError() error {
 	switch c.state {
 	case Initialized:

@@ -17,7 +17,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// bubble runs a story in virtual time over both subprotocols.
+// bubble runs a scenario in virtual time, once with each subprotocol.
 func bubble(t *testing.T, story func(t *testing.T, p Protocol)) {
 	for _, p := range []Protocol{Proto, JSON} {
 		t.Run(string(p), func(t *testing.T) {
@@ -42,7 +42,7 @@ func subscribe(t *testing.T, c *Client, channel string, h Handler) *Subscription
 	return sub
 }
 
-// pass lets virtual time pass, and then everything that is due happen.
+// pass advances virtual time by d and waits until all goroutines are blocked.
 func pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
@@ -72,7 +72,7 @@ func TestConversation(t *testing.T) {
 		if err != nil || string(answer) != `"hi"` {
 			t.Errorf("rpc: got %q and %v", answer, err)
 		}
-		synctest.Wait() // what is queued when Unsubscribe is called is not delivered
+		synctest.Wait() // Unsubscribe discards publications that are still queued
 		if err := sub.Unsubscribe(t.Context()); err != nil || sub.Err() != nil {
 			t.Errorf("unsubscribe: got %v and %v", err, sub.Err())
 		}
@@ -109,7 +109,7 @@ func TestRefusals(t *testing.T) {
 		wantError(t, "publish", c.Publish(t.Context(), "news", nil), &Error{503, "no NATS", true})
 		_, err = c.RPC(t.Context(), "app.op", nil)
 		wantError(t, "rpc", err, &Error{1001, "app says no", false})
-		f.onSubscribe = nil // nothing stayed behind: the channel is free again
+		f.onSubscribe = nil // the failed attempt left no subscription behind
 		subscribe(t, c, "secret", func(context.Context, Publication) {})
 		_, err = c.Subscribe(t.Context(), "secret", func(context.Context, Publication) {})
 		if !errors.Is(err, ErrSubscribed) {
@@ -238,7 +238,7 @@ func TestRetryAfterIsAFloor(t *testing.T) {
 		if state != Suspended || err.Cause.Code != cause.Shutdown || err.RetryAfter != 7*time.Second {
 			t.Errorf("got %v, %+v", state, err)
 		}
-		connect(t, c) // waits for it
+		connect(t, c) // waits for the connection
 		if got := f.when[1].Sub(begin); got < 7*time.Second || got > 7*time.Second+machine.BackoffFirst {
 			t.Errorf("came back after %v, want 7s and at most %v", got, machine.BackoffFirst)
 		}
@@ -287,7 +287,7 @@ func TestStopAdviceFails(t *testing.T) {
 		if f.dials != 1 {
 			t.Errorf("got %d dials, want 1: stop means stop", f.dials)
 		}
-		connect(t, c) // a decision of the application
+		connect(t, c) // the application reconnects explicitly
 		synctest.Wait()
 		if got := f.commands(); got[len(got)-1] != "subscribe news" {
 			t.Errorf("commands: got %v, want the subscription back", got)
@@ -295,8 +295,8 @@ func TestStopAdviceFails(t *testing.T) {
 	})
 }
 
-// TestReplacedByStrayMove: a node reads the connect of a move that was given up
-// after the connection has become stable.
+// TestReplacedByStrayMove covers a node that processes the connect command of an abandoned
+// move after the client's connection has become stable.
 func TestReplacedByStrayMove(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
@@ -344,8 +344,9 @@ func TestCloseFrameAloneIsEnough(t *testing.T) {
 	})
 }
 
-// TestSilenceIsLoss: a host that vanishes closes no connection, and is found by 15s
-// of silence where the server's own times are 25s and 10s.
+// TestSilenceIsLoss verifies that the client detects a vanished host, which never closes
+// the connection. Detection takes 15s if the server's ping interval is 25s and its pong
+// timeout is 10s.
 func TestSilenceIsLoss(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
@@ -356,9 +357,9 @@ func TestSilenceIsLoss(t *testing.T) {
 		}
 		c := start(t, f, nil)
 		connect(t, c)
-		pass(time.Hour) // a server that has nothing to say answers pings
+		pass(time.Hour) // an idle server still responds to pings
 		pass(3 * time.Second)
-		f.each(func(conn *fakeConn) { _ = conn.ws.WritePing(nil) }) // a sign of life
+		f.each(func(conn *fakeConn) { _ = conn.ws.WritePing(nil) }) // shows that the server is alive
 		f.mu.Lock()
 		f.gone = true
 		f.mu.Unlock()
@@ -586,8 +587,8 @@ func TestCloseWhileSuspended(t *testing.T) {
 	})
 }
 
-// TestStatesThatHandlersMiss: a handler that is behind is not told of each state, but
-// still that the connection it knew is lost.
+// TestStatesThatHandlersMiss verifies that a slow OnState callback may skip states but is
+// always notified that its connection was lost.
 func TestStatesThatHandlersMiss(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
@@ -599,7 +600,7 @@ func TestStatesThatHandlersMiss(t *testing.T) {
 			}
 		})
 		connect(t, c)
-		pass(15 * time.Second) // it has heard of the connection, and is busy with that
+		pass(15 * time.Second) // the callback is still handling the Connected state
 		f.mu.Lock()
 		f.refused = 5
 		f.mu.Unlock()

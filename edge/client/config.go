@@ -25,14 +25,14 @@ const (
 	DefaultStableAfter     = time.Minute
 	DefaultMaxRejections   = 3
 	DefaultQueueLen        = 1024    // messages
-	DefaultMaxMessageBytes = 2 << 20 // bytes; fits the default NATS payload limit of 1 MiB in base64
+	DefaultMaxMessageBytes = 2 << 20 // bytes; enough for a base64-encoded payload at the default NATS limit of 1 MiB
 )
 
 // Protocol is a WebSocket subprotocol, which determines how messages are encoded.
 type Protocol string
 
-// The supported subprotocols. Both deliver the same publication data, except that JSON
-// delivers data that is not valid JSON as a JSON string.
+// The supported subprotocols. Both deliver the same publication data, with one exception:
+// the JSON subprotocol wraps non-JSON data in a JSON string.
 const (
 	Proto Protocol = "hawser.v1.proto"
 	JSON  Protocol = "hawser.v1.json"
@@ -79,9 +79,9 @@ type Config struct {
 	// bytes. The default Name is "hawser-go".
 	Name, Version string
 
-	// OnState is called when the connection state changes. If handlers are running behind,
-	// consecutive changes are merged into one, from the last reported state to the newest
-	// state.
+	// OnState is called when the connection state changes. If handlers fall behind,
+	// consecutive changes are merged into a single change from the last reported state to
+	// the newest state.
 	OnState func(ctx context.Context, change StateChange)
 	// OnDirect is called for each direct message, which is addressed to this user or
 	// session rather than to a channel.
@@ -92,8 +92,8 @@ type Config struct {
 	// as the session. If Accept is nil, publications on such channels are discarded.
 	Accept func(ctx context.Context, s *Subscription) Handler
 	// OnResubscribed is called when a subscription is restored after an interruption. It
-	// runs after the last earlier publication and before the first new one. A move to
-	// another node does not count as an interruption.
+	// runs after all publications from before the interruption and before any later ones. A
+	// move to another node does not count as an interruption.
 	OnResubscribed func(ctx context.Context, r Resubscribed)
 	// OnMove is called after the session has moved to another node. A move does not
 	// interrupt the client, so this callback is mainly useful for logs and metrics.
@@ -106,8 +106,8 @@ type Config struct {
 	OnGap func(ctx context.Context, gap Gap) error
 
 	// AskPlace makes a reconnecting client look up its session's home node and dial that
-	// node directly. The lookup is a POST request to /v1/place on the host of URL. If it
-	// takes more than 2s, the client dials URL instead.
+	// node directly. The lookup is a POST request to /v1/place on the host in Config.URL.
+	// If the lookup takes more than 2s, the client dials Config.URL instead.
 	//
 	// By default, the node that accepts the connection relays it to the home node. AskPlace
 	// avoids that extra hop, but requires that clients can reach every node.
@@ -126,8 +126,8 @@ type Config struct {
 	// ConnectTimeout limits the time from dialing a URL until the client is connected. It
 	// does not include the call to Token. The default is 10s.
 	ConnectTimeout time.Duration
-	// CommandTimeout limits calls whose context has no deadline. To allow a call more time,
-	// give its context a deadline. The default is 10s.
+	// CommandTimeout is the timeout for calls whose context has no deadline. To allow a
+	// call more time, give its context a deadline. The default is 10s.
 	CommandTimeout time.Duration
 	// WriteTimeout is how long a write may block before the connection is considered lost.
 	// The default is 10s.
@@ -148,9 +148,9 @@ type Config struct {
 	MaxMessageBytes int
 
 	// Logger receives an Info record for each state change and a Warn record for each
-	// subscription that is rejected or terminated. If Logger is nil, only errors that are
-	// not reported to a callback are logged, using slog.Default. To disable logging, use a
-	// Logger with slog.DiscardHandler.
+	// subscription that is rejected or terminated. If Logger is nil, the client uses
+	// slog.Default and logs only the errors that no callback reports. To disable logging,
+	// use a Logger with slog.DiscardHandler.
 	Logger *slog.Logger
 	// Rand is the source of randomness for jitter. It must not be used elsewhere after it
 	// is passed to New. The default source is seeded from crypto/rand.

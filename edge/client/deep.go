@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// frameDepth exceeds the number of JSON levels that the protocol wraps around
-	// application data. The maximum is 5, for a history page inside an array.
+	// frameDepth is an upper bound on the number of JSON levels that the protocol wraps
+	// around application data. The deepest actual case is a history page inside an array,
+	// with 5 levels.
 	frameDepth = 8
-	// tooDeep is a safe margin below the nesting limit of encoding/json, which is 10,000
-	// levels.
+	// tooDeep is a nesting depth that is safely below the limit of encoding/json, which is
+	// 10,000 levels.
 	tooDeep = 9000
 )
 
@@ -23,7 +24,7 @@ const (
 // Application data that is just within the JSON decoder's nesting limit can exceed it once
 // the protocol's own levels are added. Rejecting such a frame would close the connection,
 // and a channel with history would resend it after every reconnect. Deeply nested values
-// are therefore replaced with placeholders before decoding and restored afterwards.
+// are therefore replaced with placeholders before decoding and restored afterward.
 func decodeServer(p codec.Protocol, frame []byte) ([]*clientv1.ServerMessage, error) {
 	messages, err := codec.DecodeServer(p, frame)
 	if err == nil || p != codec.JSON {

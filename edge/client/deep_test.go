@@ -13,13 +13,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// nested is a JSON value of n levels.
+// nested returns a JSON value that is nested n levels deep.
 func nested(n int, inner string) string {
 	return strings.Repeat("[", n) + inner + strings.Repeat("]", n)
 }
 
-// mostNested is how many levels encoding/json takes. Servers before 1.2 pass
-// such data on as it is.
+// mostNested is the maximum nesting depth that encoding/json accepts. Older servers forward
+// such data unchanged.
 const mostNested = 10000
 
 func TestDeepData(t *testing.T) {

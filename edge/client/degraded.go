@@ -39,7 +39,7 @@ func (c *Client) health() Degraded {
 }
 
 // handleDegraded records a node's status. It returns a callback that notifies the
-// application, or nil if s is not the current socket.
+// application. It returns nil if s is not the current socket.
 func (c *Client) handleDegraded(s *socket, m *clientv1.Degraded) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -42,7 +42,7 @@
 // does not affect the first. [Client.SubscribeWith] accepts these options, among others:
 //
 //   - History starts with the most recent publications, however many pages they fill. Older nodes
-//     cannot page backwards and provide at most one page.
+//     cannot page backward and provide at most one page.
 //   - Since resumes from a stored [Position].
 //   - Latest skips to the newest publication after an interruption.
 //   - Filter makes the server send only publications with matching tags.
@@ -52,7 +52,7 @@
 //
 // # Delivery
 //
-// All callbacks except those that provide credentials or dial run on one goroutine. They run one at
+// Callbacks run on a single goroutine, except for Token, Login.Data and Dial. They run one at
 // a time, in the order in which the server sent the messages.
 //
 // On a channel with history, each publication is delivered once and in order, even across

@@ -60,8 +60,8 @@ func errorFrom(e *clientv1.Error) error {
 
 // DisconnectError describes why a connection ended or a connection attempt failed.
 type DisconnectError struct {
-	// Cause is the entry for Code in cause.Table. It is the PeerLost entry if no close
-	// frame was received.
+	// Cause is the entry for Code in cause.Table. If no close frame was received, Cause is
+	// the PeerLost entry.
 	Cause cause.Cause
 	// Code is the close code as received, even if this version of the package does not
 	// recognize it.
@@ -81,9 +81,9 @@ type DisconnectError struct {
 
 	unanswered         bool // connect was sent but got no response
 	blocked            bool // the server is reachable, but the WebSocket upgrade failed
-	blockedPermanently bool // the response shows that WebSockets are blocked permanently
+	blockedPermanently bool // the response shows that WebSockets are permanently blocked
 
-	moreURLs bool          // the round has more URLs to try
+	moreURLs bool          // there are more URLs to try before backing off
 	spent    time.Duration // duration of the failed attempt, if there are several URLs
 }
 
@@ -128,8 +128,8 @@ func disconnected(code cause.Code, reason string, err error) *DisconnectError {
 func lostPeer(err error) *DisconnectError { return disconnected(cause.PeerLost, "", err) }
 
 // violated returns the error for a protocol violation by the server. The advice in
-// cause.Table is meant for the side that broke the protocol. The client retries instead,
-// because the likely cause is a faulty proxy.
+// cause.Table is meant for the side that broke the protocol. The client ignores that advice
+// and retries, because the likely cause is a faulty proxy.
 func violated(code cause.Code, err error) *DisconnectError {
 	d := disconnected(code, "", err)
 	d.Advice = cause.Retry

@@ -28,7 +28,8 @@ func TestAnnounced(t *testing.T) {
 	}
 }
 
-// TestProxyGone: 1001 comes from a proxy that is stopped or reloaded, as no server sends it.
+// TestProxyGone verifies that close code 1001 is attributed to a proxy that was stopped or
+// reloaded, because hawser never sends that code.
 func TestProxyGone(t *testing.T) {
 	d := disconnected(cause.ClientGone, "", nil)
 	if want := "client: disconnected: peer_lost (code 1001): a proxy was stopped or reconfigured"; d.Advice != cause.Retry || d.Error() != want {

@@ -9,9 +9,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// ServeExamples starts a server for the examples, which lives as long as the
-// process, and returns its URL. Its channel chat has a history, ann and bob are
-// in room.1, and private.1 is for those with a token.
+// ServeExamples starts a server for the examples and returns its URL. The server runs until
+// the process exits. The channel "chat" has history, ann and bob are members of "room.1",
+// and "private.1" requires a token.
 func ServeExamples() string {
 	f := newFake(new(testing.T))
 	ann := &clientv1.Member{Session: "s1", User: "ann", Claims: []byte(`{"name":"Ann"}`)}

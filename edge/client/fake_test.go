@@ -24,11 +24,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain fails the package if any goroutines remain after its tests.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// fake is a hawser of one goroutine a connection, which speaks the protocol
-// and does what the test's hooks say.
+// fake is a fake hawser server with one goroutine per connection. Tests customize its
+// behavior with hooks.
 type fake struct {
 	gws.BuiltinEventHandler
 	t        testing.TB
@@ -36,13 +36,14 @@ type fake struct {
 
 	mu      sync.Mutex
 	dials   int
-	addrs   []string // of each dial
-	refused int      // dials to refuse
+	addrs   []string // address of each dial
+	refused int      // number of dials to refuse
 	conns   map[*gws.Conn]*fakeConn
 	history []*clientv1.ClientMessage // all commands, in order
-	when    []time.Time               // of each dial
+	when    []time.Time               // time of each dial
 
-	// Hooks, nil for the default. They run on the connection's goroutine.
+	// These hooks run on the connection's goroutine. A nil hook selects the default
+	// behavior.
 	onConnect   func(*clientv1.Connect) *clientv1.ServerMessage
 	onSubscribe func(channel string) *clientv1.Error
 	onPublish   func(*clientv1.Publish) *clientv1.Error
@@ -50,23 +51,24 @@ type fake struct {
 	onRefresh   func(token string) *clientv1.ServerMessage
 	onHistory   func(*clientv1.GetHistory) *clientv1.ServerMessage
 	onPresence  func(channel string) *clientv1.ServerMessage
-	onPlace     func(body string) string // answers POST /v1/place
-	sentence    string                   // behind the reason of the close frame
-	mute        bool                     // answers nothing
-	gone        bool                     // nor pings
-	rate        limits                   // of commands, as hawser enforces it; zero: none
-	overRate    int                      // guarded by mu; commands refused for the rate
+	onPlace     func(body string) string // responds to POST /v1/place
+	sentence    string                   // appended to the reason in the close frame
+	mute        bool                     // do not respond to commands
+	gone        bool                     // do not respond to pings
+	rate        limits                   // command rate limit, enforced like hawser's; zero means unlimited
+	overRate    int                      // guarded by mu; number of rate-limited commands
 }
 
 type fakeConn struct {
 	ws     *gws.Conn
 	codec  codec.Protocol
 	subs   map[string]bool // guarded by fake.mu
-	bucket time.Time       // when it is full again; owned by the connection
-	debts  int             // commands over the rate; owned by the connection
+	bucket time.Time       // when the token bucket will be full again; owned by the connection
+	debts  int             // number of commands over the rate limit; owned by the connection
 }
 
-// within counts a command as session.Session does.
+// within reports whether a command is within the rate limit, using the same algorithm as
+// session.Session.
 func (c *fakeConn) within(l limits, now time.Time) bool {
 	if l.perSecond == 0 {
 		return true
@@ -86,7 +88,8 @@ func newFake(t testing.TB) *fake {
 	return f
 }
 
-// dial is a Config.Dial over a pipe, so that a synctest bubble sees its waits.
+// dial implements Config.Dial with a pipe, so that synctest can detect when the connection
+// is blocked.
 func (f *fake) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	f.mu.Lock()
 	f.dials++
@@ -101,11 +104,11 @@ func (f *fake) dial(_ context.Context, _, addr string) (net.Conn, error) {
 		return nil, fmt.Errorf("connection refused")
 	}
 	ours, theirs := net.Pipe()
-	go f.serve(theirs) // ends with the pipe
+	go f.serve(theirs) // exits when the pipe closes
 	return ours, nil
 }
 
-// OnPing answers as a server does that is there.
+// OnPing responds with a pong unless f.gone is set.
 func (f *fake) OnPing(ws *gws.Conn, payload []byte) {
 	f.mu.Lock()
 	gone := f.gone
@@ -115,7 +118,7 @@ func (f *fake) OnPing(ws *gws.Conn, payload []byte) {
 	}
 }
 
-// serve is one connection of the server.
+// serve handles one connection.
 func (f *fake) serve(conn net.Conn) {
 	br := bufio.NewReader(conn)
 	request, err := http.ReadRequest(br)
@@ -132,7 +135,7 @@ func (f *fake) serve(conn net.Conn) {
 	}
 }
 
-// place answers the question where a session's home is.
+// place responds to a lookup of the session's home node.
 func (f *fake) place(conn net.Conn, request *http.Request) {
 	defer conn.Close()
 	question, _ := io.ReadAll(request.Body)
@@ -187,7 +190,8 @@ func (f *fake) OnMessage(ws *gws.Conn, frame *gws.Message) {
 	}
 }
 
-// refuse answers a command over the rate, and closes clients that go on.
+// refuse rejects a command that exceeds the rate limit. It disconnects clients that keep
+// exceeding the limit.
 func (f *fake) refuse(conn *fakeConn, id uint32) {
 	f.mu.Lock()
 	f.overRate++
@@ -258,7 +262,7 @@ func (f *fake) write(conn *fakeConn, m *clientv1.ServerMessage) {
 	_ = conn.ws.WriteMessage(opcode, codec.AppendServer(nil, conn.codec, m))
 }
 
-// each calls do for each connection, in no order.
+// each calls the do function for every connection, in unspecified order.
 func (f *fake) each(do func(*fakeConn)) {
 	f.mu.Lock()
 	var conns []*fakeConn
@@ -284,7 +288,8 @@ func (f *fake) push(channel string, data []byte) {
 	})
 }
 
-// disconnect ends all connections as hawser does.
+// disconnect sends a disconnect message and a close frame on every connection, like a real
+// server.
 func (f *fake) disconnect(code cause.Code, retryAfter time.Duration) {
 	f.each(func(c *fakeConn) {
 		f.write(c, disconnectMessage(code, retryAfter))
@@ -292,10 +297,11 @@ func (f *fake) disconnect(code cause.Code, retryAfter time.Duration) {
 	})
 }
 
-// kill ends all connections without a word.
+// kill closes all connections without a close frame.
 func (f *fake) kill() { f.each(func(c *fakeConn) { _ = c.ws.NetConn().Close() }) }
 
-// commands are those seen so far, as "kind" or "kind channel".
+// commands returns the commands received so far, each formatted as "kind" or "kind
+// channel".
 func (f *fake) commands() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -339,8 +345,8 @@ func disconnectMessage(code cause.Code, retryAfter time.Duration) *clientv1.Serv
 		Code: uint32(code), Reason: row.Name, Reconnect: row.Reconnect(), RetryAfterMs: uint32(retryAfter.Milliseconds())}}}
 }
 
-// start returns a client of f, with edit applied to its configuration. The
-// test closes it.
+// start returns a client for f. The edit callback, if not nil, modifies the client's
+// configuration. The client is closed when the test ends.
 func start(t *testing.T, f *fake, edit func(*Config)) *Client {
 	t.Helper()
 	const seed = 7
@@ -360,7 +366,7 @@ func start(t *testing.T, f *fake, edit func(*Config)) *Client {
 	return c
 }
 
-// recorder keeps what callbacks were told.
+// recorder records the arguments of callbacks.
 type recorder struct {
 	mu    sync.Mutex
 	lines []string
@@ -378,8 +384,8 @@ func (r *recorder) text() string {
 	return strings.Join(r.lines, "\n")
 }
 
-// states notes changes but for those to Connecting, which may be merged with
-// the change after them.
+// states returns a callback that records state changes. It ignores changes to Connecting,
+// which may be merged with the next change.
 func (r *recorder) states() func(context.Context, StateChange) {
 	return func(_ context.Context, c StateChange) {
 		if c.To == Connecting {

@@ -23,27 +23,28 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fleet is a hawser of several nodes with one history and one session: enough
-// of the real one to move a client around. Its nodes answer late, each as it
-// likes, and each in its own order.
+// fleet is a fake cluster with one history and one session, which is enough to move a
+// client between nodes. Each node responds in order, but with random delays.
 type fleet struct {
 	t     *testing.T
 	codec codec.Protocol
 
 	mu         sync.Mutex
 	random     *rand.Rand              // guarded by mu
-	log        []*clientv1.Publication // guarded by mu; of all channels, one stream
-	conns      map[string]*fleetConn   // guarded by mu; by node; at most one each is asked to move
-	generation int                     // guarded by mu; of the newest connect
-	done       map[string]int          // guarded by mu; what was published, and how often
+	log        []*clientv1.Publication // guarded by mu; publications of all channels, in one sequence
+	conns      map[string]*fleetConn   // guarded by mu; by node; at most one per node is asked to move
+	generation int                     // guarded by mu; generation of the newest connection
+	done       map[string]int          // guarded by mu; number of times each payload was published
 	all        []*fleetConn            // guarded by mu
-	superseded int                     // guarded by mu; commands refused for a newer connection
+	superseded int                     // guarded by mu; commands rejected because of a newer connection
 
-	// intercept handles a command of the newest connection under mu, and reports whether it did. It may be nil.
+	// intercept, if not nil, is called with mu held for each command on the newest
+	// connection. It reports whether it handled the command.
 	intercept func(*fleetConn, *clientv1.ClientMessage) bool
 }
 
-// fleetConn is one connection. Its writer sends what is in line, late.
+// fleetConn is one connection to a fleet. Its write goroutine sends the queued messages
+// after a delay.
 type fleetConn struct {
 	gws.BuiltinEventHandler
 	fleet *fleet
@@ -51,7 +52,7 @@ type fleetConn struct {
 	ws    *gws.Conn
 	lag   time.Duration
 
-	line       chan []byte     // to writer; closed by OnClose under fleet.mu
+	line       chan []byte     // queue for the write goroutine; closed by OnClose with fleet.mu held
 	subs       map[string]bool // guarded by fleet.mu
 	generation int             // guarded by fleet.mu
 	gone       bool            // guarded by fleet.mu
@@ -68,7 +69,7 @@ func (f *fleet) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	c := &fleetConn{fleet: f, node: addr, lag: time.Duration(f.random.IntN(5)) * time.Millisecond,
 		line: make(chan []byte, 1<<14), subs: make(map[string]bool)}
 	f.mu.Unlock()
-	go c.serve(theirs) // ends with the pipe
+	go c.serve(theirs) // exits when the pipe closes
 	return ours, nil
 }
 
@@ -83,7 +84,7 @@ func (c *fleetConn) serve(conn net.Conn) {
 	if c.ws, err = upgrader.UpgradeFromConn(conn, br, request); err != nil {
 		return
 	}
-	go c.write() // ends when line is closed
+	go c.write() // exits when c.line is closed
 	c.ws.ReadLoop()
 }
 
@@ -110,7 +111,7 @@ func (c *fleetConn) write() {
 	}
 }
 
-// send needs fleet.mu.
+// send queues a message. The caller must hold fleet.mu.
 func (c *fleetConn) send(m *clientv1.ServerMessage) {
 	if !c.gone {
 		c.line <- codec.AppendServer(nil, c.fleet.codec, m)
@@ -129,7 +130,7 @@ func (c *fleetConn) OnMessage(_ *gws.Conn, frame *gws.Message) {
 	}
 }
 
-// command needs mu.
+// command handles a client's command. The caller must hold mu.
 func (f *fleet) command(c *fleetConn, m *clientv1.ClientMessage) {
 	if f.intercept != nil && m.GetConnect() == nil && c.generation == f.generation && f.intercept(c, m) {
 		return
@@ -157,7 +158,8 @@ func (f *fleet) command(c *fleetConn, m *clientv1.ClientMessage) {
 	c.send(answer)
 }
 
-// connect needs mu. The newest connection has the session.
+// connect gives the session to c, which becomes the newest connection. The caller must hold
+// mu.
 func (f *fleet) connect(c *fleetConn, id uint32, token string) {
 	f.generation++
 	c.generation = f.generation
@@ -167,7 +169,7 @@ func (f *fleet) connect(c *fleetConn, id uint32, token string) {
 		Session: "s1", ResumeToken: "r" + strconv.Itoa(f.generation), Node: c.node, Resumed: token != ""}}})
 }
 
-// subscribe needs mu.
+// subscribe handles a subscribe command. The caller must hold mu.
 func (f *fleet) subscribe(c *fleetConn, id uint32, m *clientv1.Subscribe) {
 	c.subs[m.Channel] = true
 	answer := &clientv1.Subscribed{Channel: m.Channel, Recoverable: true, Recovered: m.Since != nil,
@@ -183,7 +185,8 @@ func (f *fleet) subscribe(c *fleetConn, id uint32, m *clientv1.Subscribe) {
 	}
 }
 
-// publish stores and sends to every connection that wants it, superseded or not.
+// publish stores a publication and sends it to every subscribed connection, including
+// superseded connections.
 func (f *fleet) publish(channel string, n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -196,7 +199,8 @@ func (f *fleet) publish(channel string, n int) {
 	}
 }
 
-// disturb asks the newest connection to go to another node, or cuts it.
+// disturb asks the newest connection to move to another node. If cut is true, it closes the
+// connection instead.
 func (f *fleet) disturb(cut bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -213,9 +217,10 @@ func (f *fleet) disturb(cut bool) {
 	}
 }
 
-// TestMovesUnderLoad moves a client around while its channels and it itself
-// publish. With moves only, nothing but publications may be seen, and every
-// call is done exactly once. With cuts too, still each publication once.
+// TestMovesUnderLoad moves a client between nodes while it publishes and receives
+// publications. With moves alone, the application must see no disruption, and every call
+// must execute exactly once. If connections are also cut, each publication must still be
+// delivered exactly once.
 func TestMovesUnderLoad(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, cuts := range []bool{false, true} {
@@ -257,7 +262,7 @@ func movesUnderLoad(t *testing.T, p Protocol, seed uint64, cuts bool) {
 			f.disturb(cut)
 		}
 		if cuts {
-			pause *= 40 // so that much of it happens while connected
+			pause *= 40 // keeps the client connected for much of the test
 		}
 		<-time.After(time.Duration(pause) * time.Millisecond)
 	}

@@ -66,9 +66,9 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		Addr:               t.url.String(),
 		RequestHeader:      header,
 		ReadMaxPayloadSize: c.cfg.MaxMessageBytes,
-		// The handshake is limited by ctx. The gws timeout must not fire first, because it
-		// leaks a goroutine that blocks on a channel send (see request in the client.go of
-		// gws).
+		// The handshake is limited by ctx. The gws timeout must not fire first, because gws
+		// would then leak a goroutine that blocks on a channel send (see the request method
+		// in gws's client.go).
 		HandshakeTimeout: 2 * min(c.cfg.ConnectTimeout, longest),
 	}, handshaking{s.wire})
 	if err == nil && response.Header.Get("Sec-WebSocket-Extensions") != "" { // RFC 6455 §4.1

@@ -27,7 +27,8 @@ type HistoryQuery struct {
 	// Limit is the maximum number of publications in a page, from 1 to MaxPage. The default
 	// is 100. The server also limits a page to about 128 KiB.
 	Limit int
-	// Filter removes publications whose tags do not match. It is applied after Limit.
+	// Filter removes publications whose tags do not match. It is applied after Limit, so a
+	// page may hold fewer than Limit publications.
 	Filter Filter
 	// Before selects the newest publications before a position, usually the Earlier field
 	// of another page. It implies Newest and cannot be combined with Since. If the node is
@@ -44,8 +45,8 @@ type Page struct {
 	Position Position
 	// More reports whether there are more publications after Position.
 	More bool
-	// Gap reports that publications between HistoryQuery.Since and the start of the page
-	// may be lost. The page then starts at the oldest publication still retained. If the
+	// Gap is true if publications between HistoryQuery.Since and the start of the page may
+	// have been lost. The page then starts at the oldest publication still retained. If the
 	// query set Before, Gap means that the history's epoch has changed.
 	Gap bool
 	// Earlier is set if the query used Newest or Before and older publications may exist.
@@ -91,7 +92,7 @@ func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (P
 }
 
 // Pages returns an iterator that reads pages until it reaches the end of the channel's
-// history. If q.Before is set, it reads backwards to the oldest page. If only q.Newest is
+// history. If q.Before is set, it reads backward to the oldest page. If only q.Newest is
 // set, it yields a single page. The iterator stops after the first error, which it yields
 // with a zero Page.
 //

@@ -10,7 +10,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// archive answers history commands with seqs 1 to 7, as a server would.
+// archive responds to a history command like a server whose history holds offsets 1 to 7.
 func archive(q *clientv1.GetHistory) *clientv1.ServerMessage {
 	h := &clientv1.History{Channel: q.Channel, Position: &clientv1.Position{Incarnation: "i1"}}
 	if since := q.Since; since != nil {
@@ -27,8 +27,8 @@ func archive(q *clientv1.GetHistory) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_History{History: h}}
 }
 
-// TestPages reads a channel to its end, and stops where the caller does, at an
-// error, and after the newest.
+// TestPages verifies that Pages reads a channel's history to the end. It must stop early if
+// the caller breaks out of the loop, if an error occurs or if the query sets Newest.
 func TestPages(t *testing.T) {
 	bubble(t, func(t *testing.T, p Protocol) {
 		f := newFake(t)
@@ -92,8 +92,9 @@ func TestPages(t *testing.T) {
 	})
 }
 
-// TestDegradedState: Degraded is of the node in use, and OnDegraded comes
-// between the other callbacks; a close ends it.
+// TestDegradedState verifies that Degraded reports the current node's status, and that
+// OnDegraded is called in order with the other callbacks. A disconnect must clear the
+// status.
 func TestDegradedState(t *testing.T) {
 	bubble(t, func(t *testing.T, p Protocol) {
 		f := newFake(t)
@@ -102,7 +103,7 @@ func TestDegradedState(t *testing.T) {
 			cfg.Protocol = p
 			cfg.OnDegraded = func(_ context.Context, d Degraded) { told = append(told, fmt.Sprint(d)) }
 			cfg.OnState = func(_ context.Context, change StateChange) {
-				if change.To != Connecting { // which is not told when the connection is there at once
+				if change.To != Connecting { // Connecting is not reported if the connection succeeds immediately
 					told = append(told, change.To.String())
 				}
 			}

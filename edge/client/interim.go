@@ -11,9 +11,9 @@ var (
 	headerEnd     = regexp.MustCompile(`\n\r?\n`)
 )
 
-// skipInterim discards the interim responses, such as 103 Early Hints, that precede the response
-// to the handshake. RFC 9110 §15.2 requires a client to accept them, but gws treats the first
-// response as final. They count against maxHandshakeBytes.
+// skipInterim discards the interim responses, such as 103 Early Hints, that precede the
+// response to the handshake. RFC 9110 §15.2 requires a client to accept them, but gws
+// treats the first response as final. Interim responses count against maxHandshakeBytes.
 func (w *wire) skipInterim() error {
 	for {
 		interim := interimStatus.Match(w.ahead)

@@ -30,11 +30,11 @@ type limits struct {
 	burst        int // maximum burst of commands
 }
 
-// usualLimits holds the default limits of servers that do not report their limits.
+// usualLimits holds the limits that the client assumes if the server does not report any.
 var usualLimits = limits{perSecond: 100, burst: 200}
 
-// tooLong returns the error for an oversized command. most is the server's limit, or 0 if
-// it is unknown.
+// tooLong returns the error for an oversized command. The most parameter is the server's
+// limit, or 0 if the limit is unknown.
 func tooLong(size, most int) *Error {
 	limit := "which exceeds the server's limit"
 	if most > 0 {
@@ -44,8 +44,8 @@ func tooLong(size, most int) *Error {
 		Message: fmt.Sprintf("the message is %d bytes long, %s (edge.max_message_bytes); send less data or raise the limit", size, limit)}
 }
 
-// checkData rejects JSON that is nested too deeply. The server rejects it on the binary
-// subprotocol, but the JSON subprotocol would silently send it as a string.
+// checkData rejects JSON that is nested too deeply. With the binary subprotocol, the server
+// would reject such data, but the JSON subprotocol would silently send it as a string.
 func checkData(data []byte) error {
 	if codec.IsTooDeep(data) {
 		return badRequest(fmt.Errorf("data is nested deeper than %d levels", codec.MaxDataDepth))
@@ -77,9 +77,9 @@ func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
 // report. If the server did not report its limits, they are inferred from the close code
 // and applied to later connections.
 //
-// An expired login is retried if the client has no Token callback. Such a client
-// authenticates by other means, such as a cookie, which the backend checks again on the
-// next connection.
+// If a login expires and the client has no Token callback, the client reconnects. Such a
+// client authenticates by other means, such as a cookie, which the backend checks again on
+// the next connection.
 func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 	s.mu.Lock()
 	told, refused := s.limitsReported, s.refusedBytes
@@ -108,8 +108,8 @@ func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 
 // skipOversized prevents an oversized publication from being replayed after every
 // reconnect. If a subscription has not advanced since the previous oversized message, it is
-// marked to resume at the end of the channel, which is reported as a gap. The caller must
-// hold c.mu.
+// marked to resume at the end of the channel. The skipped publications are reported as a
+// gap. The caller must hold c.mu.
 func (c *Client) skipOversized() {
 	for _, sub := range c.subs {
 		if sub.read == nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A publication that is longer than the client takes comes again with the next
-// resume. After that it is left out, and told as a gap.
+// TestTooLongForTheClient verifies that a publication that exceeds the client's size limit
+// is replayed once after a reconnect. The client must then skip it and report a gap.
 func TestTooLongForTheClient(t *testing.T) {
 	const begin = `
 		{"app":"connect"}

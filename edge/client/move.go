@@ -14,8 +14,8 @@ import (
 )
 
 // handleMove handles the server's move request. It runs on readLoop. A request with an
-// unusable URL is ignored, because the server will close the connection if the move is
-// mandatory.
+// unusable URL is safe to ignore, because the server will close the connection if the move
+// is mandatory.
 func (c *Client) handleMove(s *socket, m *clientv1.Move) {
 	if _, err := c.defaultTarget().at(m.Url); err != nil {
 		c.cfg.Logger.Info("client ignored a move request with an invalid URL", "err", err)
@@ -24,7 +24,7 @@ func (c *Client) handleMove(s *socket, m *clientv1.Move) {
 	c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{URL: m.Url, Node: m.Node, Within: millis(uint64(m.WithinMs))}})
 }
 
-// planMove returns the round of URLs to try for a new move. It must be called from run.
+// planMove returns the URLs to try for a new move. It must be called on the run goroutine.
 func (c *Client) planMove(to machine.Destination) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +119,7 @@ func (c *Client) releaseCommands() {
 }
 
 // setJoining directs subscription commands to s. It returns false if s started a new
-// session instead of resuming the current one, which is still alive.
+// session even though the current session is still alive.
 func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,9 +136,9 @@ func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	return true
 }
 
-// catchUp restores all subscriptions on s. It returns when they all have a response, the
-// old connection ends or CommandTimeout expires. Any remaining subscriptions are then
-// restored as they would be after a reconnect.
+// catchUp restores all subscriptions on s. It returns when every subscription has received
+// a response, when the old connection ends or when CommandTimeout expires. Any remaining
+// subscriptions are then restored the same way as after a reconnect.
 func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	most := time.NewTimer(c.cfg.CommandTimeout)
 	defer most.Stop()
@@ -204,7 +204,7 @@ func (c *Client) takeOver(s *socket, answer *clientv1.Connected) {
 }
 
 // retireSocket closes a replaced socket once its pending commands have completed. It waits
-// no longer than within, after which the server would close the socket anyway.
+// for at most the given duration, after which the server would close the socket anyway.
 func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Duration) *DisconnectError {
 	most := time.NewTimer(within)
 	defer most.Stop()
@@ -223,9 +223,9 @@ func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Durati
 // readLoop.
 //
 // A socket that closes because of a move has the cause client_closed or replaced. Both
-// advise the application to stop, although the client is still running, so they are
-// converted to a retryable error. The same applies if the state machine will reconnect
-// after replaced.
+// causes advise the application to stop, although the client is still running, so they are
+// converted to a retryable error. The same conversion applies if the state machine will
+// reconnect after a "replaced" close.
 func (c *Client) explainEnd(s *socket) *DisconnectError {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,15 +16,16 @@ import (
 )
 
 // longest caps durations received from the server so that they cannot overflow
-// time.Duration. The cap is harmless, since it only causes a token refresh every 41 days.
+// time.Duration. The cap is harmless: at worst, it causes a token refresh every 41 days.
 const longest = 1000 * time.Hour
 
 // errSlowAnswer ends an attempt if the connect command gets no response and other URLs
 // remain.
 var errSlowAnswer = errors.New("no response to connect; trying the next URL")
 
-// open makes one connection attempt from round r and records a failure in the route. If
-// before is not nil, it is called just before the connect command is sent.
+// open makes one connection attempt with the URLs of r. If the attempt fails, it records
+// the failure in the route. The before callback, if not nil, is called just before the
+// connect command is sent.
 func (c *Client) open(ctx context.Context, r *round, attempt int, before func(*socket)) (*socket, *clientv1.Connected, *DisconnectError) {
 	begun := time.Now()
 	s, answer, err := c.openEitherWay(ctx, r, attempt, before)
@@ -81,7 +82,7 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 	return nil, nil, o.err
 }
 
-// openBy races handshakes with the URLs of r and sends the connect command on the first
+// openBy races handshakes against the URLs of r and sends the connect command on the first
 // socket that opens.
 func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(*socket), streams bool) (o opening, answer *clientv1.Connected) {
 	if o = c.race(ctx, r, attempt, streams); o.err == nil {
@@ -139,8 +140,8 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	return nil, d
 }
 
-// dialBy opens the underlying connection for a WebSocket, or an HTTP streaming connection
-// if streams is true.
+// dialBy opens the underlying connection for a WebSocket. If streams is true, it opens an
+// HTTP streaming connection instead.
 func (c *Client) dialBy(ctx context.Context, t target, streams bool) (net.Conn, error) {
 	if !streams {
 		return c.dial(ctx, t)

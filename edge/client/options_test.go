@@ -20,7 +20,7 @@ import (
 // It is guarded by fleet.mu.
 type taggedChannel struct {
 	*fleet
-	pageLen         int  // publications of a page, in place of the server's limit in bytes
+	pageLen         int  // publications per page; replaces the server's byte limit
 	subscribersOnly bool // history requires a subscription, as with a subscribe hook
 	filters         map[*fleetConn]*tags.Filter
 }
@@ -88,7 +88,8 @@ func (ch *taggedChannel) readBackwards(q *clientv1.GetHistory, filter *tags.Filt
 	return h
 }
 
-// publishNext stores a publication and returns the length of the log. Its tags follow from its seq.
+// publishNext stores a publication and returns the length of the log. The publication's
+// tags are derived from its offset.
 func (ch *taggedChannel) publishNext() int {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -104,7 +105,7 @@ func (ch *taggedChannel) publishNext() int {
 	return seq
 }
 
-// filterCases pair a filter with the seqs that it selects in a taggedChannel.
+// filterCases pairs each filter with the offsets that it selects in a taggedChannel.
 var filterCases = []struct {
 	filter  Filter
 	selects func(seq int) bool
@@ -189,7 +190,8 @@ func checkOptions(t *testing.T, seed uint64) {
 		cfg.History, cfg.Since, cfg.Latest, cfg.Filter, earliest, latest, end, got, sub.History())
 }
 
-// isExplained reports whether got is correct for a subscription that began between past and live.
+// isExplained reports whether got is correct for a subscription that began after the past
+// publications and before the live ones.
 func isExplained(cfg SubscriptionConfig, result HistoryResult, got, past, live []int) bool {
 	count := cfg.History
 	switch {
@@ -204,7 +206,7 @@ func isExplained(cfg SubscriptionConfig, result HistoryResult, got, past, live [
 		return false
 	}
 	want := slices.Concat(first, live)
-	if cfg.Latest && len(live) > 0 { // after an interruption it skips all but the newest
+	if cfg.Latest && len(live) > 0 { // after an interruption, only the newest publication is delivered
 		want = slices.DeleteFunc(want, func(seq int) bool { return seq >= live[0] && seq < live[len(live)-1] && !slices.Contains(got, seq) })
 	}
 	return slices.Equal(got, want)
@@ -267,7 +269,8 @@ func TestPagesBackwards(t *testing.T) {
 	})
 }
 
-// TestTemporarySubscriptionEnds checks that a failed backfill leaves no subscription on the server.
+// TestTemporarySubscriptionEnds verifies that a failed backfill leaves no subscription on
+// the server.
 func TestTemporarySubscriptionEnds(t *testing.T) {
 	bubble(t, func(t *testing.T, p Protocol) {
 		f, codes := newFake(t), []uint32{403, 404}

@@ -64,15 +64,15 @@ func (p *pace) room(now time.Time) int {
 	return 0
 }
 
-// leastAfter returns the delay until one internal command is allowed regardless of the
-// application's traffic.
+// leastAfter returns the delay until the next internal command is allowed even if the
+// application uses the whole rate.
 func (p *pace) leastAfter(now time.Time) time.Duration {
 	const tenth = 10
 	return p.own.Add(tenth * p.cost()).Sub(now)
 }
 
-// wait returns the delay until there is room for a batch, which is 100 ms worth of
-// commands.
+// wait returns the delay until there is room for a batch. A batch is the number of commands
+// that the rate limit allows in 100 ms.
 func (p *pace) wait(now time.Time) time.Duration {
 	if p.perSecond == 0 {
 		return 0

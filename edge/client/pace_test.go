@@ -13,8 +13,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPaceStaysWithinTheBucket plays commands of both kinds against the bucket
-// of a server, which sees them late and all at once.
+// TestPaceStaysWithinTheBucket verifies that a mix of internal and application commands
+// stays within the server's token bucket, even if the commands are delayed and arrive
+// together.
 func TestPaceStaysWithinTheBucket(t *testing.T) {
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, l := range []limits{{perSecond: 100, burst: 200}, {perSecond: 100, burst: 1}, {perSecond: 7, burst: 13}, {perSecond: 5000, burst: 10}} {
@@ -39,7 +40,8 @@ func TestPaceStaysWithinTheBucket(t *testing.T) {
 	}
 }
 
-// Whatever a server tells, the arithmetic holds.
+// TestOddLimits verifies that the pacing calculations work for any limits that a server
+// reports.
 func TestOddLimits(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, m := range []*clientv1.Limits{{}, {CommandsPerSecond: 1}, {CommandBurst: 1}, {CommandsPerSecond: 1, CommandBurst: math.MaxUint32},
@@ -71,7 +73,7 @@ func TestPaceLeavesTheApplicationItsHalf(t *testing.T) {
 		}
 		p.spend(now)
 	}
-	// An application that uses the whole rate leaves a tenth of it.
+	// Internal commands still get a tenth of the rate if the application uses all of it.
 	own := 0
 	for range 1000 {
 		now = now.Add(10 * time.Millisecond)
@@ -86,8 +88,9 @@ func TestPaceLeavesTheApplicationItsHalf(t *testing.T) {
 	}
 }
 
-// A client with many channels is back within its rate, and its application can
-// publish meanwhile, whether the server tells its limits or not.
+// TestManyChannelsWithinTheRate verifies that a client restores many subscriptions without
+// exceeding the rate limit, and that the application can publish in the meantime. This must
+// work whether or not the server reports its limits.
 func TestManyChannelsWithinTheRate(t *testing.T) {
 	const channels, publications = 600, 60
 	bubble(t, func(t *testing.T, p Protocol) {
@@ -124,8 +127,8 @@ func TestManyChannelsWithinTheRate(t *testing.T) {
 	})
 }
 
-// A server that does not tell its limits may have lower ones than usual: the
-// client finds out, and does not go round in circles.
+// TestManyChannelsOnAStrictServer verifies that the client adapts to a server with low,
+// unreported limits instead of reconnecting forever.
 func TestManyChannelsOnAStrictServer(t *testing.T) {
 	const channels = 150
 	testkit.Bubble(t, func(t *testing.T) {
@@ -134,7 +137,7 @@ func TestManyChannelsOnAStrictServer(t *testing.T) {
 		c := start(t, f, nil)
 		connect(t, c)
 		for i := range channels {
-			go func() { // ends with the test at the latest
+			go func() { // exits by the end of the test
 				_, _ = c.Subscribe(t.Context(), fmt.Sprint("c", i), func(context.Context, Publication) {})
 			}()
 		}
@@ -150,7 +153,8 @@ func TestManyChannelsOnAStrictServer(t *testing.T) {
 	})
 }
 
-// TestSubscribeWaitsItsTurn: CommandTimeout counts from when the server was asked.
+// TestSubscribeWaitsItsTurn verifies that CommandTimeout starts when the subscribe command
+// is sent.
 func TestSubscribeWaitsItsTurn(t *testing.T) {
 	testkit.SkipIfShort(t)
 	testkit.Bubble(t, func(t *testing.T) {

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// placeTimeout limits the lookup of the session's home node. A prompt relayed
-	// connection is better than a late direct one.
+	// placeTimeout limits the lookup of the session's home node. It is better to connect
+	// quickly through a relay than to wait for a direct connection.
 	placeTimeout = 2 * time.Second
 	// maxPlaceBytes limits the size of the lookup response.
 	maxPlaceBytes = 4 << 10
 )
 
-// defaultTarget returns the configured URL that is currently first in line.
+// defaultTarget returns the configured URL that is currently preferred.
 func (c *Client) defaultTarget() target {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -31,8 +31,8 @@ func (c *Client) defaultTarget() target {
 }
 
 // planAttempt returns the round of URLs for an attempt. The round starts with the server's
-// redirect URL, if any, or else with the session's home node if Config.AskPlace is set.
-// placed reports whether it starts with the home node.
+// redirect URL, if there is one. Otherwise, if Config.AskPlace is set, it starts with the
+// session's home node. The placed result reports whether it starts with the home node.
 func (c *Client) planAttempt(ctx context.Context, d machine.Dial) (r *round, placed bool) {
 	named, placed := c.findNamed(ctx, d)
 	c.mu.Lock()
@@ -113,8 +113,9 @@ func (c *Client) placeRequest(ctx context.Context, u url.URL, resume string) (*h
 	return request, nil
 }
 
-// splitTenantPath splits a path of the form PREFIX/ws/TENANT[/more], in which PREFIX is
-// stripped by a proxy. For any other path, it returns the last element as the tenant.
+// splitTenantPath splits a path of the form PREFIX/ws/TENANT[/more], where PREFIX is a
+// prefix that a proxy strips. For any other path, it returns the last element as the
+// tenant.
 func splitTenantPath(p string) (prefix, tenant string) {
 	prefix, rest, found := strings.Cut(p, "/ws/")
 	if !found {
@@ -124,9 +125,9 @@ func splitTenantPath(p string) (prefix, tenant string) {
 	return prefix, tenant
 }
 
-// recordSilence makes the next attempt prefer another node if s is the current socket and
-// it timed out. The home node lookup is skipped for that attempt, because it could return
-// the unresponsive node.
+// recordSilence makes the next attempt prefer another node after the current socket has
+// timed out. It does nothing if s is not the current socket. The home node lookup is
+// skipped for the next attempt, because it could return the unresponsive node.
 func (c *Client) recordSilence(s *socket, err *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -32,8 +32,8 @@ func TestTargetAt(t *testing.T) {
 	}
 }
 
-// comeBack has a client that asks for its place connect, be cut and come back,
-// as often as it takes, and returns what it dialed.
+// comeBack connects a client with AskPlace set, cuts its connection and waits for it to
+// reconnect. It returns the addresses that the client dialed.
 func comeBack(t *testing.T, f *fake) []string {
 	c := start(t, f, func(cfg *Config) { cfg.AskPlace = true })
 	connect(t, c)
@@ -94,7 +94,8 @@ func TestAskPlaceOfNobody(t *testing.T) {
 	})
 }
 
-// A place that answers nothing delays a reconnect by its timeout, not more.
+// TestAskPlaceGivesUp verifies that an unresponsive home node lookup delays a reconnect by
+// no more than the lookup's timeout.
 func TestAskPlaceGivesUp(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
@@ -109,14 +110,15 @@ func TestAskPlaceGivesUp(t *testing.T) {
 	})
 }
 
-// The home that cannot be reached is not asked for again by the next attempt.
+// TestAskPlaceInVain verifies that the next attempt skips the lookup if the home node was
+// unreachable.
 func TestAskPlaceInVain(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		f.onPlace = func(string) string {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.refused = 1 // the dial after this one
+			f.refused = 1 // refuse the next dial
 			return `{"url":"ws://b.test:81"}`
 		}
 		got := strings.Join(comeBack(t, f), " ")
@@ -126,14 +128,15 @@ func TestAskPlaceInVain(t *testing.T) {
 	})
 }
 
-// With several URLs the one whose turn it is is asked, and dialed.
+// TestAskPlaceInTurn verifies that a client with several URLs uses the currently preferred
+// URL for both the lookup and the connection.
 func TestAskPlaceInTurn(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { cfg.MoreURLs, cfg.AskPlace = []string{"ws://b.test/ws/demo"}, true })
 		connect(t, c)
 		f.mu.Lock()
-		f.refused = 2 // the question and the attempt
+		f.refused = 2 // refuse the lookup and the connection attempt
 		f.mu.Unlock()
 		f.kill()
 		synctest.Wait()
@@ -147,8 +150,8 @@ func TestAskPlaceInTurn(t *testing.T) {
 	})
 }
 
-// TestSilentHostIsLeft: a host that vanished is not dialed again where there are
-// others, as that takes the whole ConnectTimeout.
+// TestSilentHostIsLeft verifies that the client does not redial a vanished host if other
+// hosts are available. Such a dial could take the whole ConnectTimeout.
 func TestSilentHostIsLeft(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)

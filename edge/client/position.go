@@ -55,9 +55,9 @@ type Gap struct {
 	Live bool
 }
 
-// applyPosition sets a subscription's position from a subscribed message. It returns a
-// callback that reports the gap, or nil if there is no gap. asked reports whether there was
-// anything to recover. The caller must hold c.mu.
+// applyPosition sets a subscription's position from a "subscribed" message. It returns a
+// callback that reports the gap, or nil if there is no gap. The asked parameter is true if
+// there was anything to recover. The caller must hold c.mu.
 func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recovered, asked, live bool) func() {
 	from := positionOf(m.GetPosition())
 	if recovered && sub.read != nil && (from == nil || from.Incarnation == sub.read.Incarnation) {
@@ -78,8 +78,8 @@ func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recove
 
 // hasRead reports whether s has already read all publications between two positions. This
 // can happen during a move, because the old connection keeps delivering after the client
-// has subscribed on the new one. It returns false if from is before since, which means that
-// the server has lost publications.
+// has subscribed on the new one. It returns false if the "from" position precedes the
+// "since" position, which means that the server has lost publications.
 func (s *Subscription) hasRead(since, from *Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq
@@ -106,7 +106,7 @@ func (c *Client) recover(sub *Subscription, gap Gap) {
 	sub.handled = gap.From.clone()
 }
 
-// handleSkip handles an unsolicited subscribed message, which either reports lost
+// handleSkip handles an unsolicited "subscribed" message, which either reports lost
 // publications or just advances the position.
 func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()

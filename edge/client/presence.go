@@ -15,13 +15,13 @@ import (
 // Member is a session that is subscribed to a channel.
 type Member struct {
 	Session string
-	User    string // user id; empty for an anonymous client
+	User    string // user ID; empty for an anonymous client
 	Claims  Claims // public claims from the member's token, if any
 }
 
 // Presence lists the members of a channel.
 type Presence struct {
-	Members []Member // the first 1000 members, sorted by session id
+	Members []Member // the first 1000 members, sorted by session ID
 	Total   int      // number of members, including those not listed
 }
 
@@ -58,9 +58,9 @@ func memberOf(m *clientv1.Member) Member {
 func (s *Subscription) wantsPresence() bool { return s.onJoin != nil || s.onLeave != nil }
 
 // handleMemberList handles the response to an internal presence request. It runs on
-// readLoop. The server orders the response with the join and leave events, so later events
-// can be applied to the list. After a permanent error, the subscription continues without
-// join and leave events.
+// readLoop. The server sends the response in order with the join and leave events, so later
+// events can be applied to the list. After a permanent error, the subscription continues
+// without join and leave events.
 func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Presence, err error) {
 	if err == nil {
 		c.queue.push(func() func() { return c.diffMembers(s, sub, p) }, s.quit)
@@ -83,8 +83,8 @@ func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Pres
 }
 
 // diffMembers compares a member list with the members already reported to the application,
-// and returns a callback that reports the differences. If the list is truncated, missing
-// members are not treated as having left.
+// and returns a callback that reports the differences. If the list is truncated, members
+// that are missing from it are not reported as having left.
 func (c *Client) diffMembers(s *socket, sub *Subscription, p *clientv1.Presence) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -37,9 +37,9 @@ func newQueue(limit int) *queue {
 	return &queue{limit: limit, work: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// push waits for room, calls decide and enqueues the resulting callback unless it is nil.
-// It returns false without calling decide if cut is closed first. decide runs with q.mu
-// held, so it must not block or push.
+// push waits for room, calls the decide function and enqueues the resulting callback unless
+// it is nil. If the cut channel is closed first, push returns false without calling decide.
+// The decide function runs with q.mu held, so it must not block or push.
 func (q *queue) push(decide func() func(), cut <-chan struct{}) bool {
 	if q.offer(decide) {
 		return true
@@ -73,9 +73,9 @@ func (q *queue) offer(decide func() func()) bool {
 	return true
 }
 
-// pushChange enqueues the state change callback that decide returns. It never waits for
-// room. decide runs with q.mu held, so messages received in the new state are delivered
-// after the state change.
+// pushChange enqueues the state change callback that the decide function returns. It never
+// waits for room. The decide function runs with q.mu held, so messages received in the new
+// state are delivered after the state change.
 func (q *queue) pushChange(decide func() func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -100,8 +100,8 @@ func (q *queue) add(it item) {
 	signal(q.work)
 }
 
-// grow doubles the ring buffer. State changes and messages can at worst alternate, so the
-// queue never holds more than 2*limit+1 items. The caller must hold q.mu.
+// grow doubles the ring buffer. In the worst case, state changes and messages alternate, so
+// the queue never holds more than 2*limit+1 items. The caller must hold q.mu.
 func (q *queue) grow() {
 	const least = 16 // initial capacity; most clients never fall behind
 	bigger := make([]item, max(least, 2*len(q.items)))

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// drain runs what is queued.
+// drain runs all queued callbacks.
 func drain(q *queue) {
 	for {
 		it, ok := q.pop()
@@ -17,14 +17,14 @@ func drain(q *queue) {
 	}
 }
 
-// always decides for run.
+// always returns a decide function that always returns the run callback.
 func always(run func()) func() func() { return func() func() { return run } }
 
 func TestQueueKeepsOrder(t *testing.T) {
 	q := newQueue(100)
 	var got []int
 	next := 0
-	for round := range 10 { // so that the ring turns
+	for round := range 10 { // makes the ring buffer wrap around
 		for range 7 + round {
 			n := next
 			q.push(always(func() { got = append(got, n) }), nil)
@@ -48,7 +48,7 @@ func TestQueueOverflowIsBackpressure(t *testing.T) {
 	}
 	pushed := make(chan bool)
 	go func() { pushed <- q.push(always(func() { got = append(got, 2) }), nil) }()
-	for q.stalls.Load() == 0 { // the third waits
+	for q.stalls.Load() == 0 { // wait until the third push blocks
 		select {
 		case <-pushed:
 			t.Fatal("push into a full queue returned")
@@ -66,8 +66,8 @@ func TestQueueOverflowIsBackpressure(t *testing.T) {
 	}
 }
 
-// Two sockets push during a move. Room that one of them does not use is the
-// other's, also when it decides to push nothing.
+// TestQueueTwoPushers simulates the two sockets of a move. It verifies that room that one
+// pusher does not use goes to the other, even if the first decides to push nothing.
 func TestQueueTwoPushers(t *testing.T) {
 	const each = 1000
 	q := newQueue(1)
@@ -113,7 +113,7 @@ func TestQueueMergesChangesInARow(t *testing.T) {
 	say := func(s string) func() func() { return always(func() { got = append(got, s) }) }
 	q.pushChange(say("connecting"))
 	q.pushChange(say("connected"))
-	q.push(say("message"), nil) // a full queue still takes changes
+	q.push(say("message"), nil) // a full queue still accepts state changes
 	q.pushChange(say("suspended"))
 	q.pushChange(say("connecting"))
 	q.pushChange(say("connected"))

@@ -59,8 +59,8 @@ func (c *Client) needsWarning(state State) bool {
 	return false
 }
 
-// trackConnect counts a pending Connect call until the returned function is called. patient
-// is true if the call has no deadline.
+// trackConnect counts a pending Connect call until the returned function is called. The
+// patient parameter is true if the call has no deadline.
 func (c *Client) trackConnect(patient bool) (done func()) {
 	count := func(n int) {
 		c.mu.Lock()

@@ -15,7 +15,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// reported returns what goes to slog.Default while story runs.
+// reported runs the story function and returns the output that it logs to slog.Default.
 func reported(t *testing.T, story func(t *testing.T)) string {
 	t.Helper()
 	var log bytes.Buffer
@@ -26,8 +26,8 @@ func reported(t *testing.T, story func(t *testing.T)) string {
 	return log.String()
 }
 
-// TestReports checks what an application without a Logger hears in any case,
-// and how often.
+// TestReports verifies which errors are logged, and how often, if the application sets no
+// Logger.
 func TestReports(t *testing.T) {
 	none := func(context.Context, Publication) {}
 	end := func(f *fake, channel string) {
@@ -39,7 +39,7 @@ func TestReports(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name  string
-		want  string // in the one line; "" for none
+		want  string // substring of the single log line; "" if nothing is logged
 		story func(t *testing.T, f *fake)
 	}{
 		{"a refused subscription", `subscription rejected" channel=secret`, func(t *testing.T, f *fake) {

@@ -29,9 +29,9 @@ type request struct {
 // sync sends pending subscription changes on s, as far as the server's rate limit allows.
 // It must be called from the session goroutine.
 //
-// pause is the delay before the remaining changes can be sent, or 0 if none remain. resting
-// reports whether any subscription is waiting to be retried. An error means that the socket
-// or ctx has ended.
+// The pause result is the delay before the remaining changes can be sent, or 0 if none
+// remain. The resting result reports whether any subscription is waiting to be retried. An
+// error means that the socket or ctx has ended.
 func (c *Client) sync(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
 	due, pause, resting := c.nextRequests(s, wake, time.Now())
 	for _, r := range due {
@@ -170,9 +170,9 @@ func (c *Client) request(s *socket, kind ownKind, m *clientv1.ClientMessage, don
 	}}
 }
 
-// claim marks sub as pending on s and discards any request for it that is pending on the
-// old socket. Accepting both responses would make the subscription's position ambiguous.
-// The caller must hold c.mu.
+// claim marks sub as pending on s and discards any request for sub that is still pending on
+// the old socket. Accepting both responses would make the subscription's position
+// ambiguous. The caller must hold c.mu.
 func (c *Client) claim(s *socket, sub *Subscription, p phase) {
 	s.phases[sub] = p
 	if sub.requestedAt.IsZero() {

@@ -13,9 +13,9 @@ import (
 const (
 	// stagger is how long a handshake may be pending before the next URL is dialed as well.
 	stagger = time.Second
-	// answerTimeout limits the wait for a response to connect while other URLs remain to be
-	// tried. It exceeds the round-trip time of any network that can complete a TLS
-	// handshake within ConnectTimeout.
+	// answerTimeout limits the wait for the response to the connect command while other
+	// URLs remain to be tried. It exceeds the round-trip time of any network that can
+	// complete a TLS handshake within ConnectTimeout.
 	answerTimeout = 3 * time.Second
 	// maxDoublings limits how many times the initial stagger and answerTimeout are doubled.
 	maxDoublings = 2
@@ -50,8 +50,8 @@ func newRoute(urls []target) route {
 	return route{order: urls, nodes: make(map[target]string)}
 }
 
-// reconnect returns the round for the next attempt. If named is not nil, it is a URL
-// provided by the server and is tried first.
+// reconnect returns the round for the next attempt. The named parameter, if not nil, is a
+// URL provided by the server and is tried first.
 func (rt *route) reconnect(named *target) *round {
 	if rt.round == nil {
 		rt.round = &round{queue: slices.Clone(rt.order)}
@@ -73,9 +73,9 @@ type departure struct {
 	degraded bool
 }
 
-// planMove returns the round for a move to the given node, which may be empty. If named is
-// not nil, it is tried first. URLs of equal rank are shuffled so that a node's clients
-// spread across the other nodes.
+// planMove returns the round for a move to the given node, whose name may be empty. The
+// named URL, if not nil, is tried first. URLs of equal rank are shuffled so that a node's
+// clients spread across the other nodes.
 func (rt *route) planMove(from departure, named *target, node string, random *rand.Rand) *round {
 	queue := remove(slices.Clone(rt.order), from.url)
 	random.Shuffle(len(queue), func(i, j int) { queue[i], queue[j] = queue[j], queue[i] })
@@ -138,9 +138,9 @@ func (rt *route) recordFailure(r *round, t target, err *DisconnectError) {
 	}
 }
 
-// endAttempt records a failed attempt and reports whether the round continues. A response
-// that asks the client to wait ends a reconnect round, so that the full backoff protects a
-// busy cluster.
+// endAttempt records a failed attempt and reports whether the round continues. If the
+// server asks the client to wait, a reconnect round ends, so that the full backoff protects
+// a busy cluster.
 func (rt *route) endAttempt(r *round, err *DisconnectError) bool {
 	if len(r.pending) > 0 { // a slow URL may be the only one that works
 		rt.doublings = min(rt.doublings+1, maxDoublings)

@@ -53,14 +53,14 @@ func dialDead(context.Context, string, string) (net.Conn, error) {
 // dialFrozen accepts the connection and never responds.
 func dialFrozen(context.Context, string, string) (net.Conn, error) {
 	ours, theirs := net.Pipe()
-	go func() { _, _ = io.Copy(io.Discard, theirs) }() // ends with the pipe
+	go func() { _, _ = io.Copy(io.Discard, theirs) }() // exits when the pipe closes
 	return ours, nil
 }
 
 // dialFull refuses the handshake with Retry-After: 5.
 func dialFull(context.Context, string, string) (net.Conn, error) {
 	ours, theirs := net.Pipe()
-	go func() { // ends with the pipe
+	go func() { // exits when the pipe closes
 		defer theirs.Close()
 		_, _ = theirs.Read(make([]byte, 4096))
 		const body = `{"error":{"reason":"full","temporary":true}}`
@@ -69,7 +69,8 @@ func dialFull(context.Context, string, string) (net.Conn, error) {
 	return ours, nil
 }
 
-// TestTimeToConnect runs in virtual time. In every case only one socket sends connect.
+// TestTimeToConnect measures in virtual time how long it takes to connect. In every case,
+// only one socket may send the connect command.
 func TestTimeToConnect(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
@@ -111,7 +112,8 @@ func TestTimeToConnect(t *testing.T) {
 	}
 }
 
-// A connect hook may take longer than answerTimeout at every node.
+// TestSlowConnectSucceeds verifies that the client connects even if the connect hook takes
+// longer than answerTimeout on every node.
 func TestSlowConnectSucceeds(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)

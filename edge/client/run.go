@@ -9,7 +9,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// posted is an event sent to run, together with the data that its effects need.
+// posted is an event sent to the run goroutine, together with the data that its effects
+// need.
 type posted struct {
 	event machine.Event
 	err   *DisconnectError // set for machine.Lost
@@ -17,8 +18,8 @@ type posted struct {
 	done  chan struct{}    // closed by run after it has applied the effects
 }
 
-// post sends an event to run and waits until its effects, which never block, have been
-// applied. It returns false if run no longer accepts events.
+// post sends an event to the run goroutine and waits until the event's effects have been
+// applied. Effects never block. It returns false if the goroutine no longer accepts events.
 func (c *Client) post(ev machine.Event) bool { return c.postEvent(posted{event: ev}) }
 
 // postEvent is like post for an event with additional data.
@@ -63,7 +64,7 @@ func (c *Client) run() {
 	c.endAll(ErrClosed)
 }
 
-// applyEffect performs one effect of the event p. It must be called from run.
+// applyEffect performs one effect of the event p. It must be called on the run goroutine.
 func (c *Client) applyEffect(e machine.Effect, p *posted) {
 	switch e := e.(type) {
 	case machine.Enter:
@@ -106,10 +107,10 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 	}
 }
 
-// running holds the handles that run uses to end an attempt.
+// running holds the handles that the run goroutine uses to end an attempt.
 type running struct {
 	end     context.CancelFunc // closes the connection immediately, with a close frame
-	retired chan time.Duration // capacity 1; closes it after pending calls or this timeout
+	retired chan time.Duration // capacity 1; a value closes the connection once pending calls finish or that timeout expires
 }
 
 // startAttempt starts the session goroutine for an attempt. The run goroutine waits for it

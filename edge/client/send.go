@@ -29,14 +29,14 @@ type sent struct {
 	stream bool // a streaming RPC, which may have several responses
 }
 
-// send queues a command and returns its id, which can be passed to forget. It blocks while
-// the queue is full. It returns an error without calling done if the command is too large,
-// the socket no longer accepts commands, or ctx ends first.
+// send queues a command and returns its ID, which can be passed to the forget method. It
+// blocks while the queue is full. It returns an error without calling the done callback if
+// the command is too large, the socket no longer accepts commands, or ctx ends first.
 func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answer) (uint32, error) {
 	var command []byte
 	for registered := false; !registered; {
 		if m.Id = s.lastID.Add(1); m.Id == 0 {
-			continue // id 0 means that no response is expected
+			continue // ID 0 means that no response is expected
 		}
 		command = codec.AppendClient(nil, s.codec, m)
 		var err error
@@ -57,8 +57,8 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 	}
 }
 
-// register adds a command to the pending set. It returns false if the id counter has
-// wrapped around and the id is still in use.
+// register adds a command to the pending set. It returns false if the ID counter has
+// wrapped around and the ID is still in use.
 func (s *socket) register(id uint32, command sent) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,13 +99,13 @@ func (s *socket) writeLoop() {
 		}
 		buf, next = s.batch(buf[:0], command)
 		if err := s.ws.WriteMessage(opcode, buf); err != nil {
-			return // the connection is closed; wire hides all other write errors
+			return // the connection is closed; wire.Write hides all other errors
 		}
 	}
 }
 
-// batch builds a frame payload from command and any other queued commands. If it dequeues a
-// command that does not fit, it returns that command as next.
+// batch builds a frame payload from the given command and any other queued commands. If it
+// dequeues a command that does not fit, it returns that command in the next result.
 func (s *socket) batch(buf, command []byte) (frame, next []byte) {
 	buf = append(buf, command...)
 	most, n := s.batchBytes(), 1

@@ -24,8 +24,9 @@ type Match struct {
 	Prefix []string // the tag starts with one of these values
 	// Less, AtMost, Greater and AtLeast are decimal bounds on the tag's numeric value.
 	Less, AtMost, Greater, AtLeast string
-	// InNumbers and NotNumbers extend In and Not with JSON numbers that are compared
-	// numerically and exactly: "1" matches the tags "1", "1.0" and "1e0".
+	// InNumbers and NotNumbers are like In and Not, but hold JSON numbers, which are
+	// compared by their exact numeric value. For example, "1" matches the tag values "1",
+	// "1.0" and "1e0".
 	InNumbers, NotNumbers []string
 }
 
@@ -72,7 +73,7 @@ func bound(number string) []string {
 
 // Sender identifies the client that published a message.
 type Sender struct {
-	User   string // user id; empty for an anonymous client
+	User   string // user ID; empty for an anonymous client
 	Claims Claims // public claims from the sender's token, if any
 }
 

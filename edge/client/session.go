@@ -21,8 +21,8 @@ const (
 )
 
 // attempt gets a token, connects and serves the connection until it ends. It returns the
-// reason, which is never nil. During a move, runMove runs concurrently to open the
-// replacement.
+// reason why the connection ended, which is never nil. During a move, runMove runs
+// concurrently to open the replacement connection.
 func (c *Client) attempt(ctx context.Context, d machine.Dial, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, TokenReason(d.Token)); err != nil {
 		return tokenFailure(err)
@@ -178,7 +178,7 @@ func (c *Client) handleUnsubscribed(s *socket, u *clientv1.Unsubscribed) {
 	switch {
 	case sub == nil || sub.source != s:
 	case c.joining != nil && c.joining != s && c.joining.phases[sub] != idle:
-		sub.source, sub.broken = nil, true // the new node makes its own decision
+		sub.source, sub.broken = nil, true // the new node decides independently
 	default:
 		ended = c.refuse(s, sub, err)
 	}

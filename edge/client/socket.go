@@ -42,7 +42,7 @@ type socket struct {
 	ended     chan struct{}                  // closed by readLoop after err is set
 	quit      chan struct{}                  // closed by abandon to unblock onPush
 	nudge     chan struct{}                  // capacity 1; wakes the session goroutine; never closed
-	drained   chan struct{}                  // closed after drain, once no commands are pending
+	drained   chan struct{}                  // closed after drain is called, once no commands are pending
 	loops     sync.WaitGroup
 	quitOnce  sync.Once
 	dryOnce   sync.Once // closes drained
@@ -107,7 +107,7 @@ func (s *socket) drain() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leaving = true
-	s.removePending(0) // no command has this id
+	s.removePending(0) // no command has this ID
 	return s.drained
 }
 
@@ -172,10 +172,11 @@ func (s *socket) readLoop() {
 	}
 }
 
-// findOversized returns the id of the command that made the server close the connection as
-// too_big, and records its size. This can happen if the server does not report its limits.
-// Large commands are sent in their own frame, so the largest pending command is the cause.
-// It returns 0 if there is no such command. The caller must hold s.mu.
+// findOversized returns the ID of the command that made the server close the connection
+// with too_big, and records the command's size. This can happen if the server does not
+// report its limits. Each large command is sent in a separate frame, so the largest pending
+// command is the cause. It returns 0 if there is no such command. The caller must hold
+// s.mu.
 func (s *socket) findOversized(waiting map[uint32]sent) (culprit uint32) {
 	if !s.tooLong {
 		return 0
@@ -252,8 +253,8 @@ func (s *socket) OnClose(_ *gws.Conn, err error) {
 	s.err = s.endOf(err)
 	if s.greeted && s.err.Cause.Code == cause.TooBig && s.err.Advice == cause.Stop {
 		// The standard advice is to stop, because a client might resend the oversized
-		// message. This client fails only that call, so it reconnects for the sake of the
-		// others.
+		// message. This client fails only the oversized call, so it can safely reconnect
+		// and serve the other calls.
 		s.tooLong, s.err.Advice = true, cause.Retry
 	}
 }

@@ -22,11 +22,11 @@ const streamWindow = 64
 
 // Stream calls a streaming RPC method and returns an iterator over its responses. Breaking
 // out of the loop or canceling ctx also cancels the call in the backend. The iterator stops
-// after the first error, and its errors are the same as for Publish.
+// after the first error. The possible errors are the same as for Publish.
 //
 // If the client moves to another node, the call continues on the old connection for as long
-// as that node allows. It then fails with a *DisconnectError whose Advice is cause.Retry,
-// and the caller may start it again.
+// as the old node allows. It then fails with a *DisconnectError whose Advice is
+// cause.Retry, and the caller may start it again.
 //
 //	for price, err := range c.Stream(ctx, "shop.prices", []byte(`{"item": "tea"}`)) { … }
 func (c *Client) Stream(ctx context.Context, method string, data []byte) iter.Seq2[[]byte, error] {
@@ -65,8 +65,8 @@ func (a *answers) add(m *clientv1.ServerMessage, err error) {
 	}
 }
 
-// follow runs a streaming RPC and passes each response to take. It returns nil when the RPC
-// completes or take returns false.
+// follow runs a streaming RPC and passes each response to the take callback. It returns nil
+// when the RPC completes or the callback returns false.
 func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte) bool) error {
 	for {
 		answers := newAnswers()
@@ -74,7 +74,7 @@ func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte
 		if err != nil {
 			return err
 		}
-		begun := false // once set, a retry would deliver responses twice
+		begun := false // once this is set, a retry would deliver responses twice
 		err = s.follow(ctx, id, answers, func(data []byte) bool { begun = true; return take(data) })
 		if begun || !superseded(err) {
 			return err

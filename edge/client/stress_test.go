@@ -27,7 +27,7 @@ func (f *fake) listen(t *testing.T, secure bool) *httptest.Server {
 			ws.ReadLoop()
 		}
 	}))
-	server.Config.ErrorLog = log.New(io.Discard, "", 0) // of clients that distrust us
+	server.Config.ErrorLog = log.New(io.Discard, "", 0) // silences errors from clients that reject the certificate
 	if secure {
 		server.StartTLS()
 	} else {
@@ -66,9 +66,9 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// TestStress has many goroutines use one client over a real socket while the
-// server keeps cutting it. Each publication on "order" that a live connection
-// carried must come in order, each call must end, and nothing may leak.
+// TestStress uses one client from many goroutines over a real socket while the server
+// repeatedly drops the connection. Publications on the channel "order" must arrive in
+// order, every call must return, and nothing may leak.
 func TestStress(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, p := range []Protocol{Proto, JSON} {
@@ -124,7 +124,7 @@ func stress(t *testing.T, p Protocol, seed uint64) {
 	}
 }
 
-// use does one random thing with c.
+// use performs one random operation on c.
 func use(t *testing.T, c *Client, random *rand.Rand) {
 	channel := fmt.Sprintf("c%d", random.IntN(3))
 	switch random.IntN(3) {
@@ -145,7 +145,7 @@ func use(t *testing.T, c *Client, random *rand.Rand) {
 	}
 }
 
-// tolerate accepts that a connection was cut under a call.
+// tolerate fails the test if err is anything other than nil or a *DisconnectError.
 func tolerate(t *testing.T, err error) {
 	t.Helper()
 	var d *DisconnectError

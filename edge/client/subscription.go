@@ -16,7 +16,8 @@ type Publication struct {
 	Seq     uint64 // offset in the channel's history; 0 if the channel has none
 	Data    []byte
 	// Sender identifies the publishing client, based on its verified token. It is nil if
-	// the backend published the message or the channel rule does not enable senders.
+	// the backend published the message, or if the channel rule does not enable the sender
+	// option.
 	Sender *Sender
 	// Traceparent identifies the publisher's span if the trace is sampled. To continue the
 	// trace, use trace.With(ctx, Traceparent) from package hawser/proto/trace.
@@ -32,8 +33,8 @@ type Publication struct {
 // Resubscribed reports that a subscription was restored after an interruption.
 type Resubscribed struct {
 	Channel string
-	// Recovered is true if all publications from the interruption will be delivered. If it
-	// is false, some may be missing, and the Recover callback is called next.
+	// Recovered is true if all publications sent during the interruption will be delivered.
+	// If it is false, some may be missing, and the Recover callback is called next.
 	Recovered bool
 }
 
@@ -66,15 +67,15 @@ type Subscription struct {
 	past             *backfill         // past publications that have not been delivered yet; may be nil
 	found            int               // number of past publications delivered
 	handled          *Position         // position of the last publication passed to handler
-	stuck            *Position         // value of read when an oversized message last arrived
+	stuck            *Position         // value of the read field when an oversized message last arrived
 	skip             bool              // the oversized message recurred, so resume without a position
-	granted          bool              // ready is closed
+	granted          bool              // the ready channel is closed
 	requestedAt      time.Time         // when the subscription was first requested
 	refusal          *Error            // the most recent temporary rejection
-	members          map[string]Member // members reported to the application, by session id
+	members          map[string]Member // members reported to the application, by session ID
 	presenceDisabled bool              // presence is disabled, and a warning has been logged
-	watched          bool              // Done was called, so the application will notice the end
-	ended            bool              // done is closed
+	watched          bool              // Done was called, so the application will notice when the subscription ends
+	ended            bool              // the done channel is closed
 	err              error             // reason the subscription ended; nil after Unsubscribe
 }
 
@@ -140,8 +141,8 @@ type SubscriptionConfig struct {
 	// the differences are reported.
 	//
 	// The initial list is limited to 1000 members, but later joins are still reported. The
-	// callbacks are never called if the channel rule disables presence. If both are nil,
-	// the client does not request presence.
+	// callbacks are never called if the channel rule disables presence. If both callbacks
+	// are nil, the client does not request presence.
 	OnJoin, OnLeave func(ctx context.Context, m Member)
 }
 
@@ -188,9 +189,9 @@ func (c *Client) newSubscription(cfg SubscriptionConfig) *Subscription {
 // Channel returns the name of the channel.
 func (s *Subscription) Channel() string { return s.channel }
 
-// Position returns the position of the last publication passed to the handler, or the
-// starting position if there has been none. It returns false if the channel has no history.
-// To resume from this point with another client, pass the position as
+// Position returns the position of the last publication passed to the handler. Before the
+// first publication, it returns the starting position. It returns false if the channel has
+// no history. To resume from this point with another client, pass the position as
 // SubscriptionConfig.Since.
 func (s *Subscription) Position() (Position, bool) {
 	s.client.mu.Lock()

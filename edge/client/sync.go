@@ -117,13 +117,14 @@ func (c *Client) grant(s *socket, sub *Subscription, since *Position, m *clientv
 	}
 }
 
-// acceptSubscription registers a subscription that the backend created. The returned
-// callback gets the handler from Config.Accept before the first publication is delivered.
+// acceptSubscription registers a subscription that the backend created. It returns a
+// callback that obtains the handler from Config.Accept before the first publication is
+// delivered.
 func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sub := c.subs[m.Channel]; sub != nil {
-		sub.grant = m.Grant // the client has its own subscription to this channel
+		sub.grant = m.Grant // the application has already subscribed to this channel
 		return nil
 	}
 	if c.cfg.Accept == nil {

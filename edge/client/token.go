@@ -17,9 +17,9 @@ import (
 // connection.
 const expiryMargin = 5 * time.Second
 
-// renewToken fetches a token if there is none, the current one has expired, or reason is
-// not empty. Otherwise the current token is reused, so that reconnect attempts do not
-// overload the token issuer.
+// renewToken fetches a token if the client has none, if the current token has expired, or
+// if reason is not empty. Otherwise the current token is reused, so that reconnect attempts
+// do not overload the token issuer.
 func (c *Client) renewToken(ctx context.Context, reason TokenReason) error {
 	if c.cfg.Token == nil {
 		return nil
@@ -100,9 +100,9 @@ func (c *Client) refreshAfter(life time.Duration) time.Duration {
 }
 
 // refresh sends a new token on the current connection. It returns the delay until the next
-// refresh, or 0 if there should be none. A failed refresh is retried, because the old token
-// is still valid for a while. If that token expires, the server closes the connection with
-// token_expired.
+// refresh, or 0 if no further refresh is needed. A failed refresh is retried, because the
+// old token is still valid for a while. If that token expires, the server closes the
+// connection with token_expired.
 func (c *Client) refresh(ctx context.Context, s *socket) time.Duration {
 	again := machine.BackoffFirst + c.jitter(machine.BackoffMost)
 	if err := c.fetchToken(ctx, TokenRefresh); err != nil {

@@ -17,7 +17,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// issuer is a token callback that numbers its tokens and notes the reasons.
+// issuer is a token callback that numbers its tokens and records the reason for each
+// request.
 type issuer struct {
 	mu      sync.Mutex
 	reasons []string
@@ -153,7 +154,8 @@ func TestTokenExpiredWhileAway(t *testing.T) {
 	})
 }
 
-// TestLoginExpires: a client without a token connects again, and stops when it is refused.
+// TestLoginExpires verifies that a client without a token reconnects when its login
+// expires, and stops if it is then rejected.
 func TestLoginExpires(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)

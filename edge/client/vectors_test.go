@@ -30,13 +30,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// object is a JSON object of a vector.
+// object is a JSON object in a test vector.
 type object map[string]any
 
 func (o object) text(key string) string { s, _ := o[key].(string); return s }
 
-// TestVectors runs the conversations of proto/vectors, which any client can
-// run, over both subprotocols. The README there says what the steps mean.
+// TestVectors runs the client conformance vectors in proto/vectors with both subprotocols.
+// The README in that directory describes the steps.
 func TestVectors(t *testing.T) {
 	testkit.SkipIfShort(t)
 	files, err := filepath.Glob("../../proto/vectors/*.json")
@@ -66,8 +66,8 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// stage is the world of one vector: a client, the servers it dials, and what
-// its application was told.
+// stage holds the state of one running vector: a client, the servers that it dials, and the
+// events that its application has received.
 type stage struct {
 	t      *testing.T
 	codec  codec.Protocol
@@ -75,28 +75,28 @@ type stage struct {
 	dials  chan *dialing
 	conns  map[string]*actor
 	subs   map[string]*Subscription
-	holds  map[string]chan bool // recoveries that wait, by channel
+	holds  map[string]chan bool // blocked Recover callbacks, by channel
 
 	mu     sync.Mutex
-	events []object // guarded by mu; of callbacks, in order, not expected yet
-	calls  []object // guarded by mu; ends of calls, not expected yet
+	events []object // guarded by mu; callback events that no step has matched yet, in order
+	calls  []object // guarded by mu; call results that no step has matched yet
 }
 
-// dialing is a dial that waits for its step.
+// dialing is a dial that is waiting for a step to decide its outcome.
 type dialing struct {
 	addr  string
 	reply chan net.Conn
 }
 
-// actor plays the server of one connection.
+// actor simulates the server side of one connection.
 type actor struct {
 	gws.BuiltinEventHandler
 	stage    *stage
 	ws       *gws.Conn
 	url      chan string
-	asked    map[string]uint32 // ids of commands, by name; owned by the stage
+	asked    map[string]uint32 // command IDs by name; owned by the stage
 	mu       sync.Mutex
-	received []object // guarded by mu; commands, or a close, not expected yet
+	received []object // guarded by mu; commands and closes that no step has matched yet
 	ended    bool     // guarded by mu
 }
 
@@ -137,7 +137,7 @@ func newStage(t *testing.T, p Protocol, urls []string) *stage {
 	return st
 }
 
-// query reads what a history step asks for.
+// query returns the HistoryQuery that a history step describes.
 func query(s object) (q HistoryQuery) {
 	if since, ok := s["since"].(map[string]any); ok {
 		q.Since = &Position{since["incarnation"].(string), uint64(since["seq"].(float64))}
@@ -147,7 +147,7 @@ func query(s object) (q HistoryQuery) {
 	return q
 }
 
-// pageEvent writes a page as vectors do.
+// pageEvent converts a page to the format that the vectors use.
 func pageEvent(page Page) object {
 	publications := []object{}
 	for _, p := range page.Publications {
@@ -184,7 +184,8 @@ func (st *stage) told(o object) {
 	st.events = append(st.events, o)
 }
 
-// play does the steps; each sees what all before it have led to.
+// play runs the steps. Each step starts after all effects of the previous steps have
+// settled.
 func (st *stage) play(steps []object) {
 	defer st.end()
 	for i, step := range steps {
@@ -196,7 +197,7 @@ func (st *stage) play(steps []object) {
 	}
 }
 
-// end closes what the vector left open.
+// end closes everything that the vector left open.
 func (st *stage) end() {
 	for _, a := range st.conns {
 		_ = a.ws.NetConn().Close()
@@ -231,8 +232,8 @@ func (st *stage) step(s object) error {
 	return errors.New("unknown step")
 }
 
-// act does what an application does, on its own goroutine: calls wait for
-// their answers.
+// act performs an application step. Calls run on a separate goroutine, because they block
+// until the response arrives.
 func (st *stage) act(s object) error {
 	c, ctx, channel := st.client, context.Background(), s.text("channel")
 	data, _ := json.Marshal(s["data"])
@@ -279,7 +280,8 @@ func (st *stage) act(s object) error {
 	return nil
 }
 
-// take reads a stream, and leaves it after so many answers where most is a number.
+// take reads the responses of a streaming RPC. If most is a number, it stops after that
+// many responses.
 func take(stream iter.Seq2[[]byte, error], most any) (answers []json.RawMessage, err error) {
 	for data, err := range stream {
 		if err != nil {
@@ -308,7 +310,7 @@ func (st *stage) called(as string, data []byte, err error) {
 	st.calls = append(st.calls, o)
 }
 
-// subscribe keeps a subscription and tells its beginning and end.
+// subscribe creates a subscription and records events for its start and its end.
 func (st *stage) subscribe(ctx context.Context, s object) {
 	channel := s.text("channel")
 	cfg := SubscriptionConfig{Channel: channel, Handler: st.deliver, Latest: s["latest"] == true, Filter: filterOf(s)}
@@ -351,7 +353,7 @@ func (st *stage) subscribe(ctx context.Context, s object) {
 	st.follow(sub)
 }
 
-// deliver is the handler of every subscription.
+// deliver is the handler for every subscription.
 func (st *stage) deliver(_ context.Context, p Publication) {
 	o := object{"event": "publication", "channel": p.Channel, "seq": p.Seq, "data": json.RawMessage(p.Data)}
 	if p.Sender != nil {
@@ -363,7 +365,8 @@ func (st *stage) deliver(_ context.Context, p Publication) {
 	st.told(o)
 }
 
-// follow tells of a subscription that has begun, and of its end. It needs mu.
+// follow records that a subscription has started, and later records its end. The caller
+// must hold mu.
 func (st *stage) follow(sub *Subscription) {
 	channel := sub.Channel()
 	st.subs[channel] = sub
@@ -378,7 +381,7 @@ func (st *stage) follow(sub *Subscription) {
 	}()
 }
 
-// tagsOf reads the tags that a step publishes with.
+// tagsOf returns the tags of a publish step.
 func tagsOf(s object) map[string]string {
 	all, _ := s["tags"].(map[string]any)
 	var tags map[string]string
@@ -391,7 +394,8 @@ func tagsOf(s object) map[string]string {
 	return tags
 }
 
-// filterOf reads a filter: a text is one value, an object has bounds.
+// filterOf returns the filter of a step. A string matches a single value, and an object
+// specifies bounds.
 func filterOf(s object) Filter {
 	all, _ := s["filter"].(map[string]any)
 	f := make(Filter)
@@ -415,7 +419,8 @@ func ended(channel string, err error) object {
 	return o
 }
 
-// happened takes an event: of callbacks the next, of calls any.
+// happened consumes an expected event. Callback events must match in order, and call
+// results may match in any order.
 func (st *stage) happened(s object) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -434,7 +439,7 @@ func (st *stage) happened(s object) error {
 	return nil
 }
 
-// trim leaves out a code that is not asked for.
+// trim removes the code from o if the step s does not specify one.
 func trim(o, s object) object {
 	if s["code"] != nil {
 		return o
@@ -444,7 +449,7 @@ func trim(o, s object) object {
 	return o
 }
 
-// quiet reports what nobody expected.
+// quiet returns an error if there are any unexpected events.
 func (st *stage) quiet() error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -462,7 +467,7 @@ func (st *stage) quiet() error {
 	return nil
 }
 
-// dial is a Config.Dial whose outcome a step says.
+// dial implements Config.Dial. A step determines the outcome.
 func (st *stage) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	d := &dialing{addr, make(chan net.Conn, 1)}
 	st.dials <- d
@@ -479,7 +484,7 @@ func (st *stage) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 
 // accept waits for the client to dial.
 func (st *stage) accept(s object) error {
-	patience := 2 * time.Minute // of virtual time: more than any backoff
+	patience := 2 * time.Minute // virtual time; longer than any backoff
 	if ms, ok := s["within_ms"].(float64); ok {
 		patience = time.Duration(ms) * time.Millisecond
 	}
@@ -497,7 +502,7 @@ func (st *stage) accept(s object) error {
 		ours, theirs := net.Pipe()
 		a := &actor{stage: st, url: make(chan string, 1), asked: make(map[string]uint32)}
 		opened := make(chan struct{})
-		go a.serve(theirs, opened) // ends with the pipe
+		go a.serve(theirs, opened) // exits when the pipe closes
 		d.reply <- ours
 		<-opened
 		if got := <-a.url; got != s.text("url") {
@@ -528,7 +533,7 @@ func (a *actor) serve(conn net.Conn, opened chan<- struct{}) {
 	}
 }
 
-// OnPing does not answer, so that a vector can let a connection go silent.
+// OnPing does not respond, so that a vector can simulate a silent connection.
 func (a *actor) OnPing(*gws.Conn, []byte) {}
 
 func (a *actor) OnMessage(_ *gws.Conn, frame *gws.Message) {
@@ -549,7 +554,8 @@ func (a *actor) receive(m *clientv1.ClientMessage) {
 	a.received = append(a.received, o)
 }
 
-// OnClose notes a close of the client's. gws answers it by itself.
+// OnClose records a close frame from the client. The gws library responds to the frame
+// automatically.
 func (a *actor) OnClose(_ *gws.Conn, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -560,8 +566,8 @@ func (a *actor) OnClose(_ *gws.Conn, err error) {
 	}
 }
 
-// expect takes what the client has sent: one message, several in any order,
-// or its close. Time passes until it is there.
+// expect consumes the client's next message, several messages in any order, or a close
+// frame. It advances virtual time until they arrive.
 func (a *actor) expect(s object) error {
 	if a == nil {
 		return errors.New("no such connection")
@@ -599,7 +605,7 @@ func (a *actor) expect(s object) error {
 	return nil
 }
 
-// wait lets virtual time pass until a condition holds, for a while.
+// wait advances virtual time until ok returns true or a time limit is reached.
 func (st *stage) wait(ok func() bool) {
 	for range 120 {
 		if ok() {
@@ -610,7 +616,8 @@ func (st *stage) wait(ok func() bool) {
 	}
 }
 
-// matches compares but for the id, which it keeps, and who the client is.
+// matches compares a command with the expected command, ignoring the command ID and the
+// client's name and version. It saves the ID for the response.
 func (a *actor) matches(got object, want any) bool {
 	id, _ := got["id"].(float64)
 	bare := maps.Clone(got)
@@ -628,7 +635,8 @@ func (a *actor) matches(got object, want any) bool {
 	return true
 }
 
-// nameOf is "subscribe news", "rpc clock.now", "connect".
+// nameOf returns a name for a command, such as "subscribe news", "rpc clock.now" or
+// "connect".
 func nameOf(command object) string {
 	for kind, body := range command {
 		fields, _ := body.(map[string]any)
@@ -641,7 +649,8 @@ func nameOf(command object) string {
 	return ""
 }
 
-// say sends messages in one frame, a close, or ends the connection.
+// say performs a server step. It sends messages in one frame, sends a close frame, or drops
+// the connection.
 func (a *actor) say(s object) error {
 	switch {
 	case a == nil:
@@ -649,7 +658,7 @@ func (a *actor) say(s object) error {
 	case s["cut"] == true:
 		return a.ws.NetConn().Close()
 	case s["close"] != nil:
-		_ = a.ws.WriteClose(uint16(s["close"].(float64)), nil) // also the answer to a close, which gws has given
+		_ = a.ws.WriteClose(uint16(s["close"].(float64)), nil) // also used to reply to a close, although gws has already done so
 		return nil
 	}
 	messages, many := s["messages"].([]any)
@@ -681,7 +690,7 @@ func (a *actor) say(s object) error {
 	return a.ws.WriteMessage(gws.OpcodeBinary, frame)
 }
 
-// same compares as JSON.
+// same reports whether a and b are equal as JSON.
 func same(a, b any) bool {
 	var x, y any
 	_ = json.Unmarshal(encode(a), &x)

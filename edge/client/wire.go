@@ -33,10 +33,10 @@ type wire struct {
 	// Set by the session goroutine before readLoop and writeLoop start.
 	opened bool // the handshake is complete, so only frames follow
 
-	// Owned by the session goroutine during the handshake, and by readLoop afterwards.
+	// Owned by the session goroutine during the handshake, and by readLoop afterward.
 	handshook int    // number of handshake bytes read
 	ahead     []byte // bytes read from the socket but not yet returned
-	buffer    []byte // backing array for ahead during the handshake
+	buffer    []byte // backing array of the ahead field during the handshake
 	guard     frame.Guard
 	ended     error // error to return once the valid bytes have been read
 
@@ -78,8 +78,8 @@ func (w *wire) Read(p []byte) (int, error) {
 }
 
 // readLine returns at most one line of the handshake response. This stops the buffered
-// reader in net/http from reading past the end of the headers. The guard therefore sees
-// every frame, even one that arrives together with the response.
+// reader in net/http from reading past the end of the headers. The frame guard therefore
+// validates every frame, even a frame that arrives together with the response.
 func (w *wire) readLine(p []byte) (int, error) {
 	if w.handshook == 0 {
 		if err := w.skipInterim(); err != nil {

@@ -22,17 +22,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// raw is a server that accepts the handshake and then sends bytes.
+// raw is a server that accepts the handshake and then sends arbitrary bytes.
 type raw struct {
-	head  string // instead of a good handshake answer
-	after []byte // in the same write as the handshake answer
+	head  string // replaces the valid handshake response
+	after []byte // sent in the same write as the handshake response
 	got   chan cause.Code
-	edit  func(head string) string // changes a good handshake answer; may be nil
+	edit  func(head string) string // modifies the valid handshake response; may be nil
 }
 
 func (r *raw) dial(context.Context, string, string) (net.Conn, error) {
 	ours, theirs := net.Pipe()
-	go r.serve(theirs) // ends with the pipe
+	go r.serve(theirs) // exits when the pipe closes
 	return ours, nil
 }
 
@@ -58,7 +58,8 @@ func (r *raw) serve(conn net.Conn) {
 	r.got <- closeCode(br)
 }
 
-// closeCode reads frames up to the close frame; 0 when there is none.
+// closeCode reads frames until a close frame arrives and returns its code. It returns 0 if
+// there is no close frame.
 func closeCode(br *bufio.Reader) cause.Code {
 	guard := frame.NewGuard(frame.Limits{Role: frame.Server})
 	for {
@@ -81,8 +82,8 @@ func TestHostileServer(t *testing.T) {
 		name string
 		head string
 		sent []byte
-		want string     // in the error
-		code cause.Code // that the server is told; 0 for none
+		want string     // expected substring of the error
+		code cause.Code // close code sent to the server, or 0 for none
 	}{
 		{"length with the top bit set, gws 1.8.9 dies of it", "", []byte{0x82, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, "most significant bit", cause.ProtocolError},
 		{"the same on a control frame", "", []byte{0x89, 127, 0x80, 0, 0, 0, 0, 0, 0, 0}, "control frame payload exceeds 125", cause.ProtocolError},
@@ -181,7 +182,7 @@ func TestHandshakeStatus(t *testing.T) {
 		t.Run(c.status, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
 				head := fmt.Sprintf("HTTP/1.1 %s\r\nRetry-After: 9\r\nContent-Length: %d\r\n\r\n%s", c.status, len(c.body), c.body)
-				r := &raw{head: head, got: make(chan cause.Code, 2)} // a WebSocket, and maybe a stream
+				r := &raw{head: head, got: make(chan cause.Code, 2)} // one WebSocket and possibly one HTTP stream
 				client, err := New(Config{URL: "ws://hawser.test/ws/demo", Dial: r.dial})
 				if err != nil {
 					t.Fatal(err)
@@ -203,8 +204,9 @@ func TestHandshakeStatus(t *testing.T) {
 	}
 }
 
-// A client goes on trying where no WebSocket will open but a stream may. Where both are
-// refused for good, what the WebSocket got decides.
+// TestHandshakeStatusOfBoth verifies that the client keeps trying if WebSockets are blocked
+// but HTTP streaming might work. If both are rejected permanently, the WebSocket error
+// determines the result.
 func TestHandshakeStatusOfBoth(t *testing.T) {
 	const (
 		blocked  = "403 Forbidden\r\nContent-Length: 7\r\n\r\nblocked"
@@ -245,7 +247,8 @@ func TestHandshakeStatusOfBoth(t *testing.T) {
 	}
 }
 
-// A node accepts the handshake of a refused origin, and says why as it closes.
+// TestRefusedBehindTheHandshake covers a node that accepts the handshake from a forbidden
+// origin and then closes the connection with an explanation.
 func TestRefusedBehindTheHandshake(t *testing.T) {
 	bubble(t, func(t *testing.T, p Protocol) {
 		f := newFake(t)
@@ -264,8 +267,8 @@ func TestRefusedBehindTheHandshake(t *testing.T) {
 	})
 }
 
-// A proxy whose server is away for a moment must not end a client that was
-// connected through it.
+// TestHandshakeStatusOfAProxy verifies that a previously connected client keeps retrying
+// while a proxy's upstream server is briefly unavailable.
 func TestHandshakeStatusOfAProxy(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
@@ -290,8 +293,8 @@ func TestHandshakeStatusOfAProxy(t *testing.T) {
 	})
 }
 
-// TestWireHandsOnEverySplit checks every split of a handshake answer with frames
-// behind it.
+// TestWireHandsOnEverySplit reads a handshake response followed by frames, using every
+// possible chunk size.
 func TestWireHandsOnEverySplit(t *testing.T) {
 	const head = "HTTP/1.1 101 Switching Protocols\r\nA: b\r\n\r\n"
 	frames := string(frame.Append(frame.Append(nil, frame.Text, []byte("hello")), frame.Ping, nil))
@@ -356,7 +359,7 @@ func TestConfigValidate(t *testing.T) {
 	for field, edit := range map[string]func(*Config){
 		"URL":             func(c *Config) { c.URL = "http://hawser.test" },
 		"MoreURLs[1]":     func(c *Config) { c.MoreURLs = []string{c.URL, "http://hawser.test"} },
-		"MoreURLs[0]":     func(c *Config) { c.MoreURLs = []string{"ws://hawser.test/ws/demo"} }, // and the token without TLS
+		"MoreURLs[0]":     func(c *Config) { c.MoreURLs = []string{"ws://hawser.test/ws/demo"} }, // would send the token without TLS
 		"Protocol":        func(c *Config) { c.Protocol = "mqtt" },
 		"Name":            func(c *Config) { c.Name = strings.Repeat("x", 65) },
 		"ConnectTimeout":  func(c *Config) { c.ConnectTimeout = -1 },
@@ -394,7 +397,8 @@ func TestTargetAddr(t *testing.T) {
 	}
 }
 
-// A write that fails must not cost what the server said last.
+// TestWireKeepsWriteErrorsFromGWS verifies that a failed write does not discard the
+// server's last messages.
 func TestWireKeepsWriteErrorsFromGWS(t *testing.T) {
 	ours, theirs := net.Pipe()
 	w := newWire(ours, time.Second, 1024)
@@ -425,7 +429,7 @@ func TestWireClosesWhatTakesNothing(t *testing.T) {
 	})
 }
 
-// What waits is sent in one frame, as long as it fits.
+// TestBatch verifies that queued commands are sent in one frame if they fit.
 func TestBatch(t *testing.T) {
 	publish := func(p codec.Protocol, n int) []byte {
 		return codec.AppendClient(nil, p, &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Publish{

@@ -9,10 +9,11 @@ import (
 	"testing"
 )
 
-// chromiums are the names under which distributions install it.
+// chromiums lists the command names under which distributions install Chromium.
 var chromiums = []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable"}
 
-// Browser is one profile of Chromium. One test owns it; calls are not concurrent.
+// Browser is one Chromium profile. It belongs to a single test and is not safe for
+// concurrent use.
 type Browser struct {
 	t       *testing.T
 	driver  *driver
@@ -26,7 +27,7 @@ type Tab struct {
 	policy  string // Content-Security-Policy of the page
 }
 
-// command is one line to js/driver.mjs, which documents the verbs.
+// command is one line of input to js/driver.mjs, which documents the available commands.
 type command struct {
 	ID       int    `json:"id"`
 	Profile  int    `json:"profile"`
@@ -40,7 +41,7 @@ type command struct {
 	Height   int    `json:"height,omitempty"`
 }
 
-// newBrowser opens a browser and closes it with the test.
+// newBrowser opens a browser and closes it when the test ends.
 func newBrowser(t *testing.T) *Browser {
 	t.Helper()
 	b := &Browser{t: t}
@@ -69,7 +70,8 @@ func find(t *testing.T, names ...string) string {
 	return ""
 }
 
-// missing skips, or fails where a browser is required.
+// missing skips the test because a prerequisite is missing. With HAWSER_REQUIRE_BROWSER=1,
+// it fails the test instead.
 func missing(t *testing.T, what string) {
 	t.Helper()
 	if os.Getenv("HAWSER_REQUIRE_BROWSER") == "1" {
@@ -78,7 +80,7 @@ func missing(t *testing.T, what string) {
 	t.Skipf("missing %s", what)
 }
 
-// do runs one command and decodes its answer into value, which may be nil.
+// do runs one command and decodes the response into value, which may be nil.
 func (b *Browser) do(c command, value any) {
 	b.t.Helper()
 	c.Profile = b.profile
@@ -100,7 +102,7 @@ func (b *Browser) Open(name, url string) *Tab {
 	return b.open(command{Do: "open", Tab: name, URL: url})
 }
 
-// open opens a tab with a size and a color scheme of its own.
+// open opens a tab with the window size and color scheme that c specifies.
 func (b *Browser) open(c command) *Tab {
 	b.t.Helper()
 	var got struct {
@@ -114,40 +116,40 @@ func (b *Browser) open(c command) *Tab {
 	return &Tab{browser: b, name: c.Tab, policy: got.Policy}
 }
 
-// Fill types value into a field and leaves the field.
+// Fill types value into a field and then moves the focus away.
 func (tab *Tab) Fill(selector, value string) {
 	tab.browser.t.Helper()
 	tab.browser.do(command{Do: "change", Tab: tab.name, Selector: selector, Value: value}, nil)
 }
 
-// Click clicks on selector.
+// Click clicks the element that matches selector.
 func (tab *Tab) Click(selector string) {
 	tab.browser.t.Helper()
 	tab.browser.do(command{Do: "click", Tab: tab.name, Selector: selector}, nil)
 }
 
-// Wait waits until an element of selector holds text.
+// Wait waits until an element that matches selector contains text.
 func (tab *Tab) Wait(selector, text string) {
 	tab.browser.t.Helper()
 	tab.browser.do(command{Do: "wait", Tab: tab.name, Selector: selector, Value: text}, nil)
 }
 
-// Text is what a person reads in the first element of selector.
+// Text returns the visible text of the first element that matches selector.
 func (tab *Tab) Text(selector string) (text string) {
 	tab.browser.t.Helper()
 	tab.browser.do(command{Do: "text", Tab: tab.name, Selector: selector}, &text)
 	return text
 }
 
-// Count is the number of elements of selector.
+// Count returns the number of elements that match selector.
 func (tab *Tab) Count(selector string) (n int) {
 	tab.browser.t.Helper()
 	tab.browser.do(command{Do: "count", Tab: tab.name, Selector: selector}, &n)
 	return n
 }
 
-// CheckProblems fails the test for each problem since the last call, unless
-// allowed matches it.
+// CheckProblems fails the test for each problem recorded since the last call, except for
+// problems that match the allowed pattern.
 func (tab *Tab) CheckProblems(allowed *regexp.Regexp) {
 	tab.browser.t.Helper()
 	var problems []string

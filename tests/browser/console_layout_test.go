@@ -19,12 +19,14 @@ import (
 const (
 	longChannel = "documents.123e4567-e89b-12d3-a456-426614174000.comments_by_everyone_who_has_ever_opened_it"
 	longTenant  = "a_tenant_with_a_name_that_is_as_long_as_a_tenant_name_can_be"
-	// disguisedUser has a right-to-left override, a zero-width space, a Hangul filler and a tag character.
+	// disguisedUser contains a right-to-left override, a zero-width space, a Hangul filler
+	// and a tag character.
 	disguisedUser = "ann\u202egro.elpmaxe\u200b\u3164\U000e0041"
 	escapedUser   = `ann\u202egro.elpmaxe\u200b\u3164\u{e0041}`
 )
 
-// awkwardFleet has many sessions, long and disguised names, and similar close causes.
+// awkwardFleet simulates a cluster with many sessions, long and disguised names, and
+// similar close causes.
 type awkwardFleet struct {
 	admin.Sessions
 	admin.Overview
@@ -70,7 +72,7 @@ func (f awkwardFleet) Traffic(ctx context.Context, step time.Duration, after int
 	return traffic, nil
 }
 
-// screenshot saves the page in HAWSER_SCREENSHOTS, if that names a directory.
+// screenshot saves a screenshot of the page if HAWSER_SCREENSHOTS names a directory.
 func (tab *Tab) screenshot(name string) {
 	tab.browser.t.Helper()
 	if dir := os.Getenv("HAWSER_SCREENSHOTS"); dir != "" {
@@ -85,7 +87,8 @@ func (tab *Tab) inView(selector string) (visible bool) {
 	return visible
 }
 
-// TestConsoleSessionInView opens the last session of a long list.
+// TestConsoleSessionInView verifies that the details of the last session in a long list are
+// visible after it is opened.
 func TestConsoleSessionInView(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startAwkwardFleet(t)
@@ -106,8 +109,8 @@ func TestConsoleSessionInView(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestConsoleLongNames checks that nothing leaves its card on a phone, and that subjects break
-// only after their dots.
+// TestConsoleLongNames verifies that no text overflows its card on a phone, and that NATS
+// subjects wrap only after a dot.
 func TestConsoleLongNames(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startAwkwardFleet(t)
@@ -144,8 +147,8 @@ func TestConsoleLongNames(t *testing.T) {
 	tab.CheckProblems(regexp.MustCompile(`net::ERR_ABORTED`)) // leaving a page ends its live stream
 }
 
-// TestConsoleCauseColours checks that the causes in the chart can be told apart, and that
-// rejections after the handshake count as rejected connections.
+// TestConsoleCauseColours verifies that the causes in the chart have distinct colors, and
+// that rejections after the handshake count as rejected connections.
 func TestConsoleCauseColours(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startAwkwardFleet(t)

@@ -12,8 +12,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// TestConsoleReportsApplications has a real node with an application whose connect hook is
-// down and that sends a wrong API key beside the right one.
+// TestConsoleReportsApplications verifies that the console reports a backend's problems on
+// a real node. The backend's connect hook is down, and some of its requests use an invalid
+// API key.
 func TestConsoleReportsApplications(t *testing.T) {
 	t.Parallel()
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
@@ -32,7 +33,7 @@ func TestConsoleReportsApplications(t *testing.T) {
 	tab.Wait(id("part-application/api")+`[data-state="warning"]`, "API calls are failing")
 	tab.Wait(id("part-application/hooks")+`[data-state="failed"]`, "503")
 	tab.Wait(id("curves")+":not([hidden])", "")
-	for _, curve := range []struct{ chart, tone, name string }{ // a curve has its colour only if it has been above 0
+	for _, curve := range []struct{ chart, tone, name string }{ // a curve is colored only if it has been above 0
 		{"publications", "main", "from the API"}, {"api", "main", "calls"}, {"api", "bad", "failed"}, {"hooks", "main", "calls"}, {"hooks", "bad", "failed"},
 		{"trouble", "warn", "rejected connections"}, {"closes", "bad", "auth unavailable"},
 	} {

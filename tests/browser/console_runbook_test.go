@@ -8,7 +8,8 @@ import (
 	"hawser/cluster/admin/admintest"
 )
 
-// TestConsoleRunbookAnchors checks that a finding's anchor still opens a section that was renamed.
+// TestConsoleRunbookAnchors verifies that a finding's anchor still opens the right runbook
+// section after the section is renamed.
 func TestConsoleRunbookAnchors(t *testing.T) {
 	t.Parallel()
 	cfg := admin.DefaultConfig()

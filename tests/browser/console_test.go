@@ -16,20 +16,20 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// consoleToken is the token of the tests' admin, whose SHA-256 follows.
+// consoleToken is the admin token for these tests, and consoleTokenSum is its SHA-256 hash.
 const (
 	consoleToken    = "browser-test"
 	consoleTokenSum = "4207b6bd2a12bfa47e6b62a6ba253aa4cd1650126053916d722d6b765295fb6b"
 )
 
-// Fleet is a cluster in memory behind the real admin endpoint, whose sessions
-// move as time goes by.
+// Fleet is an in-memory cluster behind the real admin endpoint. Its sessions move between
+// nodes over time.
 type Fleet struct {
 	*admintest.Cluster
 	URL string
 }
 
-// startFleet serves the console of n1. Without a token everybody may do all.
+// startFleet serves the console of node n1. If tokens is empty, all requests are allowed.
 func startFleet(t *testing.T, tokens []access.Token, options ...func(*admin.Deps)) *Fleet {
 	t.Helper()
 	cluster := admintest.New("n1", "n2", "n3")
@@ -56,7 +56,7 @@ func startFleet(t *testing.T, tokens []access.Token, options ...func(*admin.Deps
 	return &Fleet{cluster, server.URL}
 }
 
-// run ticks until the test is over.
+// run advances the simulated cluster periodically until the test ends.
 func (f *Fleet) run(t *testing.T) {
 	t.Helper()
 	ticker, stopped := time.NewTicker(100*time.Millisecond), make(chan struct{})
@@ -77,7 +77,7 @@ func (f *Fleet) run(t *testing.T) {
 	})
 }
 
-// openConsole opens the page and waits until it is live.
+// openConsole opens the console and waits until it receives live updates.
 func openConsole(b *Browser, f *Fleet) *Tab {
 	b.t.Helper()
 	tab := b.Open("console", f.URL+"/console/#cluster")
@@ -86,7 +86,7 @@ func openConsole(b *Browser, f *Fleet) *Tab {
 	return tab
 }
 
-// id selects by the stable names that the page has for tests.
+// id returns the selector for the element with the given data-testid attribute.
 func id(name string) string { return `[data-testid="` + name + `"]` }
 
 func TestConsoleShows(t *testing.T) {
@@ -111,7 +111,7 @@ func TestConsoleShows(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestConsoleOverview: the first page says whether all is well, and what the cluster carries.
+// TestConsoleOverview verifies that the first page shows the cluster's health and load.
 func TestConsoleOverview(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startFleet(t, nil)
@@ -140,7 +140,8 @@ func TestConsoleOverview(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestConsoleChannel: what is published from the page comes back to it, as text.
+// TestConsoleChannel verifies that a message published from the console appears in the
+// console as plain text.
 func TestConsoleChannel(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startFleet(t, nil)
@@ -161,7 +162,8 @@ func TestConsoleChannel(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestConsoleSession: a session is found by its user, with its timeline, and can be kicked.
+// TestConsoleSession verifies that an operator can find a session by user, view its
+// timeline and kick it.
 func TestConsoleSession(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startFleet(t, nil)
@@ -169,7 +171,7 @@ func TestConsoleSession(t *testing.T) {
 	tab.Fill(id("search-user"), "ann")
 	tab.Click(id("search"))
 	tab.Wait(id("found"), "s1")
-	tab.evaluate(`location.hash = "#sessions/acme/s1"; setTimeout(() => (location.hash = "#sessions")); null`, nil) // back before it is read
+	tab.evaluate(`location.hash = "#sessions/acme/s1"; setTimeout(() => (location.hash = "#sessions")); null`, nil) // navigate back before the session has loaded
 	tab.Click(id("found") + " a")
 	tab.Wait(id("session-verdict"), "the session is connected to n1")
 	tab.Wait(id("timeline"), "sent data was not acknowledged")
@@ -177,7 +179,7 @@ func TestConsoleSession(t *testing.T) {
 	tab.Wait(id("happenings"), "news #7, on n1")
 	tab.Click(id("kick"))
 	tab.Wait(id("notice"), "disconnected from n1")
-	tab.CheckProblems(regexp.MustCompile(`status of 404`)) // it has no connection then
+	tab.CheckProblems(regexp.MustCompile(`status of 404`)) // the session is disconnected by now
 }
 
 func TestConsoleWeight(t *testing.T) {
@@ -210,7 +212,7 @@ func TestConsoleDrain(t *testing.T) {
 	tab.Click(id("drain-confirm"))
 	tab.Wait(id("state-n3"), "draining")
 	tab.Wait(id("eta-n3"), "remaining, about 10 s")
-	tab.Click(id("drain-n3")) // is Undrain now
+	tab.Click(id("drain-n3")) // the button now reads Undrain
 	tab.Wait(id("state-n3"), "active")
 	tab.Click(id("drain-n3"))
 	tab.Wait(id("drain-effect"), "of the ring")
@@ -223,10 +225,10 @@ func TestConsoleDrain(t *testing.T) {
 	tab.Click(id("drain-n2"))
 	tab.Click(id("drain-confirm"))
 	tab.Wait(id("state-n2"), "draining")
-	tab.Click(id("drain-n1")) // the last one: refused, and said so
+	tab.Click(id("drain-n1")) // draining the last node is refused with a message
 	tab.Wait(id("drain-effect"), "no other node")
 	tab.Click(id("drain-close"))
-	tab.CheckProblems(regexp.MustCompile(`status of 409`)) // the browser's line for the refusal
+	tab.CheckProblems(regexp.MustCompile(`status of 409`)) // the browser logs the refusal
 }
 
 func TestConsoleRebalance(t *testing.T) {
@@ -249,10 +251,10 @@ func TestConsoleRebalance(t *testing.T) {
 	tab.Wait(id("rebalance-text"), "done")
 	tab.Click(id("lead-n2"))
 	tab.Wait(id("notice"), "Transfer leadership to n2: done.")
-	tab.CheckProblems(regexp.MustCompile(`status of 50[23]`)) // n2 has no endpoint here
+	tab.CheckProblems(regexp.MustCompile(`status of 50[23]`)) // n2 has no admin endpoint in this test
 }
 
-// TestConsoleToken: the page asks for a token and keeps it out of sight.
+// TestConsoleToken verifies that the console prompts for a token and does not expose it.
 func TestConsoleToken(t *testing.T) {
 	t.Parallel()
 	token, err := access.ParseToken("ann:admin:" + consoleTokenSum)
@@ -272,8 +274,8 @@ func TestConsoleToken(t *testing.T) {
 	tab.CheckProblems(regexp.MustCompile(`status of 401`))
 }
 
-// TestConsoleForAll: every field and button has a name, and a phone shows the
-// page without scrolling sideways.
+// TestConsoleForAll verifies that every field and button has an accessible name, and that
+// the page fits a phone screen without horizontal scrolling.
 func TestConsoleForAll(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startFleet(t, nil)
@@ -297,7 +299,7 @@ func TestConsoleForAll(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestConsoleLook writes screenshots for people into HAWSER_SCREENSHOTS.
+// TestConsoleLook saves screenshots in HAWSER_SCREENSHOTS for manual review.
 func TestConsoleLook(t *testing.T) {
 	t.Parallel()
 	dir := os.Getenv("HAWSER_SCREENSHOTS")
@@ -318,7 +320,7 @@ func TestConsoleLook(t *testing.T) {
 			tab := b.open(one)
 			tab.Wait(id(ready)+" *", "")
 			b.do(command{Do: "shot", Tab: one.Tab, Value: filepath.Join(dir, one.Tab+".png")}, nil)
-			b.do(command{Do: "close", Tab: one.Tab}, nil) // a browser has six connections to a host
+			b.do(command{Do: "close", Tab: one.Tab}, nil) // a browser allows only six connections per host
 		}
 		view.Do, view.URL, view.Tab = "open", f.URL+"/console/#cluster", "cluster-"+view.Tab
 		tab := b.open(view)

@@ -16,7 +16,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// openDemo opens the page and waits until it is in its room.
+// openDemo opens the demo page and waits until it has subscribed to the chat channel.
 func openDemo(b *Browser, n *Node, name string) *Tab {
 	b.t.Helper()
 	tab := b.Open(name, n.Page())
@@ -25,7 +25,7 @@ func openDemo(b *Browser, n *Node, name string) *Tab {
 	return tab
 }
 
-// say writes a chat message.
+// say sends a chat message.
 func (tab *Tab) say(text string) {
 	tab.browser.t.Helper()
 	tab.Fill("#message", text)
@@ -57,11 +57,11 @@ func TestChatBetweenTabs(t *testing.T) {
 	b, n := newBrowser(t), startNode(t)
 	one, two := openDemo(b, n, "one"), openDemo(b, n, "two")
 	one.say("hello <b>two</b>")
-	two.Wait("#messages", "hello <b>two</b>") // as text: what a stranger writes is never HTML
+	two.Wait("#messages", "hello <b>two</b>") // other users' messages are never rendered as HTML
 	one.Wait("#messages li.mine", "hello")
 	two.say("hello one")
 	one.Wait("#messages", "hello one")
-	two.Wait("#messages li.mine", "hello one") // its own message comes back through NATS too
+	two.Wait("#messages li.mine", "hello one") // the sender also receives its own message through NATS
 	for _, tab := range []*Tab{one, two} {
 		if got := tab.Count("#messages li"); got != 2 {
 			t.Errorf("tab %s: got %d messages, want 2", tab.name, got)
@@ -70,8 +70,8 @@ func TestChatBetweenTabs(t *testing.T) {
 	}
 }
 
-// TestReload: after a reload the page has the past messages, once, and the
-// members.
+// TestReload verifies that a reloaded page shows the channel's members and shows each past
+// message exactly once.
 func TestReload(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t)
@@ -94,9 +94,9 @@ func TestReload(t *testing.T) {
 	}
 	two := openDemo(b, n, "two")
 	two.Wait("#messages", "after it")
-	one.Wait("#here", "You and 1 other are here") // the page before the reload has left
+	one.Wait("#here", "You and 1 other are here") // the session from before the reload has left
 	two.Fill("#room", "fire.only")
-	two.Wait(`#channels li[data-state="active"]`, "fire.only") // keeps nothing, and works all the same
+	two.Wait(`#channels li[data-state="active"]`, "fire.only") // a channel without history works too
 	two.say("now or never")
 	two.Wait("#messages", "now or never")
 	one.Wait("#here", "Only you are here")
@@ -152,7 +152,7 @@ func TestPublishFromNATS(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestCommands runs what the page tells people to paste.
+// TestCommands runs the commands that the demo page suggests.
 func TestCommands(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t, serveAPI)
@@ -203,21 +203,21 @@ func TestCurlCommand(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// downtime is what Chromium itself logs about a server that is gone. After two WebSockets
-// the page tries an HTTP stream.
+// downtime matches the errors that Chromium logs while the server is down. After two failed
+// WebSocket attempts, the page tries HTTP streaming.
 var downtime = regexp.MustCompile(`WebSocket connection to '[^']*' failed|net::ERR_CONNECTION_`)
 
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t, func(c *config.Config) {
-		c.Edge.Listen = local(t, freePorts(t, 1)) // which stays free while the node is down
+		c.Edge.Listen = local(t, freePorts(t, 1)) // this port stays free while the node is down
 	})
 	tab := openDemo(b, n, "one")
 	n.stop()
 	tab.Wait("#status-text", "Reconnecting")
 	tab.Wait("#countdown", "in ")
 	tab.Wait(`#channels li[data-state="pending"]`, "chat")
-	tab.Wait("#events", "1012") // shutdown, from the close table
+	tab.Wait("#events", "1012") // the close code for shutdown
 	tab.say("written while down")
 	n.start()
 	tab.Wait("#status-text", "Connected")
@@ -245,7 +245,7 @@ func TestOtherTenant(t *testing.T) {
 	tab.CheckProblems(nil)
 }
 
-// TestAccessible checks what a screen reader needs and a test can see.
+// TestAccessible verifies the screen reader requirements that can be checked automatically.
 func TestAccessible(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t)
@@ -278,7 +278,7 @@ func (tab *Tab) evaluate(script string, value any) {
 	tab.browser.do(command{Do: "evaluate", Tab: tab.name, Value: script}, value)
 }
 
-// TestLook writes screenshots for people into HAWSER_SCREENSHOTS.
+// TestLook saves screenshots in HAWSER_SCREENSHOTS for manual review.
 func TestLook(t *testing.T) {
 	t.Parallel()
 	dir := os.Getenv("HAWSER_SCREENSHOTS")

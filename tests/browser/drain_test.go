@@ -19,19 +19,20 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Dev is a process of `hawser dev` with its defaults, but for where it listens.
+// Dev is a `hawser dev` process that uses the default settings, except for its listen
+// addresses.
 type Dev struct {
 	t      *testing.T
 	binary string
-	ended  chan struct{} // closed when the process has ended
-	edge   int           // port of the first node; those of the others follow
+	ended  chan struct{} // closed when the process exits
+	edge   int           // port of the first node; the other nodes use the following ports
 	admin  int
 	nats   int
 }
 
 const devNodes = 3
 
-// startDev builds the command, and waits until all nodes deliver.
+// startDev builds and starts hawser dev, and waits until all nodes are ready.
 func startDev(t *testing.T) *Dev {
 	t.Helper()
 	dir := t.TempDir()
@@ -49,12 +50,12 @@ func startDev(t *testing.T) *Dev {
 		t.Fatal(err)
 	}
 	var err error
-	go func() { // ends with the process, which Cleanup ends
+	go func() { // exits with the process, which Cleanup stops
 		err = c.Wait()
 		close(d.ended)
 	}()
 	t.Cleanup(func() {
-		_ = c.Process.Signal(os.Interrupt) // an error means that it has ended; Wait tells
+		_ = c.Process.Signal(os.Interrupt) // an error means that the process has already exited
 		if <-d.ended; err != nil || t.Failed() {
 			t.Errorf("hawser dev: %v\n%s", err, output.String())
 		}
@@ -67,12 +68,13 @@ func startDev(t *testing.T) *Dev {
 
 func (d *Dev) at(port int) string { return local(d.t, port) }
 
-// local is an address of the test's own.
+// local returns the address of the given port on the test's dedicated loopback host.
 func local(t *testing.T, port int) string {
 	return net.JoinHostPort(testkit.Host(t), strconv.Itoa(port))
 }
 
-// freePorts finds so many in a row, as dev wants them.
+// freePorts finds count consecutive free ports, which hawser dev requires, and returns the
+// first.
 func freePorts(t *testing.T, count int) (first int) {
 	t.Helper()
 	for range 100 {
@@ -87,7 +89,7 @@ func freePorts(t *testing.T, count int) (first int) {
 			}
 		}
 		for _, l := range held {
-			_ = l.Close() // it had no clients
+			_ = l.Close() // the listener had no clients
 		}
 		if len(held) == count {
 			return first
@@ -106,7 +108,7 @@ func (d *Dev) awaitReady(port int) {
 	for {
 		r, err := http.Get("http://" + d.at(port) + "/readyz")
 		if err == nil {
-			_ = r.Body.Close() // its status is all that counts
+			_ = r.Body.Close() // only the status matters
 			if r.StatusCode == http.StatusOK {
 				return
 			}
@@ -121,7 +123,7 @@ func (d *Dev) awaitReady(port int) {
 	}
 }
 
-// run runs a command of hawser about this cluster.
+// run runs a hawser command against this cluster.
 func (d *Dev) run(words ...string) {
 	d.t.Helper()
 	if out, err := exec.Command(d.binary, append(words, "--admin", "http://"+d.at(d.admin))...).CombinedOutput(); err != nil {
@@ -129,8 +131,8 @@ func (d *Dev) run(words ...string) {
 	}
 }
 
-// watch keeps what a visitor could notice: each state of the connection, and
-// each message.
+// watch is a script that records everything that a visitor could notice, namely each
+// connection state and each message.
 const watch = `{
 	const page = document.documentElement;
 	window.states = [page.dataset.state];
@@ -140,8 +142,8 @@ const watch = `{
 		.observe(document.querySelector("#messages"), { childList: true });
 }`
 
-// TestDrainUnnoticed is the README's example: all clients leave a node, and the
-// demo page goes on as if nothing had happened. Then once more, from where it is.
+// TestDrainUnnoticed runs the README's drain example and verifies that the demo page is not
+// disrupted. It then repeats the drain on the page's new node.
 func TestDrainUnnoticed(t *testing.T) {
 	t.Parallel()
 	b, d := newBrowser(t), startDev(t)
@@ -160,7 +162,7 @@ func TestDrainUnnoticed(t *testing.T) {
 	}
 	for range 2 {
 		node := tab.Text("#node")
-		done := make(chan struct{}) // closed when the drain is over
+		done := make(chan struct{}) // closed when the drain finishes
 		go func() {
 			defer close(done)
 			d.run("node", "drain", node, "--wait")

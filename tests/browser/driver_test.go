@@ -10,33 +10,34 @@ import (
 	"testing"
 )
 
-// shared is the driver of all browsers: to start a Chromium costs more of the processor
-// than most tests do. It runs while one of them has a browser.
+// shared is the driver that all browsers use, because starting Chromium takes more CPU time
+// than most tests do. It runs as long as any test has a browser open.
 var shared struct {
 	sync.Mutex
 	*driver
-	users, last int // last is the number of the latest profile
+	users, last int // last is the number of the newest profile
 }
 
-// driver is a process of js/driver.mjs. Its goroutine reads answers; close joins it.
+// driver is a js/driver.mjs process. One goroutine reads its responses, and the close
+// method waits for that goroutine.
 type driver struct {
 	process *exec.Cmd
 	in      io.WriteCloser
-	read    chan struct{} // closed after the last answer
+	read    chan struct{} // closed after the last response
 
 	mu      sync.Mutex
-	last    int                 // id of the latest command
-	waiting map[int]chan answer // by the id of their command; nil after the last answer
+	last    int                 // ID of the latest command
+	waiting map[int]chan answer // by command ID; nil after the last response
 }
 
-// answer is one line of the driver.
+// answer is one line of the driver's output.
 type answer struct {
 	ID    int
 	Value json.RawMessage
 	Error string
 }
 
-// enter returns the driver and a profile in it that no other test has.
+// enter returns the shared driver and a new profile for the test.
 func enter(t *testing.T) (d *driver, profile int) {
 	t.Helper()
 	shared.Lock()
@@ -49,7 +50,7 @@ func enter(t *testing.T) (d *driver, profile int) {
 	return shared.driver, shared.last
 }
 
-// leave ends the driver after its last user.
+// leave releases the shared driver and stops it if no other test is using it.
 func leave() (err error) {
 	shared.Lock()
 	defer shared.Unlock()
@@ -91,7 +92,7 @@ func (d *driver) readAnswers(out *json.Decoder) {
 		var a answer
 		err := out.Decode(&a)
 		d.mu.Lock()
-		if err != nil { // it has ended
+		if err != nil { // the driver has exited
 			for _, done := range d.waiting {
 				close(done)
 			}
@@ -107,7 +108,7 @@ func (d *driver) readAnswers(out *json.Decoder) {
 	}
 }
 
-// do sends one command and waits for its answer.
+// do sends one command and waits for the response.
 func (d *driver) do(c command) (json.RawMessage, error) {
 	done := make(chan answer, 1)
 	d.mu.Lock()
@@ -135,9 +136,9 @@ func (d *driver) do(c command) (json.RawMessage, error) {
 	return a.Value, nil
 }
 
-// close ends the driver by closing its input, and waits for it.
+// close closes the driver's input and waits for the driver to exit.
 func (d *driver) close() error {
-	_ = d.in.Close() // it may be gone already; Wait tells
+	_ = d.in.Close() // the driver may have exited already; Wait reports that
 	<-d.read
 	return d.process.Wait()
 }

@@ -14,8 +14,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// eventSourcePage follows a channel on another origin with the manual's function, and
-// publishes with the SDK.
+// eventSourcePage subscribes to a channel on another origin, using the function from the
+// manual. It publishes with the SDK.
 const eventSourcePage = `<!doctype html><title>events</title><ul id="log"></ul>
 <script type="module">
 import { Hawser } from "http://%[1]s/hawser.js";
@@ -29,8 +29,8 @@ window.publish = (text) => void hw.publish("chat", text).then(() => log("sent " 
 await hw.connect();
 </script>`
 
-// TestEventSource: a page on another origin follows a channel with credentials, and misses
-// nothing when a proxy responds with 502 for a while.
+// TestEventSource verifies that a cross-origin page can open an event stream with
+// credentials, and that it misses nothing while a proxy temporarily responds with 502.
 func TestEventSource(t *testing.T) {
 	t.Parallel()
 	manual, err := os.ReadFile("../../deploy/manual/apps/event-streams.md")
@@ -56,7 +56,7 @@ func TestEventSource(t *testing.T) {
 		fmt.Fprintf(w, eventSourcePage, n.addrs.Edge, proxy.URL, follow[1])
 	}))
 	t.Cleanup(func() {
-		proxy.Listener.Close() // the page would reconnect
+		proxy.Listener.Close() // otherwise the page would reconnect
 		proxy.CloseClientConnections()
 		proxy.Close()
 		site.Close()

@@ -10,7 +10,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// counter passes TCP connections on to a node, and counts them.
+// counter forwards TCP connections to a node and counts them.
 type counter struct {
 	net.Listener
 	conns atomic.Int64
@@ -24,7 +24,7 @@ func countConns(t *testing.T, to string) *counter {
 	}
 	c := &counter{Listener: l}
 	t.Cleanup(func() { l.Close() })
-	go func() { // until l is closed
+	go func() { // runs until l is closed
 		for {
 			client, err := l.Accept()
 			if err != nil {
@@ -37,7 +37,7 @@ func countConns(t *testing.T, to string) *counter {
 				continue
 			}
 			for _, way := range [][2]net.Conn{{client, server}, {server, client}} {
-				go func() { // until one side ends
+				go func() { // runs until either side closes
 					io.Copy(way[0], way[1])
 					way[0].Close()
 					way[1].Close()
@@ -48,7 +48,7 @@ func countConns(t *testing.T, to string) *counter {
 	return c
 }
 
-// openSockets opens WebSockets, and waits until each has had an answer.
+// openSockets is a script that opens WebSockets and waits for a response on each.
 const openSockets = `Promise.all(Array.from({ length: 100 }, () => new Promise((done, failed) => {
   const ws = new WebSocket("wss://" + location.host + "/ws/demo", "hawser.v1.json");
   ws.onopen = () => ws.send('{"id":1,"connect":{}}');
@@ -56,11 +56,12 @@ const openSockets = `Promise.all(Array.from({ length: 100 }, () => new Promise((
   ws.onclose = ws.onerror = (e) => failed(new Error(e.type + " " + e.code + " " + e.reason));
 }))).then((all) => { window.all = all; return all.length; })`
 
-// closeSockets returns the codes with which they end.
+// closeSockets is a script that closes the WebSockets and returns their close codes.
 const closeSockets = `Promise.all(all.map((ws) => new Promise((done) => { ws.onclose = (e) => done(e.code + " " + e.wasClean); ws.close(1000); })))
   .then((codes) => [...new Set(codes)].join())`
 
-// TestHTTP2: Chromium has 100 WebSockets on the one connection that the page came by.
+// TestHTTP2 verifies that Chromium opens 100 WebSockets over the same HTTP/2 connection
+// that loaded the page.
 func TestHTTP2(t *testing.T) {
 	t.Parallel()
 	files := peertest.NewCA(t).Files(t, "edge")

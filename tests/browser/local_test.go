@@ -12,8 +12,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// localPage is a page of a developer's own: the README's example, with what
-// happens written into it.
+// localPage simulates a developer's page. It runs the README's example and logs the events
+// in the document.
 const localPage = `<!doctype html><title>mine</title><ul id="log"></ul>
 <script type="module">
 import { Hawser } from "http://%[1]s/hawser.js";
@@ -25,8 +25,8 @@ await hw.connect();
 await hw.publish("chat", { text: "hi" });
 </script>`
 
-// TestLocalPages: a page of a developer on this machine connects to dev from a
-// server on another port. A sandboxed frame, which any site can embed, does not.
+// TestLocalPages verifies that a page served from another local port can connect to hawser
+// dev. A sandboxed frame must be rejected, because any site can embed one.
 func TestLocalPages(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t)
@@ -34,7 +34,7 @@ func TestLocalPages(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/html")
 		if r.URL.Path == "/sandboxed" {
-			w.Header().Set("Content-Security-Policy", "sandbox allow-scripts") // as <iframe sandbox> does
+			w.Header().Set("Content-Security-Policy", "sandbox allow-scripts") // same effect as <iframe sandbox>
 		}
 		fmt.Fprint(w, text)
 	}))
@@ -42,7 +42,7 @@ func TestLocalPages(t *testing.T) {
 	for name, url := range map[string]string{
 		"port":    server.URL,
 		"name":    strings.Replace(server.URL, "127.0.0.1", "localhost", 1),
-		"printed": strings.Replace(server.URL, "127.0.0.1", "0.0.0.0", 1), // by python3 -m http.server
+		"printed": strings.Replace(server.URL, "127.0.0.1", "0.0.0.0", 1), // the URL that python3 -m http.server prints
 	} {
 		tab := b.Open(name, url)
 		tab.Wait("#log", "connected")
@@ -52,7 +52,8 @@ func TestLocalPages(t *testing.T) {
 	b.Open("sandboxed", server.URL+"/sandboxed").Wait("#log", "4403 origin")
 }
 
-// TestRefusedPage: the developer of a page that may not connect reads why.
+// TestRefusedPage verifies that a page that is not allowed to connect receives an
+// explanation.
 func TestRefusedPage(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.Origins = []string{"https://app.example.org"} })
@@ -64,8 +65,7 @@ func TestRefusedPage(t *testing.T) {
 	tab.Wait("#log", "suspended disconnected: 4403 origin")
 }
 
-// crowdPage has several clients that connect at once, and counts how often they
-// try.
+// crowdPage connects several clients concurrently and counts their attempts.
 const crowdPage = `<!doctype html><title>crowd</title><ul id="log"></ul>
 <script type="module">
 import { Hawser } from "/hawser.js";
@@ -81,8 +81,8 @@ await Promise.all(Array.from({ length: 8 }, connect));
 log("all connected");
 </script>`
 
-// TestPagesLearnTheirSlot: a page that is refused for the accept rate knows when
-// to come back, and does not try again and again.
+// TestPagesLearnTheirSlot verifies that a page that is rejected by the accept rate limit
+// waits for its retry time instead of retrying repeatedly.
 func TestPagesLearnTheirSlot(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.AcceptRate, c.Edge.AcceptBurst = 2, 1 })

@@ -13,17 +13,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Node is a hawser as `hawser dev` makes it, in this process.
+// Node is an in-process hawser node with the configuration of `hawser dev`.
 type Node struct {
 	t    *testing.T
 	cfg  config.Config
-	stop func() // ends Run and waits for it
+	stop func() // stops Run and waits for it to return
 
 	addrs node.Addrs
 }
 
-// startNode starts a node on free ports, changed by options, and stops it with
-// the test.
+// startNode starts a node on free ports with the given options applied. The node is stopped
+// when the test ends.
 func startNode(t *testing.T, options ...func(*config.Config)) *Node {
 	t.Helper()
 	cfg := config.Dev()
@@ -35,7 +35,7 @@ func startNode(t *testing.T, options ...func(*config.Config)) *Node {
 	}
 	n := &Node{t: t, cfg: cfg}
 	n.start()
-	n.cfg.Edge.Listen = n.addrs.Edge // a restart comes back where clients look for it
+	n.cfg.Edge.Listen = n.addrs.Edge // a restarted node must keep the same address
 	t.Cleanup(func() { n.stop() })
 	return n
 }
@@ -65,10 +65,10 @@ func (n *Node) start() {
 	}
 }
 
-// Page is the address of the demo page.
+// Page returns the URL of the demo page.
 func (n *Node) Page() string { return "http://" + n.addrs.Edge + "/" }
 
-// NATS connects as an application does, until the test ends.
+// NATS opens a backend's NATS connection, which is closed when the test ends.
 func (n *Node) NATS() *nats.Conn {
 	n.t.Helper()
 	c, err := nats.Connect(n.addrs.NATS, nats.Timeout(testkit.Patience))

@@ -14,11 +14,11 @@ import (
 	"hawser/edge/node/config"
 )
 
-// sdk is the JavaScript SDK's room.
+// sdk is the directory of the JavaScript SDK.
 const sdk = "../../edge/client/js"
 
-// TestSDKInNode runs the SDK's integration tests, with package ws as the
-// socket, against a real node.
+// TestSDKInNode runs the SDK's integration tests in Node.js against a real node, using the
+// ws package for WebSockets.
 func TestSDKInNode(t *testing.T) {
 	t.Parallel()
 	runSDK := buildSDKTests(t)
@@ -27,7 +27,7 @@ func TestSDKInNode(t *testing.T) {
 	runSDK("integration.test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"))
 }
 
-// TestSDKTokens does the same with a node that wants tokens.
+// TestSDKTokens runs the SDK's token tests against a node that requires tokens.
 func TestSDKTokens(t *testing.T) {
 	t.Parallel()
 	runSDK := buildSDKTests(t)
@@ -35,7 +35,7 @@ func TestSDKTokens(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Auth.AllowAnonymous = false
 		c.Auth.HMACSecret = secret
-		c.Auth.Leeway = 0 // it would lengthen the tokens that the tests wait for
+		c.Auth.Leeway = 0 // leeway would delay the token expirations that the tests wait for
 	})
 	tokens := map[string]string{
 		"ann":       mint(t, auth.MintOptions{Tenant: "demo", User: "ann", Secret: secret}),
@@ -61,8 +61,9 @@ func mint(t *testing.T, o auth.MintOptions) string {
 
 var sdkBuilt sync.Once
 
-// buildSDKTests bundles the SDK's tests and returns what runs one of them,
-// with more environment, and fails when a test of it was skipped.
+// buildSDKTests bundles the SDK's tests and returns a function that runs one test file with
+// extra environment variables. The function fails the test if any test in the file is
+// skipped.
 func buildSDKTests(t *testing.T) func(file string, env ...string) {
 	t.Helper()
 	runner := find(t, "node")
@@ -80,7 +81,8 @@ func buildSDKTests(t *testing.T) func(file string, env ...string) {
 	}
 }
 
-// run runs a command in the SDK's room and fails with what it said.
+// run runs a command in the SDK's directory. If the command fails, run fails the test and
+// prints the output.
 func run(t *testing.T, c *exec.Cmd) string {
 	t.Helper()
 	c.Dir = sdk
@@ -91,8 +93,8 @@ func run(t *testing.T, c *exec.Cmd) string {
 	return string(out)
 }
 
-// serveTestRPC is an application: test.echo answers what it was asked,
-// test.direct sends to the session it was given.
+// serveTestRPC implements two RPC methods. The test.echo method returns its request, and
+// test.direct sends a direct message to the given session.
 func serveTestRPC(t *testing.T, app *nats.Conn) {
 	t.Helper()
 	answer := func(m *nats.Msg, data []byte) {

@@ -11,8 +11,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestPageWithoutWebSockets: a proxy lets no WebSocket through, as in some offices and
-// hotels, and the page works all the same.
+// TestPageWithoutWebSockets verifies that the demo page works behind a proxy that blocks
+// WebSockets, as some office and hotel networks do.
 func TestPageWithoutWebSockets(t *testing.T) {
 	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.StreamSecret = "required" })
 	page, err := url.Parse(n.Page())
@@ -28,8 +28,9 @@ func TestPageWithoutWebSockets(t *testing.T) {
 			http.Error(w, "no upgrades here", http.StatusBadRequest)
 			return
 		}
-		// Else Go's server closes the request's body with the answer's first byte, which cuts
-		// the connection to the node when its goroutine has not read the end yet (golang.org/issue/40747).
+		// Without full duplex, Go's server closes the request body when it writes the first
+		// response byte. That drops the connection to the node if the proxy has not
+		// finished reading the body (golang.org/issue/40747).
 		if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
 			t.Error(err)
 		}
@@ -49,6 +50,6 @@ func TestPageWithoutWebSockets(t *testing.T) {
 	direct.Wait("#here", "You and 1 other are here")
 	blocked.Click("#toggle")
 	blocked.Wait("#status-text", "Disconnected")
-	direct.Wait("#here", "only you") // the node has ended the stream
+	direct.Wait("#here", "only you") // the node has closed the HTTP stream
 	blocked.CheckProblems(regexp.MustCompile(`WebSocket connection to .* failed|the WebSocket handshake failed`))
 }

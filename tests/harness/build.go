@@ -19,9 +19,9 @@ var builds struct {
 	dirs []string
 }
 
-// There are two builds of hawser. Most tests use the build that matches the test binary, so
-// that -race covers both sides. Load tests always use the plain build, because it matches
-// production.
+// There are two builds of hawser. Most tests use a build with the same flags as the test
+// binary, so that -race covers both the test and the server. Load tests always use the
+// plain build, which matches production.
 var (
 	plainBuild = sync.OnceValues(func() (string, error) { return build() })
 	raceBuild  = sync.OnceValues(func() (string, error) { return build(append(compilerFlags(), "-race")...) })
@@ -99,7 +99,7 @@ func compile(tree, pkg string, flags ...string) (string, error) {
 }
 
 // TouchSources stats every file in the repository. The go test cache tracks only the files
-// that a test accesses, so without this, a cached pass could hide a change to hawser.
+// that a test accesses, so without this call, a cached pass could hide a change to hawser.
 func TouchSources() error {
 	return WalkFiles(func(name string) error {
 		_, err := os.Stat(FromRoot(name))

@@ -63,8 +63,8 @@ type ClusterSetup struct {
 	plain  bool     // use the build without the race detector
 	Config string   // hawser.yml of every node; default ClusterConfig
 	URL    string   // NATS URL; by default, a new server is started
-	// Own returns extra arguments for one node. If it is set, no separate NATS server is
-	// started, so nodes embed NATS unless their arguments specify otherwise.
+	// Own returns extra arguments for node n. If Own is set, no separate NATS server is
+	// started, so the nodes embed NATS unless their arguments specify otherwise.
 	Own func(n *Node) []string
 }
 
@@ -298,8 +298,8 @@ func (c *Cluster) AwaitRing() {
 	}
 }
 
-// promote makes the configured number of nodes voters immediately, without waiting for the
-// autopilot.
+// promote promotes nodes until the cluster has the configured number of voters. It does not
+// wait for the autopilot.
 func (c *Cluster) promote() {
 	c.T.Helper()
 	want := min(c.config.Voters, len(c.Nodes))
@@ -349,7 +349,7 @@ func (c *Cluster) Leader() *Node {
 	return c.Node(id)
 }
 
-// disableJitterDetector turns off the jitter detector. A busy test machine does delay
+// disableJitterDetector turns off the jitter detector. A busy test machine delays
 // heartbeats, and the resulting weight changes would interfere with the tests.
 func (c *Cluster) disableJitterDetector() {
 	c.T.Helper()
@@ -362,16 +362,16 @@ func (c *Cluster) disableJitterDetector() {
 	}
 }
 
-// Scaled returns the number of clients to use. n is the full size, which HAWSER_SCALE=1
-// selects. The default is a tenth of n, and at least 20, so that tests can run in parallel
-// on two cores.
+// Scaled returns the number of clients to use. With HAWSER_SCALE=1, it returns the full
+// size n. By default, it returns a tenth of n but at least 20, so that tests can run in
+// parallel on two cores.
 func Scaled(t *testing.T, n int) int {
 	t.Helper()
 	return max(20, int(float64(n)*scale(t)))
 }
 
-// Repeated returns the number of repetitions to run: n with HAWSER_SCALE=1, and never less
-// than n/3.
+// Repeated returns the number of repetitions to run. The result is n with HAWSER_SCALE=1,
+// and it is never less than n/3.
 func Repeated(t *testing.T, n int) int {
 	t.Helper()
 	return max(n/3, int(float64(n)*scale(t)))

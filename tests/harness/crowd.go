@@ -13,8 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Crowd is a group of SDK clients connected to a cluster. Each client subscribes to one
-// channel with history and one without, and tracks the messages that it receives.
+// Crowd is a group of SDK clients connected to a cluster. Each client subscribes to two
+// channels, one with history and one without, and tracks the messages that it receives.
 type Crowd struct {
 	T         *testing.T
 	channels  []string
@@ -67,7 +67,7 @@ func (a *Tally) record(n uint64) {
 	}
 }
 
-// Gather connects and subscribes n clients, split between the two wire formats. Call it
+// Gather connects and subscribes n clients, half of which use each wire format. Call it
 // before the first publication.
 func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	c.T.Helper()
@@ -157,8 +157,8 @@ func (l *Listener) missed(_ context.Context, gap client.Gap) error {
 	return nil
 }
 
-// Route returns the node that holds the session and the address that the client dialed.
-// They refer to different nodes if the connection is relayed.
+// Route returns the node that holds the session and the address that the client dialed. If
+// the connection is relayed, the address belongs to a different node.
 func (l *Listener) Route() (node, via string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,7 +193,7 @@ func (l *Listener) Connected() bool {
 	return state == client.Connected
 }
 
-// each calls do for every listener, with limited concurrency.
+// each calls the do function for every listener, with limited concurrency.
 func (w *Crowd) each(do func(l *Listener) error) {
 	w.T.Helper()
 	const workers = 16
@@ -288,9 +288,9 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 // LastFor returns the number of the last publication on a listener's history channel.
 func (p *Publisher) LastFor(l *Listener) uint64 { return p.numbers[l.Number%len(p.numbers)].Load() }
 
-// CheckHistory fails the test if any client saw a lost, duplicated or reordered message or
-// a gap on its history channel. Losses on channels without history are only logged, because
-// delivery there is not guaranteed.
+// CheckHistory fails the test if any client's history channel had a gap or a lost,
+// duplicated or reordered message. Losses on channels without history are only logged,
+// because delivery there is not guaranteed.
 func (w *Crowd) CheckHistory(p *Publisher) {
 	w.T.Helper()
 	var fire Tally
@@ -335,8 +335,8 @@ func (f *FirstErrors) Done() {
 	}
 }
 
-// CheckUndisturbed fails the test if any client saw a disconnect or has a different
-// session.
+// CheckUndisturbed fails the test if any client saw a disconnect or no longer has its
+// original session.
 func (w *Crowd) CheckUndisturbed() {
 	w.T.Helper()
 	few := FirstErrors{T: w.T}
@@ -389,8 +389,8 @@ func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	return all
 }
 
-// CheckBack checks that the listener resumed its session on a node other than lost and
-// recovered its history channel.
+// CheckBack checks that the listener resumed its session on a node other than the lost
+// node, and that it recovered its history channel.
 func (l *Listener) CheckBack(t *testing.T, lost string) {
 	t.Helper()
 	l.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// RunTests implements TestMain and returns the exit code. It runs the tests or, in a child
-// process, a NATS server.
+// RunTests implements TestMain and returns the exit code. It normally runs the tests. In a
+// child process, it runs a NATS server instead.
 func RunTests(m *testing.M) int {
 	if os.Getenv(childEnv) != "" {
 		return natsServerMain()

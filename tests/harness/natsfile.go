@@ -64,7 +64,7 @@ func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 	for n, listen := range f.listen {
 		name := fmt.Sprintf("nats-%d", n+1)
 		host, _, _ := strings.Cut(listen, ":")
-		toRoutes, _, _ := strings.Cut(routes[n], ":") // in production, this equals host
+		toRoutes, _, _ := strings.Cut(routes[n], ":") // in production, toRoutes is the same as host
 		f.hawser("cert", "node", f.Dir, name, "--host", host, "--host", toRoutes)
 		file := filepath.Join(f.Dir, name+".conf")
 		config := strings.NewReplacer("0.0.0.0:4222", listen, "0.0.0.0:6222", routes[n], "127.0.0.1:8222", "127.0.0.1:-1",

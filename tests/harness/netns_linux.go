@@ -176,8 +176,8 @@ func (v *Machines) Log(n int) *Log {
 	return log
 }
 
-// Dial opens a connection from the namespace of the given node, or the host for node 0. A
-// socket stays in the namespace of the thread that created it.
+// Dial opens a connection from the network namespace of the given node. Node 0 selects the
+// host's namespace. A socket stays in the namespace of the thread that created it.
 func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net.Conn, err error) {
 	dialer := net.Dialer{Timeout: time.Second} // a partitioned machine does not respond
 	if from == 0 {
@@ -190,9 +190,9 @@ func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net
 	return conn, err
 }
 
-// inNamespace runs do with the current thread in another network namespace, then switches
-// back. The thread must not be discarded instead, because its exit would kill any child
-// processes that it started for other tests. See Tie.
+// inNamespace switches the current thread to another network namespace, calls the do
+// function and switches back. Discarding the thread afterward is not an option, because its
+// exit would kill any child processes that it started for other tests. See Tie.
 func inNamespace(path string, do func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

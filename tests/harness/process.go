@@ -36,13 +36,13 @@ type Setup struct {
 	Environ []string // extra environment variables, as NAME=value
 	DataDir string   // default: a new temporary directory
 	Plain   bool     // use the build without the race detector
-	Kernel  bool     // keep the edge.ebpf default, as Plain does; otherwise it is off, to speed up startup
+	Kernel  bool     // use the default for edge.ebpf (implied by Plain); otherwise eBPF is off for a faster startup
 	Binary  string   // path of another binary; default: the binary under test
 	Errors  []string // ERROR messages that the test expects
 }
 
-// Process is a running hawser command. awaitExit waits for the exec.Cmd goroutine that
-// copies its log.
+// Process is a running hawser command. Its awaitExit method waits for the exec.Cmd
+// goroutine that copies the log.
 type Process struct {
 	// Immutable after launch.
 	T       *testing.T
@@ -165,7 +165,7 @@ func (h *Process) Gone() bool {
 	}
 }
 
-// AwaitServing waits for the log line with the addresses.
+// AwaitServing waits until the node logs the addresses that it listens on.
 func (h *Process) AwaitServing() {
 	h.T.Helper()
 	var line map[string]any
@@ -266,7 +266,7 @@ func (h *Process) fds() (all []string) {
 	return all
 }
 
-// Metric returns the value of a series, given its name and labels. It returns 0 for a
+// Metric returns the value of the series with the given name and labels. It returns 0 for a
 // missing series, because labeled counters appear only after their first increment.
 func (h *Process) Metric(name string) float64 {
 	h.T.Helper()
@@ -296,8 +296,8 @@ func (h *Process) Metrics() map[string]float64 {
 // cause.
 func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` + name + `"}` }
 
-// CheckAccounts checks that the number of opened connections equals the closed connections
-// plus the open ones.
+// CheckAccounts checks that the number of connections ever opened equals the number closed
+// plus the number still open.
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
 	all := h.Metrics()
@@ -317,7 +317,7 @@ func (h *Process) CheckAccounts() {
 // goroutine and descriptor counts.
 var Web = &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// Get requests a URL without keeping the connection.
+// Get sends a GET request to url and closes the connection afterward.
 func Get(url string) (status int, body string, err error) {
 	response, err := Web.Get(url)
 	if err != nil {

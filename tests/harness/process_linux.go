@@ -16,9 +16,9 @@ func Tie(command *exec.Cmd) {
 
 var loopbacks atomic.Uint32
 
-// Loopback returns a new loopback address for one server. Concurrent test binaries use
-// other addresses and clients connect from 127.0.0.1, so the server's ports stay free
-// across a restart. To use one address for a whole test, see testkit.Host.
+// Loopback returns a new loopback address for one server. The server's ports stay free
+// across a restart, because concurrent test binaries use other addresses and clients
+// connect from 127.0.0.1. To use one address for a whole test, see testkit.Host.
 func Loopback() string {
 	n := loopbacks.Add(1)
 	return fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%250, n/250%250, 1+n%250)

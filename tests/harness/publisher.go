@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// AckWait is how long a Publisher waits for a JetStream acknowledgement before retrying.
+// AckWait is how long a Publisher waits for a JetStream acknowledgment before retrying.
 const AckWait = 2 * time.Second
 
 // Publisher sends numbered publications at a steady rate until it is stopped. For each
@@ -50,14 +50,14 @@ func StartPublisher(t *testing.T, url string, channels []string, interval time.D
 	return p
 }
 
-// Stop stops publishing and waits for the last acknowledgement. It is safe to call more
-// than once.
+// Stop stops publishing and waits for the last acknowledgment. It is safe to call more than
+// once.
 func (p *Publisher) Stop() {
 	p.stopOnce()
 	p.running.Wait()
 }
 
-// run spreads the channels over the interval, so that traffic is steady.
+// run spreads the publications evenly over the interval, so that traffic is steady.
 func (p *Publisher) run(ctx context.Context, js nats.JetStreamContext, nc *nats.Conn, interval time.Duration) {
 	ticker := time.NewTicker(interval / time.Duration(len(p.channels)))
 	defer ticker.Stop()
@@ -69,7 +69,7 @@ func (p *Publisher) run(ctx context.Context, js nats.JetStreamContext, nc *nats.
 		}
 		p.publish(js, i)
 		n := p.fires[i].Add(1)
-		_ = nc.Publish("hw.fire.demo.fire."+p.channels[i], strconv.AppendUint(nil, n, 10)) // without history there is no acknowledgement
+		_ = nc.Publish("hw.fire.demo.fire."+p.channels[i], strconv.AppendUint(nil, n, 10)) // without history there is no acknowledgment
 	}
 }
 

@@ -91,7 +91,7 @@ type RawClient struct {
 	waiting  []Reply  // remaining messages from a batched frame
 }
 
-// dialWebSocket performs the RFC 6455 handshake with extra headers and returns the
+// dialWebSocket performs the RFC 6455 handshake, adding the given headers. It returns the
 // connection and the server's response. The connection is closed when the test ends.
 func dialWebSocket(t *testing.T, h *Process, path string, headers ...string) (net.Conn, *http.Response, *bufio.Reader) {
 	t.Helper()

@@ -11,8 +11,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Release is a released version. Its nodes, commands, configurations, SDKs and data must
-// remain compatible with the current version.
+// Release is a released version of hawser. The current version must remain compatible with
+// its nodes, commands, configurations, SDKs and data.
 type Release struct {
 	Commit string
 	// HasBackend reports whether the release has the HTTP API and webhooks.
@@ -58,7 +58,7 @@ func (r *Release) checkOut() (string, error) {
 	for _, words := range [][]string{{"read-tree", r.Commit}, {"checkout-index", "--all", "--prefix=" + tree + "/"}} {
 		command := exec.Command("git", words...)
 		command.Dir = FromRoot(".")
-		command.Env = append(os.Environ(), "GIT_INDEX_FILE="+filepath.Join(tree, ".index")) // leave the work tree's index unchanged
+		command.Env = append(os.Environ(), "GIT_INDEX_FILE="+filepath.Join(tree, ".index")) // leave the repository's real index unchanged
 		if output, err := command.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%v: %w\n%s", command.Args, err, output)
 		}

@@ -32,7 +32,7 @@ func WalkFiles(visit func(name string) error) error {
 	})
 }
 
-// FromRoot converts a path relative to the repository root to a path relative to the tests
+// FromRoot takes a path relative to the repository root and makes it relative to the tests
 // directory.
 func FromRoot(name string) string { return filepath.Join("..", filepath.FromSlash(name)) }
 

@@ -20,11 +20,11 @@ type RoundRobin struct {
 	Through func(context.Context) (net.Conn, error)
 
 	mu    sync.Mutex
-	edges map[string]string // node id to host:port
+	edges map[string]string // maps node ID to host:port
 	next  int
 }
 
-// Route puts a node into service, or removes it if edge is "".
+// Route puts a node into service. If edge is empty, it takes the node out of service.
 func (r *RoundRobin) Route(id, edge string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

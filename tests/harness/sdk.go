@@ -16,8 +16,8 @@ import (
 // Protocols lists the SDK's wire formats.
 var Protocols = []client.Protocol{client.Proto, client.JSON}
 
-// DialSDK connects an SDK client and closes it when the test ends. If cfg.URL is empty, it
-// connects to the tenant demo on h.
+// DialSDK connects an SDK client and closes it when the test ends. If cfg.URL is empty, the
+// client connects to the "demo" tenant on h.
 func DialSDK(t *testing.T, h *Process, cfg client.Config) *client.Client {
 	t.Helper()
 	c := NewSDK(t, h, cfg)

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// SDKApp is a running program from testdata/release that holds two SDK clients. finish
-// waits for its exec.Cmd goroutines.
+// SDKApp is a running program from testdata/release that holds two SDK clients. Its finish
+// method waits for the exec.Cmd goroutines.
 type SDKApp struct {
 	t       *testing.T
 	Name    string
@@ -123,7 +123,7 @@ func (a *SDKApp) Connected() bool {
 	return !slices.Contains(a.Sessions[:], "")
 }
 
-// Least returns the highest number on a channel that both clients have reached.
+// Least returns the highest number that both clients have received on the given channel.
 func (a *SDKApp) Least(channel string) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()

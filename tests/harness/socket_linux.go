@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OnSocket calls set with the node's end of a client connection, so that a test can change
-// its socket options. It skips the test if it cannot access the node's descriptors.
+// OnSocket calls the set function with the node's end of a client connection, so that a
+// test can change its socket options. It skips the test if the node's file descriptors are
+// not accessible.
 func (h *Process) OnSocket(t testing.TB, client net.Conn, set func(fd int) error) {
 	t.Helper()
 	pid := h.command.Process.Pid

@@ -30,7 +30,8 @@ type Swarm struct {
 	got int   // guarded by mu; total publications received
 }
 
-// SwarmPeer is one connection in a Swarm. Once connected, it is guarded by Swarm.mu.
+// SwarmPeer is one connection in a Swarm. After it connects, its fields are guarded by
+// Swarm.mu.
 type SwarmPeer struct {
 	Conn     *net.TCPConn
 	Channels []string
@@ -253,7 +254,8 @@ func (s *Swarm) Check(channel string, want []string) {
 
 func clipList(list []string) []string { return list[:min(len(list), 20)] }
 
-// CloseAll calls how for each connected peer and then closes its socket.
+// CloseAll calls the how function for each connected peer and then closes the peer's
+// socket.
 func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 // Secret is the key that signs test tokens.
 const Secret = "a-secret-of-32-bytes-for-stories"
 
-// MintToken creates a token with `hawser token gen`. The tenant is demo unless options
+// MintToken creates a token with `hawser token gen`. The tenant is "demo" unless options
 // override it.
 func MintToken(t *testing.T, options ...string) string {
 	t.Helper()

@@ -90,13 +90,13 @@ func (h *Process) CPU() time.Duration {
 	return time.Duration(used.Nano())
 }
 
-// SettledHeap returns the node's live heap size after it has stopped falling for longer
-// than the node retains any connection state.
+// SettledHeap waits for the node's live heap to stop shrinking and returns its size. The
+// heap must be stable for longer than the node retains any connection state.
 func (h *Process) SettledHeap() float64 {
 	h.T.Helper()
 	const (
 		every = 100 * time.Millisecond
-		quiet = 55       // samples; must cover edge.header_timeout, 5 s
+		quiet = 55       // samples; must span edge.header_timeout (5 s)
 		noise = 16 << 10 // bytes
 	)
 	ticker := time.NewTicker(every)

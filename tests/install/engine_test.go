@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// engine runs the image. Its data is kept between two runs.
+// engine runs the container image. The image's data persists between runs.
 type engine interface {
-	// run is the image's own command, on a host of this name.
+	// run returns the image's default command, set up to run with the given host name.
 	run(host string, env []string) *exec.Cmd
-	// exec is another command beside the one that runs.
+	// exec returns an additional command to run in the running container.
 	exec(env []string, words ...string) *exec.Cmd
-	// health is the command of the image's health check.
+	// health returns the image's health check command.
 	health() []string
-	// String is the way in which it runs.
+	// String describes how the engine runs the image.
 	String() string
 }
 
-// newEngine is podman where that can run a container, and else a changed root
-// directory.
+// newEngine returns a podman engine if podman can run containers here, and a chroot engine
+// otherwise.
 func newEngine(t *testing.T, archive string) engine {
 	t.Helper()
 	i := readImage(t, archive)
@@ -37,15 +37,15 @@ func newEngine(t *testing.T, archive string) engine {
 	return newChroot(t, archive, i)
 }
 
-// podman runs it as a container, with images and volumes of its own.
+// podman runs the image as a container, using private storage for images and volumes.
 type podman struct {
 	image *image
-	flags []string // of podman itself
-	name  string   // of the image
+	flags []string // global podman flags
+	name  string   // image name
 }
 
-// limits are what containers get instead of podman's own, which it may not set
-// inside of another container.
+// limits replaces podman's default ulimits, which podman may not be allowed to set inside
+// another container.
 var limits = []string{"--ulimit=nofile=1024:1024", "--ulimit=nproc=1024:1024"}
 
 // newPodman returns nil and the reason when podman cannot run the image here.
@@ -54,7 +54,7 @@ func newPodman(t *testing.T, archive string, i *image) (p *podman, why string) {
 	if _, err := exec.LookPath("podman"); err != nil {
 		return nil, err.Error()
 	}
-	// A short path: podman has sockets below it.
+	// Use a short path, because podman creates Unix sockets under it.
 	dir, err := os.MkdirTemp("", "podman-")
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func newPodman(t *testing.T, archive string, i *image) (p *podman, why string) {
 	}
 	_, p.name, _ = strings.Cut(strings.TrimSpace(string(out)), ": ")
 	flags := p.flags
-	for _, runtime := range []string{"", "runc", "crun"} { // not each knows each kind of cgroups
+	for _, runtime := range []string{"", "runc", "crun"} { // not every runtime supports every cgroup version
 		if p.flags = flags; runtime != "" {
 			p.flags = append(flags[:len(flags):len(flags)], "--runtime="+runtime)
 		}
@@ -89,7 +89,7 @@ func newPodman(t *testing.T, archive string, i *image) (p *podman, why string) {
 	return nil, why
 }
 
-// reason is what a command wrote, in one line.
+// reason returns a failed command's error output as a single line.
 func reason(err error) string {
 	if exit, ok := err.(*exec.ExitError); ok && len(exit.Stderr) > 0 {
 		return strings.ReplaceAll(strings.TrimSpace(string(exit.Stderr)), "\n", ", ")
@@ -100,14 +100,14 @@ func reason(err error) string {
 func (p *podman) command(words ...string) *exec.Cmd {
 	c := exec.Command("podman", append(p.flags[:len(p.flags):len(p.flags)], words...)...)
 	c.Env = environ()
-	c.WaitDelay = time.Minute // what it leaves behind may hold its output
+	c.WaitDelay = time.Minute // leftover child processes may keep the output open
 	return c
 }
 
 const containerName = "hawser-install"
 
 func (p *podman) run(host string, env []string) *exec.Cmd {
-	// Without systemd nothing could ask the health check, so the test does.
+	// Podman needs systemd to run health checks, so the test runs the check itself.
 	words := append([]string{"run", "--rm", "--name=" + containerName, "--hostname=" + host, "--network=host", "--no-healthcheck", "--volume=hawser:/data"}, limits...)
 	for _, entry := range env {
 		words = append(words, "--env="+entry)
@@ -122,7 +122,7 @@ func (p *podman) exec(_ []string, words ...string) *exec.Cmd {
 func (p *podman) health() []string { return p.image.Config.Healthcheck.Test[1:] }
 func (p *podman) String() string   { return strings.Join(append([]string{"by podman"}, p.flags...), " ") }
 
-// chroot runs the image's command with its layer as the root directory.
+// chroot runs the image's command with the image's layer as the root directory.
 type chroot struct {
 	image *image
 	dir   string
@@ -135,7 +135,7 @@ func newChroot(t *testing.T, archive string, i *image) *chroot {
 	write(t, layer, string(entry(t, archive, i.layer)))
 	run(t, c.dir, environ(), "tar", "--extract", "--gzip", "--same-owner", "--same-permissions", "--file", layer)
 	for dir := c.dir; dir != os.TempDir() && dir != "/"; dir = filepath.Dir(dir) {
-		if err := os.Chmod(dir, 0o755); err != nil { // the image's user has to get there
+		if err := os.Chmod(dir, 0o755); err != nil { // the image's user needs access
 			t.Fatal(err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestGoModule has a program of another module use the Go SDK, and run the
-// command as a tool. Both come from a git URL, with the commands of the README.
+// TestGoModule verifies that another module can use the Go SDK and run hawser as a Go tool.
+// It installs both from a Git URL with the commands in the README.
 func TestGoModule(t *testing.T) {
 	required(t, "git")
 	r := hosted(t)
@@ -35,7 +35,8 @@ func TestGoModule(t *testing.T) {
 	if got := strings.Fields(sh("go tool")); !slices.Contains(got, tool) {
 		t.Errorf("go tool knows %q, want %s", got, tool)
 	}
-	// What go tool would run. It takes no -trimpath, and compiles the modules of others again.
+	// Build the binary that go tool would run. Using go tool itself would recompile all
+	// dependencies, because it does not accept -trimpath.
 	sh("go build -ldflags=-s -o hawser " + tool)
 	if got := strings.Fields(sh("./hawser version")); len(got) < 2 || got[1] != r.tag {
 		t.Errorf("hawser version: got %q, want %s", got, r.tag)
@@ -46,11 +47,12 @@ func TestGoModule(t *testing.T) {
 	}
 }
 
-// goEnviron gives go a module cache of its own, as a version of host must not
-// outlive the test, filled from the machine's. The flags are those of a release,
-// whose build has compiled the same packages of others. Those of hawser have another
-// path here, and are compiled for this test alone: without what debuggers read and
-// without inlining, in two thirds of the time.
+// goEnviron returns an environment with a private module cache, so that the fictitious
+// hawser version does not outlive the test. The cache is filled from the machine's cache.
+//
+// The build flags match the release build, which has already compiled the same
+// dependencies. The hawser packages have a different import path here and must be compiled
+// again. Omitting debug information and inlining for them saves a third of the time.
 func goEnviron(t *testing.T) []string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()

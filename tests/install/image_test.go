@@ -21,9 +21,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestImage runs the container image as its configuration file says, asks its
-// health check, and publishes to a client. Then the container is made anew,
-// with another host name and the same volume, as an upgrade does.
+// TestImage runs the container image with its default configuration, runs its health check
+// and publishes to a client. It then simulates an upgrade by recreating the container with
+// a different host name and the same volume.
 func TestImage(t *testing.T) {
 	required(t, "git")
 	if runtime.GOOS != "linux" {
@@ -52,7 +52,7 @@ func TestImage(t *testing.T) {
 	deliver(t, n, secret, token)
 }
 
-// deliver publishes as an application does and wants a client to get it.
+// deliver publishes as a backend and verifies that a client receives the message.
 func deliver(t *testing.T, n *node, secret, natsToken string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -92,7 +92,8 @@ func deliver(t *testing.T, n *node, secret, natsToken string) {
 	}
 }
 
-// freeAddress is one without a listener. The health check has to know it.
+// freeAddress returns an unused address. Port 0 does not work here, because the health
+// check needs the port in advance.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := freeport.Hold(testkit.Host(t))
@@ -103,7 +104,7 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// image is what the tests need of an archive as docker save makes it.
+// image holds the parts of a "docker save" archive that the tests need.
 type image struct {
 	Config struct {
 		User        string
@@ -111,7 +112,7 @@ type image struct {
 		Cmd         []string
 		Healthcheck struct{ Test []string }
 	}
-	layer string // its name in the archive
+	layer string // name of the layer in the archive
 }
 
 func readImage(t *testing.T, archive string) *image {
@@ -133,7 +134,7 @@ func readImage(t *testing.T, archive string) *image {
 	return i
 }
 
-// entry reads one file of a tar archive.
+// entry reads one file from a tar archive.
 func entry(t *testing.T, archive, name string) []byte {
 	t.Helper()
 	f, err := os.Open(archive)

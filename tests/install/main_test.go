@@ -8,7 +8,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// scratch holds what the tests share.
+// scratch is the directory for files that the tests share.
 var scratch string
 
 func TestMain(m *testing.M) {

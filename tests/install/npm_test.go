@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestNPM installs the JavaScript SDK from the file of a node, as the README
-// does, and by the node's URL.
+// TestNPM installs the JavaScript SDK from a tarball that was downloaded from a node,
+// following the README. It also installs directly from the node's URL.
 func TestNPM(t *testing.T) {
 	required(t, "curl", "git", "npm", "node")
 	n := dev(t, filepath.Join(unpacked(t), "hawser"))
@@ -32,7 +32,7 @@ func TestNPM(t *testing.T) {
 			for _, step := range steps {
 				run(t, app, env, strings.Fields(step)...)
 			}
-			// Node 20 has a WebSocket only when asked.
+			// Node.js 20 needs a flag to enable WebSocket.
 			program := append([]string{"node"}, webSocketFlag(t)...)
 			if got := run(t, app, env, append(program, "app.mjs", "ws://"+n.edge+"/ws/demo")...); got != "got \"hello\"\n" {
 				t.Errorf("the program printed %q, want the message", got)

@@ -17,11 +17,12 @@ import (
 	"time"
 )
 
-// patience bounds each wait. It is long, as CI does other things meanwhile.
+// patience is the timeout for each wait. It is long because CI runs other jobs at the same
+// time.
 const patience = 3 * time.Minute
 
-// required skips a test that was not asked for, or that wants a program which is
-// not there.
+// required skips the test unless HAWSER_TEST_INSTALL is set and the given programs are
+// installed.
 func required(t *testing.T, programs ...string) {
 	t.Helper()
 	if os.Getenv("HAWSER_TEST_INSTALL") == "" {
@@ -34,14 +35,14 @@ func required(t *testing.T, programs ...string) {
 	}
 }
 
-// environ is this process's environment without settings of hawser, and with
-// more.
+// environ returns this process's environment without the HAWSER_ variables, plus the given
+// entries.
 func environ(more ...string) []string {
 	own := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "HAWSER_") })
 	return append(own, more...)
 }
 
-// run runs a command to its end and returns what it printed.
+// run runs a command to completion and returns its output.
 func run(t *testing.T, dir string, env []string, words ...string) string {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), words[0], words[1:]...)
@@ -55,16 +56,17 @@ func run(t *testing.T, dir string, env []string, words ...string) string {
 	return string(out)
 }
 
-// node is a hawser that runs.
+// node is a running hawser process.
 type node struct {
 	command *exec.Cmd
-	ended   chan struct{} // closed when it has ended
-	err     error         // its end; set before ended is closed
+	ended   chan struct{} // closed when the process exits
+	err     error         // exit error; set before the ended channel is closed
 
-	name, edge, admin, nats string // as it logs them
+	name, edge, admin, nats string // taken from the node's log
 }
 
-// start runs a command that logs in JSON until the node serves. The test ends it.
+// start starts a command that writes JSON logs, and waits until the node is serving. The
+// node is stopped when the test ends.
 func start(t *testing.T, command *exec.Cmd) *node {
 	t.Helper()
 	out, in := io.Pipe()
@@ -93,7 +95,7 @@ func start(t *testing.T, command *exec.Cmd) *node {
 	return n
 }
 
-// logOf is what a process wrote.
+// logOf collects the output of a process.
 type logOf struct {
 	mu    sync.Mutex
 	lines []string // guarded by mu
@@ -111,7 +113,8 @@ func (l *logOf) String() string {
 	return strings.Join(l.lines, "\n")
 }
 
-// readLog finds the addresses in the log, and then closes serving.
+// readLog reads the node's log. It closes the serving channel once it has found the node's
+// addresses.
 func (n *node) readLog(r io.Reader, log *logOf, serving chan<- struct{}) {
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		log.add(lines.Text())
@@ -121,10 +124,10 @@ func (n *node) readLog(r io.Reader, log *logOf, serving chan<- struct{}) {
 			close(serving)
 		}
 	}
-	_, _ = io.Copy(io.Discard, r) // after a line without end the process must not wait for us
+	_, _ = io.Copy(io.Discard, r) // keep reading after an overlong line, so that the process does not block
 }
 
-// await waits until the node says that it delivers.
+// await waits until the node is ready.
 func (n *node) await(t *testing.T, log *logOf) {
 	t.Helper()
 	for tick, deadline := time.NewTicker(100*time.Millisecond), time.After(patience); ; {
@@ -144,10 +147,10 @@ func (n *node) await(t *testing.T, log *logOf) {
 	}
 }
 
-// stop has the node drain, and wants it to end well.
+// stop drains the node and verifies that it exits successfully.
 func (n *node) stop(t *testing.T) {
 	t.Helper()
-	_ = n.command.Process.Signal(syscall.SIGTERM) // it may have been stopped already
+	_ = n.command.Process.Signal(syscall.SIGTERM) // the process may have exited already
 	select {
 	case <-n.ended:
 	case <-time.After(patience):
@@ -160,7 +163,7 @@ func (n *node) stop(t *testing.T) {
 	}
 }
 
-// dev runs "hawser dev" as a newcomer does, but for the ports.
+// dev runs "hawser dev" the way that a new user would, but on free ports.
 func dev(t *testing.T, hawser string) *node {
 	t.Helper()
 	command := exec.Command(hawser, "dev", "--nodes=1", "--node.log_format=json", "--edge.listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0",

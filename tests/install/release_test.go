@@ -15,7 +15,7 @@ import (
 
 var released = sync.OnceValues(func() (string, error) { return release("one", "umask 022") })
 
-// dist returns the directory of a release for this machine, made from the tag.
+// dist returns the directory of a release that was built from the tag for this platform.
 func dist(t *testing.T) string {
 	t.Helper()
 	hosted(t)
@@ -26,8 +26,8 @@ func dist(t *testing.T) string {
 	return dir
 }
 
-// release makes one from a clone of the repository, which a shell begins with a
-// command, and returns its directory.
+// release builds a release from a clone of the repository and returns its directory. The
+// first parameter is a shell command to run before cloning.
 func release(name, first string) (string, error) {
 	r, err := published()
 	if err != nil {
@@ -45,7 +45,7 @@ go run ./deploy/release -platforms "$4" >&2`, "sh", r.tag, filepath.Join(r.dir, 
 	return filepath.Join(clone, "dist"), nil
 }
 
-// unpacked returns the directory of what the archive has, as a user unpacks it.
+// unpacked extracts the release archive and returns the directory with its contents.
 func unpacked(t *testing.T) string {
 	t.Helper()
 	from, dir := dist(t), t.TempDir()
@@ -53,8 +53,8 @@ func unpacked(t *testing.T) string {
 	return dir
 }
 
-// TestArchive runs the command of the archive, which needs nothing of the
-// system, and publishes and subscribes with it.
+// TestArchive verifies that the binary in the release archive is statically linked, and
+// that it can publish and subscribe.
 func TestArchive(t *testing.T) {
 	required(t, "git", "tar")
 	dir := unpacked(t)
@@ -83,7 +83,8 @@ func TestArchive(t *testing.T) {
 		}
 		got <- string(out)
 	}()
-	// It does not say when it has subscribed, so publish until it has heard one.
+	// hawser sub does not report when it has subscribed, so publish until it receives a
+	// message.
 	for tick, deadline := time.NewTicker(time.Second), time.After(patience); ; {
 		run(t, dir, environ(), hawser, "pub", "demo", "chat", `{"text":"hello"}`, "--url=ws://"+n.edge)
 		select {
@@ -101,8 +102,8 @@ func TestArchive(t *testing.T) {
 	}
 }
 
-// TestReproducible makes the release again, in another directory and by a user
-// with another umask.
+// TestReproducible verifies that a second release build is identical, even in another
+// directory and with a different umask.
 func TestReproducible(t *testing.T) {
 	required(t, "git")
 	first := dist(t)

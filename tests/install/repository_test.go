@@ -11,16 +11,16 @@ import (
 	"testing"
 )
 
-// root is the work tree, seen from this package.
+// root is the path of the work tree relative to this package.
 const root = "../.."
 
-// host has hawser as far as Go and git know, at host/team/hawser.git.
+// host is the fictitious Git host. Go and Git find hawser at host/team/hawser.git.
 const host = "git.example.org"
 
-// repository is a bare one with the work tree as its only commit.
+// repository is a bare Git repository whose only commit contains the work tree.
 type repository struct {
-	dir string // where host/team is
-	tag string // v0.1.0
+	dir string // directory that stands in for host/team
+	tag string // such as v0.1.0
 }
 
 var published = sync.OnceValues(publish)
@@ -35,8 +35,8 @@ func hosted(t *testing.T) *repository {
 	return r
 }
 
-// publish commits the work tree as it is, so that a change can be tested before
-// it is committed, and whatever the history of this clone is.
+// publish commits the current work tree to a new repository. The tests therefore cover
+// uncommitted changes and do not depend on this clone's history.
 func publish() (*repository, error) {
 	text, err := os.ReadFile(filepath.Join(root, "edge/client/js/package.json"))
 	var sdk struct{ Version string }
@@ -72,8 +72,8 @@ func publish() (*repository, error) {
 	return r, nil
 }
 
-// environ is that of a user whose git reaches host, as more than one entry of
-// git's configuration.
+// environ returns an environment in which Git redirects the fictitious host to the
+// repository. The given entries are added to it.
 func (r *repository) environ(more ...string) []string {
 	return environ(append(more, "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_COUNT=1",
 		"GIT_CONFIG_KEY_0=url."+r.dir+"/.insteadOf", "GIT_CONFIG_VALUE_0=https://"+host+"/team/")...)

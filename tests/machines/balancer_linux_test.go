@@ -15,19 +15,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// followRing is the RUNBOOK's "Put a balancer in front": HAProxy has the weights of the
-// ring, and leaves out a node that drains.
+// followRing tests the documented load balancer setup. HAProxy must use the weights of the
+// placement ring and exclude a draining node.
 func followRing(t *testing.T, c *cluster, w *crowd) {
-	// Health changes the weights too. A node that was slow to start has lost some, and by
-	// default gets a quarter back in 30 s. And round trips jitter when the processors that
-	// the machines share are busy.
+	// Health also affects the weights. A node that started slowly has lost some weight, and
+	// by default it regains a quarter every 30 s. Round-trip times also jitter when the
+	// shared CPUs are busy.
 	c.setHealthPolicy(t, api.HealthPolicy{StepUpMS: 1000, Jitter: false})
 	defer c.setHealthPolicy(t, api.HealthPolicy{Jitter: true})
 	for _, step := range []struct{ command, node, want string }{
 		{"node weight node-2 50", "node-2", "UP 50"},
-		{"node weight node-2 200", "node-1", "UP 50"}, // of the heaviest
+		{"node weight node-2 200", "node-1", "UP 50"}, // relative to the heaviest node
 		{"node weight node-2 100", "node-1", "UP 100"},
-		{"node drain node-2", "node-2", " 0"}, // first by the agent check, then also DOWN by the health check
+		{"node drain node-2", "node-2", " 0"}, // the agent check sets the weight; the health check later reports DOWN
 		{"node undrain node-2", "node-2", "UP 100"},
 	} {
 		c.admin(t, strings.Fields(step.command)...)
@@ -39,7 +39,8 @@ func followRing(t *testing.T, c *cluster, w *crowd) {
 	}
 }
 
-// setHealthPolicy replaces the cluster's policy. A number that is 0 gets its default.
+// setHealthPolicy replaces the cluster's health policy. Numeric fields that are 0 get their
+// defaults.
 func (c *cluster) setHealthPolicy(t *testing.T, policy api.HealthPolicy) {
 	t.Helper()
 	token, err := os.ReadFile(c.file("secrets/admin.token"))
@@ -59,7 +60,7 @@ func (c *cluster) setHealthPolicy(t *testing.T, policy api.HealthPolicy) {
 	}
 }
 
-// server is what HAProxy says of a node: its status and weight.
+// server returns the status and weight that HAProxy reports for a node.
 func (c *cluster) server(t *testing.T, id string) string {
 	t.Helper()
 	conn, err := net.Dial("unix", c.file("haproxy.sock"))

@@ -18,41 +18,42 @@ import (
 
 const (
 	tenant  = "acme"
-	channel = "news.1" // hawser-cluster.yml keeps its publications
-	// each is how many clients come by the balancer, and how many directly.
+	channel = "news.1" // has history in hawser-cluster.yml
+	// each is the number of clients that connect through the load balancer. The same number
+	// connect directly.
 	each = 6
-	// interval is the time between two publications: those of two minutes are kept, and a
-	// client that comes back within them has lost none.
+	// interval is the time between publications. At this rate, the history holds two
+	// minutes of publications, so a client that reconnects within that time loses nothing.
 	interval = 500 * time.Millisecond
 )
 
-// crowd is the clients of a story and the application that speaks to them.
+// crowd holds the clients of a scenario and the backend that publishes to them.
 type crowd struct {
 	clients []*listener
 	press   *press
 }
 
-// listener is a client and what its user notices.
+// listener is a client and a record of the disruptions that its user would notice.
 type listener struct {
 	client *client.Client
-	way    string // balancer, or node for a client that dials nodes
-	since  int64  // Unix nanoseconds: it hears only what was published later
+	way    string // "balancer", or "node" for a client that dials nodes directly
+	since  int64  // Unix nanoseconds; earlier publications are ignored
 
 	mu       sync.Mutex
-	heard    uint64        // the last publication
-	lost     uint64        // publications that never came
-	doubled  int           // that came again, or late
-	gaps     int           // times that it was told that some may be missing
-	latest   time.Duration // longest time from the first try to publish to the arrival
-	cuts     int           // connections that ended under it
-	why      string        // the last of them ended
-	away     time.Duration // longest time without one
-	gone     time.Time     // since when it has none
-	degraded int           // times that it was told that its node cannot deliver
+	heard    uint64        // number of the last publication received
+	lost     uint64        // publications that never arrived
+	doubled  int           // publications that were duplicated or out of order
+	gaps     int           // number of gaps reported
+	latest   time.Duration // longest delay from the first publish attempt to delivery
+	cuts     int           // number of lost connections
+	why      string        // why the last connection was lost
+	away     time.Duration // longest time without a connection
+	gone     time.Time     // when the current disconnection began
+	degraded int           // number of degradation notices
 }
 
-// gather connects the clients and begins to publish. All ends with the test. Those
-// that dial nodes also know those that join later.
+// gather connects the clients and starts publishing. Everything stops when the test ends.
+// Clients that dial nodes directly also get the URLs of the nodes that join later.
 func (c *cluster) gather(t *testing.T, joiners ...int) *crowd {
 	t.Helper()
 	w := new(crowd)
@@ -69,7 +70,7 @@ func (c *cluster) gather(t *testing.T, joiners ...int) *crowd {
 			for _, n := range joiners {
 				cfg.MoreURLs = append(cfg.MoreURLs, direct(fmt.Sprintf("10.0.0.%d", n)))
 			}
-			// Not the default of 10 s for each machine that is gone.
+			// Avoid waiting the default 10 s for each machine that is down.
 			cfg.URL, cfg.MoreURLs, cfg.ConnectTimeout = cfg.MoreURLs[0], cfg.MoreURLs[1:], 3*time.Second
 		}
 		var err error
@@ -79,7 +80,7 @@ func (c *cluster) gather(t *testing.T, joiners ...int) *crowd {
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
-			_ = l.client.Close(ctx) // where its node is gone, it is cut short
+			_ = l.client.Close(ctx) // may time out if the client's node is down
 		})
 		if err := l.client.Connect(bounded(t)); err != nil {
 			t.Fatalf("connect to %s: %v", cfg.URL, err)
@@ -93,15 +94,15 @@ func (c *cluster) gather(t *testing.T, joiners ...int) *crowd {
 	return w
 }
 
-// direct is where a node has its clients.
+// direct returns the client URL of the node at the given address.
 func direct(address string) string { return "ws://" + address + ":8080/ws/" + tenant }
 
 func (l *listener) hear(_ context.Context, p client.Publication) {
 	var n uint64
 	var at int64
-	_, _ = fmt.Sscan(string(p.Data), &n, &at) // press wrote it
+	_, _ = fmt.Sscan(string(p.Data), &n, &at) // press always writes this format
 	if at < l.since {
-		return // of the story before: the node was away then, and has just read it
+		return // from the previous scenario; the node was down then and has just caught up
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,15 +146,15 @@ func (l *listener) warned(_ context.Context, d client.Degraded) {
 	}
 }
 
-// read is the last publication that a client has.
+// read returns the number of the last publication that the client received.
 func (l *listener) read() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.heard
 }
 
-// awaitNews waits until every client has what is published from now on, and
-// returns how long it took.
+// awaitNews waits until every client has received a publication that was made after the
+// call. It returns how long that took.
 func (w *crowd) awaitNews(t *testing.T) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -166,8 +167,8 @@ func (w *crowd) awaitNews(t *testing.T) time.Duration {
 	return time.Since(began)
 }
 
-// report ends the story: all clients have all publications, once and in order.
-// It logs what they noticed.
+// report ends the scenario. It verifies that all clients received every publication exactly
+// once and in order, and logs the disruptions that they saw.
 func (w *crowd) report(t *testing.T) {
 	t.Helper()
 	w.press.stop()
@@ -201,7 +202,7 @@ func (w *crowd) report(t *testing.T) {
 	t.Logf("application: %d publications, each acknowledged within %v", n, w.press.longest().Round(10*time.Millisecond))
 }
 
-// cut counts clients that have lost a connection.
+// cut returns the number of clients that have lost a connection.
 func (w *crowd) cut() (n int) {
 	for _, l := range w.clients {
 		l.mu.Lock()
@@ -213,7 +214,8 @@ func (w *crowd) cut() (n int) {
 	return n
 }
 
-// press is an application that publishes numbers, each until it is acknowledged.
+// press is a backend that publishes consecutive numbers. It retries each number until it is
+// acknowledged.
 type press struct {
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -225,7 +227,8 @@ type press struct {
 
 func (c *cluster) startPress(t *testing.T) *press {
 	t.Helper()
-	// A short PingInterval, as the RUNBOOK advises: a server that hangs is left soon.
+	// Use the recommended short PingInterval, so that the client leaves a hung server
+	// quickly.
 	nc, err := nats.Connect(c.urls("nats://", ":4222"), nats.UserInfo("hawser", c.secret(t, "nats")), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
 		nats.ReconnectWait(100*time.Millisecond), nats.PingInterval(time.Second), nats.Timeout(time.Second))
 	if err != nil {
@@ -233,7 +236,7 @@ func (c *cluster) startPress(t *testing.T) *press {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &press{cancel: cancel, done: make(chan struct{})}
-	go p.run(ctx, t, nc) // joined by stop
+	go p.run(ctx, t, nc) // the stop method waits for this goroutine
 	t.Cleanup(func() { p.stop(); nc.Close() })
 	return p
 }
@@ -242,11 +245,11 @@ func (p *press) run(ctx context.Context, t *testing.T, nc *nats.Conn) {
 	defer close(p.done)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	id := rand.Text() // the stream remembers the ids of earlier stories
+	id := rand.Text() // the JetStream stream retains the message IDs of earlier scenarios
 	for n := uint64(1); ; n++ {
 		began := time.Now()
 		m := nats.NewMsg("hw.pub." + tenant + "." + channel)
-		m.Header.Set(nats.MsgIdHdr, fmt.Sprintf("%s/%d", id, n)) // sent again, it is kept once
+		m.Header.Set(nats.MsgIdHdr, fmt.Sprintf("%s/%d", id, n)) // lets JetStream discard duplicates
 		m.Data = fmt.Appendf(nil, "%d %d", n, began.UnixNano())
 		for !store(t, nc, m) {
 			if ctx.Err() != nil {
@@ -265,8 +268,8 @@ func (p *press) run(ctx context.Context, t *testing.T, nc *nats.Conn) {
 	}
 }
 
-// store publishes m once, and reports whether the stream has it. A refusal has "seq"
-// too, with 0.
+// store makes one attempt to publish m and reports whether JetStream stored it. An error
+// response also has a "seq" field, with the value 0.
 func store(t *testing.T, nc *nats.Conn, m *nats.Msg) bool {
 	answer, err := nc.RequestMsg(m, time.Second)
 	if err != nil {
@@ -291,7 +294,7 @@ func (p *press) printed() uint64 {
 	return p.number
 }
 
-// longest is how long a publication waited for its acknowledgement at most.
+// longest returns the longest time that a publication waited for its acknowledgment.
 func (p *press) longest() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

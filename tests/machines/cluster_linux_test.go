@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// operator is where this process is, with its clients and applications.
+	// operator is the address of this process, which runs the clients and backends.
 	operator = "10.0.0.100"
-	// balancer is the machine of HAProxy.
+	// balancer is the address of the machine that runs HAProxy.
 	balancer = "10.0.0.50"
 )
 
-// The operator's ssh and scp reach machines by their namespaces: an sshd would be
-// one more thing that can fail.
+// commands holds replacements for ssh and scp that enter a machine's namespaces directly. A
+// real sshd would be one more thing that could fail.
 var commands = map[string]string{
 	"ssh": `shift 2; n=${1##*.}; shift
 exec nsenter --all --target "$(cat "$(dirname "$0")/../$n/pid")" env -C / -i HOME=/root LANG=C.UTF-8 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin sh -c "$*"`,
@@ -37,19 +37,19 @@ exec nsenter --all --target "$(cat "$(dirname "$0")/../$n/pid")" env -C / -i HOM
 while [ $# -gt 1 ]; do "$(dirname "$0")/ssh" -o BatchMode=yes "${to%%:*}" "cat >${to#*:}$(basename "$1")" <"$1" || exit; shift; done`,
 }
 
-// cluster is what the operator has: machines, and files in dir.
+// cluster holds the operator's machines and the files in dir.
 type cluster struct {
-	dir     string // machines, bin
+	dir     string // contains the machines' directories and bin
 	hawser  string
-	members []*machine // that are in the cluster
+	members []*machine // machines that are currently in the cluster
 	all     []*machine
 	web     *http.Client
 }
 
-// newCluster has three machines that are off, and a balancer.
+// newCluster builds hawser and creates a network with three powered-off machines.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{dir: "/run/machines"} // of this process alone, and gone with it
+	c := &cluster{dir: "/run/machines"} // private to this process, and removed when it exits
 	c.hawser = filepath.Join(c.dir, "bin", "hawser")
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", c.hawser, "hawser/edge/cmd/hawser")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -75,7 +75,7 @@ func newCluster(t *testing.T) *cluster {
 	return c
 }
 
-// logs shows the end of what the nodes said.
+// logs writes the end of each node's log to the test log.
 func (c *cluster) logs(t *testing.T) {
 	for _, m := range c.all {
 		out, err := m.command("systemctl status --no-pager hawser; journalctl --no-pager -o cat -u hawser -n 40").CombinedOutput()
@@ -89,7 +89,7 @@ func (c *cluster) deploy(name string) string {
 	return filepath.Join("..", "..", "deploy", filepath.FromSlash(name))
 }
 
-// secret is one that all nodes share.
+// secret returns the named secret, which all nodes share.
 func (c *cluster) secret(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(c.file("secrets/" + name + ".secret"))
@@ -99,7 +99,7 @@ func (c *cluster) secret(t *testing.T, name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// up is cluster-3vm.sh up, as an operator runs it.
+// up runs "cluster-3vm.sh up" the way that an operator would.
 func (c *cluster) up(t *testing.T) string {
 	t.Helper()
 	script := exec.Command(c.deploy("cluster-3vm.sh"), "up")
@@ -109,7 +109,7 @@ func (c *cluster) up(t *testing.T) string {
 	return finish(t, script)
 }
 
-// urls names a port of all members, with commas between.
+// urls returns a comma-separated list of every member's URL for the given scheme and port.
 func (c *cluster) urls(scheme, port string) string {
 	var all []string
 	for _, m := range c.members {
@@ -118,7 +118,7 @@ func (c *cluster) urls(scheme, port string) string {
 	return strings.Join(all, ",")
 }
 
-// command is one of hawser, by an admin.
+// command returns a hawser command with admin credentials.
 func (c *cluster) command(args ...string) *exec.Cmd {
 	return exec.Command(c.hawser, append(args, "--admin", c.urls("https://", ":8090"), "--ca", c.file("pki/ca.crt"), "--token-file", c.file("secrets/admin.token"))...)
 }
@@ -128,7 +128,7 @@ func (c *cluster) admin(t *testing.T, args ...string) string {
 	return finish(t, c.command(args...))
 }
 
-// trust is the authority of this cluster's certificates.
+// trust returns a TLS configuration that trusts this cluster's CA.
 func (c *cluster) trust(t *testing.T) *tls.Config {
 	t.Helper()
 	authority, err := os.ReadFile(c.file("pki/ca.crt"))
@@ -140,7 +140,7 @@ func (c *cluster) trust(t *testing.T) *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// readyz is why a node is not ready; empty when it is.
+// readyz returns the reason why a node is not ready, or "" if it is ready.
 func (c *cluster) readyz(t *testing.T, m *machine) string {
 	t.Helper()
 	if c.web == nil {
@@ -154,11 +154,11 @@ func (c *cluster) readyz(t *testing.T, m *machine) string {
 	if answer.StatusCode == http.StatusOK {
 		return ""
 	}
-	text, _ := io.ReadAll(answer.Body) // it is for people
+	text, _ := io.ReadAll(answer.Body) // the body is only used in messages
 	return cmp.Or(strings.TrimSpace(string(text)), answer.Status)
 }
 
-// nodes is the cluster as a node sees it; empty while none answers.
+// nodes returns the node list from any node, or nil if no node responds.
 func (c *cluster) nodes() []api.Node {
 	var list api.Nodes
 	out, err := c.command("node", "ls", "-o", "json", "--timeout", "3s").Output()
@@ -168,7 +168,7 @@ func (c *cluster) nodes() []api.Node {
 	return list.Nodes
 }
 
-// active counts the members that are in the ring and deliver.
+// active returns the number of members that are in the placement ring and ready.
 func (c *cluster) active() (n int) {
 	for _, node := range c.nodes() {
 		if node.State == "active" && node.Status != nil && node.Status.Ready {
@@ -192,7 +192,8 @@ func (c *cluster) awaitGreen(t *testing.T) time.Duration {
 	})
 }
 
-// spare is how many nodes may fail.
+// spare returns the number of node failures that the cluster tolerates, or -1 if that is
+// unknown.
 func (c *cluster) spare() int {
 	var status api.Cluster
 	out, err := c.command("cluster", "status", "-o", "json", "--timeout", "3s").Output()
@@ -202,7 +203,7 @@ func (c *cluster) spare() int {
 	return *status.Survives
 }
 
-// leader is the machine whose node leads.
+// leader returns the machine that runs the leader.
 func (c *cluster) leader(t *testing.T) (leader *machine) {
 	t.Helper()
 	eventually(t, "the cluster has a leader", func() bool {
@@ -216,8 +217,8 @@ func (c *cluster) leader(t *testing.T) (leader *machine) {
 	return leader
 }
 
-// startBalancer runs HAProxy with the shipped file on a machine of its own. It also
-// knows the nodes that join later.
+// startBalancer runs HAProxy with the example configuration on a separate machine. The
+// configuration also lists the nodes that join later.
 func (c *cluster) startBalancer(t *testing.T, joiners ...int) {
 	t.Helper()
 	run(t, "ip", "netns", "add", "balancer")
@@ -232,9 +233,9 @@ func (c *cluster) startBalancer(t *testing.T, joiners ...int) {
 	}
 	run(t, "sh", "-euc", `cat "$1.crt" "$1.key" >"$1.pem"`, "sh", c.file("pki/balancer"))
 	config := strings.NewReplacer("/etc/haproxy/certs/hawser.pem", c.file("pki/balancer.pem"),
-		"maxconn 200000", "maxconn 100\n    stats socket "+c.file("haproxy.sock")).Replace(string(text)) // its files are limited as this process' are
+		"maxconn 200000", "maxconn 100\n    stats socket "+c.file("haproxy.sock")).Replace(string(text)) // HAProxy inherits this process's open file limit
 	for _, n := range joiners {
-		config += fmt.Sprintf("    server node-%d 10.0.0.%[1]d:8080\n", n) // down until it is there
+		config += fmt.Sprintf("    server node-%d 10.0.0.%[1]d:8080\n", n) // reported as down until the machine exists
 	}
 	file := filepath.Join(c.dir, "haproxy.cfg")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
@@ -252,7 +253,7 @@ func (c *cluster) startBalancer(t *testing.T, joiners ...int) {
 	}
 	t.Cleanup(func() {
 		_ = command.Process.Kill()
-		_ = command.Wait() // it was killed
+		_ = command.Wait() // the process was killed
 		if text, err := os.ReadFile(log.Name()); t.Failed() {
 			t.Logf("haproxy: %v\n%s", err, text)
 		}
@@ -269,7 +270,7 @@ func (c *cluster) startBalancer(t *testing.T, joiners ...int) {
 	}
 }
 
-// join adds a new machine by the RUNBOOK's "Add a node".
+// join adds a new machine by following the documented procedure for adding a node.
 func (c *cluster) join(t *testing.T, n int) *machine {
 	t.Helper()
 	var token struct{ Secret string }
@@ -322,12 +323,12 @@ func (m *machine) put(t *testing.T, from, to, mode string) {
 	finish(t, command)
 }
 
-// forget takes a machine out of those that the operator asks.
+// forget removes a machine from the list of members that admin commands use.
 func (c *cluster) forget(m *machine) {
 	c.members = slices.DeleteFunc(c.members, func(other *machine) bool { return other == m })
 }
 
-// bounded is the test's context with a limit.
+// bounded returns the test's context with a timeout.
 func bounded(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -15,12 +15,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// patience bounds every wait. Waits end when their condition holds; this only ends
-// a test that hangs.
+// patience is the timeout for every wait. A wait ends as soon as its condition holds, so
+// the timeout only affects a test that hangs.
 const patience = 90 * time.Second
 
-// eventually fails the test when condition does not come true, and returns how
-// long it took.
+// eventually waits until condition returns true and returns how long that took. It fails
+// the test on timeout.
 func eventually(t *testing.T, what string, condition func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -28,7 +28,7 @@ func eventually(t *testing.T, what string, condition func() bool) time.Duration 
 	return time.Since(began)
 }
 
-// run runs a command of this machine, which must succeed.
+// run runs a command on the local machine and fails the test if the command fails.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	return finish(t, exec.Command(name, args...))
@@ -43,19 +43,19 @@ func finish(t *testing.T, command *exec.Cmd) string {
 	return string(out)
 }
 
-// diskSize is what a machine has for /var/lib/hawser.
+// diskSize is the size of each machine's /var/lib/hawser.
 const diskSize = "96m"
 
-// machine is number n, with the address 10.0.0.n. Its system and its disk outlast
-// power cuts.
+// machine is the host with the address 10.0.0.n. Its root file system and its data disk
+// survive power failures.
 type machine struct {
 	n       int
-	dir     string // system, disk, the pid of its first process, console
+	dir     string // holds the root file system, the disk, the init PID and the console log
 	nspawn  *exec.Cmd
 	booting time.Time
 }
 
-// newMachine installs number n and connects it to the switch. It is off.
+// newMachine installs machine n and connects it to the switch. The machine is not started.
 func newMachine(t *testing.T, base string, n int) *machine {
 	t.Helper()
 	m := &machine{n: n, dir: filepath.Join(base, fmt.Sprint(n))}
@@ -70,7 +70,8 @@ func newMachine(t *testing.T, base string, n int) *machine {
 	run(t, "mkdir", memory+"/upper", memory+"/work")
 	run(t, "mount", "-t", "overlay", "machines", "-o", fmt.Sprintf("lowerdir=%s,upperdir=%s/upper,workdir=%[2]s/work",
 		cmp.Or(os.Getenv("HAWSER_TEST_MACHINES_ROOT"), "/"), memory), system)
-	// What this machine does is not what that one does; and it may have a hawser.
+	// Remove the host's enabled services and identity, and any hawser installation on the
+	// host.
 	run(t, "sh", "-euc", `cd "$1"
 		rm -rf etc/systemd/system/*.wants/* etc/systemd/system/hawser.service etc/hawser etc/hostname etc/machine-id usr/local/bin/hawser
 		mkdir -p usr/local/sbin
@@ -95,13 +96,13 @@ func (m *machine) port() string    { return fmt.Sprintf("port-%d", m.n) }
 func (m *machine) address() string { return fmt.Sprintf("10.0.0.%d", m.n) }
 func (m *machine) id() string      { return fmt.Sprintf("node-%d", m.n) }
 
-// cable pulls its network cable, or plugs it in: up, or down.
+// cable plugs in or unplugs the machine's network cable. The state is "up" or "down".
 func (m *machine) cable(t *testing.T, state string) {
 	t.Helper()
 	run(t, "ip", "link", "set", m.port(), state)
 }
 
-// start switches the machine on, and does not wait.
+// start powers the machine on without waiting for it to boot.
 func (m *machine) start(t *testing.T) {
 	t.Helper()
 	m.cable(t, "up")
@@ -140,13 +141,13 @@ func (m *machine) await(t *testing.T) {
 		if err != nil || first == "" || os.WriteFile(filepath.Join(m.dir, "pid"), []byte(first), 0o600) != nil {
 			return false
 		}
-		state, _ := m.command("systemctl is-system-running").Output() // degraded is an error, and up
+		state, _ := m.command("systemctl is-system-running").Output() // "degraded" exits with an error but counts as booted
 		return bytes.HasPrefix(state, []byte("running")) || bytes.HasPrefix(state, []byte("degraded"))
 	})
 }
 
-// cutPower ends all processes of the machine without a goodbye, not even of its
-// kernel.
+// cutPower kills all of the machine's processes. It unplugs the cable first, so that not
+// even the kernel can close their connections.
 func (m *machine) cutPower(t *testing.T) {
 	t.Helper()
 	m.cable(t, "down")
@@ -155,15 +156,15 @@ func (m *machine) cutPower(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(t, "kill", "-KILL", string(pid))
-	_ = m.nspawn.Wait() // it says how its machine ended
+	_ = m.nspawn.Wait() // the error only reports how the machine stopped
 }
 
-// command is one for the shell of the machine, as by ssh.
+// command returns a command that runs text in the machine's shell, like ssh.
 func (m *machine) command(text string) *exec.Cmd {
 	return exec.Command(filepath.Join(filepath.Dir(m.dir), "bin", "ssh"), "-o", "BatchMode=yes", "root@"+m.address(), text)
 }
 
-// on runs a command on the machine, which must succeed.
+// on runs a command on the machine and fails the test if the command fails.
 func (m *machine) on(t *testing.T, text string) string {
 	t.Helper()
 	return finish(t, m.command(text))

@@ -10,13 +10,13 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// stories are what happens to a cluster, in this order. Each begins with all nodes
-// green and clients connected.
+// stories lists the scenarios in the order in which they run. Each scenario starts with all
+// nodes ready and all clients connected.
 var stories = []struct {
 	name string
 	long bool // only with HAWSER_TEST_MACHINES=all
 	play func(*testing.T, *cluster, *crowd)
-	join []int // the numbers of machines that join
+	join []int // numbers of the machines that join
 }{
 	{"RollingRestart", false, rollingRestart, nil},
 	{"Balancer", false, followRing, nil},
@@ -31,7 +31,7 @@ var stories = []struct {
 	{"LostForGood", true, lostForGood, nil},
 }
 
-// joiners take the places of the first three machines.
+// joiners lists the machines that replace the first three.
 var joiners = []int{4, 5, 6}
 
 func TestMachines(t *testing.T) {
@@ -57,12 +57,13 @@ func TestMachines(t *testing.T) {
 			w.awaitNews(t)
 			w.report(t)
 		}) {
-			return // what the next one begins with is not there
+			return // the next scenario's preconditions are not met
 		}
 	}
 }
 
-// setUp is the RUNBOOK's "Set up a cluster", on machines that are switched on.
+// setUp powers the machines on and follows the documented procedure for setting up a
+// cluster.
 func (c *cluster) setUp(t *testing.T) {
 	for _, m := range c.members {
 		m.start(t)
@@ -79,7 +80,8 @@ func (c *cluster) setUp(t *testing.T) {
 	}
 }
 
-// rollingRestart is the RUNBOOK's "Rolling upgrade": no client notices.
+// rollingRestart follows the documented rolling upgrade procedure and verifies that no
+// client notices.
 func rollingRestart(t *testing.T, c *cluster, w *crowd) {
 	for _, m := range c.members {
 		began := time.Now()
@@ -94,8 +96,8 @@ func rollingRestart(t *testing.T, c *cluster, w *crowd) {
 	}
 }
 
-// vanishedHost pulls a cable: nothing tells clients that the machine is gone. They
-// find out by themselves, within 15 s.
+// vanishedHost unplugs a machine's cable, so its clients get no notification. They must
+// detect the loss within 15 s.
 func vanishedHost(t *testing.T, c *cluster, w *crowd) {
 	m := c.members[1]
 	m.cable(t, "down")
@@ -105,7 +107,7 @@ func vanishedHost(t *testing.T, c *cluster, w *crowd) {
 	c.awaitGreen(t)
 }
 
-// crash aborts the process as the watchdog does: systemd starts it again.
+// crash aborts a node with the watchdog's signal and verifies that systemd restarts it.
 func crash(t *testing.T, c *cluster, _ *crowd) {
 	m := c.members[2]
 	before := strings.TrimSpace(m.on(t, countRestarts))
@@ -113,8 +115,8 @@ func crash(t *testing.T, c *cluster, _ *crowd) {
 	c.awaitRestart(t, m, before)
 }
 
-// awaitRestart waits until a node whose process was aborted just now is green. Before
-// that, systemd had restarted it so often.
+// awaitRestart waits until an aborted node has restarted and is ready. The before parameter
+// is systemd's restart count before the abort.
 func (c *cluster) awaitRestart(t *testing.T, m *machine, before string) {
 	t.Helper()
 	took := eventually(t, m.id()+" is green again", func() bool {
@@ -124,16 +126,17 @@ func (c *cluster) awaitRestart(t *testing.T, m *machine, before string) {
 	t.Logf("%s is green again %v after the abort", m.id(), took.Round(10*time.Millisecond))
 }
 
-// countRestarts is the command for how often systemd has started the unit again by itself.
+// countRestarts is the command that prints how many times systemd has restarted the unit
+// automatically.
 const countRestarts = "systemctl show --property=NRestarts --value hawser"
 
-// restarts is empty while systemd cannot say.
+// restarts returns systemd's restart count, or "" if systemd does not respond.
 func (m *machine) restarts() string {
 	out, _ := m.command(countRestarts).Output()
 	return strings.TrimSpace(string(out))
 }
 
-// hang stops the process: the watchdog aborts it after WatchdogSec.
+// hang freezes a node. The watchdog must abort it after WatchdogSec.
 func hang(t *testing.T, c *cluster, w *crowd) {
 	m := c.members[2]
 	before := strings.TrimSpace(m.on(t, countRestarts))
@@ -146,7 +149,8 @@ func hang(t *testing.T, c *cluster, w *crowd) {
 	c.awaitRestart(t, m, before)
 }
 
-// powerLoss cuts the power of all machines at once. They come back by themselves.
+// powerLoss cuts the power to all machines at the same time. The cluster must recover
+// without intervention.
 func powerLoss(t *testing.T, c *cluster, w *crowd) {
 	for _, m := range c.members {
 		m.cutPower(t)
@@ -163,8 +167,8 @@ func powerLoss(t *testing.T, c *cluster, w *crowd) {
 	t.Logf("every client has the news after %v more", w.awaitNews(t).Round(10*time.Millisecond))
 }
 
-// fullDisks fills the disks of all nodes. Each says so, and there is nothing to do
-// but to make space.
+// fullDisks fills the disks of all nodes. Each node must report the problem and recover as
+// soon as space is freed.
 func fullDisks(t *testing.T, c *cluster, w *crowd) {
 	for _, m := range c.members {
 		m.on(t, "cat /dev/zero >/var/lib/hawser/ballast 2>/dev/null || true")
@@ -180,8 +184,9 @@ func fullDisks(t *testing.T, c *cluster, w *crowd) {
 	t.Logf("every client has the news after %v more", w.awaitNews(t).Round(10*time.Millisecond))
 }
 
-// replaceEach has new machines take the places of all three, one after the other,
-// by the RUNBOOK's "Replace a node". Then one of them dies, and the others go on.
+// replaceEach replaces all three machines one at a time, following the documented
+// procedure. It then kills one of the new machines and verifies that the others keep
+// working.
 func replaceEach(t *testing.T, c *cluster, w *crowd) {
 	for _, n := range joiners {
 		old := c.members[0]

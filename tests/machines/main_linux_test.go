@@ -18,19 +18,19 @@ import (
 )
 
 const (
-	// wantEnv asks for the tests: 1, or all.
+	// wantEnv names the variable that enables the tests. Its value is "1" or "all".
 	wantEnv = "HAWSER_TEST_MACHINES"
-	// insideEnv is set in the process that has namespaces of its own. It names the
-	// cgroup of its machines.
+	// insideEnv names a variable that is set in the process that runs in the new
+	// namespaces. Its value is the name of the machines' cgroup.
 	insideEnv = "HAWSER_TEST_MACHINES_INSIDE"
 	cgroups   = "/sys/fs/cgroup"
 )
 
-// unable says why there can be no machines here.
+// unable is the reason why machines cannot run here, or "" if they can.
 var unable string
 
-// TestMain runs the tests as the first process of namespaces of its own, so that
-// everything that they start, mount and connect ends with them.
+// TestMain runs the tests as the first process in new namespaces. All processes, mounts and
+// network interfaces that the tests create therefore disappear when the tests end.
 func TestMain(m *testing.M) {
 	testkit.SkipPackageIfShort()
 	cgroup := os.Getenv(insideEnv)
@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// missing is what this machine lacks.
+// missing returns the reason why the tests cannot run on this machine, or "" if they can.
 func missing() string {
 	if os.Getenv(wantEnv) == "" {
 		return "takes minutes: set " + wantEnv + "=1, or =all for every story"
@@ -64,9 +64,9 @@ func missing() string {
 	return ""
 }
 
-// outside runs the same command inside, and waits for its end.
+// outside runs the test binary again in new namespaces and waits for it to exit.
 func outside() (code int, err error) {
-	runtime.LockOSThread() // Pdeathsig is about the thread that starts the process
+	runtime.LockOSThread() // Pdeathsig is tied to the thread that starts the process
 	cgroup := fmt.Sprintf("hawser-machines-%d", os.Getpid())
 	command := exec.Command("/proc/self/exe", os.Args[1:]...)
 	command.Env = append(os.Environ(), insideEnv+"="+cgroup)
@@ -81,7 +81,7 @@ func outside() (code int, err error) {
 		return 0, fmt.Errorf("no namespaces here: %w", err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- command.Wait() }() // joined below
+	go func() { ended <- command.Wait() }() // waited for below
 	select {
 	case err = <-ended:
 	case <-interrupts:
@@ -92,15 +92,15 @@ func outside() (code int, err error) {
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
 		fmt.Fprintln(os.Stderr, err)
 	}
-	if code = command.ProcessState.ExitCode(); code < 0 { // by a signal
+	if code = command.ProcessState.ExitCode(); code < 0 { // killed by a signal
 		code = 1
 	}
 	return code, nil
 }
 
-// inside mounts what the machines need and this process alone sees.
+// inside creates the private mounts that the machines need.
 func inside(cgroup string) error {
-	// The first mounts of others must not follow.
+	// Make all mounts private first, so that the new mounts do not propagate.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("no mounts of its own: %w", err)
 	}
@@ -112,13 +112,13 @@ func inside(cgroup string) error {
 	return os.Mkdir(filepath.Join(cgroups, cgroup), 0o755)
 }
 
-// removeCgroups removes what is left of ended machines: the kernel keeps groups
-// without processes. It is the last thing that this process does, and gives its
-// thread mounts of its own.
+// removeCgroups removes the cgroups of stopped machines, because the kernel keeps empty
+// cgroups. It moves its thread to a new mount namespace, so it must be the last thing that
+// this process does.
 func removeCgroups(name string) {
 	if unix.Unshare(unix.CLONE_NEWNS) != nil || unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") != nil ||
 		unix.Mount("machines", cgroups, "cgroup2", 0, "") != nil {
-		return // there are none then
+		return // in that case, no cgroups were created
 	}
 	var all []string
 	_ = filepath.WalkDir(filepath.Join(cgroups, name), func(path string, entry os.DirEntry, err error) error {
@@ -127,7 +127,7 @@ func removeCgroups(name string) {
 		}
 		return nil
 	})
-	for i := len(all) - 1; i >= 0; i-- { // what is below first
+	for i := len(all) - 1; i >= 0; i-- { // remove children before their parents
 		if err := unix.Rmdir(all[i]); err != nil {
 			fmt.Fprintf(os.Stderr, "%s: %v\n", strings.TrimPrefix(all[i], cgroups+"/"), err)
 		}

@@ -20,14 +20,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// awaitWell waits until hawser doctor finds nothing.
+// awaitWell waits until hawser doctor reports no problems.
 func (c *cluster) awaitWell(t *testing.T) {
 	t.Helper()
 	eventually(t, "hawser doctor says that all is well", func() bool { return c.command("doctor").Run() == nil })
 }
 
-// secrets is the RUNBOOK's "Secrets and tokens" and "Certificates": what is replaced
-// counts without a restart, and no client notices.
+// secrets follows the documented procedures for rotating secrets, tokens and certificates.
+// The new values must take effect without a restart, and no client may notice.
 func secrets(t *testing.T, c *cluster, w *crowd) {
 	var token struct{ Token, Config string }
 	if err := json.Unmarshal([]byte(run(t, c.hawser, "token", "admin", "ops-2", "--role", "admin", "-o", "json")), &token); err != nil {
@@ -62,7 +62,7 @@ func secrets(t *testing.T, c *cluster, w *crowd) {
 	}
 }
 
-// cloudInit has a machine join by deploy/cloud-init/user-data.yml, and leave.
+// cloudInit adds a machine with deploy/cloud-init/user-data.yml and then removes it.
 func cloudInit(t *testing.T, c *cluster, _ *crowd) {
 	m := newMachine(t, c.dir, 7)
 	c.all = append(c.all, m)
@@ -78,7 +78,8 @@ func cloudInit(t *testing.T, c *cluster, _ *crowd) {
 	eventually(t, "one node may fail again", func() bool { return c.spare() == 1 })
 }
 
-// userData is the file for a new machine, filled in as its head says.
+// userData returns the cloud-init file for a new machine, filled in according to the file's
+// header comment.
 func (c *cluster) userData(t *testing.T, m *machine) []byte {
 	t.Helper()
 	pack := exec.Command(c.deploy("pack.sh"), runtime.GOARCH)
@@ -91,7 +92,7 @@ func (c *cluster) userData(t *testing.T, m *machine) []byte {
 	}
 	files := &http.Server{Handler: http.FileServer(http.Dir(c.dir)), ReadHeaderTimeout: patience}
 	served := make(chan error, 1)
-	go func() { served <- files.Serve(listener) }() // joined below
+	go func() { served <- files.Serve(listener) }() // waited for below
 	t.Cleanup(func() { _ = files.Close(); <-served })
 
 	var token struct{ Secret string }
@@ -123,11 +124,11 @@ func (c *cluster) userData(t *testing.T, m *machine) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []byte(os.Expand(string(template), func(name string) string { return values[name] })) // as envsubst does
+	return []byte(os.Expand(string(template), func(name string) string { return values[name] })) // same effect as envsubst
 }
 
-// applyUserData does what cloud-init does at the first boot, in its order: files,
-// users, commands.
+// applyUserData simulates the first boot with cloud-init. Like cloud-init, it writes files,
+// then creates users, and then runs commands.
 func (m *machine) applyUserData(t *testing.T, text []byte) {
 	t.Helper()
 	var data struct {
@@ -165,12 +166,12 @@ func (m *machine) applyUserData(t *testing.T, text []byte) {
 	}
 }
 
-// lostForGood is the RUNBOOK's "Lost quorum" for machines that do not come back: the
-// last one goes on alone, and new ones join it.
+// lostForGood follows the runbook's procedure for a lost quorum when machines do not
+// return. The last machine continues alone, and new machines join it.
 func lostForGood(t *testing.T, c *cluster, w *crowd) {
 	last, lost := c.members[0], slices.Clone(c.members[1:])
 	for _, m := range lost {
-		w.awaitNews(t) // all that is acknowledged is on the last one too
+		w.awaitNews(t) // ensures that the last machine has every acknowledged publication
 		m.cutPower(t)
 		c.forget(m)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestBubble_DueTimers has many goroutines fire timers of one bubble, in bubbles that
-// begin and end beside each other. With synctest.Test, the race detector crashes on it.
+// TestBubble_DueTimers fires a synctest bubble's timers from many goroutines while other
+// bubbles start and end concurrently. With synctest.Test, this crashes the race detector.
 func TestBubble_DueTimers(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	t.Cleanup(func() {

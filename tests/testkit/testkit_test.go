@@ -12,7 +12,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(Run(m)) }
 
-// TestRefusingAddress also has the address refuse a second time.
+// TestRefusingAddress verifies that the address refuses connections, including a second
+// attempt.
 func TestRefusingAddress(t *testing.T) {
 	at := RefusingAddress(t)
 	for range 2 {
@@ -26,7 +27,7 @@ func TestRefusingAddress(t *testing.T) {
 	}
 }
 
-// TestHost: a test has one address, also its subtests.
+// TestHost verifies that a test and its subtests get the same address.
 func TestHost(t *testing.T) {
 	host := Host(t)
 	t.Run("part", func(t *testing.T) {
@@ -49,8 +50,8 @@ func TestHost(t *testing.T) {
 	}
 }
 
-// TestLeak: what Run goes by sees a goroutine that is left, and not one that was
-// there before.
+// TestLeak verifies that the leak check in Run detects a new goroutine and ignores
+// goroutines that already existed.
 func TestLeak(t *testing.T) {
 	end := make(chan struct{})
 	defer close(end)

@@ -51,9 +51,9 @@ type script struct {
 type ending uint8
 
 const (
-	weClose   ending = iota // the client closes after want; the server must reply with 1000
-	closeSent               // the steps send a close frame; the server must reply with one of codes
-	mustFail                // the server must fail the connection with one of codes
+	weClose   ending = iota // the client closes after the expected events; the server must reply with 1000
+	closeSent               // the steps send a close frame; the server must reply with an acceptable code
+	mustFail                // the server must fail the connection with an acceptable code
 	undefined               // the connection may close in any way
 )
 

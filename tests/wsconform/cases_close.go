@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// This file has section 7, close handling. Autobahn does not define 7.2, 7.4, 7.6, 7.8,
-// 7.10 or 7.11.
+// This file contains section 7, close handling. Autobahn does not define 7.2, 7.4, 7.6,
+// 7.8, 7.10 or 7.11.
 
 // closeCases returns cases 7.*.
 func closeCases() []Case {
@@ -20,8 +20,8 @@ func closeCases() []Case {
 		number("7.13", undefinedCodeCases()))
 }
 
-// closed returns a case that closes cleanly. The server must reply with one of codes and
-// ignore any later frames.
+// closed returns a case that closes cleanly. The server must reply with one of the given
+// codes and ignore any later frames.
 func closed(what string, codes []int, frames ...[]byte) Case {
 	return Case{What: what, script: fixed(script{steps: []step{send(frames...)}, ending: closeSent, codes: codes})}
 }

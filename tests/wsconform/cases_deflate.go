@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file has section 12, compression, and section 13, compression parameters. Both
+// This file contains section 12 (compression) and section 13 (compression parameters). Both
 // require Suite.Offer.
 
 const (
@@ -21,8 +21,8 @@ const (
 	deflateRoom = 64
 )
 
-// The extension offers of the Autobahn client. It always accepts no context takeover and a
-// smaller window.
+// These are the extension offers of the Autobahn client. That client always allows the
+// server to disable context takeover and to choose a smaller window.
 const (
 	plainOffer     = "permessage-deflate; client_no_context_takeover; client_max_window_bits"
 	noContextOffer = plainOffer + "; server_no_context_takeover"
@@ -87,8 +87,8 @@ func (c corpus) cases(offer string) []Case {
 	return list
 }
 
-// script sends messages of n bytes and waits for each echo. wanted is the size that
-// Autobahn would use.
+// script sends messages of n bytes and waits for each echo. The wanted parameter is the
+// size that Autobahn would use.
 func (c corpus) script(n, fragment, wanted int) script {
 	data := c.make()
 	s := script{reduced: n < wanted}

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// This file has sections 1 to 5: framing, pings, reserved bits, opcodes and fragmentation.
+// This file contains sections 1 to 5: framing, pings, reserved bits, opcodes and
+// fragmentation.
 
 const hello = "Hello, world!"
 
@@ -36,8 +37,8 @@ func filler(op byte, n int) string {
 	return strings.Repeat("\xfe", n)
 }
 
-// echo returns a case that sends a message of n bytes, capped at the server's limit. It
-// writes chunks of size bytes, or everything at once if size is 0.
+// echo returns a case that sends a message of n bytes, capped at the server's limit. The
+// size parameter is the number of bytes per write, or 0 for a single write.
 func echo(what string, op byte, n, size int) Case {
 	return Case{What: what, script: func(l Limits) script {
 		payload := filler(op, min(n, l.MaxMessageBytes))
@@ -78,8 +79,8 @@ func pingCases() []Case {
 	})
 }
 
-// refused returns a case in which the server must fail the connection with code, without
-// sending anything first.
+// refused returns a case in which the server must fail the connection with the given code,
+// without sending anything first.
 func refused(what string, code int, steps ...step) Case {
 	return Case{What: what, script: fixed(script{steps: steps, ending: mustFail, codes: []int{code}})}
 }

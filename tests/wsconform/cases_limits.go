@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// This file has section 9, limits and performance, and section 10, automatic fragmentation.
+// This file contains section 9 (limits and performance) and section 10 (automatic
+// fragmentation).
 
 // roundTrips is the number of sequential messages in cases 9.7.* and 9.8.*.
 const roundTrips = 1000
 
-// limitCases returns cases 9.* for text and binary: large messages sent whole, in fragments
-// and in chunks, and long series of round trips.
+// limitCases returns cases 9.* for text and binary messages. They send large messages
+// (whole, in fragments and in chunks) and long series of round trips.
 func limitCases() []Case {
 	var cases []Case
 	for i, op := range []byte{text, bin} {

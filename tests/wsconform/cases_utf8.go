@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// This file has section 6, UTF-8 handling. Groups 6.5 to 6.23 use Autobahn's numbering for
-// the sequences in Markus Kuhn's UTF-8 decoder stress test,
+// This file contains section 6, UTF-8 handling. Groups 6.5 to 6.23 use Autobahn's numbering
+// for the sequences in Markus Kuhn's UTF-8 decoder stress test,
 // https://www.cl.cam.ac.uk/~mgk25/ucs/examples/UTF-8-test.txt. utf8.ValidString determines
 // which sequences are valid.
 

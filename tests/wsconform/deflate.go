@@ -46,8 +46,8 @@ func inflate(message string) (string, error) {
 }
 
 // checkAgreed validates the server's response to an extension offer (RFC 7692 §7.1). The
-// server must accept permessage-deflate with no context takeover on either side and no
-// other parameters.
+// server must accept permessage-deflate and disable context takeover on both sides. It must
+// not add other parameters.
 func checkAgreed(agreed string) error {
 	parts := strings.Split(agreed, ";")
 	for i := range parts {

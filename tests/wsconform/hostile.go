@@ -18,8 +18,8 @@ type Stream struct {
 	// Codes lists the acceptable close codes. It is empty if the server must not close the
 	// connection.
 	Codes []cause.Code
-	// Survives allows the server to keep the connection open instead, in which case it must
-	// respond to a ping.
+	// Survives allows the server to keep the connection open instead of closing it. In that
+	// case, the server must respond to a ping.
 	Survives bool
 	// Split sends each byte in a separate write.
 	Split bool
@@ -29,9 +29,10 @@ type Stream struct {
 }
 
 // Hostile returns malformed inputs for a server with the given limits. Short inputs are
-// listed a second time with Split set. No input has a complete message before its defect,
-// so the subprotocol does not matter. Slow handshakes and clients that never read are not
-// covered, because testing them requires access to the server's clocks and counters.
+// listed a second time with Split set. Every input's defect comes before its first complete
+// message, so the subprotocol does not matter. The inputs do not cover slow handshakes or
+// clients that never read, because testing those requires access to the server's clocks and
+// counters.
 func Hostile(l Limits) []Stream {
 	l = l.withDefaults()
 	list := slices.Concat(badHeaders(), badLengths(l), badControls(), badMessages(l), badTexts(), noise())
@@ -49,7 +50,7 @@ func Hostile(l Limits) []Stream {
 const maxSplit = 32
 
 // Check sends the input on a new connection and returns an error if the server responds
-// incorrectly. patience is the timeout for each response.
+// incorrectly. The patience parameter is the timeout for each response.
 func (s Stream) Check(dial Dial, patience time.Duration) error {
 	conn, err := dial()
 	if err != nil {

@@ -15,24 +15,24 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// fault says what is wrong with a server. The zero fault is a good one.
+// fault describes a defect in a test server. The zero value describes a correct server.
 type fault struct {
-	bare      bool       // gws without the guard
-	closeCode cause.Code // instead of the violation's
-	noClose   bool       // drop TCP on a violation
+	bare      bool       // use gws without the frame guard
+	closeCode cause.Code // replaces the correct close code for a violation
+	noClose   bool       // drop the TCP connection on a violation
 	noPong    bool
-	echoes    int // of each message; 0 means 1
+	echoes    int // echoes per message; 0 means 1
 	swallow   bool
 	binary    bool // echo everything as binary
-	deflate   bool // take offers of compression as gws does
-	window    bool // of these, keep the context
+	deflate   bool // accept compression offers, using the gws implementation
+	window    bool // use context takeover when compressing
 }
 
 var guarded = fault{}
 
-// echoServer echoes messages with gws behind the frame guard, as the
-// goroutine engine of the edge does. acceptLoop and one handle for each
-// connection are its goroutines; stop waits for them.
+// echoServer echoes messages using gws behind the frame guard, like hawser's goroutine
+// engine. It runs acceptLoop and one goroutine per connection. The stop method waits for
+// all of them.
 type echoServer struct {
 	// Immutable after serve.
 	listener net.Listener
@@ -47,7 +47,7 @@ type echoServer struct {
 	stopped bool
 }
 
-// serve starts a server that stops with the test.
+// serve starts a server that is stopped when the test ends.
 func serve(t *testing.T, l wsconform.Limits, f fault) *echoServer {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -67,7 +67,7 @@ func serve(t *testing.T, l wsconform.Limits, f fault) *echoServer {
 	return s
 }
 
-// dial is a wsconform.Dial.
+// dial implements wsconform.Dial.
 func (s *echoServer) dial() (net.Conn, error) {
 	conn, err := net.Dial("tcp", s.listener.Addr().String())
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *echoServer) dial() (net.Conn, error) {
 	return wsconform.Handshake(conn, "/")
 }
 
-// offer is a wsconform.Offer.
+// offer implements wsconform.Offer.
 func (s *echoServer) offer(extensions string) (net.Conn, string, error) {
 	conn, err := net.Dial("tcp", s.listener.Addr().String())
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *echoServer) offer(extensions string) (net.Conn, string, error) {
 	return wsconform.HandshakeOffer(conn, "/", extensions)
 }
 
-// stop ends the server and waits for it. It may be called twice.
+// stop stops the server and waits for its goroutines. It is safe to call more than once.
 func (s *echoServer) stop() {
 	s.listener.Close()
 	s.mu.Lock()
@@ -109,8 +109,8 @@ func (s *echoServer) acceptLoop() {
 	}
 }
 
-// track remembers conn so that stop can close it, and reports whether the
-// server is still running.
+// track records conn so that the stop method can close it. It reports whether the server is
+// still running.
 func (s *echoServer) track(conn net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +118,7 @@ func (s *echoServer) track(conn net.Conn) bool {
 	return !s.stopped
 }
 
-// handle serves one connection from handshake to end.
+// handle serves one connection from the handshake until it closes.
 func (s *echoServer) handle(conn net.Conn) {
 	defer s.wg.Done()
 	defer conn.Close()
@@ -135,8 +135,8 @@ func (s *echoServer) handle(conn net.Conn) {
 	if err != nil {
 		return
 	}
-	// Bytes that came with the request are in br: gws must get a reader of
-	// its own, or they would pass by the guard.
+	// Any bytes that arrived with the request are buffered in br. Give gws a separate
+	// reader, so that those bytes do not bypass the guard.
 	gc := &guardedConn{Conn: conn, r: br, guard: frame.NewGuard(s.limits), fault: s.fault}
 	ws, err := s.upgrader.UpgradeFromConn(gc, bufio.NewReader(gc), request)
 	if err != nil {
@@ -145,20 +145,20 @@ func (s *echoServer) handle(conn net.Conn) {
 	ws.ReadLoop()
 }
 
-// handler echoes.
+// handler echoes messages.
 type handler struct {
 	gws.BuiltinEventHandler
 	fault fault
 }
 
-// OnPing answers with the payload, RFC 6455 §5.5.3.
+// OnPing responds with a pong that has the same payload (RFC 6455 §5.5.3).
 func (h handler) OnPing(socket *gws.Conn, payload []byte) {
 	if !h.fault.noPong {
 		socket.WritePong(payload)
 	}
 }
 
-// OnMessage echoes.
+// OnMessage echoes the message.
 func (h handler) OnMessage(socket *gws.Conn, message *gws.Message) {
 	defer message.Close()
 	if h.fault.swallow {
@@ -173,19 +173,19 @@ func (h handler) OnMessage(socket *gws.Conn, message *gws.Message) {
 	}
 }
 
-// guardedConn is the net.Conn that gws gets. All of it runs on the goroutine
-// of gws' ReadLoop, as this server writes only from there.
+// guardedConn is the net.Conn that is passed to gws. All of its methods run on the ReadLoop
+// goroutine of gws, because this server writes only from that goroutine.
 type guardedConn struct {
 	net.Conn
 	r     io.Reader
 	guard frame.Guard
 	fault fault
-	bad   *frame.Violation // found; told at the next Read
-	over  bool             // nothing goes out any more
+	bad   *frame.Violation // detected, and reported by the next Read
+	over  bool             // all further writes are discarded
 }
 
-// Read hands on what the guard passes. A violation waits until gws has dealt
-// with the good frames before it: only then does it read again.
+// Read returns the bytes that the guard accepts. A violation is reported by the next Read,
+// which gws calls only after it has handled the preceding valid frames.
 func (c *guardedConn) Read(p []byte) (int, error) {
 	if c.fault.bare {
 		return c.r.Read(p)
@@ -204,7 +204,7 @@ func (c *guardedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// fail sends the close frame of the violation, once, and ends the stream.
+// fail sends the close frame for the violation once and ends the input.
 func (c *guardedConn) fail() error {
 	code := c.bad.Code
 	if c.fault.closeCode != 0 {
@@ -217,8 +217,8 @@ func (c *guardedConn) fail() error {
 	return io.EOF
 }
 
-// Write swallows what gws still has to say after a violation: our close frame
-// was the last word.
+// Write discards all writes from gws after a violation, because nothing may follow the
+// close frame.
 func (c *guardedConn) Write(p []byte) (int, error) {
 	if c.over {
 		return len(p), nil

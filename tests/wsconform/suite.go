@@ -60,7 +60,7 @@ func Run(t *testing.T, dial Dial) Report {
 }
 
 // Run runs all cases, reports an error for each NON-STRICT or FAILED result, and logs a
-// summary. With -short, it runs every fifth case.
+// summary. In a sampled run (see testkit.Sampled), it runs every fifth case.
 func (s Suite) Run(t *testing.T) Report {
 	t.Helper()
 	var cases []Case
@@ -172,8 +172,8 @@ func (r Report) Count(b Behaviour) int {
 	return n
 }
 
-// Summary returns a line with the count of each verdict, followed by a line for each reason
-// that cases were skipped.
+// Summary returns a line with the count of each verdict, followed by one line for each
+// reason for skipping cases.
 func (r Report) Summary() string {
 	reduced := 0
 	var skips []string

@@ -29,7 +29,7 @@ const (
 // largest test message.
 const maxFrame = 64 << 20
 
-// frame builds one masked frame with any first byte.
+// frame builds one masked frame with the given first byte, which need not be valid.
 func frame(first byte, payload string) []byte {
 	b := make([]byte, 0, len(payload)+14)
 	b = append(b, first)
@@ -87,8 +87,8 @@ func (e event) String() string {
 	}
 }
 
-// peer is the client side of one connection. readLoop is its only goroutine;
-// close waits for it.
+// peer is the client side of one connection. Its only goroutine is readLoop, which the
+// close method waits for.
 type peer struct {
 	conn     net.Conn
 	deflated bool          // the server may compress
@@ -123,7 +123,7 @@ func (p *peer) write(b []byte, patience time.Duration) {
 	p.conn.Write(b)
 }
 
-// wait blocks until cond returns true, or returns false on timeout. It calls cond with mu
+// wait blocks until cond returns true. It returns false on timeout. It calls cond with mu
 // held, passing the events received so far.
 func (p *peer) wait(patience time.Duration, cond func(got []event, ended bool) bool) bool {
 	timeout := time.NewTimer(patience)

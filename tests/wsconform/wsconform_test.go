@@ -15,7 +15,7 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// TestGuardedGWS is the point of it all: gws behind the frame guard is strict.
+// TestGuardedGWS verifies that gws behind the frame guard conforms strictly to RFC 6455.
 func TestGuardedGWS(t *testing.T) {
 	s := serve(t, wsconform.Limits{}, guarded)
 	report := wsconform.Run(t, s.dial)
@@ -24,7 +24,7 @@ func TestGuardedGWS(t *testing.T) {
 	}
 }
 
-// TestGuardedGWSBig plays 9.* and 10.* at larger sizes.
+// TestGuardedGWSBig runs cases 9.* and 10.* with larger limits.
 func TestGuardedGWSBig(t *testing.T) {
 	if testkit.Sampled() {
 		t.Skip("moves 90 MB")
@@ -54,8 +54,8 @@ func TestGuardedGWSHostile(t *testing.T) {
 	waitGoroutines(t)
 }
 
-// TestSuiteHasTeeth plays the suite against servers with a known fault: it
-// must find exactly the cases that the fault breaks.
+// TestSuiteHasTeeth runs the suite against servers with a known defect. It verifies that
+// the suite flags exactly the cases that the defect affects.
 func TestSuiteHasTeeth(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, f := range faults {
@@ -78,8 +78,8 @@ func TestSuiteHasTeeth(t *testing.T) {
 	}
 }
 
-// TestDeflate plays the cases that compress against gws' own compression, and
-// against one that keeps a context, which no case may accept.
+// TestDeflate runs the compression cases against the gws implementation. It also verifies
+// that the suite rejects a server that uses context takeover.
 func TestDeflate(t *testing.T) {
 	testkit.SkipIfShort(t)
 	play := func(t *testing.T, f fault) wsconform.Report {
@@ -101,16 +101,16 @@ func TestDeflate(t *testing.T) {
 		t.Errorf("got %d OK and %d skipped, want 144 and 72", ok, skipped)
 	}
 	keeps := play(t, fault{bare: true, deflate: true, window: true})
-	// 13.2 and the offers of 13.7 ask for no context, and gws obeys.
+	// The offers in 13.2 and 13.7 disable context takeover, and gws complies.
 	if failed := keeps.Count(wsconform.Failed); failed != 144-2*18 {
 		t.Errorf("a server that keeps a context failed %d cases, want %d", failed, 144-2*18)
 	}
 }
 
-// group is a case number without its last part.
+// group returns a case number without its last component.
 func group(id string) string { return id[:strings.LastIndex(id, ".")] }
 
-// each gives all cases of a group, first to last, one behaviour.
+// each maps all cases of a group, numbered from 1 to last, to the same verdict.
 func each(group string, last int, b wsconform.Behaviour) map[string]wsconform.Behaviour {
 	m := map[string]wsconform.Behaviour{}
 	for i := range last {
@@ -119,15 +119,15 @@ func each(group string, last int, b wsconform.Behaviour) map[string]wsconform.Be
 	return m
 }
 
-// faults are servers that are wrong in one way, the groups to play, and what
-// must be found there.
+// faults lists servers that have one defect each, the groups to run against them, and the
+// expected verdicts.
 var faults = []struct {
 	name   string
 	server fault
 	play   []string
 	want   map[string]wsconform.Behaviour
 }{
-	// What the guard is for; measured with Autobahn itself too.
+	// This defect is the reason for the guard. The real Autobahn suite reports it too.
 	{"bare gws sees bad UTF-8 late", fault{bare: true}, []string{"6.3", "6.4"}, each("6.4", 4, wsconform.NonStrict)},
 	{"wrong close code", fault{closeCode: 1008}, []string{"4.2", "6.1"}, each("4.2", 5, wsconform.Failed)},
 	{"no close frame", fault{noClose: true}, []string{"4.2", "6.3", "1.1"}, map[string]wsconform.Behaviour{
@@ -141,7 +141,7 @@ var faults = []struct {
 	{"text echoed as binary", fault{binary: true}, []string{"6.1"}, each("6.1", 3, wsconform.Failed)},
 }
 
-// TestCases counts the list: it is Autobahn's.
+// TestCases verifies that each section has the same number of cases as in Autobahn.
 func TestCases(t *testing.T) {
 	want := map[string]int{"1": 16, "2": 11, "3": 7, "4": 10, "5": 20, "6": 145, "7": 37, "9": 54, "10": 1, "12": 90, "13": 126}
 	got := map[string]int{}
@@ -162,11 +162,12 @@ func TestCases(t *testing.T) {
 	}
 }
 
-// TestHandshakeRefused: a server that is none must give an error, not a hang.
+// TestHandshakeRefused verifies that a handshake with a server that does not support
+// WebSocket returns an error instead of hanging.
 func TestHandshakeRefused(t *testing.T) {
 	client, server := net.Pipe()
 	answered := make(chan struct{})
-	go func() { // ends when the answer is out and the client has hung up
+	go func() { // exits after the response is sent and the client disconnects
 		defer close(answered)
 		buf := make([]byte, 4096)
 		server.Read(buf)
@@ -180,7 +181,7 @@ func TestHandshakeRefused(t *testing.T) {
 	<-answered
 }
 
-// pipeConn has an address that can stand in a Host header.
+// pipeConn is a pipe whose remote address is valid in a Host header.
 type pipeConn struct{ net.Conn }
 
 func (pipeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
@@ -188,7 +189,8 @@ func (pipeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0,
 // TestMain checks that the tests leave no goroutine behind.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// waitGoroutines fails when servers and peers are still at work.
+// waitGoroutines waits for all server and peer goroutines to exit. It fails the test on
+// timeout.
 func waitGoroutines(t *testing.T) {
 	t.Helper()
 	testkit.Eventually(t, "no goroutine runs code of this package's servers or peers", func() bool {

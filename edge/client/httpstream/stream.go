@@ -36,8 +36,8 @@ type Config struct {
 	Transport *http.Transport
 	// TLS selects https instead of http.
 	TLS bool
-	// MaxMessageBytes is the client's message size limit. A longer message is truncated
-	// just past the limit, which is enough for the client to reject it.
+	// MaxMessageBytes is the client's message size limit. A longer message is truncated to
+	// just over the limit, so that the client still rejects it.
 	MaxMessageBytes int
 }
 
@@ -54,7 +54,7 @@ type stream struct {
 	work   sync.WaitGroup
 
 	url    string      // URL for commands; set by serve before sendCommands starts
-	secret []byte      // first line of each command request; empty if the node sent no secret
+	secret []byte      // first line of each command request; empty if the node did not send a secret
 	header http.Header // headers for every request
 }
 
@@ -121,7 +121,7 @@ func (s *stream) serve() error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK || !strings.HasPrefix(answer.Header.Get("Content-Type"), lines) {
-		return answer.Write(s.far) // pass on a rejection, or a response from another server
+		return answer.Write(s.far) // forward a rejection, or a response from a server other than hawser
 	}
 	said := bufio.NewReader(answer.Body)
 	first, err := s.line(said)
@@ -133,7 +133,7 @@ func (s *stream) serve() error {
 		return errors.New("invalid streaming response: the server is not hawser, or a proxy modified the response")
 	}
 	s.url += separator(s.url) + "stream=" + opened.Stream
-	if opened.Secret != "" { // release 0.1 does not send a secret
+	if opened.Secret != "" { // release 0.1.0 does not send a secret
 		s.secret = []byte("secret=" + opened.Secret + "\n")
 	}
 	proof := sha1.Sum([]byte(handshake.Header.Get("Sec-WebSocket-Key") + guid))

@@ -16,7 +16,8 @@ const (
 	// HTTP streaming.
 	maxFailed = 2
 	// FirstLook is how long the client uses HTTP streaming before it checks whether
-	// WebSockets work again. Each later interval is ten times longer, up to one hour.
+	// WebSockets work again. Each later interval is ten times as long as the previous one,
+	// up to one hour.
 	FirstLook = 10 * time.Second
 	lastLook  = time.Hour
 )
@@ -30,9 +31,9 @@ type Way struct {
 // Streams reports whether the next connection should use HTTP streaming.
 func (w *Way) Streams() bool { return w.streams }
 
-// Blocked records a failed WebSocket handshake with a reachable server, and reports whether
-// to try HTTP streaming. Set sure if the response shows that WebSockets are blocked
-// permanently.
+// Blocked records that a WebSocket handshake failed even though the server was reachable.
+// It reports whether to try HTTP streaming. Pass true for sure if the response shows that
+// WebSockets are permanently blocked.
 func (w *Way) Blocked(sure bool) bool {
 	if w.failed++; w.failed < maxFailed && !sure {
 		return false

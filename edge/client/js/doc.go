@@ -1,5 +1,5 @@
-// Package js embeds the built JavaScript SDK so that a hawser node can serve it to browsers
-// and to npm without Node.js.
+// Package js embeds the built JavaScript SDK, so that a hawser node can serve it to
+// browsers and to npm. The node does not need Node.js for this.
 //
 // The TypeScript source is in src, and README.md is its manual. The build output in dist is
 // committed, and CI fails if it is out of date. To update it, run "npm run build" in this

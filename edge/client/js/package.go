@@ -31,7 +31,7 @@ var Version = sync.OnceValue(func() string {
 	return manifest.Version
 })
 
-// Package returns the SDK as a tarball for npm install. The output depends only on the
+// Package returns the SDK as a tarball for npm install. The output must depend only on the
 // embedded files, because lock files record its hash. Callers must not modify the result.
 var Package = sync.OnceValue(func() []byte {
 	var archive bytes.Buffer
@@ -49,7 +49,7 @@ var Package = sync.OnceValue(func() []byte {
 })
 
 // packed is the modification time of every file in the archive. It matches the fixed time
-// that npm pack uses, since ZIP cannot represent years before 1980.
+// that npm pack uses. (npm chose this date because ZIP cannot represent years before 1980.)
 var packed = time.Date(1985, 10, 26, 8, 15, 0, 0, time.UTC)
 
 // addTo returns a function that writes each file to w under the package/ directory, as npm

@@ -40,8 +40,8 @@ func unpack(t *testing.T, archive []byte) map[string][]byte {
 	}
 }
 
-// TestPackage compares the package with the one that npm makes of this
-// directory, which package.json describes.
+// TestPackage compares the embedded package with the package that npm builds from this
+// directory.
 func TestPackage(t *testing.T) {
 	testkit.SkipIfShort(t)
 	files := unpack(t, Package())

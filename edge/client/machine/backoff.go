@@ -13,9 +13,9 @@ const (
 // Usually only that one connection failed, and the user should not notice the reconnect.
 //
 // If a whole node fails, all of its clients reconnect within this interval. The other nodes
-// accept as many as edge.accept_rate allows, and give each remaining client its own retry
-// time (503 with Retry-After). A rejection costs a client at most one second, so a longer
-// jitter would delay every client without any benefit.
+// accept as many clients as edge.accept_rate allows and give each remaining client an
+// individual retry time (503 with Retry-After). A rejection costs a client at most one
+// second, so a longer jitter would delay every client without any benefit.
 const AtOnce = 50 * time.Millisecond
 
 // Backoff returns the maximum delay after n consecutive failures.

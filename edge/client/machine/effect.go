@@ -8,7 +8,7 @@ type Effect interface{ isEffect() }
 // The effects that Step can return.
 type (
 	// Enter reports a state change. Suspended and Failed are entered only in response to a
-	// Lost event, whose End is the reason.
+	// Lost event, whose End field holds the reason.
 	Enter struct{ State State }
 	// Dial starts a connection attempt.
 	Dial struct {
@@ -28,7 +28,7 @@ type (
 	ReleaseCommands struct{}
 	// FinishMove switches to the connection opened by the last StartMove. The old
 	// connection must be closed once its pending commands complete. Within is the time
-	// after which the server would close it.
+	// after which the server would close the old connection.
 	FinishMove struct{ Within time.Duration }
 	// StartRetryTimer schedules RetryDue after Floor + rand(0, Jitter). The jitter is added
 	// to the floor because many clients may be given the same floor.

@@ -15,14 +15,14 @@ type End struct {
 	URL        string        // redirect from the server; empty to use the configured URLs
 	Unanswered bool          // connect was sent, but its outcome is unknown
 
-	// These fields apply to a failed attempt by a client with several URLs.
+	// These fields apply when an attempt fails and the client has several URLs.
 	MoreURLs bool          // the round continues, so the next attempt needs no backoff
 	Spent    time.Duration // duration of the attempt, which counts toward the backoff
 }
 
 // EndOf returns the End for a close code, based on cause.Table. An unknown code may come
-// from a newer server or a proxy, so it is treated as PeerLost and retried. The same
-// applies to ClientGone, which hawser never sends to clients.
+// from a newer server or a proxy, so it is treated as PeerLost and the client retries. The
+// same applies to ClientGone, which hawser never sends to clients.
 func EndOf(code cause.Code) End {
 	row := cause.Of(code)
 	if row.Code != code || code == cause.ClientGone {

@@ -130,9 +130,9 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 		return m, append(effects, rest...)
 	}
 	// The move in progress is the fastest way to get a connection again, so let it
-	// continue. Replaced is expected after fencing, because the move's own connection
-	// caused it. In a continued move, which the node did not request, Replaced can arrive
-	// before Established.
+	// continue. A Replaced close is expected once the move's new connection has been
+	// accepted, because that connection causes it. If the client continued the move without
+	// a request from the node, Replaced can arrive before Established.
 	m.orphan = true
 	return m, nil
 }
@@ -141,9 +141,9 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 // limit, two clients that share a session could replace each other forever.
 const maxStrays = 3
 
-// stray handles an abandoned attempt whose connect command a node may still process. That
-// command would replace the current connection, however old it is. The attempt is therefore
-// counted until the client has been stable for a full new period. A canceled move can
+// stray handles an abandoned attempt whose connect command a node may still process. Even a
+// very late connect command would replace the current connection. The attempt is therefore
+// counted until the connection has been stable for another full period. A canceled move can
 // report its end late and in any state.
 func (m Machine) stray(ev Lost) (Machine, []Effect) {
 	m.strays = min(m.strays+1, maxStrays)
@@ -156,8 +156,8 @@ func (m Machine) stray(ev Lost) (Machine, []Effect) {
 
 // lose applies the reconnect advice for a lost connection or failed attempt.
 //
-// Replaced normally means stop, but the client's own abandoned attempt can also cause it. A
-// frozen or partitioned node may process a connect command long after the client has
+// Replaced normally stops the client, but the client's own abandoned attempt can also cause
+// it. A frozen or partitioned node may process a connect command long after the client has
 // connected elsewhere. Each abandoned attempt therefore allows one reconnect. If another
 // client really is using the session, it replaces this client again.
 func (m Machine) lose(end End) (Machine, []Effect) {
@@ -183,8 +183,8 @@ func (m Machine) lose(end End) (Machine, []Effect) {
 	return m, []Effect{StopStableTimer{}, Enter{Suspended}, retry}
 }
 
-// freePlannedCloses is the number of consecutive planned closes that reset the backoff.
-// More than this without a stable connection indicates a flapping server.
+// freePlannedCloses is the number of consecutive planned closes that reset the backoff. If
+// there are more without a stable connection in between, the server is probably flapping.
 const freePlannedCloses = 3
 
 // backOff counts a failure and returns the delay before the next attempt.

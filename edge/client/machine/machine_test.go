@@ -9,14 +9,15 @@ import (
 	"hawser/proto/cause"
 )
 
-// lostBy is the event of attempt n ending with code.
+// lostBy returns the event for attempt n ending with the given code.
 func lostBy(n int, code cause.Code, after time.Duration) Lost {
 	end := EndOf(code)
 	end.RetryAfter = after
 	return Lost{n, end}
 }
 
-// unanswered is the event of attempt n ending after it had asked to connect.
+// unanswered returns the event for attempt n ending after it sent the connect command but
+// before it got a response.
 func unanswered(n int) Lost {
 	ev := lostBy(n, cause.PeerLost, 0)
 	ev.End.Unanswered = true
@@ -52,7 +53,8 @@ func describe(effects []Effect) string {
 	return strings.Join(out, ", ")
 }
 
-// story is a life of the machine; line one event of it and its effects.
+// story is a test scenario for the state machine. Each line holds one event and its
+// expected effects.
 type story struct {
 	name  string
 	m     Machine

@@ -14,8 +14,9 @@ package machine
 // fails after fencing, the client also closes the old connection, which can no longer send
 // commands. If the old connection ends during a move, the move continues.
 
-// requestMove starts a move, replacing any move that is not yet fenced. A request that
-// arrives on a move's new connection is deferred until that move finishes.
+// requestMove starts a move. It replaces any move whose new connection has not been
+// accepted yet. A request that arrives on a move's new connection is deferred until that
+// move finishes.
 func (m Machine) requestMove(ev MoveRequested) (Machine, []Effect) {
 	switch {
 	case m.state != Connected || ev.Attempt != m.attempt && ev.Attempt != m.moving:

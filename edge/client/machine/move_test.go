@@ -6,8 +6,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// moveStories are those of TestStep about moves. All begin connected, as
-// attempt 1, with one failure behind them.
+// moveStories returns the TestStep scenarios for moves. Each starts with attempt 1
+// connected and one earlier failure.
 func moveStories() []story {
 	m := Machine{state: Connected, newest: 1, attempt: 1, failures: 1}
 	asked := func(attempt int, url string) Event {

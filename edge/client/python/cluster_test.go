@@ -15,14 +15,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// patient gives clients on a busy machine the time to move.
+// patient is a configuration that gives clients on a busy machine enough time to move.
 const patient = `
 node: {drain_timeout: 60s}
 cluster: {move_within: 30s}
 `
 
-// TestCluster drains and kills nodes of three under clients of the SDK, which
-// hear each publication once and in order.
+// TestCluster drains and kills nodes in a three-node cluster. It verifies that the Python
+// SDK's clients receive each publication exactly once and in order.
 func TestCluster(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -68,7 +68,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// listeners is the program tests/listeners.py.
+// listeners is a running tests/listeners.py process.
 type listeners struct {
 	t   *testing.T
 	in  io.Writer
@@ -97,7 +97,7 @@ func startListeners(t *testing.T, python string, args ...string) *listeners {
 	}
 	l.end = command.Process.Kill
 	t.Cleanup(func() {
-		_ = l.end() // it has ended, or the test has failed
+		_ = l.end() // the process has already exited, or the test has failed
 		_ = command.Wait()
 		if t.Failed() {
 			t.Logf("log of the clients:\n%s", l.log)
@@ -106,7 +106,7 @@ func startListeners(t *testing.T, python string, args ...string) *listeners {
 	return l
 }
 
-// ask says a line, and returns the answer.
+// ask sends a line to the process and returns the response.
 func (l *listeners) ask(line string) []byte {
 	l.t.Helper()
 	stuck := time.AfterFunc(4*testkit.Patience, func() { _ = l.end() })

@@ -11,7 +11,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestInstall installs the folder with pip, without any index.
+// TestInstall installs the SDK's directory with pip, without using a package index.
 func TestInstall(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -19,10 +19,10 @@ func TestInstall(t *testing.T) {
 		t.Error("LICENSE: want a copy of the one of the repository")
 	}
 	find(t)
-	// Older ones do not read pyproject.toml.
+	// Older versions of setuptools do not read pyproject.toml.
 	const good = "import setuptools, wheel, pip; assert int(setuptools.__version__.split('.')[0]) >= 61"
 	pip := ""
-	for _, python := range []string{"python3", "/usr/bin/python3"} { // the first may be one without what Debian has packages of
+	for _, python := range []string{"python3", "/usr/bin/python3"} { // the first may not see Debian's Python packages
 		if exec.CommandContext(t.Context(), python, "-c", good).Run() == nil {
 			pip = python
 			break
@@ -32,7 +32,7 @@ func TestInstall(t *testing.T) {
 		t.Skip("no python3 has pip, setuptools 61 and wheel")
 	}
 	source, target := filepath.Join(t.TempDir(), "source"), t.TempDir()
-	if err := os.CopyFS(source, os.DirFS(room)); err != nil { // setuptools writes into it
+	if err := os.CopyFS(source, os.DirFS(room)); err != nil { // setuptools writes to the source directory
 		t.Fatal(err)
 	}
 	install := exec.CommandContext(t.Context(), pip, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--no-deps", "--target", target, source)
@@ -50,8 +50,8 @@ func TestInstall(t *testing.T) {
 	}
 }
 
-// TestTypes checks the types in CI, where a checker is installed. Elsewhere it may
-// be of a version that finds more.
+// TestTypes runs the type checker. It runs only in CI, because other machines may have a
+// version that reports additional errors.
 func TestTypes(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

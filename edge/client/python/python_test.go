@@ -1,5 +1,6 @@
-// Package python holds the tests of the Python SDK that need Go: a real hawser,
-// and the close table. The SDK itself is in hawser, its manual in README.md.
+// Package python holds the Python SDK tests that need Go, either to run a real hawser or to
+// generate the table of close causes. The SDK itself is in the hawser directory, and
+// README.md is its manual.
 package python
 
 import (
@@ -52,7 +53,7 @@ class Cause(NamedTuple):
 CAUSES: Final[dict[int, Cause]] = {
 `
 
-// TestCauses fails when proto/cause changed and the SDK's table did not.
+// TestCauses verifies that the SDK's table of close causes is up to date with proto/cause.
 func TestCauses(t *testing.T) {
 	watch(t)
 	file := filepath.Join(room, "hawser", "_causes.py")
@@ -74,8 +75,8 @@ func TestCauses(t *testing.T) {
 	}
 }
 
-// config is that of the nodes: channels below fire keep nothing, those below
-// closed are for no client.
+// config is the nodes' configuration. Channels under "fire" have no history, and clients
+// cannot access channels under "closed".
 const config = `
 auth: {allow_anonymous: true, hmac_secret: "a secret of the tests, of 32 bytes or more", resume_secret: "` + harness.Secret + `"}
 edge: {accept_rate: 0}
@@ -87,16 +88,16 @@ channels:
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, tags: true}
 `
 
-// watch has go's test cache notice when a file changes that Python reads.
+// watch makes the go test cache depend on the files that Python reads.
 func watch(t *testing.T) {
 	t.Helper()
-	// The cache has not heard of the directory that TestMain went to.
+	// The test cache has not recorded the directory change in TestMain.
 	if err := errors.Join(os.Chdir("."), harness.TouchSources()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// find returns the Python to test with.
+// find returns the Python interpreter to test with.
 func find(t *testing.T) string {
 	t.Helper()
 	watch(t)
@@ -113,8 +114,8 @@ func find(t *testing.T) string {
 	return python
 }
 
-// unittest runs tests of the SDK, with more environment, and fails when one was
-// skipped.
+// unittest runs the given SDK test modules with extra environment variables. It fails if
+// any test is skipped.
 func unittest(t *testing.T, modules []string, environ ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*testkit.Patience)
@@ -128,7 +129,8 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 	}
 }
 
-// TestSDK runs what needs no hawser, the vectors of proto among it.
+// TestSDK runs the SDK tests that need no hawser server, including the vectors in
+// proto/vectors.
 func TestSDK(t *testing.T) {
 	t.Parallel()
 	for _, module := range []string{"client", "moves", "readers", "values", "vectors", "websocket"} {
@@ -139,7 +141,7 @@ func TestSDK(t *testing.T) {
 	}
 }
 
-// TestNode runs the SDK, and its tutorial, against a node.
+// TestNode runs the SDK's integration tests and the Python tutorial against a node.
 func TestNode(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -160,8 +162,9 @@ func TestNode(t *testing.T) {
 	})
 }
 
-// startProxies starts three proxies in front of a node: one with TLS, and two that reject
-// WebSockets, with and without TLS. It returns their URLs and certificate as environment variables.
+// startProxies starts three proxies in front of a node. The first uses TLS. The other two
+// reject WebSockets, one with TLS and one without. It returns the proxies' URLs and
+// certificate as environment variables.
 func startProxies(t *testing.T, node string) []string {
 	t.Helper()
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node})
@@ -183,8 +186,8 @@ func startProxies(t *testing.T, node string) []string {
 	return []string{"HAWSER_PROXIES=" + strings.Join(urls, " "), "HAWSER_CERTIFICATE=" + string(certificate)}
 }
 
-// serveRPC is an application: test.echo answers what it was asked, test.direct
-// sends to the session it was given.
+// serveRPC implements two RPC methods. The test.echo method returns its request, and
+// test.direct sends a direct message to the given session.
 func serveRPC(t *testing.T, app *nats.Conn) {
 	t.Helper()
 	for subject, answer := range map[string]func(m *nats.Msg) error{

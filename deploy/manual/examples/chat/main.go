@@ -72,11 +72,11 @@ func main() {
 	log.Fatal(http.Serve(listener, nil))
 }
 
-// simpleID matches the user ids that are valid in a channel name without hashing.
+// simpleID matches the user IDs that are valid in a channel name without hashing.
 var simpleID = regexp.MustCompile(`^[\w-]{1,64}$`)
 
-// privateChannel returns the channel that only one user may read. Channel names allow only
-// letters, digits, _, - and dots, so an id such as ann@example.org is hashed.
+// privateChannel returns the channel that only the given user may read. Channel names allow
+// only letters, digits, _, - and dots, so an ID such as ann@example.org is hashed.
 func privateChannel(user string) string {
 	if simpleID.MatchString(user) {
 		return "private." + user
@@ -84,7 +84,7 @@ func privateChannel(user string) string {
 	return fmt.Sprintf("private.sha256.%x", sha256.Sum256([]byte(user)))
 }
 
-// userID matches the user ids that this example accepts. They cannot contain spaces or
+// userID matches the user IDs that this example accepts. They cannot contain spaces or
 // control characters.
 var userID = regexp.MustCompile(`^[^\pC\pZ]+$`)
 

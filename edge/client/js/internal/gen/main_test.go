@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestFresh fails when proto/cause changed and the SDK's table did not.
+// TestFresh verifies that the SDK's table of close causes is up to date with proto/cause.
 func TestFresh(t *testing.T) {
 	got, err := os.ReadFile("../../src/causes.ts")
 	if err != nil {
